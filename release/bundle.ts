@@ -2,6 +2,7 @@ import path from "node:path";
 import { type ChunkingContext, type OutputChunk, type OutputOptions, type Plugin, rolldown } from "rolldown";
 import manifest from "../package.json" with { type: "json" };
 import { type Inside, licensesOf, packagesOf } from "./inside.ts";
+import { leanSsh2 } from "./lean-ssh2.ts";
 
 /** The program in few files of CommonJS that need no packages. */
 export interface Bundle {
@@ -20,13 +21,6 @@ interface Wish {
 const root = path.resolve(import.meta.dirname, "..");
 const library = { index: "src/index.ts", "conformance/index": "src/conformance/index.ts" };
 const toBeLicenses = "the licenses, once it is known what is inside";
-
-/** ssh2 can do without its native parts, if they fail to load. */
-const withoutNativeParts: Plugin = {
-  name: "without-native-parts",
-  resolveId: { filter: { id: /\.node$|^cpu-features$/ }, handler: () => "\0native" },
-  load: { filter: { id: /^\0native$/ }, handler: () => `module.exports = {}; throw new Error("not built");` },
-};
 
 /** Puts what a module exports here and now in place of the module. */
 const ownFiles: Plugin = {
@@ -100,7 +94,7 @@ export async function bundle({ withLibrary, more = [] }: Wish): Promise<Bundle> 
     cwd: root,
     input: { bin: "src/bin.ts", ...(withLibrary ? library : {}) },
     platform: "node",
-    plugins: [withoutNativeParts, ownFiles],
+    plugins: [leanSsh2, ownFiles],
     transform: {
       target: `node${manifest.engines.node.replace(">=", "")}`,
       define: { __dirname: "import.meta.dirname" },

@@ -13,6 +13,7 @@ import { isBeltError } from "../util/errors.ts";
 import type { RunProcess } from "../util/processes.ts";
 import type { Target } from "./connection.ts";
 import { dialFailed, handshakeFailed, handshakeLate, hostKeyRefused, hostKeyUnknown } from "./failures.ts";
+import { gatherWrites } from "./gather-writes.ts";
 import { Handshake } from "./handshake.ts";
 import { Link } from "./link.ts";
 import { isDirect, openCarrier } from "./openssh/carrier.ts";
@@ -39,7 +40,7 @@ export interface DialSettings {
   readonly env: OwnEnvironment;
 }
 
-/** The cheap key exchange and cipher first, then those of older servers; nothing with SHA-1. */
+/** The cheap key exchange and cipher first, then those of older servers; nothing with SHA-1. The build leaves out ChaCha20. */
 const ALGORITHMS: Algorithms = {
   kex: [
     "curve25519-sha256",
@@ -98,6 +99,7 @@ async function openWire(target: Target, settings: DialSettings, signal: AbortSig
 async function openTcp(target: Target, settings: DialSettings, signal: AbortSignal): Promise<Socket> {
   const what = `${target.name} (${target.address} port ${target.port}) did not answer`;
   const socket = connectTcp({ host: target.address, port: target.port, noDelay: true });
+  gatherWrites(socket);
   try {
     const tcp = { ms: settings.tcpMs, what, code: "ssh.unreachable" } as const;
     await withDeadline(tcp, settings.clock, signal, () => connected(socket, target));

@@ -313,8 +313,9 @@ describe("a connection that dies", () => {
     await using doomed = await connect(sshd.target({ name: "doomed" }), signal);
     kill(sshd);
     while (sshd.sessions().length > 0); // nothing else runs here meanwhile
-    const running = [1, 2].map(() => doomed.exec(["true"], { signal }));
-    for (const one of running)
+    const first = doomed.exec(["true"], { signal });
+    await new Promise((resolve) => process.nextTick(resolve)); // that is sent, and nothing is read yet
+    for (const one of [first, doomed.exec(["true"], { signal })])
       await expect(one).rejects.toMatchObject({ message: "the connection to doomed ended", cause: { code: "EPIPE" } });
     connection = await connect(sshd.target(), signal); // the shared one died with it
   });
