@@ -43,8 +43,7 @@ export function hasNodeSettings(node: SwarmNode, settings: NodeSettings): boolea
 }
 
 async function findNode(manager: NodesSpeaker, nodeId: string, signal: AbortSignal): Promise<SwarmNode> {
-  const nodes = await manager.nodes.list(signal);
-  const node = nodes.find(({ id }) => id === nodeId);
+  const node = await manager.nodes.get(nodeId, signal);
   if (node === undefined)
     throw new BeltError("engine.missing", `${manager.name}'s swarm has no node ${nodeId}`, {
       hint: "It may have been removed in the meantime. Run the same command again.",

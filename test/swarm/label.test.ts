@@ -34,7 +34,7 @@ describe("a node's settings", () => {
     await applyNodeSettings(manager, nodeId, settings, signal);
     manager.calls.length = 0;
     expect(await applyNodeSettings(manager, nodeId, settings, signal)).toBe("unchanged");
-    expect(manager.calls).toEqual(["nodes.list"]);
+    expect(manager.calls).toEqual(["nodes.get"]);
   });
 
   it("leave labels alone that somebody else has set, and an availability that is not named", async () => {

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { isBeltError } from "../../util/errors.ts";
+import { sharedRead } from "../../util/shared-read.ts";
 import type { EngineNodes, NodeUpdate, SwarmNode } from "../engine.ts";
 import type { EngineCalls } from "./calls.ts";
 import { labels, resources, text } from "./values.ts";
@@ -8,7 +9,8 @@ import { labels, resources, text } from "./values.ts";
 export function nodesOf(calls: EngineCalls): EngineNodes {
   const at = (nodeId: string) => `/nodes/${encodeURIComponent(nodeId)}`;
   return {
-    list: async (signal) => (await calls.list("/nodes", nodeSchema, signal)).filter(hasCome),
+    // The pipeline of every machine asks, and the list grows with the machines.
+    list: sharedRead(async (signal) => (await calls.list("/nodes", nodeSchema, signal)).filter(hasCome)),
     get: (nodeId, signal) => calls.get(at(nodeId), nodeSchema, signal).catch(unlessMissing),
     update: (node, change, signal) =>
       calls.post(`${at(node.id)}/update?version=${node.version}`, updateBody(node, change), signal),
