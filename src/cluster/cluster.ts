@@ -58,9 +58,9 @@ function looking(context: ClusterContext, { look }: Lookout): Looking {
     },
     plan: async ({ file, checked = false, patient = false }, signal) => {
       const { planFor } = await import("./operations/plan-for.ts");
-      if (!file) return await planFor(requireFresh(context), await look(true, signal, patient), checked, signal);
+      if (!file) return await planFor(requireFresh(context), look(true, signal, patient), checked, signal);
       const edited = { ...context, spec: file.spec };
-      return await planFor(edited, await observe(edited, true, signal, readingDeadlineMs), checked, signal);
+      return await planFor(edited, observe(edited, true, signal, readingDeadlineMs), checked, signal);
     },
     planRecovery: async (givenUp, signal) => {
       const { findRecovery } = await import("./operations/recovery/find-recovery.ts");

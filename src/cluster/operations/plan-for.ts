@@ -22,19 +22,22 @@ import type { Observed, SettingsPart } from "../world/observed.ts";
 /** Everything that `belt plan` shows: changes to machines and shared resources, mismatches, and the price. */
 export async function planFor(
   context: ClusterContext,
-  observed: Observed,
+  looking: Promise<Observed>,
   checked: boolean,
   signal: AbortSignal,
 ): Promise<Plan> {
   const { spec } = context;
+  // The providers are asked while the managers answer. If both fail, the error of the look says more.
+  const asking = checked ? [] : requirementsOf(context, spec.machines, signal);
+  await Promise.allSettled([looking, asking]);
+  const [observed, required] = [await looking, await asking];
   const { nodes } = observed;
   const wanted = missing(spec, observed);
   const machines = observed.machines.flatMap(({ machine }) => machine ?? []);
-  const [shared, prices, settings, required, advice, images, hosts, taken, alike] = await Promise.all([
+  const [shared, prices, settings, advice, images, hosts, taken, alike] = await Promise.all([
     inspectShared(context, signal),
     priceOf(context, spec, signal),
     settingsDrift(context, observed),
-    checked ? [] : requirementsOf(context, spec.machines, signal),
     adviceOn(context, wanted, signal),
     checked ? [] : imagesFor(context, wanted, signal),
     lookAtNew(context, { machines: [...(checked ? [] : wanted), ...unadopted(spec, observed)], nodes }, signal),
