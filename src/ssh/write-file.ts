@@ -1,5 +1,5 @@
 import { BeltError } from "../util/errors.ts";
-import type { Connection } from "./connection.ts";
+import type { Connection, ExecResult } from "./connection.ts";
 
 /**
  * The script on the machine. It creates the file next to its target, sets its mode before writing the content, and replaces the
@@ -44,19 +44,25 @@ export async function writeFile(
   file: FileToWrite,
   signal: AbortSignal,
 ): Promise<void> {
+  const { argv, stdin } = writeCommand(file);
+  const deadlineMs = 60_000 + stdin.length / 50; // enough for a slow line of 50 kB/s
+  const result = await host.exec(argv, { signal, sudo: true, stdin, deadlineMs });
+  if (result.code !== 0) throw notWritten(host.name, file.path, result);
+}
+
+/** The command of {@link writeFile} and its input, for a script that does more in the same session. It needs root. */
+export function writeCommand(file: FileToWrite): { readonly argv: readonly string[]; readonly stdin: Buffer } {
   if (!file.path.startsWith("/") || file.path.endsWith("/"))
     throw new BeltError("internal", `${file.path} is not an absolute file path`);
-  const content = Buffer.from(file.content);
+  const stdin = Buffer.from(file.content);
   const mode = (file.mode & 0o7777).toString(8).padStart(4, "0");
-  const result = await host.exec(["sh", "-c", SCRIPT, "belt-write", file.path, mode, String(content.length)], {
-    signal,
-    sudo: true,
-    stdin: content,
-    deadlineMs: 60_000 + content.length / 50, // enough for a slow line of 50 kB/s
-  });
-  if (result.code === 0) return;
+  return { argv: ["sh", "-c", SCRIPT, "belt-write", file.path, mode, String(stdin.length)], stdin };
+}
+
+/** `ssh.command-failed`: {@link writeCommand} failed on the machine of this name. */
+export function notWritten(name: string, path: string, result: ExecResult): BeltError {
   const said = result.stderr.trim().split("\n").at(-1) || `code ${result.code}`;
-  throw new BeltError("ssh.command-failed", `${host.name}: cannot write ${file.path}: ${said}`, {
-    hint: `Check whether the disk of ${host.name} is full or read-only: belt ssh ${host.name} -- df`,
+  return new BeltError("ssh.command-failed", `${name}: cannot write ${path}: ${said}`, {
+    hint: `Check whether the disk of ${name} is full or read-only: belt ssh ${name} -- df`,
   });
 }

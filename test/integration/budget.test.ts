@@ -31,7 +31,7 @@ const budgets: readonly (readonly [command: string, most: Cost])[] = [
 ];
 
 /** How many commands over SSH a host gets that becomes a node with its engine as it is. */
-const firstCommands = 5;
+const firstCommands = 4;
 
 it("everyday commands cost no more than they did", async () => {
   await using rig = await openRig("budget", `engine: { daemon: { debug: true } }\n${managersAndWorkers(2)}`);

@@ -118,6 +118,16 @@ it("a host where the cluster's key cannot be added gets its marker taken back", 
   expect(await written(sshd)).toBe(before);
 });
 
+it("a host where the marker cannot be written does not get the cluster's key", async () => {
+  await using sshd = await openHost({}, "touch /etc/beltkit");
+  const before = await written(sshd);
+  const outcome = await withCluster(sshd, "bare", (cluster) => cluster.up(up, signal));
+  expect(outcome.failures).toMatchObject([
+    { error: { message: expect.stringContaining("cannot write /etc/beltkit/cluster.json") } },
+  ]);
+  expect(await written(sshd)).toBe(before);
+});
+
 it("a host that fits is taken after one login of its operator: its marker and the cluster's key are seen there", async () => {
   await using sshd = await openHost();
   const logins = path.join(own.folder, "logins");

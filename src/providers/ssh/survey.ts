@@ -69,7 +69,9 @@ async function verifiedKey(connection: OwnConnection, files: string, signal: Abo
     const verified = keys.find((key) => fingerprint(key.blob) === wanted);
     return verified && publicKeyLine(verified);
   };
-  const found = find(files) ?? find((await connection.exec(["sh", "-s"], { signal, stdin: scanScript })).stdout);
+  const type = /ed25519|ecdsa|rsa/.exec(connection.verified?.type ?? "")?.[0] ?? "ed25519,ecdsa,rsa";
+  const found =
+    find(files) ?? find((await connection.exec(["sh", "-s", "--", type], { signal, stdin: scanScript })).stdout);
   if (found !== undefined) return found;
   throw new BeltError(
     "ssh.host-key",
@@ -78,8 +80,9 @@ async function verifiedKey(connection: OwnConnection, files: string, signal: Abo
   );
 }
 
-const scanScript = `set -- $SSH_CONNECTION
-[ $# = 4 ] && ssh-keyscan -T 5 -p "$4" "$3" 2>/dev/null | sed 's/^[^ ]* //'`;
+const scanScript = `type=$1
+set -- $SSH_CONNECTION
+[ $# = 4 ] && ssh-keyscan -T 5 -t "$type" -p "$4" "$3" 2>/dev/null | sed 's/^[^ ]* //'`;
 
 /** Whether a key is in a file of authorized keys, with any comment. */
 function isAuthorized(key: string, text: string): boolean {

@@ -1,14 +1,14 @@
-import { connectAsOperator, type OwnConnection } from "../../ssh/openssh/connect-as-operator.ts";
+import { connectAsOperator } from "../../ssh/openssh/connect-as-operator.ts";
 import type { OwnHost } from "../../ssh/openssh/own-host.ts";
 import type { SshSettings } from "../../ssh/openssh/settings.ts";
 import { BeltError } from "../../util/errors.ts";
 import { randomHex } from "../../util/random.ts";
 import type { HostEntry } from "../hosts.ts";
 import type { CreateOutcome, Machine, MachineRequest, ProviderContext } from "../provider.ts";
+import { claimHost } from "./claim.ts";
 import { takenMachine } from "./machine.ts";
-import { foreignMarker, type Marker, markerFile, markerText } from "./marker.ts";
+import { foreignMarker, type Marker } from "./marker.ts";
 import type { Memory, TakenHost } from "./memory.ts";
-import { undoMarker } from "./release.ts";
 import { type Survey, surveyHost } from "./survey.ts";
 import { publicAddressOf, resolveWay, wayTo } from "./way.ts";
 
@@ -37,12 +37,7 @@ export async function takeHost(
   const taken = takenMachine(host, entry, { kind: "running" });
   const machine: Machine = { ...taken, given: { ...taken.given, settings } };
   if (!survey.marker) await request.inspect?.(connection, machine, signal);
-  if (markerText(marker) !== (survey.marker && markerText(survey.marker)))
-    await connection.writeFile(markerFile, markerText(marker), 0o644, signal);
-  await addKeys(connection, missingKeys(request, survey), signal).catch(async (error: unknown) => {
-    if (!survey.marker && !signal.aborted) await undoMarker(connection, marker, signal);
-    throw error;
-  });
+  await claimHost(connection, { marker, before: survey.marker, keys: missingKeys(request, survey) }, signal);
   await memory.put(host);
   return { kind: survey.marker ? "exists" : "accepted", machine };
 }
@@ -75,28 +70,6 @@ function markerFor(
 function missingKeys(request: MachineRequest, survey: Survey): readonly string[] {
   return request.authorizedKeys.filter((key) => !survey.presentKeys.includes(key));
 }
-
-/** Appends keys to the login user's own file, without duplicates. */
-async function addKeys(connection: OwnConnection, keys: readonly string[], signal: AbortSignal): Promise<void> {
-  if (keys.length === 0) return;
-  const result = await connection.exec(["sh", "-s", "--", ...keys], { signal, stdin: addScript });
-  if (result.code === 0) return;
-  throw new BeltError(
-    "ssh.command-failed",
-    `${connection.name}: cannot add the cluster's key to ~${connection.user}/.ssh/authorized_keys: ${result.stderr.trim().split("\n").at(-1)}`,
-    { hint: `Check that the home folder there is writable: ssh ${connection.address}` },
-  );
-}
-
-const addScript = `set -eu
-umask 077
-mkdir -p "$HOME/.ssh"
-file=$HOME/.ssh/authorized_keys
-touch "$file"
-if [ -n "$(tail -c 1 "$file")" ]; then echo >>"$file"; fi
-for key; do grep -qxF -- "$key" "$file" || printf '%s\\n' "$key" >>"$file"; done
-if command -v restorecon >/dev/null 2>&1; then restorecon -R "$HOME/.ssh" || :; fi
-`;
 
 interface Taken {
   readonly request: MachineRequest;
