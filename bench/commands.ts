@@ -1,4 +1,4 @@
-import { openBench } from "./support/cluster.ts";
+import { localFile, openBench, type Size, sizes } from "./support/cluster.ts";
 import { type Cost, measure, median } from "./support/measure.ts";
 import { untilQuiet } from "./support/quiet.ts";
 import type { Report } from "./support/report.ts";
@@ -7,19 +7,14 @@ const rounds = 10;
 const commands = [["ls"], ["status"], ["plan"], ["up", "--yes"]] as const;
 const peer = ["ssh", "mg1", "docker", "node", "ls"];
 
-/** Everyday commands on a cluster of 1+2 machines that matches its file, in turns with the question that most of them ask, by OpenSSH. */
-export async function benchCommands(): Promise<Report> {
+/** Everyday commands on clusters that match their files, in turns with the question that most of them ask, by OpenSSH. */
+export async function* benchCommands(): AsyncIterable<Report> {
+  for (const size of sizes) yield await timeOn(size);
+}
+
+async function timeOn(size: Size): Promise<Report> {
   await using bench = await openBench();
-  await bench.write(
-    "cluster.yml",
-    `version: 1
-name: bench-commands
-provider: local
-groups:
-  managers: { role: manager, machines: mg1 }
-  workers: { role: worker, machines: "node[1:2]" }
-`,
-  );
+  await bench.write("cluster.yml", localFile(size));
   await bench.belt("up", "--yes");
   await bench.write("ssh_config", (await bench.belt("ssh-config")).stdout);
   const runs = [
@@ -36,6 +31,7 @@ groups:
   return {
     ...{ version: 1, benchmark: "commands", busyBeforePercent },
     columns: [
+      { key: "size", heading: "MACHINES", unit: "text" },
       { key: "command", heading: "COMMAND", unit: "text" },
       { key: "wallMs", heading: "WALL", unit: "ms" },
       { key: "cpuMs", heading: "CPU", unit: "ms" },
@@ -45,6 +41,7 @@ groups:
       const walls = costs[index]?.map(({ wallMs }) => wallMs) ?? [];
       const cpus = costs[index]?.map(({ cpuMs }) => cpuMs) ?? [];
       return {
+        size: `${size.managers}+${size.workers}`,
         command,
         ...{ wallMs: median(walls), cpuMs: median(cpus), leastCpuMs: Math.min(...cpus) },
       };

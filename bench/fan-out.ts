@@ -5,7 +5,7 @@ import { peakMemory } from "./support/memory.ts";
 import { untilQuiet } from "./support/quiet.ts";
 import type { Report } from "./support/report.ts";
 
-const machines = 50;
+const counts = [50, 100];
 const rounds = 5;
 const memoryRounds = 3;
 const cluster = "bench-fanout";
@@ -16,17 +16,22 @@ interface Tool {
   readonly argv: readonly string[];
 }
 
-/** `true` on fifty machines: belt beside pdsh, clush and parallel-ssh, all with curve25519, in turns. */
-export async function benchFanOut(): Promise<Report> {
+/** `true` on many machines: belt beside pdsh, clush and parallel-ssh, all with curve25519, in turns. */
+export async function* benchFanOut(): AsyncIterable<Report> {
   await using bench = await openBench();
   await bench.belt("cluster", "new", "--driver", "local", cluster);
   await bench.belt("cluster", "update", "image=debian-13");
-  await bench.belt("create", "unlimited", `node[1:${machines}]`, "--bare", "--yes");
-  return await compare(await toolsOn(bench), bench.folder);
+  let made = 0;
+  for (const machines of counts) {
+    await bench.belt("create", "unlimited", `node[${made + 1}:${machines}]`, "--bare", "--yes");
+    made = machines;
+    const tools = await toolsOn(bench, machines);
+    yield reportOf(tools, machines, await compare(tools, bench.folder));
+  }
 }
 
-/** The same machines, key and pinned host keys for all, and fifty connections at once. */
-async function toolsOn(bench: Bench): Promise<readonly Tool[]> {
+/** The same machines, key and pinned host keys for all, and all connections at once. */
+async function toolsOn(bench: Bench, machines: number): Promise<readonly Tool[]> {
   const { stdout: hosts } = await bench.belt("ssh-config");
   await bench.write("ssh_config", `${hosts}\nHost *\n  KexAlgorithms curve25519-sha256\n  BatchMode yes\n`);
   const list = names("node", machines);
@@ -44,7 +49,7 @@ async function toolsOn(bench: Bench): Promise<readonly Tool[]> {
   ];
 }
 
-async function compare(tools: readonly Tool[], folder: string): Promise<Report> {
+async function compare(tools: readonly Tool[], folder: string): Promise<Measured> {
   const memory = tools.map((): number[] => []);
   const costs = tools.map((): Cost[] => []);
   for (
@@ -61,7 +66,7 @@ async function compare(tools: readonly Tool[], folder: string): Promise<Report> 
       costs[index]?.push(await measure(tools[index]?.argv ?? [], folder));
     }
   }
-  return reportOf(tools, { memory, costs, busyBeforePercent });
+  return { memory, costs, busyBeforePercent };
 }
 
 interface Measured {
@@ -70,7 +75,7 @@ interface Measured {
   readonly busyBeforePercent: number;
 }
 
-function reportOf(tools: readonly Tool[], { memory, costs, busyBeforePercent }: Measured): Report {
+function reportOf(tools: readonly Tool[], machines: number, { memory, costs, busyBeforePercent }: Measured): Report {
   const walls = costs.map((runs) => median(runs.map(({ wallMs }) => wallMs)));
   const cpus = costs.map((runs) => median(runs.map(({ cpuMs }) => cpuMs)));
   const of = (values: readonly number[], index: number): number => values[index] ?? Number.NaN;
@@ -85,6 +90,7 @@ function reportOf(tools: readonly Tool[], { memory, costs, busyBeforePercent }: 
       { key: "peakMiB", heading: "PEAK MEMORY", unit: "MiB" },
     ],
     rows: tools.map(({ name }, index) => ({
+      machines,
       tool: name,
       wallMs: of(walls, index),
       wallRatio: of(walls, index) / of(walls, 0),

@@ -1,4 +1,4 @@
-import { existsSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import path from "node:path";
 import { belt, measure, median } from "./support/measure.ts";
 import { untilQuiet } from "./support/quiet.ts";
@@ -9,11 +9,18 @@ const binary = path.resolve(import.meta.dirname, `../release/out/belt-${process.
 const programs = [
   { name: "node -e 0", argv: [process.execPath, "-e", "0"] },
   { name: "belt --help", argv: [...belt, "--help"] },
-  ...(existsSync(binary) ? [{ name: "belt --help, as one file", argv: [binary, "--help"] }] : []),
+  ...(existsSync(binary)
+    ? [
+        {
+          name: `belt --help, as one file of ${Math.round(statSync(binary).size / 1024 ** 2)} MiB`,
+          argv: [binary, "--help"],
+        },
+      ]
+    : []),
 ];
 
 /** `belt --help` beside a bare `node -e 0`, in turns; also the single executable if `npm run build:binary` has made it. */
-export async function benchHelp(): Promise<Report> {
+export async function* benchHelp(): AsyncIterable<Report> {
   const busyBeforePercent = await untilQuiet();
   const walls: number[][] = programs.map(() => []);
   for (let round = 0; round <= rounds; round += 1)
@@ -23,7 +30,7 @@ export async function benchHelp(): Promise<Report> {
     }
   const medians = walls.map(median);
   const [bare = Number.NaN] = medians;
-  return {
+  yield {
     ...{ version: 1, benchmark: "help", busyBeforePercent },
     columns: [
       { key: "program", heading: "HELP", unit: "text" },

@@ -6,7 +6,7 @@ import { type Report, tableText } from "./support/report.ts";
 import { benchUp } from "./up.ts";
 
 /** Every benchmark by its name. */
-const benchmarks: Readonly<Record<string, () => Promise<Report>>> = {
+const benchmarks: Readonly<Record<string, () => AsyncIterable<Report>>> = {
   help: benchHelp,
   commands: benchCommands,
   up: benchUp,
@@ -25,8 +25,7 @@ if (unknown.length > 0) {
 } else {
   const names = wanted.length > 0 ? wanted : Object.keys(benchmarks);
   console.error(`Benchmarks: ${names.join(", ")}`);
-  for (const name of names) {
-    const report = await benchmarks[name]?.();
-    if (report) console.log(asJson ? JSON.stringify(report) : `${tableText(report)}\n`);
-  }
+  for (const name of names)
+    for await (const report of benchmarks[name]?.() ?? [])
+      console.log(asJson ? JSON.stringify(report) : `${tableText(report)}\n`);
 }

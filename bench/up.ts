@@ -1,21 +1,12 @@
 import { readFile } from "node:fs/promises";
 import path from "node:path";
-import { names, openBench } from "./support/cluster.ts";
+import { localFile, names, openBench, type Size, sizes } from "./support/cluster.ts";
 import { measure, median } from "./support/measure.ts";
 import { untilQuiet } from "./support/quiet.ts";
 import type { Report, Row } from "./support/report.ts";
 
-const rounds = 3;
-const sizes = [
-  { managers: 1, workers: 2 },
-  { managers: 3, workers: 5 },
-] as const;
+const rounds = 5;
 const peer = path.resolve(import.meta.dirname, "peers/minimum.sh");
-
-interface Size {
-  readonly managers: number;
-  readonly workers: number;
-}
 
 /** One `belt up`. */
 interface UpTimes {
@@ -25,7 +16,7 @@ interface UpTimes {
 }
 
 /** `belt up` for two sizes of cluster, beside a script that does the least with OpenSSH, in turns. */
-export async function benchUp(): Promise<Report> {
+export async function* benchUp(): AsyncIterable<Report> {
   const rows: Row[] = [];
   let busyBeforePercent = 0;
   for (const size of sizes) {
@@ -39,7 +30,7 @@ export async function benchUp(): Promise<Report> {
     }
     rows.push(rowOf(size, ours, theirs));
   }
-  return {
+  yield {
     ...{ version: 1, benchmark: "up", busyBeforePercent },
     columns: [
       { key: "size", heading: "UP", unit: "text" },
@@ -66,18 +57,9 @@ function rowOf({ managers, workers }: Size, ours: readonly UpTimes[], theirs: re
   };
 }
 
-async function timeBelt({ managers, workers }: Size): Promise<UpTimes> {
+async function timeBelt(size: Size): Promise<UpTimes> {
   await using bench = await openBench();
-  await bench.write(
-    "cluster.yml",
-    `version: 1
-name: bench-up
-provider: local
-groups:
-  managers: { role: manager, machines: "mg[1:${managers}]" }
-  workers: { role: worker, machines: "node[1:${workers}]" }
-`,
-  );
+  await bench.write("cluster.yml", localFile(size));
   const { wallMs } = await bench.belt("up", "--yes", "--trace", "trace.json");
   return { wallMs, slowestMs: await slowestPath(path.join(bench.folder, "trace.json")) };
 }

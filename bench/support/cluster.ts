@@ -29,6 +29,29 @@ export async function openBench(env: Readonly<Record<string, string>> = {}): Pro
   };
 }
 
+/** How many machines a cluster has. */
+export interface Size {
+  readonly managers: number;
+  readonly workers: number;
+}
+
+/** A small cluster, and the usual one that outlives a manager. */
+export const sizes: readonly Size[] = [
+  { managers: 1, workers: 2 },
+  { managers: 3, workers: 5 },
+];
+
+/** The cluster file for local machines. */
+export function localFile({ managers, workers }: Size): string {
+  return `version: 1
+name: bench
+provider: local
+groups:
+  managers: { role: manager, machines: "mg[1:${managers}]" }
+  workers: { role: worker, machines: "node[1:${workers}]" }
+`;
+}
+
 /** `count` names: `node1`, `node2`, … */
 export function names(word: string, count: number): readonly string[] {
   return Array.from({ length: count }, (_, index) => `${word}${index + 1}`);

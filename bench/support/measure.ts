@@ -10,11 +10,12 @@ export interface Cost {
   readonly cpuMs: number;
 }
 
-/** The program under test, compiled, as `./belt` of a checkout starts it: `npm run build` makes it. */
-export const belt: readonly string[] = [
-  ...[process.execPath, "--min-semi-space-size=16"],
-  path.resolve(import.meta.dirname, "../../dist/bin.js"),
-];
+const other = process.env["BELT_BINARY"];
+
+/** The program under test: `BELT_BINARY`, or what `npm run build` has made, as `./belt` of a checkout starts it. */
+export const belt: readonly string[] = other
+  ? [path.resolve(other)]
+  : [process.execPath, "--min-semi-space-size=16", path.resolve(import.meta.dirname, "../../dist/bin.js")];
 
 /** Runs a program to its end and counts what it cost. CPU time is counted by GNU time(1), in steps of 10 ms. Rejects if the program fails. */
 export async function measure(
