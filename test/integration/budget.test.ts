@@ -90,8 +90,11 @@ async function costOf(rig: Rig, machines: readonly Outside[], words: readonly st
   await using folder = await temporaryFolder();
   const trace = path.join(folder.path, "trace");
   const traced = ["-f", "-qq", "-e", "trace=openat", "-o", trace, ...program, ...words];
-  await execute("strace", traced, { cwd: path.dirname(path.dirname(rig.state)) });
-  const opened = (await readFile(trace, "utf8")).matchAll(/openat\([^"]+"[^"]+\/dist\/([^"]+\.js)".* = \d/g);
+  const env = { ...process.env, NODE_EXTRA_CA_CERTS: path.join(folder.path, "trusted.pem") }; // read when TLS is loaded
+  await execute("strace", traced, { cwd: path.dirname(path.dirname(rig.state)), env });
+  const opens = await readFile(trace, "utf8");
+  expect(opens, `belt ${words[0]} loads TLS`).not.toContain(env.NODE_EXTRA_CA_CERTS);
+  const opened = opens.matchAll(/openat\([^"]+"[^"]+\/dist\/([^"]+\.js)".* = \d/g);
   const logs = await Promise.all(machines.map((machine) => machine.run("cat", "/var/log/commands")));
   return {
     files: new Set([...opened].map(([, file]) => file)).size,
