@@ -3,6 +3,7 @@ import { globSync, readFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import { promisify } from "node:util";
+import { checkPackage, createPackageFromTarballData } from "@arethetypeswrong/core";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { z } from "zod";
 import own from "../../package.json" with { type: "json" };
@@ -17,6 +18,7 @@ const manifest = z.looseObject({
 });
 /** The oldest Node.js that the package promises to run on, and one that is too old. */
 const [oldest, older] = [`${own.engines.node.replace(">=", "")}.0`, "20.20.2"];
+let tarball: string;
 let folder: Awaited<ReturnType<typeof temporaryFolder>>;
 let nodes: Awaited<ReturnType<typeof temporaryFolder>>;
 const installed = (file = ""): string => path.join(folder.path, "node_modules/beltkit", file);
@@ -50,7 +52,8 @@ beforeAll(async () => {
   ]);
   await writeFile(path.join(folder.path, "package.json"), '{ "name": "project", "private": true }');
   const quietly = ["--offline", "--no-audit", "--no-fund", "--cache", path.join(folder.path, "cache")];
-  await execute("npm", ["install", ...quietly, packed.stdout.trim()], { cwd: folder.path });
+  tarball = packed.stdout.trim();
+  await execute("npm", ["install", ...quietly, tarball], { cwd: folder.path });
 }, 600_000);
 afterAll(async () => {
   await folder[Symbol.asyncDispose]();
@@ -78,6 +81,14 @@ it("runs no script when it is installed, and builds nothing", () => {
 it("is what npm takes for whole", async () => {
   await execute("npm", ["ls", "--all"], { cwd: folder.path, maxBuffer: 2 ** 26 });
 });
+
+it("has types that fit its code, for import, require and bundlers", async () => {
+  const result = await checkPackage(createPackageFromTarballData(readFileSync(tarball)));
+  if (!result.types) expect.fail("it has no types");
+  expect(Object.keys(result.entrypoints)).toEqual(Object.keys(own.exports));
+  // Node.js 10 knew no `exports`.
+  expect(result.problems.filter((one) => one.kind !== "NoResolution" || one.resolutionKind !== "node10")).toEqual([]);
+}, 120_000);
 
 describe.each([oldest, process.versions.node])("on Node.js %s", (version) => {
   const node = (): string => (version === oldest ? nodeOf(oldest) : process.execPath);
