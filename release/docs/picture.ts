@@ -18,7 +18,7 @@ const [columns, charWidth, lineHeight, margin] = [116, 8.43, 20, 20];
 async function record(folder: string): Promise<string> {
   const shown = lines.map((line) => `printf '\\033[2m$\\033[0m ${line}\\n'; ${line}; echo`);
   const script = `belt() { ${belt} "$@"; }; stty cols ${columns} rows 50; ${shown.join("; ")}`;
-  const env = { ...process.env, TERM: "xterm-256color", BELT_HOME: path.join(folder, ".belt") };
+  const env = { ...process.env, CI: "", TERM: "xterm-256color", BELT_HOME: path.join(folder, ".belt") };
   const { stdout } = await promisify(execFile)("script", ["-qec", script, "/dev/null"], {
     ...{ cwd: folder, env: { ...env, SHELL: "/bin/bash" } },
   });

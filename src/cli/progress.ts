@@ -55,7 +55,10 @@ function chooseRenderer(context: CliContext): Renderer {
   const { io } = context;
   if (context.globals.json) return jsonRenderer(context);
   if (context.globals.log !== undefined) return { emit: quiet, close: async () => {} };
-  if (io.screen) return forPeople(terminalRows({ ...io.screen, paint: context.paint.stderr, clock: io.clock }));
+  // Some pipelines have a terminal, but their logs would keep every frame.
+  const isPipeline = !["", "0", "false"].includes(io.env["CI"] ?? "");
+  if (io.screen && !isPipeline)
+    return forPeople(terminalRows({ ...io.screen, paint: context.paint.stderr, clock: io.clock }));
   return forPeople(plainLines((text) => io.stderr.write(text), { paint: context.paint.stderr, clock: io.clock }));
 }
 

@@ -48,6 +48,8 @@ export interface Setting {
   readonly stdin?: string;
   /** The width of a terminal. */
   readonly columns?: number;
+  /** What progress is drawn on. */
+  readonly screen?: Io["screen"];
   /** The working folder; `/home/me`, unless given. */
   readonly cwd?: string;
   readonly clock?: Clock;
@@ -73,7 +75,7 @@ export function fakeIo(stdout: Captured, stderr: Captured, setting: Setting): Io
     stdout,
     stderr,
     terminal: { stdin: hasTerminal, stdout: hasTerminal, stderr: hasTerminal },
-    screen: undefined,
+    screen: setting.screen,
     columns: setting.columns,
     env: { NO_COLOR: "1", ...setting.env },
     cwd: setting.cwd ?? "/home/me",

@@ -82,7 +82,7 @@ function clusterRow(rows: Rows, { clock }: TerminalOptions, drawing: Drawing): L
       drawing.drawers.push(draw);
       const isFailed = await drawing.ended;
       draw();
-      if (isFailed) throw new Error("not finished");
+      if (isFailed || phases.some(rows.phaseFailed)) throw new Error("not finished");
     },
   };
 }

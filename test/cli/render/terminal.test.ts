@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { painter } from "../../../src/cli/paint.ts";
 import { terminalRows } from "../../../src/cli/render/terminal.ts";
 import { FakeClock } from "../../support/clock.ts";
-import { anOutcome } from "../fakes.ts";
+import { anOutcome, belt, fakeCluster, libraryOf } from "../fakes.ts";
 
 /** A stream that says that it is a terminal of 80 columns and keeps what is drawn on it. */
 function screen(): { readonly stream: NodeJS.WriteStream; readonly text: () => string } {
@@ -64,6 +64,33 @@ test("an interrupted phase gets no tick", async () => {
   await renderer.close({ kind: "threw", error: new Error("interrupted") });
   const frame = lastFrame(drawn.text()).filter((line) => /^\S (create|reach)/.test(line));
   expect(frame.slice(-2)).toEqual(["✔ create        1/1", "■ reach         0/1, 1 stopped"]);
+});
+
+test("the cluster gets no tick if a machine has failed", async () => {
+  const drawn = screen();
+  const streams = { drawn: drawn.stream, other: screen().stream };
+  const renderer = terminalRows({ ...streams, paint: painter(false), clock: new FakeClock(0) });
+  const create = { at: 0, machine: "mg0", phase: "create" } as const;
+  renderer.emit({ event: "phase-started", ...create });
+  renderer.emit({ event: "phase-failed", ...create, code: "provider.refused", message: "no room" });
+  await renderer.close({ kind: "ended", outcome: anOutcome() });
+  expect(lastFrame(drawn.text()).findLast((line) => line.includes("machine"))).toMatch(/^✖/);
+});
+
+test.each([
+  ["true", false],
+  ["false", true],
+])("with CI=%s, rows are drawn on a terminal: %s", async (CI, isDrawn) => {
+  const drawn = screen();
+  const library = libraryOf(fakeCluster({ up: async () => anOutcome() }), (emit) =>
+    emit({ event: "phase-started", at: 0, machine: "mg0", phase: "create" }),
+  );
+  const { code } = await belt(["up", "--yes"], {
+    library,
+    env: { CI },
+    screen: { drawn: drawn.stream, other: screen().stream },
+  });
+  expect([code, drawn.text().includes("create")]).toEqual([0, isDrawn]);
 });
 
 test("nothing is drawn for a command that ends before any work", async () => {
