@@ -23,7 +23,10 @@ export async function jsonSamples(): Promise<ReadonlyMap<string, unknown>> {
     await sealFor(identity, JSON.stringify(aBackup())),
   );
   const log = logOf(sampleEvents());
-  const readText = async (file: string): Promise<string> => (file.endsWith(".log") ? log : identity.reveal());
+  const readText = async (file: string): Promise<string | undefined> => {
+    if (file.endsWith(".html")) return undefined;
+    return file.endsWith(".log") ? log : identity.reveal();
+  };
   const setting = { library, cwd: folder.path, host: { readText, writeFile: async () => {} } };
   const samples = new Map<string, unknown>();
   for (const [name, words] of Object.entries(calls)) {

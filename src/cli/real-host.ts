@@ -24,7 +24,7 @@ export function realHost({ searchPath, umask, ...facts }: HostFacts): Host {
       (await import("../util/attached-processes.ts")).runStreaming({ argv, env, umask }, output, signal),
     serveSocket: async (onConnection) => (await import("../util/unix-socket.ts")).serveUnixSocket(onConnection),
     answersAt: async (address, port, signal) => (await import("../util/answering.ts")).answersAt(address, port, signal),
-    writeFile: async (file, text, mode) => (await import("../util/files.ts")).writeFileAtomic(file, text, mode),
+    writeFile: async (file, text, mode) => (await import("../util/output-file.ts")).writeOutputFile(file, text, mode),
     makeFolder: async (folder) => (await import("../util/files.ts")).makeFolder(folder),
     openLog: async (...words) => (await import("../util/log-folder.ts")).openLog(...words),
     logsIn: async (folder) => (await import("../util/log-folder.ts")).logsIn(folder),

@@ -41,12 +41,23 @@ export const report: Verb = {
       return exitCodes.done;
     }
     const page = call.text("--out") ?? nameFor(run, file);
-    await context.io.host.writeFile(path.resolve(context.io.cwd, page), reportPage(run), 0o600);
+    await writePage(context, page, run);
     if (context.globals.json) printJson(context, { page, ...summaryOf(run) });
     else printText(context, page);
     return exitCodes.done;
   },
 };
+
+/** Replaces only a page: a slip after `--out` must not cost the log or the cluster file. */
+async function writePage({ io }: Pick<CliContext, "io">, page: string, run: Run): Promise<void> {
+  const file = path.resolve(io.cwd, page);
+  const before = file.startsWith("/dev/") ? undefined : await io.host.readText(file); // a device may never answer
+  if (before && !before.startsWith("<!doctype html>"))
+    throw new BeltError("usage.invalid", `${page} exists, and is not a report`, {
+      hint: "Name another file with --out, or remove this one first.",
+    });
+  await io.host.writeFile(file, reportPage(run), 0o600);
+}
 
 interface RunInFile {
   readonly file: string;

@@ -74,7 +74,7 @@ function failures({ spans, end }: Run): Html | undefined {
     const [{ name, args } = { name: "", args: {} }] = same;
     return failure(`${compressNames(same.map(({ thread }) => thread))} failed at ${name}`, args.message, args.hint);
   });
-  if (end?.error) items.push(failure("The command ended with an error", end.error.message, end.error.hint));
+  if (end?.error) items.push(failure("The command did not finish", end.error.message, end.error.hint));
   return items.length === 0 ? undefined : html`<section class="failures"><h2>What failed</h2>${items}</section>`;
 }
 

@@ -55,6 +55,14 @@ describe("belt report", () => {
     expect(files["/srv/up.html"]).toMatch(/^<!doctype html>/);
   });
 
+  test("replaces an earlier page, but no other file", async () => {
+    const files = { "/home/me/up.log": log };
+    const host = hostWith(files);
+    const codeOf = async (out: string) => (await belt(["report", "up.log", "--out", out], { host })).code;
+    expect([await codeOf("up.html"), await codeOf("up.html"), await codeOf("up.log")]).toEqual([0, 0, 2]);
+    expect(files["/home/me/up.log"]).toBe(log);
+  });
+
   test("prints a trace for OpenTelemetry, the same each time", async () => {
     const host = hostWith({ "/home/me/up.log": log });
     const { stdout } = await belt(["report", "up.log", "--otlp"], { host });
