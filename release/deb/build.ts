@@ -3,7 +3,8 @@
  * as `linux-arm64`; by default for this host. Writes them to `release/out/`.
  */
 import { execFile } from "node:child_process";
-import { chmod, copyFile, mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { hash } from "node:crypto";
+import { chmod, mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { promisify } from "node:util";
@@ -25,6 +26,9 @@ const { version } = z
 
 const license = await readFile(path.join(root, "LICENSE"), "utf8");
 
+/** Contents by their paths in the package. */
+type Files = Readonly<Record<string, string | Buffer>>;
+
 async function build(platform: string): Promise<void> {
   const architecture = architectures[platform.replace("linux-", "")];
   if (architecture === undefined) throw new Error(`there is no Debian package for ${platform}`);
@@ -32,9 +36,9 @@ async function build(platform: string): Promise<void> {
   try {
     await chmod(stage, 0o755); // it becomes the package's /
     const pages = [...siteFiles()].map(([file, content]) => [`usr/share/doc/beltkit/html/${file}`, content] as const);
-    const files: Readonly<Record<string, string | Buffer>> = {
+    const files: Files = {
       ...Object.fromEntries(pages),
-      "DEBIAN/control": control(architecture),
+      "usr/bin/belt": await readFile(path.join(out, `belt-${platform}`)),
       "usr/share/bash-completion/completions/belt": completionScripts.bash,
       "usr/share/zsh/vendor-completions/_belt": completionScripts.zsh,
       "usr/share/fish/vendor_completions.d/belt.fish": completionScripts.fish,
@@ -42,12 +46,12 @@ async function build(platform: string): Promise<void> {
       "usr/share/doc/beltkit/copyright": `${license}\nFor what is inside the program: belt version --licenses\n`,
       "usr/share/doc/beltkit/changelog.gz": gzipSync(await readFile(path.join(root, "CHANGELOG.md"))),
     };
-    for (const [file, content] of Object.entries(files)) {
+    const all = { ...files, "DEBIAN/control": control(architecture, files), "DEBIAN/md5sums": sums(files) };
+    for (const [file, content] of Object.entries(all)) {
       await mkdir(path.dirname(path.join(stage, file)), { recursive: true, mode: 0o755 });
       await writeFile(path.join(stage, file), content, { mode: 0o644 });
     }
-    await mkdir(path.join(stage, "usr/bin"));
-    await copyFile(path.join(out, `belt-${platform}`), path.join(stage, "usr/bin/belt"));
+    await chmod(path.join(stage, "usr/bin/belt"), 0o755);
     const file = path.join(out, `beltkit_${version}_${architecture}.deb`);
     await execute("dpkg-deb", ["--root-owner-group", "-Zzstd", "--build", stage, file]);
   } finally {
@@ -55,11 +59,20 @@ async function build(platform: string): Promise<void> {
   }
 }
 
-function control(architecture: string): string {
+/** For `dpkg --verify`. */
+function sums(files: Files): string {
+  return Object.entries(files)
+    .map(([file, content]) => `${hash("md5", content)}  ${file}\n`)
+    .join("");
+}
+
+function control(architecture: string, files: Files): string {
+  const sizeKiB = Object.values(files).reduce((sum, content) => sum + Math.ceil(Buffer.byteLength(content) / 1024), 0);
   return `Package: beltkit
 Version: ${version}
 Architecture: ${architecture}
 Maintainer: beltkit developers <beltkit@localhost>
+Installed-Size: ${sizeKiB}
 Section: admin
 Priority: optional
 ${repository ? `Homepage: ${repository}\n` : ""}Depends: libc6 (>= 2.28), libstdc++6, openssh-client

@@ -84,6 +84,8 @@ it("installs as a Debian package, with its manual page and completion", async ()
   ]);
   const { stdout } = await execute(path.join(folder.path, "usr/bin/belt"), ["version"], { cwd: folder.path });
   expect(stdout).toBe(version);
+  await execute("md5sum", ["--check", path.join(database, "info/beltkit.md5sums")], { cwd: folder.path });
+  expect(await readFile(path.join(database, "status"), "utf8")).toMatch(/^Installed-Size: \d{6}$/m);
   const share = path.join(folder.path, "usr/share");
   expect(gunzipSync(await readFile(path.join(share, "man/man1/belt.1.gz"))).toString()).toContain("belt swarm join");
   for (const script of ["bash-completion/completions/belt", "zsh/vendor-completions/_belt"])
