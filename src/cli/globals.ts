@@ -36,12 +36,12 @@ export const trustFolderOption: OptionSpec = {
 export const logOptions: readonly OptionSpec[] = [
   {
     flags: "--log-format <format>",
-    summary: "Print log lines as JSON on stderr instead of progress",
+    summary: "For changes: print the log as JSON on stderr instead of progress",
     choices: ["json"],
   },
   {
     flags: "--log-level <level>",
-    summary: "Print log lines as JSON on stderr, from this level up (default: info)",
+    summary: "For changes: print the log from this level up (default: info)",
     choices: Object.keys(levels),
   },
 ];

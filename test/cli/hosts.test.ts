@@ -211,6 +211,15 @@ it("belt status names machines that never joined the swarm", async () => {
   expect((await belt(["status"], { library })).stderr).toContain("node1: not in the swarm: belt up joins it\n");
 });
 
+it.each([
+  ["manager", 6, /^swarm: not formed yet: belt up\n/],
+  [undefined, 0, /^STATUS/],
+] as const)("belt status without a swarm, of a machine with the role %s, ends with %i", async (role, code, text) => {
+  const seen = observed([{ ...aView("mg1"), role }], { nodes: undefined, trouble: { kind: "silent" } });
+  const library = libraryOf(fakeCluster({ observe: async () => seen }));
+  expect(await belt(["status"], { library })).toMatchObject({ code, stdout: expect.stringMatching(text) });
+});
+
 describe("belt up --accept-new", () => {
   const change: Change = {
     ...{ action: "create", machine: "box1", group: "workers", role: "worker" },

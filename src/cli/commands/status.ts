@@ -29,7 +29,7 @@ const againMs = 3000;
 export const status: Verb = {
   usage: "",
   details:
-    "Machines are active, stopped, creating, removing, failed, silent (a host that did not answer in time) or missing; nodes of the swarm are ready, down, disconnected or unknown. Nodes that get no new tasks are listed again as drained or paused. --wait returns when at least that many machines are active, or nodes are ready. Without --wait, the exit code is 6 if a manager does not answer or a node is not ready, and 0 if all is well or there is no swarm. If a command was interrupted or a rollout is not finished, it says how to go on, and what was left in the swarm.",
+    "Machines are active, stopped, creating, removing, failed, silent (a host that did not answer in time) or missing; nodes of the swarm are ready, down, disconnected or unknown. Nodes that get no new tasks are listed again as drained or paused. --wait returns when at least that many machines are active, or nodes are ready. Without --wait, the exit code is 6 if a manager does not answer, a node is not ready or the managers have formed no swarm yet, and 0 otherwise. If a command was interrupted or a rollout is not finished, it says how to go on, and what was left in the swarm.",
   options: [
     {
       flags: "--wait <status=count>",
@@ -64,7 +64,8 @@ export const status: Verb = {
       warningsOf(cluster, observed, context),
     ]);
     const health = swarmHealth(observed);
-    const line = healthLine(health);
+    const isUnformed = health.kind === "none" && hasIdleManagers(observed);
+    const line = isUnformed ? "swarm: not formed yet: belt up" : healthLine(health);
     if (context.globals.json)
       printJson(context, {
         cluster: cluster.name,
@@ -95,9 +96,14 @@ export const status: Verb = {
       for (const warning of warnings) say(context, warning);
     }
     await followManager(context, cluster);
-    return goals.length > 0 || isHealthy(health) ? exitCodes.done : exitCodes.unhealthy;
+    return goals.length > 0 || (isHealthy(health) && !isUnformed) ? exitCodes.done : exitCodes.unhealthy;
   },
 };
+
+/** Whether machines that are to be managers exist, and were asked for their swarm in vain. */
+function hasIdleManagers({ machines, trouble }: Observed): boolean {
+  return trouble !== undefined && machines.some(({ role, machine }) => role === "manager" && machine);
+}
 
 /** A manager that does not answer any more is in the swarm's health; all else is told anyway. */
 async function leftoversIn(context: CliContext, cluster: Cluster, observed: Observed): Promise<Leftovers | undefined> {
