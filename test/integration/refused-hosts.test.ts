@@ -4,9 +4,11 @@ import { beforeEach, expect, it } from "vitest";
 import { openDescribed } from "../../src/cluster/open-cluster.ts";
 import type { Cluster } from "../../src/cluster/types.ts";
 import { loadSpec } from "../../src/cluster/world/load-spec.ts";
+import { markerFile, printMarker } from "../../src/providers/ssh/marker.ts";
 import { createConnect } from "../../src/ssh/connect.ts";
 import { systemClock } from "../../src/util/clock.ts";
 import { runProcess } from "../../src/util/processes.ts";
+import { quoteCommand } from "../../src/util/shell.ts";
 import { testDependencies } from "../support/dependencies.ts";
 import { FakeDaemon } from "../support/fake-daemon.ts";
 import { accepting } from "../support/in-world.ts";
@@ -126,6 +128,41 @@ it("a host where the marker cannot be written does not get the cluster's key", a
     { error: { message: expect.stringContaining("cannot write /etc/beltkit/cluster.json") } },
   ]);
   expect(await written(sshd)).toBe(before);
+});
+
+/** Takes the host, and leaves its record as a command does that is killed while it adds or removes the cluster's key. */
+async function leavePending(sshd: Sshd): Promise<void> {
+  const [kept, program] = [path.join(own.folder, "kept.json"), path.join(own.folder, "bin", "ssh")];
+  const record = path.join(own.folder, ".belt/refused/providers/ssh/hosts.json");
+  const keeping = `#!/bin/sh\ncase "$*" in *belt-write*) cp ${record} ${kept} ;; esac\n`;
+  await writeFile(
+    program,
+    (await readFile(program, "utf8")).replace("#!/bin/sh\n", () => keeping),
+  );
+  expect((await withCluster(sshd, "bare", (cluster) => cluster.up(up, signal))).failures).toEqual([]);
+  await writeFile(record, await readFile(kept));
+}
+
+it("a host that got the key from a command that was killed then is released by down", async () => {
+  await using sshd = await openHost();
+  await leavePending(sshd);
+  expect((await withCluster(sshd, "bare", (cluster) => cluster.down({}, signal))).failures).toEqual([]);
+  expect(await run(sshd, 'cat "$HOME/.ssh/authorized_keys"; ls /etc')).not.toMatch(/belt-refused|beltkit/);
+});
+
+it("a host that was left without the key by a command that was killed then is no machine", async () => {
+  await using sshd = await openHost();
+  await leavePending(sshd);
+  await run(sshd, 'rm -r "$HOME/.ssh/authorized_keys" /etc/beltkit');
+  const { machines } = await withCluster(sshd, "bare", (cluster) => cluster.observe({ swarm: false }, signal));
+  expect(machines).toMatchObject([{ name: "box1", machine: undefined }]);
+});
+
+it.each(["/etc/beltkit", markerFile])("a marker is read by sudo if only root may read %s", async (hidden) => {
+  const hide = `mkdir -m 755 /etc/beltkit; echo {} >${markerFile}; chmod 700 ${hidden}`;
+  await using sshd = await openHost({ sudo: '#!/bin/sh\necho "sudo $*"\n' }, hide);
+  const asNobody = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", "sh", "-c", printMarker];
+  expect(await run(sshd, quoteCommand(asNobody))).toBe(`sudo -n -- cat ${markerFile}\n`);
 });
 
 it("a host that fits is taken after one login of its operator: its marker and the cluster's key are seen there", async () => {

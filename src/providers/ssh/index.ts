@@ -105,6 +105,7 @@ async function list(
       const before = silent.get(host.id);
       if (before && before.untilMs > context.clock.elapsed()) return before.machine;
       const machine = await observeTaken(host, looking, signal);
+      if (!machine && host.pending) memory.dismiss(host.id);
       if (machine?.state.kind === "failed")
         silent.set(host.id, { machine, untilMs: context.clock.elapsed() + silenceMs });
       return machine;
@@ -152,12 +153,21 @@ async function create(
   });
 }
 
-/** The file may drop a host that has moved: it must still be found then. */
+/** The file may drop a host that has moved: it must still be found then. One that was brought up is no longer pending. */
 async function remember({ id, given, publicAddress, privateAddress, port }: Machine, memory: Memory): Promise<void> {
   const host = (await memory.list()).find((one) => one.id === id);
   if (!host || !given) return;
   const { way, hostname, jump } = given;
-  const now = { ...host, address: way.address, hostname, port, jump, publicAddress, privateAddress };
+  const now = {
+    ...host,
+    address: way.address,
+    hostname,
+    port,
+    jump,
+    publicAddress,
+    privateAddress,
+    pending: undefined,
+  };
   if (!isDeepStrictEqual(withoutGaps(now), withoutGaps(host))) await memory.put(now);
 }
 

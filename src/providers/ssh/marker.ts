@@ -2,8 +2,13 @@ import { z } from "zod";
 import type { Connection } from "../../ssh/connection.ts";
 import { BeltError } from "../../util/errors.ts";
 
+const markerFolder = "/etc/beltkit";
+
 /** The file on a host that says which machine it is, and what beltkit put there. */
-export const markerFile = "/etc/beltkit/cluster.json";
+export const markerFile = `${markerFolder}/cluster.json`;
+
+/** A line for the login user's shell that prints the marker, if there is one. A strict umask hides it from all but root. */
+export const printMarker = `if [ -r ${markerFile} ]; then cat ${markerFile}; elif [ -e ${markerFile} ] || { [ -d ${markerFolder} ] && [ ! -x ${markerFolder} ]; }; then sudo -n -- cat ${markerFile}; fi`;
 
 const schema = z.object({
   version: z.literal(1),
@@ -64,8 +69,7 @@ export function parseMarker(name: string, text: string): Marker | undefined {
 
 /** Reads a host's marker over a connection. Changes nothing. @throws BeltError like {@link parseMarker}, and `ssh.*`. */
 export async function readMarker(connection: Connection, signal: AbortSignal): Promise<Marker | undefined> {
-  const script = `if [ -e ${markerFile} ]; then cat ${markerFile}; fi`;
-  const result = await connection.exec(["sh", "-c", script], { signal });
+  const result = await connection.exec(["sh", "-c", printMarker], { signal });
   return parseMarker(connection.name, result.stdout);
 }
 

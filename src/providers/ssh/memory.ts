@@ -28,6 +28,8 @@ const hostSchema = z.object({
   privateAddress: z.string().optional(),
   /** `ssh-ed25519 AAAA…` */
   hostKey: z.string(),
+  /** The cluster's key was being added or removed, and only the host knows how far that got. */
+  pending: z.literal(true).optional(),
 });
 
 /** An adopted host. */
@@ -43,6 +45,10 @@ export interface Memory {
   list(): Promise<readonly TakenHost[]>;
   /** Remembers a host, and replaces one with the same name. */
   put(host: TakenHost): Promise<void>;
+  /** Remembers a host as pending before `work` adds or removes the cluster's key. It is not listed here meanwhile. */
+  whilePending(host: TakenHost, work: () => Promise<void>): Promise<void>;
+  /** No longer lists a pending host that lacks the key. Writes nothing, as readers have no lock: the next change forgets it. */
+  dismiss(id: string): void;
   /** Forgets the host with this id. */
   drop(id: string): Promise<void>;
 }
@@ -51,16 +57,27 @@ export interface Memory {
 export function openMemory(folder: string): Memory {
   const file = path.join(folder, "hosts.json");
   const turn = new Mutex();
-  const list = async (): Promise<readonly TakenHost[]> => parse(file, await readTextIfThere(file));
+  const [busy, dismissed] = [new Set<string>(), new Set<string>()];
+  const read = async (): Promise<readonly TakenHost[]> =>
+    parse(file, await readTextIfThere(file)).filter(({ id, pending }) => !(pending && dismissed.has(id)));
   const change = (edit: (hosts: readonly TakenHost[]) => readonly TakenHost[]): Promise<void> =>
     turn.run(async () => {
-      const hosts = edit(await list());
+      const hosts = edit(await read());
       if (hosts.length === 0) await removePath(file);
       else await writeFileAtomic(file, `${JSON.stringify({ version: 1, hosts }, undefined, 2)}\n`, 0o600);
     });
+  const put: Memory["put"] = (host) => change((hosts) => [...hosts.filter(({ name }) => name !== host.name), host]);
   return {
-    list,
-    put: (host) => change((hosts) => [...hosts.filter(({ name }) => name !== host.name), host]),
+    list: async () => (await read()).filter(({ id }) => !busy.has(id)),
+    put,
+    whilePending: async (host, work) => {
+      busy.add(host.id);
+      dismissed.delete(host.id);
+      await put({ ...host, pending: true })
+        .then(work)
+        .finally(() => busy.delete(host.id));
+    },
+    dismiss: (id) => void dismissed.add(id),
     drop: (id) => change((hosts) => hosts.filter((host) => host.id !== id)),
   };
 }

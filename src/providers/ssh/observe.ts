@@ -18,7 +18,8 @@ export interface Looking {
 
 /**
  * The current state of an adopted host: running if it answers with our marker, with the addresses that it has now; failed, with the
- * reason, if it does not answer; `undefined` if its marker is missing or another cluster's.
+ * reason, if it does not answer; `undefined` if its marker is missing or another cluster's, or if it is pending and lacks
+ * the cluster's key.
  */
 export async function observeTaken(
   host: TakenHost,
@@ -44,6 +45,7 @@ export async function observeTaken(
     return isElsewhere ? await atPresent(seen, { host, entry, found }, context, signal) : seen;
   } catch (error) {
     signal.throwIfAborted();
+    if (host.pending && isBeltError(error, "ssh.auth-refused")) return undefined;
     return { ...machine, state: silence(error, context.clock.elapsed() - from) };
   }
 }

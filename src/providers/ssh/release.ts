@@ -22,12 +22,15 @@ export interface Releasing {
  */
 export async function releaseHost(machine: Machine, releasing: Releasing, signal: AbortSignal): Promise<void> {
   const { memory } = releasing;
-  if (!(await memory.list()).some(({ id }) => id === machine.id)) return;
+  const host = (await memory.list()).find(({ id }) => id === machine.id);
+  if (!host) return;
   if (machine.given?.abandoned) return await memory.drop(machine.id);
   await using connection = await openFor(machine, releasing, signal);
   const marker = await readMarker(connection, signal);
-  if (marker?.id === machine.id) await undoMarker(connection, marker, signal);
-  await memory.drop(machine.id);
+  await memory.whilePending(host, async () => {
+    if (marker?.id === machine.id) await undoMarker(connection, marker, signal);
+    await memory.drop(machine.id);
+  });
 }
 
 /** Removes the keys that a marker lists, and those of operators, then the marker. @throws BeltError `ssh.*` */

@@ -1,7 +1,7 @@
 import type { OwnConnection } from "../../ssh/openssh/connect-as-operator.ts";
 import { fingerprint, parsePublicKey, publicKeyLine } from "../../ssh/public-key.ts";
 import { BeltError } from "../../util/errors.ts";
-import { type Marker, markerFile, parseMarker } from "./marker.ts";
+import { type Marker, parseMarker, printMarker } from "./marker.ts";
 
 /** What first contact finds on a host, without changing anything. */
 export interface Survey {
@@ -17,7 +17,7 @@ export interface Survey {
 const script = `
 section() { printf '\\n=== %s\\n' "$1"; }
 section marker
-[ ! -r ${markerFile} ] || cat ${markerFile}
+${printMarker} </dev/null
 section connection
 printf '%s\\n' "$SSH_CONNECTION"
 section authorized

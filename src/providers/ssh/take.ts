@@ -1,7 +1,7 @@
 import { connectAsOperator } from "../../ssh/openssh/connect-as-operator.ts";
 import type { OwnHost } from "../../ssh/openssh/own-host.ts";
 import type { SshSettings } from "../../ssh/openssh/settings.ts";
-import { BeltError } from "../../util/errors.ts";
+import { BeltError, isBeltError } from "../../util/errors.ts";
 import { randomHex } from "../../util/random.ts";
 import type { HostEntry } from "../hosts.ts";
 import type { CreateOutcome, Machine, MachineRequest, ProviderContext } from "../provider.ts";
@@ -37,8 +37,14 @@ export async function takeHost(
   const taken = takenMachine(host, entry, { kind: "running" });
   const machine: Machine = { ...taken, given: { ...taken.given, settings } };
   if (!survey.marker) await request.inspect?.(connection, machine, signal);
-  await claimHost(connection, { marker, before: survey.marker, keys: missingKeys(request, survey) }, signal);
-  await memory.put(host);
+  await memory.whilePending(host, async () => {
+    const claim = { marker, before: survey.marker, keys: missingKeys(request, survey) };
+    await claimHost(connection, claim, signal).catch(async (error: unknown) => {
+      if (!survey.marker && isBeltError(error, "ssh.command-failed")) await memory.drop(host.id);
+      throw error;
+    });
+    await memory.put(host);
+  });
   return { kind: survey.marker ? "exists" : "accepted", machine };
 }
 

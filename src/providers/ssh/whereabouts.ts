@@ -1,6 +1,6 @@
 import type { Connection } from "../../ssh/connection.ts";
 import { engineUnits, type GivenHost } from "../hosts.ts";
-import { type Marker, markerFile, parseMarker } from "./marker.ts";
+import { type Marker, parseMarker, printMarker } from "./marker.ts";
 
 /** What a host says of itself. */
 export interface Whereabouts extends Pick<GivenHost, "maskedUnits"> {
@@ -17,7 +17,7 @@ const script = [
   "case $(ip -o address show 2>/dev/null) in *\" $former/\"*|'') echo here ;; *) echo moved ;; esac",
   `masked=; for unit in ${engineUnits.join(" ")}`,
   'do [ ! "/etc/systemd/system/$unit" -ef /dev/null ] || masked="$masked $unit"; done; echo "$masked"',
-  `if [ -e ${markerFile} ]; then cat ${markerFile}; fi`,
+  printMarker,
 ].join("; ");
 
 /**
