@@ -44,7 +44,8 @@ function casesOf(call: string): readonly Known[] {
 
 /** Managers pass these calls on to their leader, and report its silence as it comes: as a deadline, or as a lost connection. */
 const unled: Known = {
-  pattern: /deadline exceeded|context canceled|connection (error|refused)|transport|i\/o timeout|no route to host/i,
+  pattern:
+    /deadline exceeded|context canceled|connection (error|refused)|transport|i\/o timeout|no route to host|lost leader status/i,
   code: "swarm.no-leader",
   retryable: true,
   hint: (machine) =>

@@ -71,6 +71,7 @@ const answers = [
     'rpc error: code = Unavailable desc = connection error: desc = "transport: Error while dialing: dial tcp 10.0.0.1:2377: i/o timeout"',
     "swarm.no-leader",
   ],
+  ["POST /nodes/a/update", 500, "raft: failed to process the request: node lost leader status", "swarm.no-leader"],
   ["GET /info", 500, "context deadline exceeded", "engine.refused"],
   ["POST /swarm/init", 500, "something nobody has seen before", "engine.refused"],
 ] as const;
