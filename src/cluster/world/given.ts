@@ -41,7 +41,7 @@ export async function readGiven(
   const { spec, asked } = await readWith(text, words, { ...deps, env: own.env }).catch((error: unknown) => {
     throw withWayToForget(error, sets.length > 0 ? [] : own.sets);
   });
-  const differing = differences(kept, deps.env, asked);
+  const differing = [...differences(kept, deps.env, asked), ...lacking(kept)];
   for (const message of differing) deps.emit({ event: "note", at: deps.clock.now(), message });
   return { spec, given: givenOf([...kept.sets, ...sets], asked, own.env) };
 }
@@ -89,6 +89,16 @@ function givenOf(sets: readonly string[], asked: readonly string[], env: Reading
       ...fromEnv.filter((name) => isHidden(name, env[name])),
     ],
   };
+}
+
+/** Keys that were set to a credential itself, which is never stored. */
+function lacking({ hidden }: Given): readonly string[] {
+  return hidden
+    .filter((key) => key.includes("."))
+    .map(
+      (key) =>
+        `--set ${key} had a credential, which is not stored, so belt up undoes it; to keep it: belt up --set '${key}=\${VARIABLE}'`,
+    );
 }
 
 function differences({ env }: Given, now: Reading["env"], asked: readonly string[]): readonly string[] {
