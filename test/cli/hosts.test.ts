@@ -218,6 +218,7 @@ it.each([
   const seen = observed([{ ...aView("mg1"), role }], { nodes: undefined, trouble: { kind: "silent" } });
   const library = libraryOf(fakeCluster({ observe: async () => seen }));
   expect(await belt(["status"], { library })).toMatchObject({ code, stdout: expect.stringMatching(text) });
+  expect((await belt(["status", "--wait", "active=1"], { library })).stdout).toMatch(/^STATUS/); // no manager is asked
 });
 
 describe("belt up --accept-new", () => {

@@ -65,7 +65,8 @@ export const status: Verb = {
     ]);
     const health = swarmHealth(observed);
     const isUnformed = health.kind === "none" && hasIdleManagers(observed);
-    const line = isUnformed ? "swarm: not formed yet: belt up" : healthLine(health);
+    const told = isUnformed ? "swarm: not formed yet: belt up" : healthLine(health);
+    const line = asksSwarm(goals) ? told : undefined;
     if (context.globals.json)
       printJson(context, {
         cluster: cluster.name,
@@ -135,6 +136,11 @@ function parseGoals(words: readonly string[]): readonly Goal[] {
     });
 }
 
+/** A wait for machines alone asks no manager. */
+function asksSwarm(goals: readonly Goal[]): boolean {
+  return goals.length === 0 || goals.some((goal) => goal.status === "ready");
+}
+
 async function look(context: CliContext, cluster: Cluster, swarm = true): Promise<Observed> {
   return await cluster.observe({ swarm }, context.signal);
 }
@@ -154,9 +160,8 @@ async function waitFor(
 ): Promise<Observed> {
   const { clock } = context.io;
   const end = clock.elapsed() + wait.timeoutMs;
-  const needsSwarm = wait.goals.some((goal) => goal.status === "ready");
   for (;;) {
-    const observed = await look(context, cluster, needsSwarm);
+    const observed = await look(context, cluster, asksSwarm(wait.goals));
     const counts = countAll(observed);
     const unmet = wait.goals.filter((goal) => found(counts, goal) < goal.count);
     if (unmet.length === 0) return observed;
