@@ -148,11 +148,12 @@ async function putBack(context: LiveCluster, { speaker, node, view }: AtNode, si
 }
 
 async function offAndOn(
-  context: Returning & Pick<ClusterContext, "unlockKeys">,
+  context: Returning & Pick<ClusterContext, "lock" | "unlockKeys">,
   { machine }: PresentView,
   work: () => Promise<void>,
   signal: AbortSignal,
 ): Promise<Certified | undefined> {
+  await context.lock.assertHeld(); // while there is the connection that it may need
   await context.sessions.drop(machine);
   await work();
   const { engine, certified } = await reachAgain(context, machine, signal);

@@ -2,6 +2,7 @@ import type { Machine } from "../../providers/provider.ts";
 import { withDeadline } from "../../util/deadline.ts";
 import { askSwarm, type SwarmAnswer } from "../world/ask-swarm.ts";
 import type { SwarmChanger } from "../world/context.ts";
+import { type MachineView, machinesIn, type Observed } from "../world/observed.ts";
 
 /** How long a command waits for a manager before it continues without one: nobody can change a swarm that does not answer. */
 const deadlineMs = 5000;
@@ -26,4 +27,18 @@ export async function checkSwarmLock(
   });
   if (answer?.kind === "answered") await context.lock.meet(answer.by.engine, signal, answer.swarm);
   return answer;
+}
+
+/** Gives the lock in the swarm a manager that stays on, to renew and release it. If none does, the swarm is off, and keeps no lock. */
+export async function keepLockBeyond(
+  context: SwarmChanger,
+  targets: readonly MachineView[],
+  observed: Observed,
+  signal: AbortSignal,
+): Promise<void> {
+  if (!targets.some(({ name }) => name === observed.by)) return;
+  const staying = new Map(machinesIn(observed));
+  for (const { name } of targets) staying.delete(name);
+  if (staying.size === 0) context.lock.leaveSwarm();
+  else await checkSwarmLock(context, staying, signal);
 }

@@ -4,6 +4,7 @@ import { compressNames } from "../../util/ranges.ts";
 import { quoteCommand } from "../../util/shell.ts";
 import { enforce, judgeChange } from "../decide/guards.ts";
 import { type PresentView, pickViews } from "../decide/pick.ts";
+import { keepLockBeyond } from "../nodes/check-swarm-lock.ts";
 import { type Certified, noteCertificates, type Returning, reachAgain } from "../nodes/reach-again.ts";
 import { unlockAgain } from "../nodes/unlock.ts";
 import type { Outcome } from "../record/result.ts";
@@ -34,7 +35,10 @@ export async function changePower(
   const observed = await observe(context, action === "stop", signal);
   const targets = pickViews(names, observed.machines);
   await requirePower(context, action, targets);
-  if (action === "stop") enforce(judgeChange(action, targets, observed), acceptNoSpare);
+  if (action === "stop") {
+    enforce(judgeChange(action, targets, observed), acceptNoSpare);
+    await keepLockBeyond(context, targets, observed, signal);
+  }
   const tally = new Tally(context);
   const certified: Certified[] = [];
   await mapBounded(targets, maxPowerAtOnce, async (view) => {
@@ -74,9 +78,11 @@ export async function applyPower(
   if (action === "start" && machine.state.kind === "running")
     return { effect: "unchanged", detail: "is already running" };
   if (action === "stop" && stopped) return { effect: "unchanged", detail: "is already stopped" };
-  await context.sessions.drop(machine);
   const verb = action === "restart" && stopped ? "start" : action;
-  await context.journal.around("power", machine.name, () => power[verb](machine, signal));
+  await context.journal.around("power", machine.name, async () => {
+    await context.sessions.drop(machine); // only now: the lock in the swarm may have been taken over this connection
+    await power[verb](machine, signal);
+  });
   if (action === "stop") return { effect: "changed", detail: "stopped" };
   const { engine, certified } = await reachAgain(context, machine, signal);
   await unlockAgain(context, engine, signal).catch((error: unknown) => {

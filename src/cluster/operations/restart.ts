@@ -7,6 +7,7 @@ import { enforce, judgeChange, judgeManagers } from "../decide/guards.ts";
 import { cautious, flagsOf, type Leniency } from "../decide/leniency.ts";
 import { areAll, managersInOrder, type PresentView, pickAgain, pickViews } from "../decide/pick.ts";
 import { rollOrder } from "../decide/roll-order.ts";
+import { checkSwarmLock, keepLockBeyond } from "../nodes/check-swarm-lock.ts";
 import { guardVolumes } from "../nodes/data-guard.ts";
 import { endInterrupted, lookAtWork } from "../nodes/evacuate.ts";
 import { type Certified, noteCertificates } from "../nodes/reach-again.ts";
@@ -14,7 +15,7 @@ import { untilWell } from "../nodes/served.ts";
 import { spareTasks, untilBack } from "../nodes/spare-tasks.ts";
 import { managerNow } from "../nodes/speaker.ts";
 import type { Outcome } from "../record/result.ts";
-import { emit, type HostKeeper, type LiveCluster } from "../world/context.ts";
+import { emit, type HostKeeper, type LiveCluster, machinesByName } from "../world/context.ts";
 import { observe } from "../world/observe.ts";
 import { conclude } from "../world/outcome.ts";
 import { type PhaseResult, Tally } from "../world/tally.ts";
@@ -70,6 +71,8 @@ export async function restartMachines(
     if (!isDone) break;
     left.delete(view);
   }
+  // The connection that the lock in the swarm was taken over has ended: its release needs another.
+  if (whole) await checkSwarmLock(context, await machinesByName(context, signal), signal);
   await noteCertificates(context, certified, signal);
   const undone = new Set([...tally.failures.map(({ machine }) => machine), ...[...left].map(({ name }) => name)]);
   await context.journal.closeOpen(
@@ -90,6 +93,7 @@ async function judgeAgain(
   const observed = await observe(context, true, signal);
   const targets = pickAgain([view.machine], observed.machines);
   enforce(judgeManagers("restart", targets, observed), acceptNoSpare);
+  await keepLockBeyond(context, targets, observed, signal);
   return targets[0] ?? view;
 }
 

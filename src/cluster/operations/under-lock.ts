@@ -42,6 +42,20 @@ export type Work = (held: Held) => Promise<Outcome>;
 const mayEndRestore: ReadonlySet<string> = new Set(["restore", "down", "release"]);
 
 /**
+ * The commands that exist to take machines away, and rely on the quorum guard. If the manager that it has heard cannot take the lock,
+ * its verdict is out of date. Others go on without that lock, because they may be the repair.
+ */
+const takingAway: ReadonlySet<string> = new Set([
+  "stop",
+  "restart",
+  "resize",
+  "rm",
+  "scale",
+  "swarm demote",
+  "swarm leave",
+]);
+
+/**
  * Runs a command that changes the cluster under the lock. Records the current cluster file in the journal first, and emits a
  * final event even if the command is interrupted or fails.
  */
@@ -57,7 +71,7 @@ export async function underLock(
   await openKeys(context, command);
   const { username: user, hostname: host, typed } = context.deps;
   const claim = { command: `belt ${command}`, typed, after: context.journal.state.fence };
-  await using lock = await takeClusterLock(context.lock.place, claim, context.deps);
+  await using lock = await takeClusterLock(context.lock.place, claim, context.deps, takingAway.has(command));
   context.lock.hold(lock);
   const opened = context.journal.state.clusterId;
   await context.journal.reload(); // no other command writes while we hold the lock

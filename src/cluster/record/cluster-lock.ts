@@ -11,7 +11,7 @@ import {
   writeSwarmLock,
 } from "../../swarm/swarm-lock.ts";
 import { withDeadline } from "../../util/deadline.ts";
-import { BeltError, isBeltError } from "../../util/errors.ts";
+import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { randomHex } from "../../util/random.ts";
 import { hasEnded, heldBy } from "./lock.ts";
 import type { Claim, Lock, LockAsker, LockPlace } from "./store.ts";
@@ -20,6 +20,9 @@ import type { Claim, Lock, LockAsker, LockPlace } from "./store.ts";
 const renewEveryMs = 20_000;
 /** How long a release may take. An unreleased lock expires. */
 const releaseMs = 3000;
+
+/** The owners in this process that ended without reaching the swarm: the next command of a program need not wait for them. */
+const unreleased = new Set<string>();
 
 /** A cluster's lock: a file in its folder and, once a manager is known, a label in the swarm. */
 export interface ClusterLock extends Lock {
@@ -55,6 +58,11 @@ export class HeldLock {
     await this.#lock?.meet(manager, signal, swarm);
   }
 
+  /** See {@link Lock.assertHeld}. */
+  async assertHeld(): Promise<void> {
+    await this.#lock?.assertHeld();
+  }
+
   /** See {@link ClusterLock.leaveSwarm}. */
   leaveSwarm(): void {
     this.#lock?.leaveSwarm();
@@ -70,10 +78,17 @@ export class HeldLock {
  * Takes the lock where the cluster is remembered. The lock in the swarm follows with the first change (`assertHeld`), so that a command
  * that changes nothing writes nothing. It is a lease: no other command can take it while it is renewed in time. After a gap, such
  * as a laptop's sleep, the swarm is asked again before anything more is done.
+ *
+ * @param isStrict whether the first change fails with `guard.lock` if a manager that was met does not take the lock.
  */
-export async function takeClusterLock(place: LockPlace, claim: Claim, asker: SwarmAsker): Promise<ClusterLock> {
+export async function takeClusterLock(
+  place: LockPlace,
+  claim: Claim,
+  asker: SwarmAsker,
+  isStrict = false,
+): Promise<ClusterLock> {
   const local = await place.take(claim);
-  const swarm = new SwarmLease(local, asker);
+  const swarm = new SwarmLease(local, asker, isStrict);
   return {
     number: local.number,
     holder: local.holder,
@@ -104,14 +119,18 @@ class SwarmLease implements AsyncDisposable {
   #writing: Promise<void> | undefined;
   #renewedMs: number | undefined;
   #beating: Promise<void> | undefined;
+  /** Until the lock was written once. */
+  #isStrict: boolean;
 
-  constructor({ holder }: Lock, asker: SwarmAsker) {
+  constructor({ holder }: Lock, asker: SwarmAsker, isStrict: boolean) {
+    this.#isStrict = isStrict;
     this.#asker = asker;
     const { number: fence, typed: _, ...rest } = holder;
     this.#own = { owner: randomHex(8), fence, ...rest };
   }
 
-  readonly #isGone = (holder: SwarmHolder): Promise<boolean> => hasEnded(holder, this.#asker);
+  readonly #isGone = async (holder: SwarmHolder): Promise<boolean> =>
+    unreleased.has(holder.owner) || (await hasEnded(holder, this.#asker));
 
   async meet(manager: Engine, signal: AbortSignal, swarm?: SwarmObject): Promise<void> {
     const isFirst = this.#managers.size === 0;
@@ -156,7 +175,7 @@ class SwarmLease implements AsyncDisposable {
     const deadline = { ms: releaseMs, what: "the lock in the swarm was not released" };
     const { signal } = new AbortController();
     const release = (inner: AbortSignal) => this.#byAny((manager) => clearSwarmLock(manager, this.#own.owner, inner));
-    await withDeadline(deadline, this.#asker.clock, signal, release).catch(() => {}); // it expires
+    await withDeadline(deadline, this.#asker.clock, signal, release).catch(() => unreleased.add(this.#own.owner)); // it expires
   }
 
   /** Asks the managers one at a time, the most recent one first: older ones may no longer be managers. */
@@ -192,6 +211,7 @@ class SwarmLease implements AsyncDisposable {
       );
     }
     this.#renewedMs = beatMs;
+    this.#isStrict = false;
     this.#beating ??= this.#beat();
   }
 
@@ -212,6 +232,7 @@ class SwarmLease implements AsyncDisposable {
       return await this.#byAny((manager) => writeSwarmLock(manager, lock, this.#ended.signal));
     } catch (error) {
       if (isBeltError(error, "engine.conflict")) throw error;
+      if (this.#isStrict) throw this.#lostTo(notTaken(error));
       if (this.#renewedMs === undefined || beatMs - this.#renewedMs >= swarmLockExpiryMs) this.forget();
       return undefined;
     }
@@ -227,4 +248,11 @@ class SwarmLease implements AsyncDisposable {
       // the lock has ended
     }
   }
+}
+
+function notTaken(cause: unknown): BeltError {
+  return new BeltError("guard.lock", `cannot take the lock in the swarm: ${messageOf(cause)}`, {
+    hint: "A manager may have just failed. Check with: belt status. Then run the same command again.",
+    cause,
+  });
 }

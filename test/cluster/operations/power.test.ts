@@ -36,6 +36,35 @@ test.each<[string, string, (all: InWorld) => Promise<Outcome>]>([
   expect(await all.up()).toMatchObject({ kind: "unchanged" });
 });
 
+describe.each<[string, (all: InWorld, name: string) => Promise<Outcome>]>([
+  ["stop", (all, name) => power(all, "stop", name)],
+  [
+    "restart",
+    (all, name) => all.with(({ machines }) => machines.restart([name], { ...accepting, atOnce: true }, signal)),
+  ],
+])("belt %s", (verb, command) => {
+  test.each(["mg1", "mg2", "mg3"])("takes the lock in the swarm before %s goes off, and releases it", async (name) => {
+    await using all = await openInWorld(groupsOf("mg[1:3]", "node1"), { hasPower: true });
+    await all.up();
+    all.news();
+    const isLocked = (): boolean => JSON.stringify(all.world()).includes('"belt.lock"');
+    let wasLocked: boolean | undefined;
+    all.watch(() => {
+      if (all.news().some((line) => /^(stop|restart) /.test(line))) wasLocked ??= isLocked();
+    });
+    expect(await command(all, name)).toMatchObject({ kind: "done" });
+    const isLeaderless = verb === "stop" && name === "mg1"; // then the lock expires
+    expect([wasLocked, isLocked()]).toEqual([true, isLeaderless]);
+  });
+});
+
+test("belt restart of a whole cluster leaves no lock in its swarm", async () => {
+  await using all = await openInWorld(groupsOf("mg1", "node1"), { hasPower: true });
+  await all.up();
+  await all.with(({ machines }) => machines.restart(["mg1", "node1"], accepting, signal));
+  expect(JSON.stringify(all.world())).not.toContain("belt.lock");
+});
+
 describe("where operators connect to the engine", () => {
   const text = `firewall: { operators: [203.0.113.7/32] }
 ${groupsOf("mg[1:2]", "node1")}  third: { role: manager, machines: "mg3" }

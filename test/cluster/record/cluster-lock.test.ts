@@ -17,12 +17,13 @@ async function setting() {
   const swarm = new FakeSwarm("s1");
   const [mg1, mg2] = [new FakeEngine("mg1"), new FakeEngine("mg2")];
   for (const engine of [mg1, mg2]) engine.enter(swarm, "manager");
-  const take = (operator: string, command = "belt up"): Promise<ClusterLock> => {
+  const take = (operator: string, command = "belt up", isStrict = false): Promise<ClusterLock> => {
     const deps = testDependencies(space.path, { clock, username: operator, hostname: `${operator}-host` });
     return takeClusterLock(
       folderStore.lock(path.join(space.path, operator, "lock"), deps),
       { command, after: 0 },
       deps,
+      isStrict,
     );
   };
   return { clock, swarm, mg1, mg2, take, [Symbol.asyncDispose]: () => space[Symbol.asyncDispose]() };
@@ -187,6 +188,29 @@ describe("the lock in the swarm", () => {
     expect(ann.lost).toMatchObject({ aborted: true, reason: { code: "guard.lock" } });
     await expect(ann.assertHeld()).rejects.toMatchObject({ code: "guard.lock" });
     expect(label(all.swarm)).toBeUndefined();
+  });
+
+  it("ends a strict command whose manager does not take it", async () => {
+    await using all = await setting();
+    await using lock = await all.take("ann", "belt stop", true);
+    await lock.meet(all.mg1, signal);
+    all.mg1.next.set("swarm.inspect", [new Error("cut off")]);
+    await expect(lock.assertHeld()).rejects.toMatchObject({ code: "guard.lock" });
+    expect(lock.lost.aborted).toBe(true);
+  });
+
+  it("that could not be released does not keep out the next command of the same program", async () => {
+    await using all = await setting();
+    const first = await all.take("ann");
+    await first.meet(all.mg1, signal);
+    await first.assertHeld();
+    all.mg1.next.set("swarm.inspect", [new Error("cut off")]);
+    await first[Symbol.asyncDispose]();
+    expect(label(all.swarm)).toMatchObject({ fence: 1 });
+    await using next = await all.take("ann");
+    await next.meet(all.mg2, signal);
+    await next.assertHeld();
+    expect(label(all.swarm)).toMatchObject({ fence: 2 });
   });
 
   it("does not stand in the way of a swarm whose manager does not answer any more", async () => {

@@ -58,7 +58,7 @@ async function answer(folder: string, name: string, request: DaemonRequest): Pro
       throw new Refused(500, "rpc error: code = Unknown desc = update out of sequence");
     return {};
   }
-  const isLabel = path === "/swarm/update" && (world.hasSwarmLabels || marksRebuild(request));
+  const isLabel = path === "/swarm/update" && (world.hasSwarmLabels || marksRebuild(request) || !isSparedLock(request));
   const done = isLabel ? await relabel(engine, request) : await change(engine, request);
   keep(folder, { engine, swarms, name }, done);
   return { body: done.body };
@@ -71,6 +71,12 @@ function isAlone({ path, body }: DaemonRequest): boolean {
 
 function marksRebuild({ body }: DaemonRequest): boolean {
   return rebuiltLabel in Object(Reflect.get(Object(body), "Labels"));
+}
+
+/** Whether it is the lock of a command that tests run very often, and that goes on without it. */
+function isSparedLock({ body }: DaemonRequest): boolean {
+  const lock = Reflect.get(Object(Reflect.get(Object(body), "Labels")), "belt.lock");
+  return /"command":"belt (up|down|recover|restore)"/.test(String(lock));
 }
 
 function mustBeLed(world: World, { member }: FakeEngine): void {

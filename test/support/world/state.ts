@@ -118,7 +118,7 @@ export interface World {
   readonly ledger: readonly string[];
   /** Every call that only looked, by its kind. */
   readonly looks: Readonly<Record<string, number>>;
-  /** Whether swarms let their own labels be changed. Otherwise belt's lock is only in its folder, which saves many calls. */
+  /** Whether swarms take the lock of every command. Otherwise that of the most common ones is only in the folder, which saves calls. */
   readonly hasSwarmLabels?: boolean;
 }
 
