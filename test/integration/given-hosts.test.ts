@@ -129,7 +129,7 @@ describe("hosts that exist already", () => {
     const asked = logs.flatMap(commandsIn).filter((command) => command !== "cat /var/log/commands");
     expect(asked.length).toBeGreaterThan(0);
     const onlyReads =
-      /^(true|docker .* system dial-stdio|sh -s --|sh -c .*SSH_CONNECTION.*|sh -c 'if \[ -e (\S+) \]; then cat \2; fi')$/;
+      /^(true|docker .* system dial-stdio|sh -s --|sh -c .*SSH_CONNECTION.*|sh -c 'if \[ -r (\S+) \]; then cat \2; elif \[ -e \2 \] \|\| \{ \[ -d (\S+) \] && \[ ! -x \3 \]; \}; then sudo -n -- cat \2; fi')$/;
     expect(asked.filter((command) => !onlyReads.test(command))).toEqual([]);
     const after = [await called("alpha"), await called("beta")];
     const calls = after.flatMap((made, index) => made.slice(before[index]?.length ?? 0));
