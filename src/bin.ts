@@ -48,28 +48,36 @@ function keepCompiled(folder: string): void {
   // V8 refuses what another version of it made, or one with other options.
   const options = [process.env["NODE_OPTIONS"]].concat(process.execArgv).join("");
   const made = `${process.version}-${process.arch}-${options.replace(/[^\w.-]+/g, "_").slice(0, 100)}`;
-  // V8 runs whatever it is given, so each file ends with its checksum.
-  const sumOf = (compiled: Buffer): Buffer =>
-    Buffer.from(builtin("node:zlib").crc32(compiled).toString(16).padStart(8, "0"));
-  const read = (kept: string): Buffer | undefined => {
+  // V8 runs whatever it is given, if only the source has the same length: each file ends with a checksum of both.
+  const sumOf = (compiled: Buffer, source: Buffer): Buffer => {
+    const { crc32 } = builtin("node:zlib");
+    return Buffer.from(crc32(compiled, crc32(source)).toString(16).padStart(8, "0"));
+  };
+  const read = (kept: string, source: Buffer): Buffer | undefined => {
     try {
       const file = fs.readFileSync(kept);
       const compiled = file.subarray(0, -8);
-      return sumOf(compiled).equals(file.subarray(-8)) ? compiled : undefined;
+      return sumOf(compiled, source).equals(file.subarray(-8)) ? compiled : undefined;
     } catch {
       return undefined;
     }
   };
-  const loaded: { kept: string; script: import("node:vm").Script; size: number }[] = [];
+  const loaded: { kept: string; source: Buffer; script: import("node:vm").Script; size: number }[] = [];
   extensions[".js"] = (module, file) => {
     if (path.dirname(file) !== own) return others(module, file);
     const kept = path.join(folder, `${made}-${path.basename(file)}`);
-    const cachedData = read(kept);
-    const code = `(function (exports, require, module, __filename, __dirname) {${fs.readFileSync(file, "latin1")}\n})`;
+    const source = fs.readFileSync(file);
+    const cachedData = read(kept, source);
+    const code = `(function (exports, require, module, __filename, __dirname) {${source.toString("latin1")}\n})`;
     const importing = { importModuleDynamically: vm.constants.USE_MAIN_CONTEXT_DEFAULT_LOADER };
     const script = new vm.Script(code, { filename: file, ...importing, ...(cachedData ? { cachedData } : {}) });
-    loaded.push({ kept, script, size: cachedData && !script.cachedDataRejected ? cachedData.length : 0 });
+    loaded.push({ kept, source, script, size: cachedData && !script.cachedDataRejected ? cachedData.length : 0 });
     script.runInThisContext()(module.exports, module.require.bind(module), module, file, own);
+  };
+  // Node.js warns of that loader when a third-party provider is imported, which is not the user's concern.
+  const { emitWarning } = process;
+  process.emitWarning = (...warning: unknown[]): void => {
+    if (!String(warning[0]).includes("USE_MAIN_CONTEXT_DEFAULT_LOADER")) Reflect.apply(emitWarning, process, warning);
   };
   const write = (): void => {
     const [first] = loaded;
@@ -82,10 +90,10 @@ function keepCompiled(folder: string): void {
       if (fs.statSync(file).mtimeMs < Date.now() - 90 * 24 * 3_600_000) fs.rmSync(file, { recursive: true });
     }
     const next = path.join(folder, `${process.pid}.next`);
-    for (const { kept, script, size } of loaded) {
+    for (const { kept, source, script, size } of loaded) {
       const compiled = script.createCachedData();
       if (compiled.length <= size) continue; // V8 has dropped functions that did not run for long
-      fs.writeFileSync(next, Buffer.concat([compiled, sumOf(compiled)]), { mode: 0o600 });
+      fs.writeFileSync(next, Buffer.concat([compiled, sumOf(compiled, source)]), { mode: 0o600 });
       fs.renameSync(next, kept);
     }
     fs.writeFileSync(ran, "");

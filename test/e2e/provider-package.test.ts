@@ -74,6 +74,7 @@ describe("in a project with the package, belt", () => {
     try {
       const first = await belt("plan", "--trust-provider", "incus");
       expect(first.stderr).toContain("Trusting the provider incus as it is now");
+      expect(first.stderr).not.toContain("Warning");
       expect(first).toMatchObject({ code: 0, stdout: expect.stringContaining("3 to create") });
       expect(await belt("plan")).toMatchObject({ code: 0, stdout: first.stdout });
       expect((await belt("provider", "ls")).stdout).toMatch(/^incus .* yes +Virtual machines of Incus$/m);
