@@ -74,11 +74,7 @@ function keepCompiled(folder: string): void {
     loaded.push({ kept, source, script, size: cachedData && !script.cachedDataRejected ? cachedData.length : 0 });
     script.runInThisContext()(module.exports, module.require.bind(module), module, file, own);
   };
-  // Node.js warns of that loader when a third-party provider is imported, which is not the user's concern.
-  const { emitWarning } = process;
-  process.emitWarning = (...warning: unknown[]): void => {
-    if (!String(warning[0]).includes("USE_MAIN_CONTEXT_DEFAULT_LOADER")) Reflect.apply(emitWarning, process, warning);
-  };
+  hideLoaderWarning();
   const write = (): void => {
     const [first] = loaded;
     if (!first) return; // the sources, or a single executable, which has its own
@@ -105,6 +101,14 @@ function keepCompiled(folder: string): void {
       fs.rmSync(path.join(folder, `${process.pid}.next`), { force: true }); // the disk may be full
     }
   });
+}
+
+/** Node.js calls the loader of kept code experimental when a third-party provider is imported, which is not the user's concern. */
+function hideLoaderWarning(): void {
+  const { emitWarning } = process;
+  process.emitWarning = (...warning: unknown[]): void => {
+    if (!String(warning[0]).includes("USE_MAIN_CONTEXT_DEFAULT_LOADER")) Reflect.apply(emitWarning, process, warning);
+  };
 }
 
 process.exitCode = 1; // until the command itself has ended

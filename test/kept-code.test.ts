@@ -1,4 +1,5 @@
-import { readdir, readFile, stat, writeFile } from "node:fs/promises";
+import { execFileSync } from "node:child_process";
+import { cp, readdir, readFile, stat, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { beforeEach, expect, it, onTestFinished } from "vitest";
 import { startBelt } from "./support/rig.ts";
@@ -57,4 +58,16 @@ it.each<[what: string, damage: (code: Buffer) => Uint8Array]>([
   for (const [name, [size]] of Object.entries(whole)) expect(again[name]?.[0], name).toBeGreaterThan(0.9 * size);
   expect(await belt("template", "ls")).toMatchObject({ code: 0, stdout });
   expect(await kept()).toEqual(again);
+});
+
+it("compiled code is not run for another file of the same name and length, as after an update", async () => {
+  const copy = path.join(home, "dist");
+  const filter = (file: string): boolean => /^(dist$|bin\.js|package\.json|start-|rolldown-)/.test(path.basename(file));
+  await cp(path.resolve(import.meta.dirname, "../dist"), copy, { recursive: true, filter });
+  const help = (): string =>
+    String(execFileSync(process.execPath, [path.join(copy, "bin.js"), "--help"], { env: { HOME: home } }));
+  expect(help()).toContain("Start with");
+  const start = path.join(copy, (await readdir(copy)).find((name) => name.startsWith("start-")) ?? "");
+  await writeFile(start, (await readFile(start, "utf8")).replaceAll("Start with", "Begin with"));
+  expect(help()).toContain("Begin with");
 });
