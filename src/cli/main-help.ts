@@ -1,5 +1,5 @@
 import { globalOptions, hostOption, logOptions, trustFolderOption, trustOption } from "./globals.ts";
-import { families, headings, membersOf, program, topWords } from "./program.ts";
+import { type Entry, families, headings, membersOf, program, topWords } from "./program.ts";
 import { explainedTerm, helpWidth, wrapText } from "./wrap.ts";
 
 /**
@@ -9,8 +9,11 @@ import { explainedTerm, helpWidth, wrapText } from "./wrap.ts";
  */
 export function mainHelp(columns: number | undefined): string {
   const width = helpWidth(columns);
+  const topics = topWords().flatMap((word) => topicOf(word) ?? []);
   const sections = headings.map((heading) => {
-    const rows = topWords().flatMap((word) => rowOf(word, heading));
+    const rows = topics
+      .filter((topic) => topic.heading === heading)
+      .map(({ name, summary }) => [name, summary] as const);
     return `${heading}:\n${listed(rows, width)}`;
   });
   const options = [...globalOptions, trustOption, trustFolderOption, ...logOptions, hostOption];
@@ -54,12 +57,10 @@ export function familyHelp(family: string, columns: number | undefined): string 
   ].join("\n");
 }
 
-function rowOf(word: string, heading: string): readonly (readonly [string, string])[] {
+/** The command or the family that a word after `belt` names. */
+function topicOf(word: string): Pick<Entry, "name" | "heading" | "summary"> | undefined {
   const family = Object.hasOwn(families, word) ? families[word] : undefined;
-  if (family) return family.heading === heading ? [[`${word} ...`, family.summary]] : [];
-  return program
-    .filter((entry) => entry.name === word && entry.heading === heading)
-    .map((entry) => [entry.name, entry.summary] as const);
+  return family ? { ...family, name: `${word} ...` } : program.find(({ name }) => name === word);
 }
 
 /** Terms with what they mean; in lines of any length, unless there is a limit. */
