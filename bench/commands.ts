@@ -1,3 +1,4 @@
+import { earlier, titleOf } from "./support/builds.ts";
 import { localFile, openBench, type Size, sizes } from "./support/cluster.ts";
 import { type Cost, measure, median } from "./support/measure.ts";
 import { untilQuiet } from "./support/quiet.ts";
@@ -16,9 +17,17 @@ async function timeOn(size: Size): Promise<Report> {
   await using bench = await openBench();
   await bench.write("cluster.yml", localFile(size));
   await bench.belt("up", "--yes");
+  await using other = earlier && (await openBench(earlier));
+  await other?.write("cluster.yml", localFile(size, "bench-before"));
+  await other?.belt("up", "--yes");
   await bench.write("ssh_config", (await bench.belt("ssh-config")).stdout);
   const runs = [
-    ...commands.map((words) => ({ command: `belt ${words[0]}`, run: () => bench.belt(...words) })),
+    ...commands.flatMap((words) =>
+      (other ? [bench, other] : [bench]).map((one) => ({
+        command: titleOf(one.build, `belt ${words[0]}`),
+        run: () => one.belt(...words),
+      })),
+    ),
     { command: peer.join(" "), run: () => measure(["ssh", "-F", "ssh_config", ...peer.slice(1)], bench.folder) },
   ];
   const busyBeforePercent = await untilQuiet();

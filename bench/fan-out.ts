@@ -1,6 +1,7 @@
 import path from "node:path";
+import { builds, earlier, titleOf } from "./support/builds.ts";
 import { type Bench, names, openBench } from "./support/cluster.ts";
-import { belt, type Cost, measure, median } from "./support/measure.ts";
+import { type Cost, measure, median } from "./support/measure.ts";
 import { peakMemory } from "./support/memory.ts";
 import { untilQuiet } from "./support/quiet.ts";
 import type { Report } from "./support/report.ts";
@@ -18,7 +19,7 @@ interface Tool {
 
 /** `true` on many machines: belt beside pdsh, clush and parallel-ssh, all with curve25519, in turns. */
 export async function* benchFanOut(): AsyncIterable<Report> {
-  await using bench = await openBench();
+  await using bench = await openBench(earlier); // the newer build reads what the older one wrote
   await bench.belt("cluster", "new", "--driver", "local", cluster);
   await bench.belt("cluster", "update", "image=debian-13");
   let made = 0;
@@ -39,7 +40,10 @@ async function toolsOn(bench: Bench, machines: number): Promise<readonly Tool[]>
   const options = `-F ${path.join(bench.folder, "ssh_config")}`;
   const [width, all] = [String(machines), list.join(",")];
   return [
-    { name: "belt", argv: [...belt, "ssh", `node[1:${machines}]`, "--", "true"] },
+    ...builds.map((build) => ({
+      name: titleOf(build, "belt"),
+      argv: [...build.argv, "ssh", `node[1:${machines}]`, "--", "true"],
+    })),
     {
       name: "pdsh",
       argv: ["env", `PDSH_SSH_ARGS_APPEND=${options}`, "pdsh", "-S", "-R", "ssh", "-f", width, "-w", all, "true"],

@@ -1,14 +1,15 @@
 import { existsSync, statSync } from "node:fs";
 import path from "node:path";
-import { belt, measure, median } from "./support/measure.ts";
+import { builds, titleOf } from "./support/builds.ts";
+import { measure, median } from "./support/measure.ts";
 import { untilQuiet } from "./support/quiet.ts";
 import type { Report } from "./support/report.ts";
 
-const rounds = 10;
+const rounds = 50;
 const binary = path.resolve(import.meta.dirname, `../release/out/belt-${process.platform}-${process.arch}`);
 const programs = [
   { name: "node -e 0", argv: [process.execPath, "-e", "0"] },
-  { name: "belt --help", argv: [...belt, "--help"] },
+  ...builds.map((build) => ({ name: titleOf(build, "belt --help"), argv: [...build.argv, "--help"] })),
   ...(existsSync(binary)
     ? [
         {

@@ -1,5 +1,6 @@
 import { chmod } from "node:fs/promises";
 import path from "node:path";
+import { type Build, builds, titleOf } from "./support/builds.ts";
 import { type Bench, names, openBench } from "./support/cluster.ts";
 import { type Cost, measure, median } from "./support/measure.ts";
 import { untilQuiet } from "./support/quiet.ts";
@@ -29,7 +30,7 @@ export async function* benchHosts(): AsyncIterable<Report> {
   let busyBeforePercent = 0;
   for (const { hosts, api } of cases) {
     await using made = await openBench();
-    const ours: Runs[] = [];
+    const ours = new Map(builds.map((build): [Build, Runs[]] => [build, []]));
     const theirs: number[] = [];
     const all = ["mg1", ...names("node", hosts - 1)];
     await made.belt("cluster", "new", "--driver", "local", "bench-hosts");
@@ -37,16 +38,16 @@ export async function* benchHosts(): AsyncIterable<Report> {
     await made.belt("ssh", ...all, "--", "systemctl enable --now docker");
     await made.write("ssh_config", (await made.belt("ssh-config")).stdout);
     for (let round = 0; round < rounds; round += 1) {
-      busyBeforePercent = Math.max(busyBeforePercent, await untilQuiet());
-      ours.push(await timeBelt(made, hosts, api));
+      for (const [build, runs] of ours) {
+        busyBeforePercent = Math.max(busyBeforePercent, await untilQuiet());
+        runs.push(await timeBelt(build, made, hosts, api));
+      }
       busyBeforePercent = Math.max(busyBeforePercent, await untilQuiet());
       theirs.push((await measure([peer, "ssh_config", ...all], made.folder)).wallMs);
       await made.belt("ssh", ...all, "--", "docker swarm leave --force");
     }
-    const [wallMs, peerMs] = [median(ours.map(({ first }) => first.wallMs)), median(theirs)];
-    const againMs = median(ours.map(({ again }) => again.wallMs));
-    const againCpuMs = median(ours.map(({ again }) => again.cpuMs));
-    rows.push({ hosts: String(hosts), api, wallMs, peerMs, ratio: wallMs / peerMs, againMs, againCpuMs });
+    for (const [build, runs] of ours)
+      rows.push({ hosts: titleOf(build, String(hosts)), api, ...timesOf(runs, theirs) });
   }
   yield {
     ...{ version: 1, benchmark: "hosts", busyBeforePercent },
@@ -63,12 +64,19 @@ export async function* benchHosts(): AsyncIterable<Report> {
   };
 }
 
+function timesOf(ours: readonly Runs[], theirs: readonly number[]): Row {
+  const [wallMs, peerMs] = [median(ours.map(({ first }) => first.wallMs)), median(theirs)];
+  const againMs = median(ours.map(({ again }) => again.wallMs));
+  const againCpuMs = median(ours.map(({ again }) => again.cpuMs));
+  return { wallMs, peerMs, ratio: wallMs / peerMs, againMs, againCpuMs };
+}
+
 /** The provider ssh asks the operator's own `ssh`, which finds the hosts in the configuration that belt wrote for them. */
-async function timeBelt(made: Bench, hosts: number, api: string): Promise<Runs> {
+async function timeBelt(build: Build, made: Bench, hosts: number, api: string): Promise<Runs> {
   const config = path.join(made.folder, "ssh_config");
   await made.write("ssh", `#!/bin/sh\nexec /usr/bin/ssh -F ${config} "$@"\n`);
   await chmod(path.join(made.folder, "ssh"), 0o755);
-  await using bench = await openBench({ PATH: `${made.folder}:${process.env["PATH"]}` });
+  await using bench = await openBench(build, { PATH: `${made.folder}:${process.env["PATH"]}` });
   await bench.write(
     "cluster.yml",
     `version: 1

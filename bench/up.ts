@@ -1,5 +1,6 @@
 import { readFile } from "node:fs/promises";
 import path from "node:path";
+import { type Build, builds, titleOf } from "./support/builds.ts";
 import { localFile, names, openBench, type Size, sizes } from "./support/cluster.ts";
 import { measure, median } from "./support/measure.ts";
 import { untilQuiet } from "./support/quiet.ts";
@@ -20,15 +21,18 @@ export async function* benchUp(): AsyncIterable<Report> {
   const rows: Row[] = [];
   let busyBeforePercent = 0;
   for (const size of sizes) {
-    const ours: UpTimes[] = [];
+    const ours = new Map(builds.map((build): [Build, UpTimes[]] => [build, []]));
     const theirs: number[] = [];
     for (let round = 0; round < rounds; round += 1) {
-      busyBeforePercent = Math.max(busyBeforePercent, await untilQuiet());
-      ours.push(await timeBelt(size));
+      for (const [build, runs] of ours) {
+        busyBeforePercent = Math.max(busyBeforePercent, await untilQuiet());
+        runs.push(await timeBelt(build, size));
+      }
       busyBeforePercent = Math.max(busyBeforePercent, await untilQuiet());
       theirs.push(await timePeer(size));
     }
-    rows.push(rowOf(size, ours, theirs));
+    for (const [build, runs] of ours)
+      rows.push(rowOf(titleOf(build, `${size.managers}+${size.workers}`), runs, theirs));
   }
   yield {
     ...{ version: 1, benchmark: "up", busyBeforePercent },
@@ -44,11 +48,11 @@ export async function* benchUp(): AsyncIterable<Report> {
   };
 }
 
-function rowOf({ managers, workers }: Size, ours: readonly UpTimes[], theirs: readonly number[]): Row {
+function rowOf(size: string, ours: readonly UpTimes[], theirs: readonly number[]): Row {
   const wallMs = median(ours.map((run) => run.wallMs));
   const peerMs = median(theirs);
   return {
-    size: `${managers}+${workers}`,
+    size,
     wallMs,
     slowestMs: median(ours.map((run) => run.slowestMs)),
     pathRatio: median(ours.map((run) => run.wallMs / run.slowestMs)),
@@ -57,8 +61,8 @@ function rowOf({ managers, workers }: Size, ours: readonly UpTimes[], theirs: re
   };
 }
 
-async function timeBelt(size: Size): Promise<UpTimes> {
-  await using bench = await openBench();
+async function timeBelt(build: Build, size: Size): Promise<UpTimes> {
+  await using bench = await openBench(build);
   await bench.write("cluster.yml", localFile(size));
   const { wallMs } = await bench.belt("up", "--yes", "--trace", "trace.json");
   return { wallMs, slowestMs: await slowestPath(path.join(bench.folder, "trace.json")) };

@@ -1,24 +1,27 @@
 import { mkdir, mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import path from "node:path";
-import { belt, type Cost, measure } from "./measure.ts";
+import { type Build, current } from "./builds.ts";
+import { type Cost, measure } from "./measure.ts";
 
 /** A folder of its own, and belt there. Disposing takes down every cluster that was made in it. */
 export interface Bench extends AsyncDisposable {
   readonly folder: string;
+  readonly build: Build;
   /** Runs belt. Rejects if it fails. */
   belt(...words: readonly string[]): Promise<Cost>;
   write(file: string, text: string): Promise<void>;
 }
 
-/** Opens a bench, where belt also gets `env`. */
-export async function openBench(env: Readonly<Record<string, string>> = {}): Promise<Bench> {
+/** Opens a bench, where this build of belt runs, and also gets `env`. */
+export async function openBench(build = current, env: Readonly<Record<string, string>> = {}): Promise<Bench> {
   const folder = await mkdtemp(path.join(tmpdir(), "belt-bench-"));
   const home = path.join(folder, ".belt");
   await mkdir(home);
-  const run = (...words: readonly string[]): Promise<Cost> => measure([...belt, ...words], folder, env);
+  const run = (...words: readonly string[]): Promise<Cost> => measure([...build.argv, ...words], folder, env);
   return {
     folder,
+    build,
     belt: run,
     write: (file, text) => writeFile(path.join(folder, file), text),
     [Symbol.asyncDispose]: async () => {
@@ -42,9 +45,9 @@ export const sizes: readonly Size[] = [
 ];
 
 /** The cluster file for local machines. */
-export function localFile({ managers, workers }: Size): string {
+export function localFile({ managers, workers }: Size, name = "bench"): string {
   return `version: 1
-name: bench
+name: ${name}
 provider: local
 groups:
   managers: { role: manager, machines: "mg[1:${managers}]" }

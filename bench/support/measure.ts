@@ -1,6 +1,5 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import path from "node:path";
 
 /** What one run of a program cost, with all its children. */
 export interface Cost {
@@ -9,13 +8,6 @@ export interface Cost {
   /** User and system time of the program and of all children that it waited for. */
   readonly cpuMs: number;
 }
-
-const other = process.env["BELT_BINARY"];
-
-/** The program under test: `BELT_BINARY`, or what `npm run build` has made, as `./belt` of a checkout starts it. */
-export const belt: readonly string[] = other
-  ? [path.resolve(other)]
-  : [process.execPath, "--min-semi-space-size=16", path.resolve(import.meta.dirname, "../../dist/bin.js")];
 
 /** Runs a program to its end and counts what it cost. CPU time is counted by GNU time(1), in steps of 10 ms. Rejects if the program fails. */
 export async function measure(
