@@ -65,6 +65,7 @@ export async function otherHolder({ holder }: SwarmLockState, asker: Asker): Pro
 /** The result of an attempt to write the lock; `lost` names the command that holds it or was faster. */
 export type SwarmLockTry =
   | { readonly kind: "written" }
+  | { readonly kind: "outdated" }
   | { readonly kind: "lost"; readonly to: SwarmHolder | undefined };
 
 /** What to write. A renewal must find its own lock: if that is gone, someone else may have held the lock in between. */
@@ -72,6 +73,8 @@ export interface SwarmLockWrite {
   readonly holder: SwarmHolder;
   readonly isRenewal: boolean;
   readonly isGone: Asker["isGone"];
+  /** If the cluster object no longer has this version, the result is `outdated`: each command that takes the lock changes it. */
+  readonly version?: number | undefined;
 }
 
 /**
@@ -80,7 +83,7 @@ export interface SwarmLockWrite {
  */
 export async function writeSwarmLock(
   manager: Speaker,
-  { holder, isRenewal, isGone }: SwarmLockWrite,
+  { holder, isRenewal, isGone, version }: SwarmLockWrite,
   signal: AbortSignal,
 ): Promise<SwarmLockTry> {
   return await despiteConflicts(async () => {
@@ -88,6 +91,7 @@ export async function writeSwarmLock(
     const other = await otherHolder(state, { owner: holder.owner, nowMs: holder.beatMs, isGone });
     if (other || (isRenewal && state.holder?.owner !== holder.owner)) return { kind: "lost", to: state.holder };
     const isOwn = state.holder?.owner === holder.owner;
+    if (!isOwn && version !== undefined && state.swarm.version !== version) return { kind: "outdated" };
     const fence = isOwn ? holder.fence : Math.max(holder.fence, (state.holder?.fence ?? 0) + 1);
     const pause = isOwn ? state.holder?.pause : undefined;
     const labels = { ...state.swarm.labels, [lockLabel]: JSON.stringify({ ...holder, fence, pause }) };

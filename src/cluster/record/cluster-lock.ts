@@ -79,7 +79,8 @@ export class HeldLock {
  * that changes nothing writes nothing. It is a lease: no other command can take it while it is renewed in time. After a gap, such
  * as a laptop's sleep, the swarm is asked again before anything more is done.
  *
- * @param isStrict whether the first change fails with `guard.lock` if a manager that was met does not take the lock.
+ * @param isStrict whether the first change fails with `guard.lock` if a manager that was met does not take the lock, or if
+ *   another command may have held it since.
  */
 export async function takeClusterLock(
   place: LockPlace,
@@ -121,6 +122,8 @@ class SwarmLease implements AsyncDisposable {
   #beating: Promise<void> | undefined;
   /** Until the lock was written once. */
   #isStrict: boolean;
+  /** The version of the swarm's cluster object when this command first looked. */
+  #seenVersion: number | undefined;
 
   constructor({ holder }: Lock, asker: SwarmAsker, isStrict: boolean) {
     this.#isStrict = isStrict;
@@ -139,7 +142,9 @@ class SwarmLease implements AsyncDisposable {
     if (!isFirst) return;
     const asker = { owner: this.#own.owner, nowMs: this.#asker.clock.now(), isGone: this.#isGone };
     const read = () => throughElection(this.#asker.clock, signal, () => readSwarmLock(manager, signal));
-    const other = await otherHolder(swarm ? lockIn(swarm) : await read(), asker);
+    const state = swarm ? lockIn(swarm) : await read();
+    this.#seenVersion = state.swarm.version;
+    const other = await otherHolder(state, asker);
     if (other) throw heldBy(other);
   }
 
@@ -201,6 +206,7 @@ class SwarmLease implements AsyncDisposable {
     const beatMs = this.#asker.clock.now();
     const tried = await this.#tryToWrite(beatMs);
     if (!tried) return;
+    if (tried.kind === "outdated") throw this.#lostTo(changedMeanwhile());
     if (tried.kind === "lost") {
       if (this.#renewedMs === undefined && tried.to) throw this.#lostTo(heldBy(tried.to));
       const now = tried.to ? `\`${tried.to.command}\` of ${tried.to.user} on ${tried.to.host} has it` : "it is gone";
@@ -227,7 +233,8 @@ class SwarmLease implements AsyncDisposable {
    */
   async #tryToWrite(beatMs: number): Promise<SwarmLockTry | undefined> {
     const isRenewal = this.#renewedMs !== undefined;
-    const lock = { holder: { ...this.#own, beatMs }, isRenewal, isGone: this.#isGone };
+    const version = this.#isStrict ? this.#seenVersion : undefined;
+    const lock = { holder: { ...this.#own, beatMs }, isRenewal, version, isGone: this.#isGone };
     try {
       return await this.#byAny((manager) => writeSwarmLock(manager, lock, this.#ended.signal));
     } catch (error) {
@@ -248,6 +255,16 @@ class SwarmLease implements AsyncDisposable {
       // the lock has ended
     }
   }
+}
+
+function changedMeanwhile(): BeltError {
+  return new BeltError(
+    "guard.lock",
+    "the swarm has changed since this command looked at it; nothing was changed here",
+    {
+      hint: "Another operator may have just run a command. Check with: belt status. Then run the same command again.",
+    },
+  );
 }
 
 function notTaken(cause: unknown): BeltError {

@@ -199,6 +199,19 @@ describe("the lock in the swarm", () => {
     expect(lock.lost.aborted).toBe(true);
   });
 
+  it("ends a strict command if another one came and went since it looked", async () => {
+    await using all = await setting();
+    await using ann = await all.take("ann", "belt stop", true);
+    await ann.meet(all.mg1, signal);
+    const bob = await all.take("bob", "belt stop", true);
+    await bob.meet(all.mg2, signal);
+    await bob.assertHeld();
+    await bob[Symbol.asyncDispose]();
+    await expect(ann.assertHeld()).rejects.toThrow("the swarm has changed since this command looked at it");
+    expect(ann.lost.aborted).toBe(true);
+    expect(label(all.swarm)).toBeUndefined();
+  });
+
   it("that could not be released does not keep out the next command of the same program", async () => {
     await using all = await setting();
     const first = await all.take("ann");
