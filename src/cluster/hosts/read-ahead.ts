@@ -1,6 +1,7 @@
 import type { Connection, ExecResult } from "../../ssh/connection.ts";
 import { writeFile } from "../../ssh/write-file.ts";
 import type { LocalSwarm } from "../../swarm/engine.ts";
+import { engineState, shareEngineState } from "./steps/engine-state.ts";
 import type { HostFacts } from "./steps/facts.ts";
 import { type Script, scriptSource } from "./steps/script.ts";
 
@@ -63,9 +64,16 @@ export function readingAhead(
   return { connection: withExec(connection, exec), answers, forget: () => known.clear() };
 }
 
-/** Scripts as one. Each runs in a shell of its own, so that none can disturb another. */
+/**
+ * Scripts as one. Each runs in a shell of its own, so that none can disturb another. What each prints is sent at once: each line alone
+ * would be a packet.
+ */
 function together(sources: readonly string[]): string {
-  return sources.map((source) => `(\n${source})\nprintf '\\n${boundary}%s\\n' $?\n`).join("");
+  const isShared = sources.filter((source) => source.includes(engineState)).length > 1;
+  const parts = sources.map(
+    (source) => `part() {\n${source}}\nout=$(part)\nprintf '%s\\n${boundary}%s\\n' "$out" $?\n`,
+  );
+  return [isShared ? `${shareEngineState}\n` : "", ...parts].join("");
 }
 
 /** The answer of each script, in order; what went to stderr counts for all of them. */

@@ -1,4 +1,5 @@
 import { quoteWord } from "../../../util/shell.ts";
+import { engineState } from "./engine-state.ts";
 import type { SwarmPlace } from "./facts.ts";
 import { base64, contentFunction, stageFunctions, writeLines } from "./file-scripts.ts";
 import {
@@ -58,11 +59,12 @@ while IFS= read -r line; do
     *State=*) say "$unit.\${line%%=*}" "\${line#*=}" ;;
   esac
 done <<END
-$(systemctl show -p LoadState,ActiveState,UnitFileState,ExecStart docker.service docker.socket 2>/dev/null)
+${engineState}
 END
 [ ! -e ${keyFile} ] || say key yes
 if [ -e ${appliedFile} ]; then
-  if [ "$(digest)" = "$(cat ${appliedFile})" ]; then say applied yes; else say applied no; fi
+  read -r applied <${appliedFile}
+  if [ "$(digest)" = "$applied" ]; then say applied yes; else say applied no; fi
 elif [ -e ${socketDropInFile} ] || [ -e ${keyFile} ]; then say applied no
 fi`;
 

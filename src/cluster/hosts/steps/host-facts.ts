@@ -29,21 +29,13 @@ export async function loadModules(connection: Connection, signal: AbortSignal): 
   return (await mustRunScript(connection, script, signal)).get("missing") ?? [];
 }
 
-/**
- * The same script, but all that it prints is sent at once: each line alone would be a packet. Only for a script that starts nothing
- * which stays, because the shell waits for that.
- */
-function atOnce(text: string): string {
-  return `facts() {\n${text}\n}\nfound=$(facts); code=$?\nprintf '%s\\n' "$found"\nreturn "$code"`;
-}
-
 async function factsBy(
   text: string,
   connection: Connection,
   { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal },
 ): Promise<HostFacts> {
   const fromMs = clock.now();
-  const fields = await mustRunScript(connection, { title: "inspect the host", text: atOnce(text) }, signal);
+  const fields = await mustRunScript(connection, { title: "inspect the host", text }, signal);
   return parseHostFacts(connection.name, fields, { fromMs, untilMs: clock.now() });
 }
 

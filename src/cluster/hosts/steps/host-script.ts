@@ -1,4 +1,5 @@
 import { engineUnits } from "../../../providers/hosts.ts";
+import { engineState } from "./engine-state.ts";
 import { zonesScript } from "./firewalld.ts";
 import { inputRulesScript } from "./input-rules.ts";
 import { daemonJsonFile, installingFile, ownedLoginsFile, sysctlFile } from "./paths.ts";
@@ -83,26 +84,21 @@ export const modulesScript = `${modulesFunction}
 kernel=$(uname -r)
 modules`;
 
-/**
- * `units` asks systemd once, for the engine's unit and for firewalld. It sets how the engine is started, the files that say so, and
- * whether firewalld runs.
- */
-const unitsFunction = `
-units() {
-  unit=docker command= fragment= dropins= variables= firewalld=
-  while IFS= read -r line; do
+/** `engine_unit` reports whether the engine runs. It sets how the engine is started, and the files that say so. */
+const engineUnitFunction = `
+engine_unit() {
+  command= fragment= dropins= variables=
+  while IFS= read -r line && [ -n "$line" ]; do
     value=\${line#*=}
-    case $unit:$line in
-      docker:) unit=firewalld ;;
-      docker:ActiveState=*) say active "$value" ;;
-      docker:ExecStart=*) command=\${value#*'argv[]='}; command=\${command%%' ; '*} ;;
-      docker:FragmentPath=*) fragment=$value ;;
-      docker:DropInPaths=*) dropins=$value ;;
-      docker:EnvironmentFiles=*) variables="$variables "\${value%' (ignore_errors='*} ;;
-      firewalld:ActiveState=active) firewalld=yes ;;
+    case $line in
+      ActiveState=*) say active "$value" ;;
+      ExecStart=*) command=\${value#*'argv[]='}; command=\${command%%' ; '*} ;;
+      FragmentPath=*) fragment=$value ;;
+      DropInPaths=*) dropins=$value ;;
+      EnvironmentFiles=*) variables="$variables "\${value%' (ignore_errors='*} ;;
     esac
   done <<END
-$(systemctl show -p ActiveState,ExecStart,FragmentPath,DropInPaths,EnvironmentFiles docker.service firewalld.service 2>/dev/null)
+${engineState}
 END
 }`;
 
@@ -112,16 +108,23 @@ END
  */
 const engineStartFunction = `
 engine_start() {
-  lines=$(grep -nE '(^|[[:space:]="])--?[A-Za-z]' $fragment $dropins $variables /dev/null 2>/dev/null |
-    grep -vE '^[^:]*:[0-9]+:[[:space:]]*([#;]|ExecReload)')
   say start "$command"
-  while IFS= read -r line; do [ -z "$line" ] || say option "$line"; done <<END
-$lines
+  lines=
+  while IFS= read -r line; do
+    text=\${line#*:*:}
+    case \${text#"\${text%%[![:space:]]*}"} in ''|'#'*|';'*|ExecReload*) continue ;; esac
+    say option "$line"
+    lines="$lines$line
+"
+  done <<END
+$(grep -snE '(^|[[:space:]="])--?[A-Za-z]' $fragment $dropins $variables /dev/null)
 END
-  root=$(sed -nE 's/.*(--data-root|--graph|"data-root"|"graph")[=: ]+"?([^" ]+).*/\\2/p' - ${daemonJsonFile} 2>/dev/null <<END | tail -n 1
+  root=$(sed -nE 's/.*(--data-root|--graph|"data-root"|"graph")[=: ]+"?([^" ]+).*/\\2/p' - ${daemonJsonFile} 2>/dev/null <<END
 $lines
 END
   )
+  root=\${root##*'
+'}
 }`;
 
 /**
@@ -167,11 +170,11 @@ done
 
 /** Reports a firewall of the host that drops what it does not name, and what ufw or firewalld let in. */
 const filterScript = `
-if grep -qs '^ENABLED=yes' /etc/ufw/ufw.conf && ! grep -qs '^DEFAULT_INPUT_POLICY="ACCEPT"' /etc/default/ufw; then
+if [ -e /etc/ufw/ufw.conf ] && grep -qs '^ENABLED=yes' /etc/ufw/ufw.conf && ! grep -qs '^DEFAULT_INPUT_POLICY="ACCEPT"' /etc/default/ufw; then
   say filter ufw
   sed -n 's/^### tuple ### allow \\([a-z]*\\) \\([0-9a-z:,]*\\) .* in.*/\\1 \\2/p' /etc/ufw/user.rules 2>/dev/null |
     while IFS= read -r rule; do say allowed "$rule"; done
-elif [ -n "$firewalld" ]; then
+elif command -v firewall-cmd >/dev/null && systemctl -q is-active firewalld.service 2>/dev/null; then
   say filter firewalld${zonesScript}
 else${inputRulesScript}
 fi`;
@@ -188,7 +191,7 @@ done`;
  * that it starts costs milliseconds on each machine, so it starts few.
  */
 export const hostScript = `${aptHolderFunction}
-${unitsFunction}
+${engineUnitFunction}
 ${engineStartFunction}
 ${packagesFunction}
 ${engineVersionFunction}
@@ -209,7 +212,7 @@ for file in /etc/os-release /usr/lib/os-release; do
 done
 if [ -d /run/systemd/system ]; then say systemd yes; fi
 if [ -e /sys/fs/cgroup/cgroup.controllers ]; then say cgroup 2; else say cgroup 1; fi
-units
+engine_unit
 packages
 root=
 if command -v dockerd >/dev/null 2>&1; then engine_start; engine_version; fi
