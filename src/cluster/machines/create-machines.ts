@@ -11,6 +11,7 @@ import type { ClusterContext, ProviderAsker } from "../world/context.ts";
 import type { OpenProvider } from "../world/fleet.ts";
 import { nodeRole, optionsOf, type WantedMachine } from "../world/wanted.ts";
 import { awaitLostCreates } from "./await-lost-create.ts";
+import { headStart } from "./head-start.ts";
 import { createOrReplace } from "./replace-failed.ts";
 
 /** Inputs to creating machines. */
@@ -41,7 +42,13 @@ export function createMachines(
 ): ReadonlyMap<string, Promise<Machine>> {
   const made = new Map(wanted.map((machine) => [machine.name, Promise.withResolvers<Machine>()]));
   const { batch, parallel } = open.plugin.pace;
-  const batches = batchesOf(wanted, taken, batch);
+  const managersFirst = wanted.toSorted((a, b) => Number(b.role === "manager") - Number(a.role === "manager"));
+  const batches = batchesOf(managersFirst, taken, batch);
+  const turnOf = headStart(
+    { wanted, hasSwarm: context.journal.state.swarmId !== undefined },
+    context.deps.clock,
+    signal,
+  );
   const fail = (machine: WantedMachine, error: unknown): void => {
     breaker.failed(machine, error);
     made.get(machine.name)?.reject(error);
@@ -53,6 +60,7 @@ export function createMachines(
       return refusal === undefined;
     });
     try {
+      if (turnOf) await turnOf(begun);
       signal.throwIfAborted();
       const outcomes = begun.length === 0 ? [] : await createBatch(context, { open, ...making }, begun, signal);
       for (const [index, machine] of begun.entries()) {
