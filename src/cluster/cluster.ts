@@ -29,7 +29,7 @@ export function clusterOn(context: ClusterContext): Cluster {
     backups: backupsOn(context),
     keys: keysAtRest(context),
     ...looking(context, lookout),
-    ...changing(context),
+    ...changing(context, lookout),
     export: async (passphrase, { withAuthority = false } = {}) =>
       (await import("./operations/export-cluster.ts")).exportCluster(context, passphrase, withAuthority),
     [Symbol.asyncDispose]: async () => {
@@ -71,7 +71,10 @@ function looking(context: ClusterContext, { look }: Lookout): Looking {
   };
 }
 
-function changing(context: ClusterContext): Pick<Cluster, "up" | "down" | "recover" | "scale"> {
+function changing(
+  context: ClusterContext,
+  { justListed }: Lookout,
+): Pick<Cluster, "up" | "down" | "recover" | "scale"> {
   const all = context.spec.machines.map(({ name }) => name);
   return {
     up: async (options, outer) => {
@@ -81,7 +84,8 @@ function changing(context: ClusterContext): Pick<Cluster, "up" | "down" | "recov
         { command: "up", machines: all, file: options.file, signal: outer },
         async ({ context: inner, save, signal }) => {
           const { up } = await import("./operations/up.ts");
-          return await up(requireFresh(inner), { ...cautious, allowRemove: false, ...options, save }, signal);
+          const listed = options.followsPlan ? await justListed() : undefined;
+          return await up(requireFresh(inner), { ...cautious, allowRemove: false, ...options, save, listed }, signal);
         },
       );
     },

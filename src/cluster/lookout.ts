@@ -4,7 +4,7 @@ import { pickViews } from "./decide/pick.ts";
 import { readingDeadlineMs } from "./world/ask-swarm.ts";
 import type { ClusterContext, LiveCluster } from "./world/context.ts";
 import { observe } from "./world/observe.ts";
-import type { Observed } from "./world/observed.ts";
+import { machinesIn, type Observed } from "./world/observed.ts";
 
 /** Shares one observation among everything that a command only reads. */
 export interface Lookout {
@@ -12,12 +12,19 @@ export interface Lookout {
   readonly look: (swarm: boolean, signal: AbortSignal, patient?: boolean) => Promise<Observed>;
   /** Finds a machine in the last observation. @throws BeltError `usage.no-such-machine` */
   readonly find: (name: string, signal: AbortSignal) => Promise<Machine>;
+  /** The machines of the last observation by name, unless it is older than five seconds or the journal has grown since. */
+  readonly justListed: () => Promise<ReadonlyMap<string, Machine> | undefined>;
 }
+
+/** How long a list of machines counts as current, in milliseconds. A list that waits for one silent host is older when it is complete. */
+const currentMs = 5000;
 
 /** The lookout of an open cluster. */
 export function lookoutOn(context: LiveCluster & Pick<ClusterContext, "vault">): Lookout {
   let last: Promise<Observed> | undefined;
+  let records = 0;
   const look: Lookout["look"] = (swarm, signal, patient = false) => {
+    records = context.journal.records.length;
     const looking = (async () => {
       // Typing a passphrase, and the work of checking it, must not count against the managers' time to answer.
       if (swarm && (await context.vault.isLocked())) await context.vault.identity();
@@ -34,5 +41,10 @@ export function lookoutOn(context: LiveCluster & Pick<ClusterContext, "vault">):
     if (view) return view.machine;
     throw new BeltError("internal", `${name} was neither found nor missed`);
   };
-  return { look, find };
+  const justListed: Lookout["justListed"] = async () => {
+    const seen = await last;
+    if (seen?.at === undefined || context.journal.records.length !== records) return undefined;
+    return Math.abs(context.deps.clock.now() - seen.at) <= currentMs ? machinesIn(seen) : undefined;
+  };
+  return { look, find, justListed };
 }

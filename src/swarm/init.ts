@@ -13,6 +13,8 @@ export interface SwarmInit {
   readonly swarmId: string | undefined;
   /** Whether `belt recover` brings the machine back if its swarm state is damaged. */
   readonly canRecover?: boolean;
+  /** What the engine has just reported about itself; it is asked unless given. */
+  readonly local?: LocalSwarm | undefined;
   readonly clock: Clock;
   /** How long an engine may take to start its swarm component, in milliseconds; 30,000 by default. */
   readonly deadlineMs?: number;
@@ -50,7 +52,7 @@ async function settled(engine: Engine, init: SwarmInit, signal: AbortSignal): Pr
   let last: LocalSwarm | undefined;
   const time = { clock: init.clock, deadlineMs: init.deadlineMs ?? 30_000 };
   const found = await poll(time, signal, async () => {
-    last = (await engine.info(signal)).swarm;
+    last = (last ? undefined : init.local) ?? (await engine.info(signal)).swarm;
     return last.state === "pending" || last.state === "error" ? undefined : last;
   });
   if (found !== undefined && found.state !== "locked") return found;

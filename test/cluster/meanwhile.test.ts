@@ -11,7 +11,7 @@ import { temporaryFolder } from "../support/temporary.ts";
 import { worldConnect } from "../support/world/host.ts";
 import { runInProcess } from "../support/world/in-process.ts";
 import { worldProvider } from "../support/world/provider.ts";
-import { readWorld } from "../support/world/state.ts";
+import { changeWorld, readWorld } from "../support/world/state.ts";
 
 const text = `version: 1
 name: shop
@@ -39,10 +39,10 @@ const there = (): readonly string[] => Object.keys(readWorld(folder.path).machin
 const state = (...parts: readonly string[]): string => path.join(folder.path, ".belt/shop", ...parts);
 
 /** The cluster as a command opens it, its keys read. */
-async function opened(): Promise<Cluster> {
+async function opened(clock = new FakeClock()): Promise<Cluster> {
   const deps = testDependencies(folder.path, {
     env: {},
-    clock: new FakeClock(),
+    clock,
     providers: { world: async () => worldProvider(folder.path) },
     connect: worldConnect(folder.path),
   });
@@ -94,5 +94,49 @@ describe("a command that was opened before another one ended", () => {
     expect(readWorld(folder.path).machines["node1"]?.machine.clusterId).toBe(before.id);
     await belt("down shop --yes");
     expect(there()).toEqual([]);
+  });
+});
+
+describe("an up that follows a plan", () => {
+  const lists = (): number => readWorld(folder.path).looks?.["list"] ?? 0;
+  const lose = (): unknown => changeWorld(folder.path, ({ machines: { node2: _, ...machines } }) => ({ machines }));
+
+  it("lists the machines once if nothing is to be done", async () => {
+    await belt("up --yes");
+    const before = lists();
+    await belt("up --yes");
+    expect(lists() - before).toBe(1);
+  });
+
+  it("lists them again if the plan is no longer new", async () => {
+    await belt("up --yes");
+    const clock = new FakeClock();
+    await using cluster = await opened(clock);
+    await cluster.plan({}, signal);
+    lose();
+    await clock.advance(5001);
+    expect(await cluster.up({ followsPlan: true }, signal)).toMatchObject({ kind: "done" });
+    expect(there()).toEqual(["node1", "node2"]);
+  });
+
+  it("lists them again if another command ran in between", async () => {
+    await belt("up --yes");
+    await using cluster = await opened();
+    await cluster.plan({}, signal);
+    lose();
+    await belt("up --yes");
+    const before = lists();
+    await cluster.up({ followsPlan: true }, signal);
+    expect(lists() - before).toBe(1);
+  });
+
+  it("plans no change from the plan's list", async () => {
+    await belt("up --yes");
+    await writeFile(path.join(folder.path, "cluster.yml"), text.replace("node[1:2]", "node1"));
+    await using cluster = await opened();
+    await expect(cluster.up({}, signal)).rejects.toMatchObject({ code: "guard.removal" }); // the journal has the file now
+    expect((await cluster.plan({}, signal)).changes).toMatchObject([{ action: "destroy", machine: "node2" }]);
+    lose();
+    expect(await cluster.up({ followsPlan: true }, signal)).toMatchObject({ kind: "unchanged" });
   });
 });

@@ -27,11 +27,13 @@ const budgets: readonly (readonly [command: string, most: Cost])[] = [
   ["ls", { files: 11, commands: 0, calls: 0 }],
   ["status", { files: 13, commands: 1, calls: 6 }],
   ["plan", { files: 10, commands: 0, calls: 4 }],
-  ["up --yes", { files: 14, commands: 1, calls: 23 }],
+  ["up --yes", { files: 14, commands: 1, calls: 22 }],
 ];
 
 /** How many commands over SSH a host gets that becomes a node with its engine as it is. */
 const firstCommands = 4;
+/** And from the next `up`: one asks whose host it is, one reads all the rest. */
+const laterCommands = 2;
 
 it("everyday commands cost no more than they did", async () => {
   await using rig = await openRig("budget", `engine: { daemon: { debug: true } }\n${managersAndWorkers(2)}`);
@@ -54,7 +56,7 @@ it("everyday commands cost no more than they did", async () => {
   }
 });
 
-it("a first up of existing hosts sends them no more commands than it did", async () => {
+it("up of existing hosts sends them no more commands than it did", async () => {
   await using hosts = await openGivenHosts(["alpha", "beta"], "debian-13-docker");
   await using folder = await temporaryFolder();
   await mkdir(path.join(folder.path, ".belt"));
@@ -72,13 +74,15 @@ groups:
     await hosts.run(machine, "rm -rf /etc/docker/beltkit; systemctl enable --now docker");
     await hosts.run(machine, watchCommands({ typed: false }));
   }
-  const up = await startBelt(folder.path, ["up", "--yes", "--json"], { env: { PATH: hosts.own.env["PATH"] ?? "" } })
-    .ended;
-  expect(endingOf(up), up.stderr).toBe("done");
-  for (const machine of hosts.machines) {
-    const sent = commandsIn(await hosts.run(machine, "cat /var/log/commands")).slice(0, -1); // the last is this one
-    expect(sent.length).toBeGreaterThan(0);
-    expect(sent.length, sent.join("\n")).toBeLessThanOrEqual(firstCommands);
+  for (const most of [firstCommands, laterCommands]) {
+    const up = await startBelt(folder.path, ["up", "--yes", "--json"], { env: { PATH: hosts.own.env["PATH"] ?? "" } })
+      .ended;
+    expect(endingOf(up), up.stderr).toBe(most === firstCommands ? "done" : "unchanged");
+    for (const machine of hosts.machines) {
+      const sent = commandsIn(await hosts.run(machine, "cat /var/log/commands; : >/var/log/commands")).slice(0, -1); // the last is this one
+      expect(sent.length).toBeGreaterThan(0);
+      expect(sent.length, sent.join("\n")).toBeLessThanOrEqual(most);
+    }
   }
 });
 

@@ -115,7 +115,8 @@ async function bringUp(
     detailed: true,
     next: cluster.spec.machines.some(({ role }) => role === "manager") ? "belt docker node ls" : "belt ls",
   };
-  const outcome = await cluster.up({ ...word, agreed: agreement, allowSameName: true }, context.signal);
+  const followsPlan = plan.changes.length === 0 && (plan.swarmError === undefined || plan.swarm.kind === "none");
+  const outcome = await cluster.up({ ...word, agreed: agreement, allowSameName: true, followsPlan }, context.signal);
   await followManager(context, cluster);
   return { outcome, words };
 }

@@ -173,9 +173,10 @@ async function lead(entry: Entry, local: LocalSwarm, signal: AbortSignal): Promi
   };
   const swarmId = await knownSwarm(entry, local, signal);
   const { clock, random } = context.deps;
+  const init = { request, swarmId, canRecover: entry.canRecover, clock };
   // Managers that just started take a few seconds to elect a leader.
-  const result = await retry(election, { clock, random }, signal, () =>
-    initSwarm(session.engine, { request, swarmId, canRecover: entry.canRecover, clock }, signal),
+  const result = await retry(election, { clock, random }, signal, (attempt) =>
+    initSwarm(session.engine, attempt === 1 ? { ...init, local } : init, signal),
   );
   if (context.journal.state.swarmId !== result.swarmId)
     await context.journal.record({ kind: "swarm", swarmId: result.swarmId });

@@ -74,6 +74,7 @@ export async function bringUp(
         ? async () => await leaderToJoin(context, await machinesByName(context, signal), signal)
         : undefined,
   });
+  let digests: ReturnType<typeof settingsDigests> | undefined;
   const shared: Shared = {
     context,
     tally,
@@ -81,6 +82,7 @@ export async function bringUp(
     managersInTurn: new Mutex(),
     copies: new CopiedHosts(),
     networks: new Map(),
+    digests: () => (digests ??= settingsDigests(context)),
     adopt: leader,
     walls,
     restarts: new EngineRestarts(
@@ -112,6 +114,8 @@ interface Shared {
   readonly managersInTurn: Mutex;
   readonly copies: CopiedHosts;
   readonly networks: Map<string, readonly string[]>;
+  /** Read once, after the first bootstrap: the cluster has its keys by then. */
+  readonly digests: () => ReturnType<typeof settingsDigests>;
   readonly walls: Walls;
   readonly restarts: EngineRestarts;
 }
@@ -178,12 +182,12 @@ async function rememberPlace({ fleet }: Pick<ClusterContext, "fleet">, machine: 
 
 /** The digest of the settings that the machine's bootstrap has just verified or applied; `undefined` if its engine was left as it is. */
 async function settingsOf(
-  { context, restarts }: Shared,
+  { digests, restarts }: Shared,
   { machine }: Session,
   { engineVersion = "", certificateRenewal }: HostFacts,
 ): Promise<string | undefined> {
   if (restarts.paused?.left.includes(machine.name)) return undefined;
-  const digest = await settingsDigests(context);
+  const digest = await digests();
   return digest?.(machine, engineVersion, certificateRenewal);
 }
 

@@ -54,6 +54,14 @@ export interface UpOptions extends Leniency {
   readonly agreed?: Agreement | undefined;
   /** The edited cluster file, which is written first. */
   readonly file?: EditedFile | undefined;
+  /** Set if `plan` has just found no changes: the providers are then not asked for their machines again. */
+  readonly followsPlan?: boolean;
+}
+
+/** What `up` gets under the lock. */
+interface Applying extends UpOptions, Saving {
+  /** The machines as they were listed a moment ago. No change is ever planned from them. */
+  readonly listed?: ReadonlyMap<string, Machine> | undefined;
 }
 
 /**
@@ -63,7 +71,7 @@ export interface UpOptions extends Leniency {
  * @throws BeltError `guard.removal` before anything is done, if machines would be removed without confirmation; `guard.bad-engine`
  *   for a pinned engine that is known to break swarms; `guard.changed` if more would change than was confirmed; `guard.unseen` if all its machines seem gone; `provider.requirements` for machines that their provider would refuse.
  */
-export async function up(context: ClusterContext, options: UpOptions & Saving, signal: AbortSignal): Promise<Outcome> {
+export async function up(context: ClusterContext, options: Applying, signal: AbortSignal): Promise<Outcome> {
   const tally = new Tally(context, stoppedInstead(context, signal));
   const { allowRemove, agreed } = options;
   const mayRemove = allowRemove || agreed?.actions.some(({ action }) => action === "destroy" || action === "replace");
@@ -75,12 +83,11 @@ export async function up(context: ClusterContext, options: UpOptions & Saving, s
 /** Does the work of {@link up} as a part of another command. Resolves with the machines that were brought up. */
 export async function applyFile(
   context: ClusterContext,
-  options: UpOptions & Saving,
+  options: Applying,
   tally: Tally,
   signal: AbortSignal,
 ): Promise<readonly Machine[]> {
-  const existing = await machinesByName(context, signal);
-  const { changes, observed } = await lookUnderLock(context, existing, signal);
+  const { existing, changes, observed } = await lookUnderLock(context, options.listed, signal);
   refuseOutdated(observed);
   const renamed = renamedHost(context.spec, observed);
   if (renamed) throw renamed;
@@ -127,12 +134,19 @@ export async function applyFile(
   return machines.map((machine) => now.get(machine.name) ?? machine); // some may have been replaced
 }
 
+interface Looked {
+  readonly existing: ReadonlyMap<string, Machine>;
+  readonly observed: Observed;
+  readonly changes: readonly Change[];
+}
+
 /** The changes to make, from the current state under the lock. */
 async function lookUnderLock(
   context: ClusterContext,
-  existing: ReadonlyMap<string, Machine>,
+  listed: Applying["listed"],
   signal: AbortSignal,
-): Promise<{ readonly changes: readonly Change[]; readonly observed: Observed }> {
+): Promise<Looked> {
+  const existing = listed ?? (await machinesByName(context, signal));
   const answer = await checkSwarmLock(context, existing, signal);
   const swarm = await learnSwarm(context, { machines: existing, answer }, signal);
   const nodes = answer?.kind === "answered" ? answer.nodes : undefined;
@@ -141,7 +155,9 @@ async function lookUnderLock(
   const silence = answer?.kind === "none" ? { swarmError: answer.why, trouble: answer.trouble } : {};
   const seen = { ...(await observedFrom(context, existing, { nodes, words })), ...silence, swarmKnown };
   const observed = { ...seen, swarm, settings: await settingsDrift(context, seen) };
-  return { changes: plan(context.spec, observed), observed };
+  const changes = plan(context.spec, observed);
+  const isDoubtful = changes.length > 0 || answer?.kind === "none";
+  return listed && isDoubtful ? await lookUnderLock(context, undefined, signal) : { existing, observed, changes };
 }
 
 /**

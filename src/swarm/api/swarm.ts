@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { Secret } from "../../util/secret.ts";
+import { sharedRead } from "../../util/shared-read.ts";
 import { despiteConflicts } from "../conflict.ts";
 import type { EngineSwarm, InitRequest, JoinRequest, LiveChange, ManagerAddresses, SwarmObject } from "../engine.ts";
 import { defaultDataPathPort } from "../ports.ts";
@@ -39,7 +40,7 @@ export function swarmOf(calls: EngineCalls): EngineSwarm {
         if (!isBeltError(error, "swarm.not-in")) throw error;
       }
     },
-    inspect: (signal) => calls.get("/swarm", swarmSchema, signal),
+    inspect: sharedRead((signal) => calls.get("/swarm", swarmSchema, signal)),
     setLabels: async (wanted, version, signal) => {
       const swarm = await readSpec(signal);
       // The engine also compares the version; this check prevents sending a spec that was read later with an older version.
