@@ -133,7 +133,11 @@ describe("belt ssh to several machines", () => {
   test("prefixes each line, gives no input, and ends with the worst code", async () => {
     const given = machines({ mg0: { stdout: "a\nb\n" }, node1: { code: 3, stdout: "c", stderr: "d\n" } });
     const run = await belt(["ssh", "mg0", "node1", "--", "x"], { ...given, stdin: "not for them" });
-    expect(run).toEqual({ code: 3, stdout: "mg0:   a\nmg0:   b\nnode1: c\n", stderr: "node1: d\n" });
+    expect(run).toEqual({
+      code: 3,
+      stdout: "mg0:   a\nmg0:   b\nnode1: c\n",
+      stderr: "node1: d\nbelt: exit code 3 on node1\n",
+    });
     expect(given.at.get("node1")?.stdin).toBe("");
   });
 
@@ -141,7 +145,9 @@ describe("belt ssh to several machines", () => {
     const run = await belt(["ssh", "node[1:2]", "--", "x"], machines({ node1: { stdout: "fine\n", code: 9 } }));
     expect(run.code).toBe(255);
     expect(run.stdout).toBe("node1: fine\n");
-    expect(run.stderr).toBe("node2: belt: node2 does not answer\nnode2: next: belt console node2\n");
+    expect(run.stderr).toBe(
+      "node2: belt: node2 does not answer\nnode2: next: belt console node2\nbelt: exit code 9 on node1\n",
+    );
   });
 
   test.each([[["ssh", "node[1:2]", "--", "x"]], [["--host", "node[1:2]", "docker", "ps"]]])(

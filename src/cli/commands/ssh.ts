@@ -156,7 +156,17 @@ async function runOnMany(context: CliContext, cluster: Cluster, run: ManyRun): P
   );
   context.signal.throwIfAborted();
   if (run.group) for (const group of groupOutputs(outcomes)) await printGroup(context, group);
-  return io.outputClosed.aborted ? exitCodes.done : fanOutExitCode(outcomes);
+  if (io.outputClosed.aborted) return exitCodes.done;
+  if (!run.group) io.stderr.write(exitCodeLines(outcomes));
+  return fanOutExitCode(outcomes);
+}
+
+/** Names the machines on which the command failed: it may have printed nothing there. */
+function exitCodeLines(outcomes: readonly FanOutOutcome[]): string {
+  const failed = outcomes.flatMap((outcome) => (outcome.kind === "failed" || outcome.code === 0 ? [] : outcome));
+  return [...Map.groupBy(failed, ({ code }) => code)]
+    .map(([code, some]) => `belt: exit code ${code} on ${compressNames(some.map(({ name }) => name))}\n`)
+    .join("");
 }
 
 async function printGroup(context: CliContext, { names, outcome }: OutputGroup): Promise<void> {
