@@ -1,5 +1,5 @@
 import { execFile } from "node:child_process";
-import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { cp, glob, mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { promisify } from "node:util";
@@ -27,7 +27,8 @@ async function pack(folder: string): Promise<string> {
   const stage = await mkdtemp(path.join(tmpdir(), "beltkit-pack-"));
   try {
     const own = manifest.parse(JSON.parse(await readFile(path.join(root, "package.json"), "utf8")));
-    for (const file of own.files) await cp(path.join(root, file), path.join(stage, file), { recursive: true });
+    for await (const file of glob(own.files, { cwd: root }))
+      await cp(path.join(root, file), path.join(stage, file), { recursive: true });
     // The types of the library refer to those of zod.
     await cp(path.join(root, "node_modules/zod"), path.join(stage, "node_modules/zod"), { recursive: true });
     const { private: _, scripts: __, devDependencies: ___, overrides: ____, allowScripts: _____, ...published } = own;

@@ -1,5 +1,5 @@
 import { execFile } from "node:child_process";
-import { globSync, readFileSync } from "node:fs";
+import { existsSync, globSync, readFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import { promisify } from "node:util";
@@ -76,6 +76,15 @@ it("runs no script when it is installed, and builds nothing", () => {
   const scripts = ["", ...places()].flatMap((place) => Object.keys(manifestOf(place).scripts));
   expect(scripts.filter((name) => /install|prepare/.test(name))).toEqual([]);
   expect(globSync(["**/*.node", "**/node_modules/{*,@*/*}/binding.gyp"], { cwd: installed() })).toEqual([]);
+});
+
+it("has all that its README and its guides link to", () => {
+  const linked = globSync(["README.md", "docs/*.md"], { cwd: installed() }).flatMap((page) => {
+    const links = readFileSync(installed(page), "utf8").matchAll(/\]\(([^):#]+)[)#]/g);
+    return [...links].map(([, target = ""]) => path.join(path.dirname(page), target));
+  });
+  expect(linked).toContain("src/providers/aws/README.md");
+  expect(linked.filter((file) => !existsSync(installed(file)))).toEqual([]);
 });
 
 it("is what npm takes for whole", async () => {
