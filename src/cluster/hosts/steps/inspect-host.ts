@@ -38,7 +38,8 @@ export const inspectHost: Step = {
   run: async (context, signal) => {
     const result = await readHost.run(context, signal);
     requireFit(context.machine.name, context.facts, context.engineSpec);
-    if (context.isNew) {
+    // The command that first reached it may have been killed before it got here.
+    if (context.isNew || (context.isNode && !context.facts.swarmState)) {
       for (const remark of remarks(context.facts)) context.note(remark, "host");
       for (const { what, fix } of closedInput(context)) context.note(`${what}; ${fix}`, "host");
     }

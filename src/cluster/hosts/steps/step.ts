@@ -53,7 +53,7 @@ export interface StepContext extends LookContext {
   readonly engine: Engine;
   /** The host's facts of a moment ago, read when it was adopted; absent if they are yet to be read. */
   readonly factsBefore?: HostFacts | undefined;
-  /** Whether this is the first contact with the host: its limitations are reported only then. */
+  /** Whether this is the first contact with the host: its limitations are reported then, and until it has joined. */
   readonly isNew: boolean;
   readonly random: () => number;
   /** Must be called before anything on the machine is changed: it writes the intent to disk. */

@@ -44,13 +44,14 @@ describe("a host", () => {
   });
 
   it.each([
-    ["new", true, [expect.stringContaining("ip_vs")]],
-    ["met before", false, []],
-  ])("that is %s is told of what it lacks accordingly", async (_, isNew, notes) => {
+    ["new", { isNew: true }, [expect.stringContaining("ip_vs")]],
+    ["met before", { isNew: false, isNode: false }, []],
+    ["yet to join", { isNew: false, isNode: true }, [expect.stringContaining("ip_vs")]],
+  ])("that is %s is told of what it lacks accordingly", async (_, host, notes) => {
     const fields = ["now=1767225600", "machine=x86_64", "system=debian", "version=13", "cgroup=2", "freeKiB=9000000"];
     const stdout = [...fields, "systemd=yes", "missing=ip_vs", "end=yes"].map((line) => `belt.${line}`).join("\n");
     const connection = new ScriptedConnection([{ command: "inspect the host", answer: { stdout } }]);
-    const context = contextOver(connection, { isNew });
+    const context = contextOver(connection, host);
     await inspectHost.run(context, AbortSignal.timeout(60_000));
     expect(context.notes).toEqual(notes);
   });
