@@ -62,6 +62,7 @@ it.each([
   await writeFile(path.join(folder.path, "cluster.yml"), hosts);
   const clock = new JumpingClock(Date.now());
   expect(await runInProcess(folder.path, ["up", "--yes"], { clock })).toMatchObject({ code: 0 });
+  await writeFile(path.join(folder.path, "cluster.yml"), hosts.replace(":-1", ":-3")); // so that `up` has a call to make
   // What is on the disk at the first call under the lock is all that a kill there leaves.
   const watch = (): void => {
     if (!existsSync(path.join(folder.path, ".belt/shop/lock")) || existsSync(path.join(copy.path, ".belt"))) return;
