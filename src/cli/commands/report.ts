@@ -4,10 +4,10 @@ import type { CliContext } from "../context.ts";
 import { exitCodes } from "../exit-code.ts";
 import { logsOf } from "../log/logs-of.ts";
 import { clusterName } from "../open-cluster.ts";
-import { printJson, printText } from "../output.ts";
+import { printJson, printText, say } from "../output.ts";
 import { reportPage } from "../report/page.ts";
 import { readRun } from "../report/read-run.ts";
-import type { Run } from "../report/run.ts";
+import { failedSpans, type Run } from "../report/run.ts";
 import { slowestPath } from "../report/slowest-path.ts";
 import type { Verb } from "../verb.ts";
 
@@ -64,11 +64,13 @@ interface RunInFile {
   readonly run: Run;
 }
 
-async function runIn({ io }: Pick<CliContext, "io">, file: string): Promise<RunInFile> {
+/** @param cluster for a run that ended before it named its cluster. */
+async function runIn({ io }: Pick<CliContext, "io">, file: string, cluster?: string): Promise<RunInFile> {
   const text = await io.host.readText(path.resolve(io.cwd, file));
-  if (text !== undefined) return { file, run: readRun(file, text) };
-  throw new BeltError("usage.invalid", `cannot read ${file}`, {
-    hint: "Without a file, belt report shows the last run.",
+  const run = text === undefined ? undefined : readRun(file, text);
+  if (run) return { file, run: { ...run, cluster: run.cluster ?? cluster } };
+  throw new BeltError("usage.invalid", `cannot read ${file}: it is missing, or you may not read it`, {
+    hint: "Without a file, belt report shows the last run that changed something or failed.",
   });
 }
 
@@ -77,11 +79,13 @@ async function lastRun(context: CliContext): Promise<RunInFile> {
   const name = await clusterName(context);
   const logs = await logsOf(context, name);
   for (const file of logs) {
-    const found = await runIn(context, file);
-    if (hasWorked(found.run)) return found;
+    const found = await runIn(context, file, name);
+    if (!hasWorked(found.run)) continue;
+    if (file !== logs[0]) say(context, `This is about ${file}; the commands after it changed nothing.`);
+    return found;
   }
   const [newest] = logs;
-  if (newest !== undefined) return await runIn(context, newest);
+  if (newest !== undefined) return await runIn(context, newest, name);
   throw new BeltError("usage.invalid", `there is no log of ${name} yet`, {
     hint: "Commands that change the cluster leave one, such as belt up.",
   });
@@ -102,19 +106,19 @@ function nameFor({ cluster }: Run, file: string): string {
 }
 
 function summaryOf(run: Run): Readonly<Record<string, unknown>> {
-  const failed = run.spans.filter(({ args }) => args.failed !== undefined);
   return {
     command: run.command,
     cluster: run.cluster ?? null,
     startedAt: new Date(run.from).toISOString(),
     durationMs: run.to - run.from,
     exitCode: run.end?.exitCode ?? null,
+    endedBy: run.end?.error ?? null,
     slowestPath: slowestPath(run.spans).map(({ thread, name, start, end }) => ({
       on: thread,
       step: name,
       ms: end - start,
     })),
-    failures: failed.map(({ thread, name, args }) => ({
+    failures: failedSpans(run).map(({ thread, name, args }) => ({
       machine: thread,
       phase: name,
       code: args.failed,

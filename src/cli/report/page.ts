@@ -3,7 +3,7 @@ import { exitCodes } from "../exit-code.ts";
 import type { Span } from "../spans.ts";
 import { count, durationText } from "../units.ts";
 import { type Html, html } from "./html.ts";
-import type { Run } from "./run.ts";
+import { failedSpans, type Run } from "./run.ts";
 import { slowestPath } from "./slowest-path.ts";
 import { style } from "./style.ts";
 import { timeline } from "./timeline.ts";
@@ -68,13 +68,17 @@ function endText(exitCode: number): string {
 
 /** Each distinct failure once, with its machines. */
 function failures({ spans, end }: Run): Html | undefined {
-  const failed = spans.filter(({ args }) => args.failed !== undefined);
+  const failed = failedSpans({ spans });
   const alike = Map.groupBy(failed, ({ name, thread, args }) => `${name} ${args.message?.replaceAll(thread, "")}`);
   const items = [...alike.values()].map((same) => {
     const [{ name, args } = { name: "", args: {} }] = same;
     return failure(`${compressNames(same.map(({ thread }) => thread))} failed at ${name}`, args.message, args.hint);
   });
   if (end?.error) items.push(failure("The command did not finish", end.error.message, end.error.hint));
+  if (!end && spans.some(({ args }) => args.unfinished))
+    items.push(
+      failure("The command did not finish", "It was killed, or is still running.", "belt status says how to go on."),
+    );
   return items.length === 0 ? undefined : html`<section class="failures"><h2>What failed</h2>${items}</section>`;
 }
 

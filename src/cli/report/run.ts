@@ -23,6 +23,11 @@ export interface RunEnd {
   readonly error: { readonly code: string; readonly message: string; readonly hint: string | undefined } | undefined;
 }
 
+/** The steps that failed, in the order in which they did: a cause comes before its consequences. */
+export function failedSpans({ spans }: Pick<Run, "spans">): readonly Span[] {
+  return spans.filter(({ args }) => args.failed !== undefined).toSorted((a, b) => a.end - b.end);
+}
+
 /** A run from its events, and from what its log says beside them. */
 export function runOf(
   events: readonly BeltEvent[],

@@ -236,7 +236,7 @@ function notAgreed(name: string): BeltError {
 }
 
 function notAfter(name: string, lost: string): BeltError {
-  return new BeltError("engine.unreachable", `${name} was left as it is, because the same change failed on ${lost}`, {
+  return new BeltError("engine.unreachable", `${name}: skipped, because the same change failed on ${lost}`, {
     hint: `Fix ${lost} first, then run the same command again.`,
     retryable: true,
   });

@@ -41,8 +41,9 @@ describe("belt report", () => {
     };
     const run = await belt(["report"], { host: hostWith(files) });
     expect(run).toMatchObject({ code: 0, stdout: "shop-20261222T030000.000Z-up.html\n" });
+    expect(run.stderr).toContain("20261222T030000.000Z-up.log; the commands after it changed nothing");
     const only = Object.fromEntries(Object.entries(files).filter(([file]) => file.endsWith("refresh.log")));
-    expect((await belt(["report"], { host: hostWith(only) })).stdout).toBe("20261223T030000.000Z-refresh.html\n");
+    expect((await belt(["report"], { host: hostWith(only) })).stdout).toBe("shop-20261223T030000.000Z-refresh.html\n");
   });
 
   test("takes another log, and another name for the page", async () => {
@@ -53,6 +54,12 @@ describe("belt report", () => {
       failures: [{ machine: "node2", phase: "create", code: "provider.capacity" }],
     });
     expect(files["/srv/up.html"]).toMatch(/^<!doctype html>/);
+  });
+
+  test("tells scripts the error that ended the command", async () => {
+    const host = hostWith({ "/home/me/up.log": logOf([], new Error("no such group")) });
+    const { stdout } = await belt(["report", "up.log", "--json"], { host });
+    expect(JSON.parse(stdout)).toMatchObject({ endedBy: { message: "no such group" }, failures: [] });
   });
 
   test("replaces an earlier page, but no other file", async () => {
@@ -95,6 +102,21 @@ describe("belt report", () => {
 });
 
 describe("the page", () => {
+  test("lists failures in the order in which they happened", () => {
+    const step = { machine: "mg0", phase: "host" } as const;
+    const events = [
+      { ...step, event: "phase-started", at: start },
+      ...sampleEvents(),
+      { ...step, event: "phase-failed", at: start + 12_100, code: "engine.unreachable", message: "mg0: skipped" },
+    ] as const;
+    expect(reportPage(readRun("up.log", logOf(events)))).toMatch(/<h3>node2 failed.*<h3>mg0 failed/s);
+  });
+
+  test("of a killed run says how to go on", () => {
+    const cut = log.split("\n").slice(0, 5).join("\n");
+    expect(reportPage(readRun("up.log", cut))).toContain("belt status says how to go on");
+  });
+
   test("takes no text of a log for a tag, an attribute or a direction", () => {
     const hostile = `"'><script>alert(1)</script><img src=x onerror=alert(2)>&amp;\u202e`;
     const page = reportPage(readRun("up.log", logOf(sampleEvents(hostile), new Error(hostile))));

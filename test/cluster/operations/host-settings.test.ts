@@ -50,7 +50,7 @@ it("is tried on one worker first: if that fails, all others stay as they are", a
   expect(others.map(({ error }) => error.message).toSorted()).toEqual(
     names
       .filter((name) => name !== first?.machine)
-      .map((name) => `${name} was left as it is, because the same change failed on ${first?.machine}`),
+      .map((name) => `${name}: skipped, because the same change failed on ${first?.machine}`),
   );
   expect([tuned(world), next]).toEqual([[], expect.stringMatching(/^belt up/)]);
   setStubborn(false);
