@@ -11,6 +11,14 @@ import { watchLogin } from "./watch-login.ts";
 /** How long the operator's ssh may take to log in, including all jump hosts and a touch of a token. */
 const loginMs = 60_000;
 
+/**
+ * Runs its arguments until its input ends, as it does when this process is killed, and then removes the folder in `$0`. Otherwise ssh
+ * would stay logged in for ever.
+ */
+const whileWeLive = `exec 3<&0 </dev/null
+{ read -r _ <&3; rm -rf -- "$0"; kill -s KILL 0; } >/dev/null 2>&1 &
+exec "$@" 3<&-`;
+
 /** One login of the operator's own ssh, over which other processes open their channels; see ControlMaster in ssh_config(5). */
 export interface Master extends AsyncDisposable {
   /** The path of its socket. */
@@ -48,7 +56,7 @@ export async function openMaster(login: Login, context: LoginContext, signal: Ab
   const socket = `${folder.path}/ssh`;
   const words = sshWords(login.host, login.hostKeys);
   const argv = ["ssh", "-v", "-M", "-S", socket, "-N", "-o", "ControlPersist=no", ...words, "--", login.host.address];
-  const program = startPiped({ argv, env });
+  const program = startPiped({ argv: ["/bin/sh", "-c", whileWeLive, folder.path, ...argv], env });
   const { clock, onWaiting } = context;
   const { name: machine } = login;
   const until = clock.now() + loginMs;

@@ -27,6 +27,9 @@ const steps = [
   { says: /^debug1: SSH2_MSG_NEWKEYS received/, owes: "authenticate ssh" },
 ] as const;
 
+/** How a shell ends if it does not find a program. */
+const notFound = 127;
+
 /** How much ssh may print until it is logged in: a few kilobytes are usual, and hosts add their own text. */
 const mostBytes = 1024 ** 2;
 /** How many user-facing lines are kept, and how much of each. */
@@ -74,12 +77,12 @@ export function watchLogin(
       program.kill();
     } else lines.push(chunk).forEach(take);
   });
-  program.stdin.end();
   program.stdout.resume();
   program.ended.then(
-    () => {
+    (code) => {
       lines.flush().forEach(take);
-      if (greeting && owes === steps[1].owes) resolve([`its first line is "${greeting.slice(0, 60)}"`]);
+      if (code === notFound) reject(noClient(new Error(said.at(-1))));
+      else if (greeting && owes === steps[1].owes) resolve([`its first line is "${greeting.slice(0, 60)}"`]);
       else if (/ timed out$/.test(said.at(-1) ?? "")) resolve([`${said.at(-1)}: it did not ${owes}`]);
       else resolve(said.length > 0 ? said : ["ssh ended without a message"]);
       lost.abort();
