@@ -158,6 +158,19 @@ describe("a machine", () => {
     expect(await on("cat", "/root/note")).toBe("kept\n");
   });
 
+  it("is not stopped by a call that was suspended for a minute", async () => {
+    const context = localContext({ ...process.env, BELT_LOCAL_ROOT: root.path });
+    let sleptMs = 0;
+    await using provider = await local.open({
+      ...context,
+      clock: { ...context.clock, now: () => Date.now() + sleptMs },
+    });
+    const stopping = provider.power?.stop(machine, signal);
+    sleptMs = 60_000;
+    await expect(stopping).rejects.toThrow("box was not stopped");
+    expect(await on("hostname")).toBe("box\n");
+  });
+
   it("is on again after a restart that was interrupted", async () => {
     const interrupted = new AbortController();
     const restarting = root.provider.power?.restart(machine, interrupted.signal);

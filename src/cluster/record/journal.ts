@@ -142,6 +142,7 @@ function journalOn(log: Log, clock: Clock): Journal {
     seq += 1;
     const own = seq;
     await record({ kind: "intent", seq: own, operation, on });
+    await writer?.fence.assertHeld(); // the process may have been suspended while it waited for the disk
     return (error) =>
       record({ kind: "outcome", seq: own, ok: error === undefined, detail: error === undefined ? "" : codeOf(error) });
   };

@@ -4,7 +4,6 @@ import { makeFolder, movePath } from "../../util/files.ts";
 import type { ImageInfo } from "../image-info.ts";
 import type { ImageStore } from "../provider.ts";
 import { buildBase, codenames } from "./base-image.ts";
-import { hostCgroups } from "./cgroup.ts";
 import type { Host } from "./host.ts";
 import { keepLayer } from "./layer.ts";
 import { imageFolder } from "./layout.ts";
@@ -28,7 +27,7 @@ export function openImages(host: Host): ImageStore {
     keep: async (machine, name, engine, signal) => {
       await withImages(host, signal, async () => {
         await requireKeepable(host, machine.image, name);
-        await keepLayer(host, await hostCgroups(), { machine, plan: { name, engine } }, signal);
+        await keepLayer(host, { machine, plan: { name, engine } }, signal);
       });
     },
     exclusively: (name, signal, work) => {

@@ -4,7 +4,6 @@ import { makeFolder, movePath, removePath, writeFileAtomic } from "../../util/fi
 import { isRealFolder, namesIn } from "../../util/host-files.ts";
 import type { Machine } from "../provider.ts";
 import { describeImage } from "./base-image.ts";
-import type { Cgroups } from "./cgroup.ts";
 import type { Host } from "./host.ts";
 import { imageFolder, machineFolder } from "./layout.ts";
 import { mustRecordOf } from "./machine.ts";
@@ -33,14 +32,13 @@ export interface LayerPlan {
  */
 export async function keepLayer(
   host: Host,
-  cgroups: Cgroups,
   kept: { readonly machine: Machine; readonly plan: LayerPlan },
   signal: AbortSignal,
 ): Promise<void> {
   const { machine, plan } = kept;
   const record = await mustRecordOf(host.store, machine);
   const folder = machineFolder(host.store.root, record);
-  await powerOff(host, cgroups, machine, signal);
+  await powerOff(host, machine, signal);
   await host.store.writeMachine({ ...record, phase: "removing" });
   await host.command(["umount", path.join(folder, "root")], { signal });
 

@@ -14,13 +14,14 @@ import { mustRecordOf } from "./machine.ts";
 const powerOffMs = 60_000;
 /** How long a restart may take from shutdown to boot. */
 const restartMs = 2 * powerOffMs;
+/** After this time, a call that has not begun its work is dropped: its lock may have expired, and others may rely on the machine. */
+const staleMs = 20_000;
 /** SIGRTMIN+4: systemd powers off. Source: systemd(1), signals. */
 const powerOffSignal = 38;
 
 /** Power control of machines. */
 export function openPower(host: Host): PowerControl {
-  const stop = async (machine: Machine, signal: AbortSignal): Promise<void> =>
-    powerOff(host, await hostCgroups(), machine, signal);
+  const stop = async (machine: Machine, signal: AbortSignal): Promise<void> => powerOff(host, machine, signal);
   const start = async (machine: Machine, signal: AbortSignal): Promise<void> =>
     powerOn(host, await hostCgroups(), machine, signal);
   return {
@@ -41,19 +42,29 @@ export function openPower(host: Host): PowerControl {
 }
 
 /** Shuts a machine down cleanly, or kills it after a minute. Nothing runs in it when this resolves. */
-export async function powerOff(host: Host, cgroups: Cgroups, machine: Machine, signal: AbortSignal): Promise<void> {
+export async function powerOff(host: Host, machine: Machine, signal: AbortSignal): Promise<void> {
+  const calledMs = host.clock.now();
+  const cgroups = await hostCgroups();
   const { id } = await mustRecordOf(host.store, machine);
   const until = host.clock.elapsed() + powerOffMs;
   for (let nextAskMs = 0; host.clock.elapsed() < until; ) {
     if (!(await isOccupied(cgroups, id))) return;
     // Repeated every second, because a machine that has just begun to boot ignores the signal.
     if (host.clock.elapsed() >= nextAskMs) {
-      for (const pid of await initProcesses(cgroups, id)) sendSignal(pid, powerOffSignal);
+      const pids = await initProcesses(cgroups, id);
+      if (nextAskMs === 0 && host.clock.now() - calledMs > staleMs) throw suspended(machine);
+      for (const pid of pids) sendSignal(pid, powerOffSignal);
       nextAskMs = host.clock.elapsed() + 1000;
     }
     await host.clock.sleep(20, signal);
   }
   await killCgroup(host, cgroups, id, signal);
+}
+
+function suspended({ name }: Machine): BeltError {
+  return new BeltError("timeout", `${name} was not stopped, because belt was suspended just before`, {
+    hint: "Check with: belt status. Then run the same command again.",
+  });
 }
 
 /** Powers a machine on, and restores everything that a reboot of the host removed. */

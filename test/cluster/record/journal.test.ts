@@ -189,6 +189,18 @@ describe("the journal", () => {
     expect(await readFile(file, "utf8")).toBe(before);
   });
 
+  it("does no work if the lock was lost while its intent was written", async () => {
+    await using folder = await temporaryFolder();
+    const journal = await openJournal(journalFile(path.join(folder.path, "journal")), systemClock);
+    const assertHeld = async (): Promise<void> => {
+      if (journal.records.length > 0) throw new BeltError("guard.lock", "the lock is another command's by now");
+    };
+    journal.writeAs({ command: "belt stop", user: "me", host: "here", fence: { number: 1, assertHeld } });
+    const stopped: string[] = [];
+    await expect(journal.around("power", "mg1", async () => stopped.push("mg1"))).rejects.toThrow("another command's");
+    expect(stopped).toEqual([]);
+  });
+
   it("writes a late intent with the first change, once, and stops the next change when the lock is lost", async () => {
     await using folder = await temporaryFolder();
     const journal = await openJournal(journalFile(path.join(folder.path, "journal")), systemClock);
