@@ -94,8 +94,9 @@ function proxyChange({ engineSpec }: Configured, fields: Fields): FileChange {
   return present === text && dropIn === proxyDropIn ? { kind: "keep" } : { kind: "write", text };
 }
 
-/** An engine that is still starting, as after a boot, counts as up. */
+/** An engine that is still starting, as after a boot, counts as up. One that runs without its containerd starts no container. */
 function isUp(context: Configured, fields: Fields): boolean {
+  if (field(fields, "containerd") === "off" && field(fields, "service.ActiveState") === "active") return false;
   const units = context.engineSpec.api === "off" ? ["service"] : ["service", "socket"];
   return units.every(
     (unit) =>

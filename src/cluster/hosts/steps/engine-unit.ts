@@ -58,6 +58,10 @@ while IFS= read -r line; do
     ExecStart=*fd://*) say activated yes ;;
     *State=*) say "$unit.\${line%%=*}" "\${line#*=}" ;;
   esac
+  case $line in ExecStart=*--containerd=/*)
+    socket=\${line#*--containerd=}
+    [ -S "\${socket%% *}" ] || say containerd off ;;
+  esac
 done <<END
 ${engineState}
 END
@@ -111,7 +115,7 @@ export function applicationScript(application: Application): string {
     ...(daemonJson === undefined
       ? []
       : [`stage ${daemonJsonFile} ${base64(daemonJson)}`, validated(`dockerd --validate --config-file ${stagedFile}`)]),
-    `mkdir -p ${folder} && echo pending >${appliedFile} || exit 1`,
+    `mkdir -p ${folder} && chmod go-w ${folder} && echo pending >${appliedFile} || exit 1`,
     ...(owned === undefined ? [] : writeLines(ownedFile, owned)),
     ...(daemonJson === undefined ? [] : [`settle ${daemonJsonFile} || exit 1`]),
     ...(dropIn.kind === "write" ? writeLines(socketDropInFile, dropIn.text) : []),

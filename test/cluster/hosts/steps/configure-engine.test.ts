@@ -108,6 +108,7 @@ describe("the configuration", () => {
 
   it.each([
     ["stopped", { ...configured, "service.ActiveState": "inactive" }],
+    ["without its containerd", { ...configured, containerd: "off" }],
     ["not enabled", { ...configured, "socket.UnitFileState": "disabled" }],
   ])("that is good in an engine that is %s is not followed by a restart", async (_, said) => {
     const connection = new ScriptedConnection([read(said), applied]);
