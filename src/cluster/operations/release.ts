@@ -1,5 +1,8 @@
 import type { Machine, RemoveOutcome } from "../../providers/provider.ts";
-import type { LocalSwarm } from "../../swarm/engine.ts";
+import type { Engine, LocalSwarm } from "../../swarm/engine.ts";
+import { clusterLabel } from "../../swarm/identity.ts";
+import { throughElection } from "../../swarm/managers.ts";
+import { poll } from "../../swarm/poll.ts";
 import { mapBounded } from "../../util/concurrency.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { planEngineRelease, releaseEngine } from "../hosts/steps/release-engine.ts";
@@ -8,6 +11,9 @@ import type { Session } from "../world/sessions.ts";
 
 /** How many hosts are released at a time. */
 const sideBySide = 16;
+
+/** How long an engine may take to start a swarm, in milliseconds. */
+const initMs = 30_000;
 
 /**
  * Undoes beltkit's changes on machines that continue to exist without the cluster: they leave the cluster's swarm, if they are
@@ -40,7 +46,7 @@ interface Releasing {
 }
 
 async function release(
-  context: Pick<ClusterContext, "deps" | "journal" | "sessions">,
+  context: Pick<ClusterContext, "deps" | "id" | "journal" | "sessions">,
   { machine, ours }: Releasing,
   signal: AbortSignal,
 ): Promise<void> {
@@ -80,19 +86,39 @@ export function abandoned(machine: Machine): Machine {
 
 /** Leaves the cluster's swarm; resolves with how many containers run afterwards. 0 if no engine answers. */
 async function leaveAndCount(
-  context: Pick<ClusterContext, "journal">,
+  context: Pick<ClusterContext, "deps" | "id" | "journal">,
   { session: { engine }, ours }: { readonly session: Session; readonly ours: Releasing["ours"] },
   signal: AbortSignal,
 ): Promise<number> {
   try {
+    const swarmId = context.journal.state.swarmId ?? (await unrecordedSwarm(context, engine, signal));
     const { swarm } = await engine.info(signal);
-    if (isOurs(context.journal.state.swarmId, swarm, ours)) await engine.swarm.leave(true, signal);
+    if (isOurs(swarmId, swarm, ours)) await engine.swarm.leave(true, signal);
     return (await engine.info(signal)).containersRunning;
   } catch (error) {
     signal.throwIfAborted();
     if (isBeltError(error, "engine.unreachable")) return 0;
     throw error;
   }
+}
+
+/** The id of a swarm that an interrupted command started on this engine; the engine may still be at it. */
+async function unrecordedSwarm(
+  { deps: { clock }, id, journal }: Pick<ClusterContext, "deps" | "id" | "journal">,
+  engine: Engine,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const isBegun = journal.records.some(
+    (one) => one.kind === "intent" && one.operation === "init" && one.on === engine.name,
+  );
+  if (!isBegun) return undefined;
+  const local = await poll({ clock, deadlineMs: initMs }, signal, async () => {
+    const { swarm } = await engine.info(signal);
+    return swarm.state === "pending" ? undefined : swarm;
+  });
+  if (!local?.isManager) return undefined;
+  const swarm = await throughElection(clock, signal, () => engine.swarm.inspect(signal));
+  return swarm.labels[clusterLabel] === id ? swarm.id : undefined;
 }
 
 /** Whether an engine is in the cluster's swarm: by the swarm's id on a manager, else by the managers that a worker knows. */
