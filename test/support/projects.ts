@@ -15,6 +15,7 @@ export interface TestFiles {
 const root = [
   "test/ssh/{config,connect,exec,fan-out,login-shell,open-socket,terminal,write-file}.test.ts",
   "test/ssh/openssh/connect-as-operator.test.ts",
+  "test/ssh/openssh/master.test.ts",
   "test/hostile/own-ssh.test.ts",
   "test/integration/{full-disk,refused-hosts}.test.ts",
 ];
