@@ -119,6 +119,8 @@ class SwarmLease implements AsyncDisposable {
   readonly #managers = new Map<string, Engine>();
   #writing: Promise<void> | undefined;
   #renewedMs: number | undefined;
+  /** When the last attempt to write the lock ended. */
+  #triedMs = 0;
   #beating: Promise<void> | undefined;
   /** Until the lock was written once. */
   #isStrict: boolean;
@@ -166,6 +168,7 @@ class SwarmLease implements AsyncDisposable {
 
   /** Concurrent calls share one write. */
   async assertHeld(): Promise<void> {
+    this.lost.throwIfAborted();
     if (this.#managers.size === 0 || this.#isFresh()) return;
     this.#writing ??= this.#write().finally(() => {
       this.#writing = undefined;
@@ -229,10 +232,12 @@ class SwarmLease implements AsyncDisposable {
 
   /**
    * If the swarm does not answer, nobody can change it, and the lock file in the folder still protects the cluster. A lock that is there
-   * is given up only when it has expired: the swarm may be between two leaders.
+   * is given up only when it has expired: the swarm may be between two leaders. If it expired while this process was suspended,
+   * another command may have run, and may be why the manager is silent.
    */
   async #tryToWrite(beatMs: number): Promise<SwarmLockTry | undefined> {
     const isRenewal = this.#renewedMs !== undefined;
+    const wasSuspended = beatMs - this.#triedMs > 2 * renewEveryMs;
     const version = this.#isStrict ? this.#seenVersion : undefined;
     const lock = { holder: { ...this.#own, beatMs }, isRenewal, version, isGone: this.#isGone };
     try {
@@ -240,8 +245,12 @@ class SwarmLease implements AsyncDisposable {
     } catch (error) {
       if (isBeltError(error, "engine.conflict")) throw error;
       if (this.#isStrict) throw this.#lostTo(notTaken(error));
-      if (this.#renewedMs === undefined || beatMs - this.#renewedMs >= swarmLockExpiryMs) this.forget();
+      const isExpired = this.#renewedMs !== undefined && beatMs - this.#renewedMs >= swarmLockExpiryMs;
+      if (isExpired && wasSuspended) throw this.#lostTo(overslept(error));
+      if (this.#renewedMs === undefined || isExpired) this.forget();
       return undefined;
+    } finally {
+      this.#triedMs = this.#asker.clock.now();
     }
   }
 
@@ -265,6 +274,13 @@ function changedMeanwhile(): BeltError {
       hint: "Another operator may have just run a command. Check with: belt status. Then run the same command again.",
     },
   );
+}
+
+function overslept(cause: unknown): BeltError {
+  return new BeltError("guard.lock", "the lock in the swarm expired while this command was suspended", {
+    hint: "Check with: belt status. Then run the same command again.",
+    cause,
+  });
 }
 
 function notTaken(cause: unknown): BeltError {

@@ -177,6 +177,18 @@ describe("the lock in the swarm", () => {
     expect(label(all.swarm)?.user).toBe(isDone ? undefined : "bob");
   });
 
+  it("lets an owner that slept change nothing more if its manager no longer answers", async () => {
+    await using all = await setting();
+    await using ann = await all.take("ann");
+    await ann.meet(all.mg1, signal);
+    await ann.assertHeld();
+    const awake = all.clock.now() + 62_000;
+    Object.defineProperty(all.clock, "now", { value: () => awake });
+    all.mg1.next.set("swarm.inspect", [new Error("cut off"), new Error("cut off")]);
+    await expect(ann.assertHeld()).rejects.toThrow("expired while this command was suspended");
+    await expect(ann.assertHeld()).rejects.toMatchObject({ code: "guard.lock" });
+  });
+
   it("that was broken is not taken up again by its owner", async () => {
     await using all = await setting();
     await using ann = await all.take("ann");
