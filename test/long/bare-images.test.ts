@@ -57,7 +57,8 @@ describe("bare images: the engine is installed by apt inside the machines over S
     );
     await node.kill();
     const ended = await running.ended;
-    expect(failuresOf(ended)).toEqual([expect.stringMatching(/^node1 engine ssh\./)]);
+    // The connection may close before the provider lists the machine as stopped.
+    expect(failuresOf(ended)).toEqual([expect.stringMatching(/^node1 engine (ssh\.|machine\.stopped$)/)]);
     expect(ended.code).toBe(3);
     expect(endingOf(await rig.up())).toBe("done");
   });
