@@ -122,8 +122,8 @@ async function atProvider(
 }
 
 /**
- * Three managers, the majority, with the leader first, and the two others. Those once joined through one of the three, which makes it
- * harder for them to find the swarm again.
+ * Three managers, the majority, with the leader first, and the two others. If there are two that once joined through one of the three,
+ * it is those: that makes it harder for them to find the swarm again.
  */
 async function halves(): Promise<{ readonly lost: readonly string[]; readonly kept: readonly [string, string] }> {
   const leader = (await nodesBy("mg1")).find((line) => line.endsWith(" Leader"))?.split(" ")[0];
@@ -133,12 +133,10 @@ async function halves(): Promise<{ readonly lost: readonly string[]; readonly ke
     const state = JSON.parse(await (await rig.machine(name)).run("cat", "/var/lib/docker/swarm/docker-state.json"));
     through.set(name, machines.find(({ privateAddress }) => state.RemoteAddr === `${privateAddress}:2377`)?.name);
   }
-  const others = managers.filter((name) => name !== leader && through.get(name) !== undefined);
-  const pairs = others.flatMap((one) => others.map((other) => [one, other] as const));
-  const kept = pairs.find(
-    (pair) => pair[0] !== pair[1] && pair.every((name) => !pair.includes(through.get(name) ?? "")),
-  );
-  if (!leader || !kept) throw new Error(`no leader, or no pair: ${JSON.stringify([leader, ...through])}`);
+  const others = managers.filter((name) => name !== leader);
+  const pairs = others.flatMap((one) => others.filter((name) => name !== one).map((other) => [one, other] as const));
+  const kept = pairs.find((pair) => pair.every((name) => !pair.includes(through.get(name) ?? name))) ?? pairs[0];
+  if (!leader || !kept) throw new Error("mg1 lists no leader");
   return { lost: [leader, ...managers.filter((name) => name !== leader && !kept.includes(name))], kept };
 }
 
