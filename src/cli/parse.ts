@@ -3,7 +3,7 @@ import { BeltError } from "../util/errors.ts";
 import { quoteCommand } from "../util/shell.ts";
 import type { Globals } from "./context.ts";
 import { refuseContradictions, typedLine } from "./given-options.ts";
-import { globalOptions, logOptions, trustFolderOption, trustOption } from "./globals.ts";
+import { globalOptions, logOptions, optionsWithValue, trustFolderOption, trustOption } from "./globals.ts";
 import { isLevel, type Level } from "./log/levels.ts";
 import { listed } from "./main-help.ts";
 import type { Entry } from "./program.ts";
@@ -40,6 +40,7 @@ export interface Typed {
  */
 export function parseCall(typed: Typed): Parsed {
   const { own, rest } = takeRest(typed.verb, typed.words);
+  if (rest === undefined && runsCommand(typed.verb)) refuseAmbiguous(typed);
   const command = buildCommand(typed.entry, typed.verb, typed.width);
   let help = "";
   command.exitOverride().configureOutput({
@@ -79,6 +80,21 @@ function takeRest(
   if (verb.rest === "everything") return { own: [], rest: words };
   const dashes = verb.rest === "after-dashes" ? words.indexOf("--") : -1;
   return dashes < 0 ? { own: words, rest: undefined } : { own: words.slice(0, dashes), rest: words.slice(dashes + 1) };
+}
+
+function runsCommand(verb: Verb): boolean {
+  return verb.usage.includes("-- CMD");
+}
+
+/** Refuses to take an option away from a remote command, as in `belt ssh node1 apt-get upgrade -y`. */
+function refuseAmbiguous({ entry, words }: Typed): void {
+  const at = words.findLastIndex((word) => ["-y", "--yes", "-h"].includes(word));
+  const isOperand = (word: string, index: number): boolean =>
+    index < at && !word.startsWith("-") && !optionsWithValue.includes(words[index - 1] ?? "");
+  if (words.filter(isOperand).length < 2) return;
+  throw new BeltError("usage.invalid", `${words[at]} could be an option of belt or of the command`, {
+    hint: `Put -- before the command, as in: belt ${entry.name} node1 -- df -h`,
+  });
 }
 
 const globalGroup = "Global options:";
@@ -129,7 +145,7 @@ function wrongWords(error: unknown, { entry, verb }: Typed, words: readonly stri
   if (error.code === "commander.missingArgument" && verb.usage.startsWith("<range...>")) return unnamed(entry, verb);
   const message = error.message.replace(/^error: /, "").replaceAll("\n", " ");
   const [first = "", ...command] = words;
-  const isRemote = verb.usage.includes("-- CMD") && command.findIndex((word) => word.startsWith("-")) > 0;
+  const isRemote = runsCommand(verb) && command.findIndex((word) => word.startsWith("-")) > 0;
   const hint = isRemote ? quoteCommand(["belt", entry.name, first, "--", ...command]) : `belt ${entry.name} --help`;
   return new BeltError("usage.invalid", message, { hint, cause: error });
 }

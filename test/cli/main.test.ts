@@ -52,6 +52,8 @@ describe("a command line", () => {
     [["env", "--shell", "nu"], "Allowed choices are sh, csh, fish, powershell", "belt env --help"],
     [["--host", "node1", "ls"], "--host works only with docker", "belt --host node1 docker version"],
     [["ssh", "node1", "--json"], "belt ssh has no JSON output", "--json"],
+    [["ssh", "--sudo", "node1", "apt-get", "upgrade", "-y"], "-y could be an option of belt or", "Put -- before"],
+    [["ssh", "node1", "df", "-h"], "-h could be an option of belt or", "Put -- before"],
     [["rm", "node[3:1]"], "node[3:1]", ""],
     [["status", "--wait", "happy=3"], '"happy=3" is not active=N or ready=N', "active=3"],
     [["status", "--wait", "ready=1", "--timeout", "soon"], '"soon" is not a duration', "5m"],
