@@ -29,13 +29,20 @@ export function findUndoable(records: readonly JournalRecord[]): Undoable | unde
   return readRollouts(records).series?.undoable;
 }
 
-/** The command that brings back engines, if the change to one of them has failed. */
+/**
+ * The command that brings back engines, if the change to one of them has failed.
+ *
+ * @param earlier how many of the records are from earlier commands. A rollout that those finished is not to blame.
+ */
 export function wayBackAfter(
   failures: readonly { readonly machine: string }[],
   records: readonly JournalRecord[],
+  earlier: number,
 ): string | undefined {
-  const changed = failures.length > 0 ? findUndoable(records)?.changed : undefined;
-  return failures.some(({ machine }) => changed?.includes(machine)) ? undoing : undefined;
+  const series = failures.length > 0 ? readRollouts(records).series : undefined;
+  if (!series || (series.isOver && !records.slice(earlier).some(isTurn))) return undefined;
+  const { changed } = series.undoable;
+  return failures.some(({ machine }) => changed.includes(machine)) ? undoing : undefined;
 }
 
 /**

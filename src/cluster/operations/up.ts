@@ -76,8 +76,9 @@ export async function up(context: ClusterContext, options: Applying, signal: Abo
   const { allowRemove, agreed } = options;
   const mayRemove = allowRemove || agreed?.actions.some(({ action }) => action === "destroy" || action === "replace");
   const goOn = `${upCommand(context)}${mayRemove ? " --allow-remove" : ""}`;
+  const earlier = context.journal.records.length;
   const outcome = conclude(context, tally, await applyFile(context, options, tally, signal), goOn);
-  return { ...outcome, back: wayBackAfter(outcome.failures, context.journal.records) };
+  return { ...outcome, back: wayBackAfter(outcome.failures, context.journal.records, earlier) };
 }
 
 /** Does the work of {@link up} as a part of another command. Resolves with the machines that were brought up. */

@@ -108,6 +108,7 @@ export async function upgradeMachines(
   wanted: UpgradeOptions,
   signal: AbortSignal,
 ): Promise<Outcome> {
+  const earlier = context.journal.records.length;
   const tally = new Tally(context);
   const { what, names, confirmed = names } = wanted;
   const isReady = what !== "undo" || (await restoreStopped(context, { names: confirmed, tally }, signal));
@@ -122,7 +123,7 @@ export async function upgradeMachines(
   const there = left.filter((name) => machines.has(name));
   const goOn = [...command.split(" "), ...(what === "undo" ? [] : [compressNames(there)]), ...flagsFor(wanted)];
   const outcome = conclude(context, tally, done, quoteCommand(["belt", ...(there.length > 0 ? goOn : ["up"])]));
-  const back = what === "undo" ? undefined : wayBackAfter(outcome.failures, context.journal.records);
+  const back = what === "undo" ? undefined : wayBackAfter(outcome.failures, context.journal.records, earlier);
   return { ...outcome, back };
 }
 
