@@ -41,7 +41,7 @@ export const logOptions: readonly OptionSpec[] = [
   },
   {
     flags: "--log-level <level>",
-    summary: "For changes: print the log from this level up (default: info)",
+    summary: "For changes: print the JSON log from this level up (default: info)",
     choices: Object.keys(levels),
   },
 ];

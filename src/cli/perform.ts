@@ -2,6 +2,7 @@ import type { Emit } from "../cluster/record/events.ts";
 import type { Outcome } from "../cluster/record/result.ts";
 import type { CliContext } from "./context.ts";
 import { exitCodeOfOutcome, exitCodes } from "./exit-code.ts";
+import { forCluster } from "./for-cluster.ts";
 import { openProgress } from "./progress.ts";
 import type { Ending } from "./render/renderer.ts";
 import { renderFailures, renderSummary, type SummaryWords } from "./render/summary.ts";
@@ -45,7 +46,8 @@ export async function perform(context: CliContext, work: Work): Promise<number> 
     );
   const width = context.io.screen?.drawn.columns;
   const failures = renderFailures(result.outcome, { paint: context.paint.stderr, debug, cluster, width });
-  if (log === undefined) context.io.stderr.write(failures); // else its lines have them
+  const more = `${context.paint.stderr("cyan", "more:")} ${forCluster("belt report", cluster)}\n`;
+  if (failures !== "" && log === undefined) context.io.stderr.write(`${failures}${more}`); // else the log's lines have them
   return exitCodeOfOutcome(result.outcome);
 }
 

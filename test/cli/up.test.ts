@@ -218,7 +218,9 @@ describe("belt up", () => {
     expect(run.code).toBe(3);
     expect(run.stdout).toContain("Partly done (4.2 s). Still to do: node[1:2]");
     expect(run.stderr).toMatch(/^belt: node\[1:2\]: does not answer\nnext: belt console\nthen: belt up\nor: /m);
-    expect(run.stderr).toMatch(/\nor: belt rollout undo, which returns engines to what they were\n$/);
+    expect(run.stderr).toMatch(
+      /\nor: belt rollout undo, which returns engines to what they were\nmore: belt report\n$/,
+    );
   });
 
   test.each<[readonly string[], boolean, Description["target"]]>([

@@ -35,7 +35,8 @@ export async function createPatiently(
   const onRetry = (error: unknown, _attempt: number, delayMs: number): void => {
     const names = compressNames(open().map(({ name }) => name));
     const when = `retrying in ${Math.ceil(delayMs / 1000)} s`;
-    emit(context, { event: "note", message: `${names} not created yet: ${messageOf(error)}; ${when}` });
+    const done = requests.some(({ host }) => host) ? "reached" : "created";
+    emit(context, { event: "note", message: `${names} not ${done} yet: ${messageOf(error)}; ${when}` });
   };
   await retry(again, { clock, random, onRetry }, signal, async (attempt) => {
     if (attempt > 1) take(await provider.list(context.id, signal), open(), outcomes);
