@@ -19,7 +19,12 @@ interface Wish {
 }
 
 const root = path.resolve(import.meta.dirname, "..");
-const library = { index: "src/index.ts", "conformance/index": "src/conformance/index.ts" };
+/** What only the npm package has: the single executable is no library, and brings its own Node.js. */
+const library = {
+  index: "src/index.ts",
+  "conformance/index": "src/conformance/index.ts",
+  backports: "release/backports.ts",
+};
 const toBeLicenses = "the licenses, once it is known what is inside";
 
 /** Puts what a module exports here and now in place of the module. */
@@ -96,7 +101,7 @@ export async function bundle({ withLibrary, more = [] }: Wish): Promise<Bundle> 
     platform: "node",
     plugins: [leanSsh2, ownFiles],
     transform: {
-      target: `node${manifest.engines.node.replace(">=", "")}`,
+      target: `node${/[\d.]+/.exec(manifest.engines.node)?.[0]}`,
       define: { __dirname: "import.meta.dirname" },
     },
     onLog: (level, log, show) => {
@@ -107,6 +112,7 @@ export async function bundle({ withLibrary, more = [] }: Wish): Promise<Bundle> 
   const { output } = await build.generate({
     ...{ format: "cjs", comments: false, chunkFileNames: "[name]-[hash].js" },
     codeSplitting: gathering(),
+    intro: (chunk) => (withLibrary && chunk.isEntry ? loadingBackports(chunk.fileName) : ""),
   });
   const chunks = output.filter((one): one is OutputChunk => one.type === "chunk");
   const inside = [...(await packagesOf(chunks.flatMap(({ moduleIds }) => moduleIds))), ...more];
@@ -115,6 +121,12 @@ export async function bundle({ withLibrary, more = [] }: Wish): Promise<Bundle> 
     ({ fileName, code }) => [fileName, inAscii(code.replace(JSON.stringify(toBeLicenses), () => licenses))] as const,
   );
   return { files: new Map(files), inside };
+}
+
+/** The line with which an entry of the package begins. */
+function loadingBackports(entry: string): string {
+  const file = path.posix.relative(path.posix.dirname(entry), "backports.js");
+  return entry === "backports.js" ? "" : `if (process.version.startsWith("v20.")) require("./${file}");`;
 }
 
 /** The same code in ASCII, which V8 reads without decoding. */

@@ -1,7 +1,8 @@
 #!/usr/bin/env node
 // Also an old Node.js, from 12 on, must read this file to its end, to say which one it needs: no import statement, no await at the
 // top, no `?.` or `??`. The sources need the Node.js of a checkout; built, they are lowered to what package.json has in `engines`.
-const least = /\.ts$/.test(String(process.argv[1])) ? "24" : "22.13";
+const isSource = /\.ts$/.test(String(process.argv[1]));
+const least = isSource ? "24" : /^(1\d|20)\./.test(process.versions.node) ? "20.19" : "22.13";
 
 async function start(): Promise<void> {
   try {

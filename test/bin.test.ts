@@ -19,7 +19,8 @@ it("the program starts as a plain script, which an old Node.js reads to its end"
 it.each([
   { what: "the sources", file: "bin.ts", version: "22.23.3", least: "24" },
   { what: "the built program", file: "bin.js", version: "22.12.0", least: "22.13" },
-  { what: "the built program", file: "bin.js", version: "20.19.2", least: "22.13" },
+  { what: "the built program", file: "bin.js", version: "21.7.3", least: "22.13" },
+  { what: "the built program", file: "bin.js", version: "20.18.3", least: "20.19" },
 ])("$what on Node.js $version say which one they need, with code 1", async ({ file, version, least }) => {
   await using folder = await temporaryFolder();
   const [older, main] = [path.join(folder.path, "older.cjs"), path.join(folder.path, file)];
@@ -32,7 +33,7 @@ it.each([
 });
 
 it("the built program needs what its package says", () => {
-  expect(program).toContain(`"${manifest.engines.node.replace(">=", "")}"`);
+  expect(program).toContain(manifest.engines.node.replace(/^\^(\S+) \|\| >=(\S+)$/, '? "$1" : "$2"'));
 });
 
 it("schemas check what they are given without being compiled first", async () => {

@@ -1,0 +1,13 @@
+import path from "node:path";
+import manifest from "../../package.json" with { type: "json" };
+import { fetchNode } from "../../release/binary/fetch-node.ts";
+
+/** The oldest Node.js of each major version that the package names, such as `20.19.0`. */
+export const oldestNodes: readonly string[] = manifest.engines.node.match(/\d+\.\d+/g)?.map((one) => `${one}.0`) ?? [];
+
+/** Fetches a Node.js for this host into a new folder, and resolves with its program. */
+export async function fetchNodeForHere(version: string, folder: string): Promise<string> {
+  const here = `${process.platform}-${process.arch}`;
+  await fetchNode(here === "darwin-arm64" ? `bin-${here}` : here, folder, version); // npm has another name for that one
+  return path.join(folder, "bin/node");
+}
