@@ -9,6 +9,7 @@ import { filesOf, projects, type TestFiles } from "./test/support/projects.ts";
 const minute = 60_000;
 const images = "test/support/images.ts";
 const built = "test/support/built.ts";
+const runner = "test/support/until-runner.ts";
 const tools = "test/support/tools.ts";
 
 /** What is set up before all tests of a project, and how long one test and one hook of it may take, in milliseconds. */
@@ -68,7 +69,7 @@ export default defineConfig({
           // Modules keep no state, and loading them anew for each file takes longer than the tests.
           isolate: project.name !== "pure" && project.name !== "clouds",
           // Long tests mostly wait for their machines, but a third swarm beside two would slow all of them down.
-          ...(project.name === "long" ? { maxWorkers: 2, sequence: { groupOrder: 1 } } : {}),
+          ...(project.name === "long" ? { maxWorkers: 2, sequence: { groupOrder: 1 }, runner } : {}),
           ...(project.name === "vm" ? { fileParallelism: false } : {}),
           disableConsoleIntercept: project.name === "vm",
         },

@@ -9,6 +9,11 @@ export const wholeFiles = ["test/long/rolls.test.ts"];
 /** What a sweep picks its points by. `BELT_TEST_SEED` repeats a run. */
 export const seed = Number(process.env["BELT_TEST_SEED"] ?? Math.floor(Math.random() * 1e9));
 
+const { BELT_TEST_UNTIL: until } = process.env;
+
+/** When the last long file may begin, in milliseconds since the epoch. `BELT_TEST_UNTIL` has it in seconds. */
+export const lastStartMs = until ? Number(until) * 1000 : undefined;
+
 /** All of them if sweeps are whole; otherwise about `few`, evenly spread, beginning where the seed says. */
 export function sampled<T>(all: readonly T[], few: number): readonly T[] {
   const step = isWhole ? 1 : Math.max(1, Math.round(all.length / few));
