@@ -30,7 +30,9 @@ export function siteFiles(): ReadonlyMap<string, string | Buffer> {
     waiting.push(...page.targets.map(fileAt));
   }
   const start = pages.get("README.md");
-  const menu = [...new Set(start?.targets.map(fileAt))].flatMap((file) => {
+  // In the order of the table at the end of the start page, whatever is linked above it.
+  const linked = start?.targets.map(fileAt).filter((file, index, all) => all.lastIndexOf(file) === index) ?? [];
+  const menu = linked.flatMap((file) => {
     const title = pages.get(file)?.title;
     return title === undefined ? [] : [{ title, address: addressOf(file) }];
   });

@@ -29,7 +29,7 @@ const pages: readonly (readonly [page: string, before?: string])[] = [
 const otherwise = new Map([
   ["./install && ./belt up --yes", "belt up --yes"], // installing would pull the running tests' own packages away
   ["./install && npm test", "true"], // this very run
-  ["npm run build:binary && cp release/out/belt-linux-x64 /usr/local/bin/belt", "true"], // binary.test.ts builds it
+  ["npm run build:binary && install release/out/belt-linux-x64 /usr/local/bin/belt", "true"], // binary.test.ts builds it
   ["npm run build:deb && apt-get install ./release/out/beltkit_*.deb", "true"], // the same
   ["node_modules/.bin/node src/bin.ts version", "belt version"],
   ["belt down NAME", "belt down mine --yes"],
