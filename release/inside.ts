@@ -15,10 +15,11 @@ export interface Inside {
 const manifest = z
   .object({
     ...{ name: z.string(), version: z.string(), license: z.string().optional() },
+    author: z.union([z.string(), z.object({ name: z.string() }).transform(({ name }) => name)]).optional(),
     licenses: z.array(z.object({ type: z.string() })).default([]), // as old packages write it
   })
-  .transform(({ name, version, license, licenses }) => ({
-    ...{ name, version, license: license ?? licenses.map(({ type }) => type).join(" OR ") },
+  .transform(({ name, version, author, license, licenses }) => ({
+    ...{ name, version, author, license: license ?? licenses.map(({ type }) => type).join(" OR ") },
   }));
 const isLicense = /^(?:licen[cs]e|copying|notice)/i;
 
@@ -33,13 +34,21 @@ export async function packagesOf(modules: readonly string[]): Promise<readonly I
 export async function insideOf(folder: string): Promise<Inside> {
   const files = (await readdir(folder)).filter((name) => isLicense.test(name)).sort();
   const texts = await Promise.all(files.map((file) => readFile(path.join(folder, file), "utf8")));
-  const about = manifest.parse(JSON.parse(await readFile(path.join(folder, "package.json"), "utf8")));
-  return { ...about, text: texts.map((text) => text.trim()).join("\n\n") };
+  const { author, ...about } = manifest.parse(JSON.parse(await readFile(path.join(folder, "package.json"), "utf8")));
+  const text = texts.map((one) => one.trim()).join("\n\n") || (await licenseInReadme(folder));
+  const terms = `The package has no text of its license. Its terms are those of ${about.license}, as printed here for other packages.`;
+  return { ...about, text: text || `Copyright (c) ${author ?? `the authors of ${about.name}`}\n\n${terms}` };
+}
+
+/** Some packages have their license at the end of their README. */
+async function licenseInReadme(folder: string): Promise<string | undefined> {
+  const readme = await readFile(path.join(folder, "README.md"), "utf8").catch(() => "");
+  return /^Copyright .*?IN THE\s+SOFTWARE\./ms.exec(readme)?.[0];
 }
 
 /** The licenses of beltkit and of what is inside it as one text, in which each is written once. */
 export async function licensesOf(root: string, inside: readonly Inside[]): Promise<string> {
-  const byText = Map.groupBy([await insideOf(root), ...inside], ({ license, text }) => text || license);
+  const byText = Map.groupBy([await insideOf(root), ...inside], ({ text }) => text);
   const parts = [...byText].map(([text, ones]) => {
     const names = ones.map(({ name, version, license }) => `${name} ${version} (${license})`);
     return `${names.join("\n")}\n\n${text}\n`;

@@ -64,6 +64,8 @@ it("tells what is inside, and comes with its checksum", async () => {
     /^node 24.* \(MIT\)$/m,
     /^@aws-sdk\/client-ec2 /m,
     /^zod .* \(MIT\)$/m,
+    /^https-proxy-agent 5.* \(MIT\)\n\nCopyright .*\n\nPermission /m, // it has no file with its license
+    /^digitalocean-js .* \(MIT\)\n\nCopyright \(c\) \w/m, // nor a text
   ])
     expect(stdout).toMatch(part);
   await execute("sha256sum", ["--check", "--strict", "SHA256SUMS"], { cwd: out });
