@@ -161,6 +161,15 @@ function familyAlone(family: string, leading: Leading, rest: readonly string[], 
 /** What docker does with a service; people look for it here, too. */
 const ofServices: ReadonlySet<string> = new Set(["logs", "ps"]);
 
+/** Our commands by what other tools call them. */
+const elsewhere: ReadonlyMap<string, string> = new Map([
+  ["destroy", "down"],
+  ["list", "ls"],
+  ["node", "docker node"],
+  ["service", "docker service"],
+  ["stack", "docker stack"],
+]);
+
 function unknownCommand(word: string, known: readonly string[], given: readonly string[]): BeltError {
   const message = `there is no command "${word}"`;
   if (ofServices.has(word)) {
@@ -168,7 +177,7 @@ function unknownCommand(word: string, known: readonly string[], given: readonly 
     const hint = `\`belt docker service ls\` lists the services. Then: ${command}`;
     return new BeltError("usage.invalid", message, { hint });
   }
-  const near = nearest(word, known.length > 0 ? known : topWords());
+  const near = elsewhere.get(word) ?? nearest(word, known.length > 0 ? known : topWords());
   return new BeltError("usage.invalid", message, {
     hint: near ? `Did you mean \`belt ${near}\`? \`belt --help\` lists all.` : "`belt --help` lists all commands.",
   });

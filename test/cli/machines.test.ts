@@ -441,6 +441,11 @@ describe("work on named machines", () => {
 });
 
 describe("belt cluster and swarm status", () => {
+  test("cluster ls says where it found none", async () => {
+    const run = await belt(["cluster", "ls"], { library: { clusterNames: async () => [] } });
+    expect(run.stderr).toBe("There are no clusters in /home/me/.belt; other folders have their own.\n");
+  });
+
   test("cluster ls has the columns of the book, and goes on when one cluster cannot be asked", async () => {
     const library = {
       clusterNames: async () => ["broken", "shop"],

@@ -18,7 +18,7 @@ export const clusterLs: Verb = {
   options: [
     { flags: "--names", summary: "Names only, one per line, without connecting to anything", excludes: ["--json"] },
   ],
-  examples: [["belt cluster ls", "All clusters; * marks the one that commands act on"]],
+  examples: [["belt cluster ls", "The clusters of this folder; * marks the one that commands act on"]],
   json: "document",
   run: async (call, context) => {
     const names = await context.library.clusterNames();
@@ -36,6 +36,8 @@ export const clusterLs: Verb = {
     }));
     if (context.globals.json) printJson(context, { clusters: rows });
     else printRows(context, rows);
+    if (rows.length === 0 && !context.globals.json)
+      say(context, `There are no clusters in ${await context.library.home()}; other folders have their own.`);
     return exitCodes.done;
   },
 };

@@ -87,7 +87,7 @@ async function confirmDown(
   if (context.globals.yes && what.named) return true;
   return await confirmByTyping(context, cluster.name, {
     text: "Type the cluster's name to remove all of this:",
-    what: `removing cluster ${cluster.name} (${compressNames(names)})`,
+    what: `removing cluster ${cluster.name} (${compressNames(names)})${context.globals.yes ? " without naming it" : ""}`,
     flag: `the cluster's name and --yes: ${quoteCommand(["belt", "down", cluster.name, "--yes"])}`,
   });
 }

@@ -91,9 +91,10 @@ async function lastRun(context: CliContext): Promise<RunInFile> {
   });
 }
 
-/** Whether a run changed something, failed, or was cut off. */
+/** Whether a run changed something, failed for another reason than a typo, or was cut off. */
 function hasWorked({ spans, end }: Run): boolean {
-  return end === undefined || end.error !== undefined || spans.some(({ args }) => args.effect !== "unchanged");
+  const hasFailed = end?.error !== undefined && end.error.code !== "usage.invalid";
+  return end === undefined || hasFailed || spans.some(({ args }) => args.effect !== "unchanged");
 }
 
 /** The cluster comes first, so that pages about several clusters sort well. */

@@ -84,6 +84,7 @@ function clusterTitle({ works, machines, started }: Progress, nowMs: number, las
 
 function machineLines({ machines }: Progress, nowMs: number, limit: number): readonly string[] {
   const width = Math.max(0, ...machines.map(({ name }) => name.length));
+  const phaseWidth = Math.max(0, ...machines.map(({ atWork }) => atWork?.phase.length ?? 0));
   const failed = machines.flatMap(({ name, failure }) =>
     failure ? [`${name.padEnd(width)}  failed ${failureText({ machine: name, ...failure })}`] : [],
   );
@@ -92,7 +93,7 @@ function machineLines({ machines }: Progress, nowMs: number, limit: number): rea
     .sort((a, b) => a.since - b.since)
     .map(({ name, phase, since, waiting }) => {
       const owes = waiting && waiting.until > nowMs ? `  ${waitingText(waiting)}` : "";
-      return `${name.padEnd(width)}  ${phase}  ${durationText(nowMs - since)}${owes}`;
+      return `${name.padEnd(width)}  ${phase.padEnd(phaseWidth)}  ${durationText(nowMs - since)}${owes}`;
     });
   const shownFailed = failed.slice(0, Math.max(limit - 2, Math.floor(limit / 2)));
   return [...shownFailed, ...slowest].slice(0, limit);

@@ -72,7 +72,11 @@ function failures({ spans, end }: Run): Html | undefined {
   const alike = Map.groupBy(failed, ({ name, thread, args }) => `${name} ${args.message?.replaceAll(thread, "")}`);
   const items = [...alike.values()].map((same) => {
     const [{ name, args } = { name: "", args: {} }] = same;
-    return failure(`${compressNames(same.map(({ thread }) => thread))} failed at ${name}`, args.message, args.hint);
+    return failure(
+      `${compressNames(same.map(({ thread }) => thread))} failed in the phase “${name}”`,
+      args.message,
+      args.hint,
+    );
   });
   if (end?.error) items.push(failure("The command did not finish", end.error.message, end.error.hint));
   if (!end && spans.some(({ args }) => args.unfinished))
@@ -98,8 +102,8 @@ function pathTable({ from, to }: Run, path: readonly Span[]): Html | undefined {
   const before =
     first.start - from >= noticeableMs ? row(from, "", "before the first step", first.start - from) : undefined;
   return html`<section><h2>Slowest path</h2>
-<p>Each step began when the one above it had ended. Together they took ${short(sum)} of ${short(to - from)}. To make the run faster, make
-one of them faster.</p>
+<p>Each step began when the one above it had ended. From the first step on, they took ${short(sum)} of ${short(to - from)}. To make the
+run faster, make one of them faster.</p>
 <div class="scroll"><table><thead><tr><td>At</td><th>Where</th><th>Step</th><td>Took</td><td></td></tr></thead>
 <tbody>${before}${path.map(({ start, end, thread, name }) => row(start, thread, name, end - start))}</tbody></table></div></section>`;
 }

@@ -22,7 +22,7 @@ function unguarded(tree: MapTree, firewalls: ProviderBlocks["firewalls"]): reado
   const facing = [...firewalls].find(([, firewall]) => firewall === "provider");
   if (!facing) return [];
   const message = `machines of ${facing[0]} face the internet: set who may log in, such as firewall: { operators: [203.0.113.7/32] } with your own address`;
-  return [problemAt(tree.place, ["firewall"], message)];
+  return [problemAt(placeOf(tree, ["provider"]), ["firewall"], message)];
 }
 
 function unenforced(tree: MapTree, firewalls: ProviderBlocks["firewalls"]): readonly SpecProblem[] {

@@ -25,7 +25,7 @@ export function specInvalid(problems: readonly SpecProblem[]): BeltError {
   const file = problems[0]?.file ?? "the cluster file";
   const count = problems.length === 1 ? "one problem" : `${problems.length} problems`;
   return new BeltError("spec.invalid", `${file} has ${count}\n${formatProblems(problems)}`, {
-    hint: "nothing was changed; for an example, see: belt template show quickstart",
+    hint: "nothing was changed; for examples, see: belt template ls",
   });
 }
 

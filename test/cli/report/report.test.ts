@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { reportPage } from "../../../src/cli/report/page.ts";
 import { readRun } from "../../../src/cli/report/read-run.ts";
+import { BeltError } from "../../../src/util/errors.ts";
 import { belt } from "../fakes.ts";
 import { logOf, phaseOf, sampleEvents, start } from "./sample-log.ts";
 
@@ -38,6 +39,10 @@ describe("belt report", () => {
     const files: Record<string, string> = {
       "/home/me/.belt/shop/log/20261222T030000.000Z-up.log": log,
       "/home/me/.belt/shop/log/20261223T030000.000Z-refresh.log": logOf([]),
+      "/home/me/.belt/shop/log/20261223T040000.000Z-scale.log": logOf(
+        [],
+        new BeltError("usage.invalid", "no such group"),
+      ),
     };
     const run = await belt(["report"], { host: hostWith(files) });
     expect(run).toMatchObject({ code: 0, stdout: "shop-20261222T030000.000Z-up.html\n" });

@@ -38,7 +38,7 @@ describe("the firewall of a cluster file", () => {
     [
       "is wanted where machines face the internet",
       onCloud(""),
-      "1:1 firewall: machines of cloud face the internet: set who may log in, such as firewall: { operators: [203.0.113.7/32] } with your own address",
+      "3:11 firewall: machines of cloud face the internet: set who may log in, such as firewall: { operators: [203.0.113.7/32] } with your own address",
     ],
     [
       "is refused where nobody would enforce it",

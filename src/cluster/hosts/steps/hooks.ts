@@ -72,7 +72,7 @@ export async function runHook(
   const said = output.split("\n").at(-1) || "no output";
   const how = code === 124 ? `did not end within ${seconds} s` : `ended with code ${code}`;
   throw new BeltError("host.unfit", `${connection.name}: the hook ${name} ${how}: ${said}`, {
-    hint: `Correct host.hooks.${name} in the cluster file, or what it complains about, then run the same command again.`,
+    hint: `Correct what it complains about, or host.hooks.${name} of the cluster or of this machine's group.`,
     retryable: true,
   });
 }
