@@ -7,7 +7,7 @@ import type { Connection, ExecResult } from "./connection.ts";
  * error message then, and writing it must not kill the shell before it has cleaned up.
  */
 const SCRIPT = `set -eu
-target=$1 mode=$2 size=$3
+target=$1 mode=$2 size=$3 only=\${4-}
 folder=\${target%/*}
 if [ -d "$target" ]; then echo "it is a folder" >&2; exit 1; fi
 [ -d "\${folder:-/}" ] || mkdir -p -- "$folder"
@@ -21,6 +21,11 @@ cat >"$new"
 came=$(wc -c <"$new")
 if [ "$came" -ne "$size" ]; then echo "only $came of $size bytes came" >&2; exit 1; fi
 sync -- "$new" 2>/dev/null || sync
+if [ "$only" = new ]; then
+  [ ! -f "$target" ] || [ -s "$target" ] || rm -f -- "$target"
+  ln -- "$new" "$target"
+  exit
+fi
 mv -f -- "$new" "$target"
 trap - EXIT
 `;
@@ -32,6 +37,8 @@ export interface FileToWrite {
   readonly content: string | Uint8Array;
   /** The permission bits, such as `0o600`. */
   readonly mode: number;
+  /** Whether to fail if the file exists and is not empty. Of several writers at once, exactly one succeeds. */
+  readonly isNew?: boolean;
 }
 
 /**
@@ -56,7 +63,8 @@ export function writeCommand(file: FileToWrite): { readonly argv: readonly strin
     throw new BeltError("internal", `${file.path} is not an absolute file path`);
   const stdin = Buffer.from(file.content);
   const mode = (file.mode & 0o7777).toString(8).padStart(4, "0");
-  return { argv: ["sh", "-c", SCRIPT, "belt-write", file.path, mode, String(stdin.length)], stdin };
+  const words = [file.path, mode, String(stdin.length), ...(file.isNew ? ["new"] : [])];
+  return { argv: ["sh", "-c", SCRIPT, "belt-write", ...words], stdin };
 }
 
 /** `ssh.command-failed`: {@link writeCommand} failed on the machine of this name. */

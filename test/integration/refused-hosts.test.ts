@@ -96,14 +96,25 @@ it("a host in another swarm is refused, and has nothing of beltkit on it", async
   expect(daemon.requests.filter(({ method }) => method !== "GET")).toEqual([]);
 });
 
+const theirs = JSON.stringify({
+  ...{ version: 1, clusterId: "theirs", clusterName: "theirs", machine: "web1", group: "all", id: "ssh-1" },
+  ...{ createdAt: "", specHash: "", user: "root", keys: [] },
+});
+const claimForThem = `mkdir -p /etc/beltkit; echo '${theirs}' >${markerFile}`;
+const why = expect.stringContaining("already belongs to the cluster theirs, as web1");
+
+it("a host that another cluster claims at the same time keeps their marker, and does not get our key", async () => {
+  // Our marker is synced just before it is put in place.
+  await using sshd = await openHost({ sync: `#!/bin/sh\n${claimForThem}\n` });
+  const { failures } = await withCluster(sshd, "bare", (cluster) => cluster.up(up, signal));
+  expect(failures).toMatchObject([{ machine: "box1", error: { message: why } }]);
+  expect(await run(sshd, `ls -A /etc/beltkit; cat ${markerFile}`)).toBe(`cluster.json\n${theirs}\n`);
+  expect(await run(sshd, 'cat "$HOME/.ssh/authorized_keys" 2>&1 || :')).not.toContain("belt-refused");
+  expect((await withCluster(sshd, "bare", (cluster) => cluster.down({}, signal))).failures).toEqual([]);
+});
+
 it("a host of another cluster is refused, which the plan says before", async () => {
-  const theirs = {
-    ...{ version: 1, clusterId: "theirs", clusterName: "theirs", machine: "web1", group: "all", id: "ssh-1" },
-    ...{ createdAt: "", specHash: "", user: "root", keys: [] },
-  };
-  const marker = `mkdir -p /etc/beltkit; echo '${JSON.stringify(theirs)}' >/etc/beltkit/cluster.json`;
-  await using sshd = await openHost({}, marker);
-  const why = expect.stringContaining("already belongs to the cluster theirs, as web1");
+  await using sshd = await openHost({}, claimForThem);
   const { findings } = await withCluster(sshd, "none", (cluster) => cluster.plan({}, signal));
   expect(findings).toContainEqual(expect.objectContaining({ kind: "problem", name: "box1", what: why }));
   const { failures } = await withCluster(sshd, "none", (cluster) => cluster.up(up, signal));

@@ -40,7 +40,7 @@ export async function takeHost(
   await memory.whilePending(host, async () => {
     const claim = { marker, before: survey.marker, keys: missingKeys(request, survey) };
     await claimHost(connection, claim, signal).catch(async (error: unknown) => {
-      if (!survey.marker && isBeltError(error, "ssh.command-failed")) await memory.drop(host.id);
+      if (!survey.marker && isBeltError(error, "ssh.command-failed", "provider.refused")) await memory.drop(host.id);
       throw error;
     });
     await memory.put(host);
