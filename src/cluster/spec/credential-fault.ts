@@ -32,6 +32,11 @@ export function credentialFault(
   return `${name} looks like a credential, which you must allow explicitly: ${command}`;
 }
 
+/** Whether the value of a key is a password, however it looks. */
+export function isPassword(path: Path): boolean {
+  return /^engine\.registries\.\d+\.password$/.test(path.join("."));
+}
+
 /** The keys whose values are only written to a file on the machines. */
 const sealed =
   /^(engine\.(daemon\..|proxy\.https?$|registries\.\d+\.password$)|(groups\.[^.]+\.)?host\.(files\.\d+\.content|hooks\.\w+)$)/;

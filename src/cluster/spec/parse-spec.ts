@@ -45,14 +45,18 @@ export interface SpecInput {
   readonly readBeside?: ((path: string) => Promise<string | undefined>) | undefined;
 }
 
+/** A valid cluster file. */
+export interface ValidSpec {
+  readonly spec: ClusterSpec;
+  /** The names of its variables. */
+  readonly asked: readonly string[];
+  /** Those of them that stand for a password. */
+  readonly passwords: readonly string[];
+}
+
 /** A valid cluster file, or all its problems, in the order of the file. */
 export type ParsedSpec =
-  | {
-      readonly kind: "spec";
-      readonly spec: ClusterSpec;
-      /** The names of its variables. */
-      readonly asked: readonly string[];
-    }
+  | ({ readonly kind: "spec" } & ValidSpec)
   | { readonly kind: "problems"; readonly problems: readonly SpecProblem[] };
 
 /**
@@ -96,19 +100,18 @@ async function readFilled(input: SpecInput, filled: Filled): Promise<ParsedSpec>
   const unfilled = new Set(filled.problems.map(({ key }) => key).filter((key) => key !== ""));
   const problems = [...filled.problems, ...later.filter(({ key }) => !unfilled.has(key))];
   if (problems.length > 0 || read.file === undefined) return refused(problems);
-  return { kind: "spec", spec: toSpec(read.file, blocks), asked: filled.asked };
+  return { kind: "spec", spec: toSpec(read.file, blocks), asked: filled.asked, passwords: filled.passwords };
 }
 
 function refused(problems: readonly SpecProblem[]): ParsedSpec {
   return { kind: "problems", problems: sortProblems(problems) };
 }
 
-interface Filled {
+interface Filled extends Omit<ValidSpec, "spec"> {
   readonly tree: MapTree | undefined;
   readonly problems: readonly SpecProblem[];
   /** The environment's values for the file's variables, by name. */
   readonly values: Readonly<Record<string, string | undefined>>;
-  readonly asked: readonly string[];
 }
 
 /** Applies `--set` and variables to the document. */
@@ -116,7 +119,7 @@ function fillIn(input: Omit<SpecInput, "providers">): Filled {
   const read = readDocument(input.file, input.text);
   const sets = parseSets(input.sets);
   if (read.tree === undefined)
-    return { tree: undefined, problems: [...read.problems, ...sets.problems], values: {}, asked: [] };
+    return { tree: undefined, problems: [...read.problems, ...sets.problems], values: {}, asked: [], passwords: [] };
   const changed = applySets(read.tree, sets.paths);
   const typed = new Set(sets.paths.map(({ value }) => value));
   const filled = substitute(changed.tree, {
@@ -129,6 +132,7 @@ function fillIn(input: Omit<SpecInput, "providers">): Filled {
   return {
     tree: expanded.tree,
     asked: [...filled.asked],
+    passwords: [...filled.passwords],
     values: Object.fromEntries(fromEnv.map((name) => [name, input.env[name]])),
     problems: [
       ...read.problems,

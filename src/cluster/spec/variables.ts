@@ -1,4 +1,4 @@
-import { credentialFault } from "./credential-fault.ts";
+import { credentialFault, isPassword } from "./credential-fault.ts";
 import { type Entry, type Path, placeInText, problemAt, type ScalarTree, type Tree } from "./tree.ts";
 import { typedScalar } from "./typed-scalar.ts";
 import type { SpecProblem } from "./types.ts";
@@ -17,6 +17,8 @@ export interface Substituted<T extends Tree = Tree> {
   readonly tree: T;
   readonly problems: readonly SpecProblem[];
   readonly asked: ReadonlySet<string>;
+  /** Those of them that stand for a password, whatever their names are. */
+  readonly passwords: ReadonlySet<string>;
 }
 
 /**
@@ -26,15 +28,16 @@ export interface Substituted<T extends Tree = Tree> {
  * and are not filled in.
  */
 export function substitute<T extends Tree>(tree: T, variables: Variables): Substituted<T> {
-  const work: Work = { variables, problems: [], asked: new Set() };
+  const work: Work = { variables, problems: [], asked: new Set(), passwords: new Set() };
   const filled = { ...tree, ...fill(work, tree, []) };
-  return { tree: filled, problems: work.problems, asked: work.asked };
+  return { tree: filled, problems: work.problems, asked: work.asked, passwords: work.passwords };
 }
 
 interface Work {
   readonly variables: Variables;
   readonly problems: SpecProblem[];
   readonly asked: Set<string>;
+  readonly passwords: Set<string>;
 }
 
 function fill(work: Work, tree: Tree, path: Path): Tree {
@@ -83,6 +86,7 @@ function resolve(work: Work, body: string | undefined, spot: Spot): Resolved {
     };
   }
   work.asked.add(name);
+  if (isPassword(spot.path)) work.passwords.add(name);
   const { given, env } = work.variables;
   const set = given.get(name) ?? env[name];
   const fallback = match?.[2];

@@ -3,6 +3,7 @@ import { BeltError, isBeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/shell.ts";
 import type { SpecSource } from "../record/dependencies.ts";
 import type { Given } from "../record/journal-state.ts";
+import type { ValidSpec } from "../spec/parse-spec.ts";
 import { isVariable } from "../spec/sets.ts";
 import type { ClusterSpec } from "../spec/types.ts";
 import { type Reading, readSpecText, readWith } from "./load-spec.ts";
@@ -38,12 +39,12 @@ export async function readGiven(
   const own = paramsOf(kept, deps.env);
   const words = [...own.sets, ...sets];
   const text = await readSpecText(source, deps);
-  const { spec, asked } = await readWith(text, words, { ...deps, env: own.env }).catch((error: unknown) => {
+  const read = await readWith(text, words, { ...deps, env: own.env }).catch((error: unknown) => {
     throw withWayToForget(error, sets.length > 0 ? [] : own.sets);
   });
-  const differing = [...differences(kept, deps.env, asked), ...lacking(kept)];
+  const differing = [...differences(kept, deps.env, read), ...lacking(kept)];
   for (const message of differing) deps.emit({ event: "note", at: deps.clock.now(), message });
-  return { spec, given: givenOf([...kept.sets, ...sets], asked, own.env) };
+  return { spec: read.spec, given: givenOf([...kept.sets, ...sets], read, own.env) };
 }
 
 /** A value from an earlier command that no longer fits the file, such as one for a key that was removed, must be forgotten by name. */
@@ -70,12 +71,12 @@ export function paramsOf(
   };
 }
 
-function givenOf(sets: readonly string[], asked: readonly string[], env: Reading["env"]): Given {
+function givenOf(sets: readonly string[], { asked, passwords }: ValidSpec, env: Reading["env"]): Given {
   const isHidden = (name: string, value = ""): boolean => {
     // A value that only names a variable reveals nothing, and is needed to allow the file that variable's value.
     const [reference, fallback = ""] = /^\$\{\w+(?::-([^}]*))?\}$/.exec(value) ?? [];
     if (reference !== undefined) return looksLikeCredential(fallback);
-    return saysCredential(name) || isCredential(name, value, env);
+    return passwords.includes(name) || saysCredential(name) || isCredential(name, value, env);
   };
   const keys = new Set(sets.map(keyOf));
   const fromEnv = asked.filter((name) => !keys.has(name));
@@ -101,11 +102,11 @@ function lacking({ hidden }: Given): readonly string[] {
     );
 }
 
-function differences({ env }: Given, now: Reading["env"], asked: readonly string[]): readonly string[] {
+function differences({ env }: Given, now: Reading["env"], { asked, passwords }: ValidSpec): readonly string[] {
   return Object.entries(env).flatMap(([name, value]) => {
     const here = now[name];
     if (!asked.includes(name) || here === undefined || here === (value ?? undefined)) return [];
-    if (isCredential(name, here, now))
+    if (passwords.includes(name) || isCredential(name, here, now))
       return [
         `${name} differs here from the value that the cluster was brought up with, which is kept; to change it: --set ${name}=…`,
       ];

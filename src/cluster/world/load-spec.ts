@@ -4,7 +4,7 @@ import { registryFor } from "../plugins/registry-for.ts";
 import type { Dependencies, ProviderRegistry, SpecSource } from "../record/dependencies.ts";
 import { earlierConfig } from "../record/earlier-belt.ts";
 import { clusterFileJsonSchema, type JsonSchema } from "../spec/json-schema.ts";
-import { nameIn, parseSpec } from "../spec/parse-spec.ts";
+import { nameIn, parseSpec, type ValidSpec } from "../spec/parse-spec.ts";
 import { argumentsInvalid, specInvalid } from "../spec/problems.ts";
 import { convertBeltConfig } from "../spec/read-belt-config.ts";
 import { readTemplate } from "../spec/templates.ts";
@@ -56,7 +56,7 @@ export async function readWith(
   { file, text, folder, onlyChecked = false, isOurs = false, notes = [] }: SpecText,
   sets: readonly string[],
   deps: Reading,
-): Promise<{ readonly spec: ClusterSpec; readonly asked: readonly string[] }> {
+): Promise<ValidSpec> {
   const findProviders = (paths: Readonly<Record<string, string>>): Promise<ProviderRegistry> =>
     registryFor(deps, { folder: folder ?? deps.cwd, paths });
   // A file that comes from elsewhere is only checked, and what it copies is not here.
@@ -67,7 +67,7 @@ export async function readWith(
   const parsed = await parseSpec({ ...own, env: deps.env, sets, providers: deps.providers, findProviders });
   if (parsed.kind === "problems") throw isOurs ? argumentsInvalid(parsed.problems) : specInvalid(parsed.problems);
   for (const message of notes) deps.emit({ event: "note", at: deps.clock.now(), message });
-  return { spec: parsed.spec, asked: parsed.asked };
+  return parsed;
 }
 
 /** The JSON Schema of a cluster file with the options of every provider, or of those in `names`. */

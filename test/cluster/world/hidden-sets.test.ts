@@ -1,6 +1,9 @@
+import { writeFile } from "node:fs/promises";
+import path from "node:path";
 import { expect, test } from "vitest";
 import { nothingGiven, readGiven } from "../../../src/cluster/world/given.ts";
 import { testDependencies } from "../../support/dependencies.ts";
+import { temporaryFolder } from "../../support/temporary.ts";
 
 test("a key that was set to a credential is not dropped without a word", async () => {
   const notes: string[] = [];
@@ -12,4 +15,21 @@ test("a key that was set to a credential is not dropped without a word", async (
   expect(notes).toEqual([]);
   await readGiven(source, { sets: [] }, given, deps);
   expect(notes).toEqual([expect.stringContaining("--set engine.proxy.http had a credential")]);
+});
+
+test("a registry's password is not stored, whatever its variable is called, and may change", async () => {
+  await using folder = await temporaryFolder();
+  const source = { kind: "file", path: path.join(folder.path, "cluster.yml") } as const;
+  const engine = `engine: { registries: [{ server: registry.example, username: "\${WHO}", password: "\${REG}" }] }`;
+  await writeFile(
+    source.path,
+    `version: 1\nname: shop\nprovider: local\n${engine}\ngroups: { all: { role: manager, machines: mg1 } }\n`,
+  );
+  const withPassword = (REG: string) => testDependencies(folder.path, { env: { WHO: "bob", REG } });
+  const { given } = await readGiven(source, { sets: [] }, nothingGiven, withPassword("hunter2"));
+  expect(given).toEqual({ sets: [], env: { WHO: "bob" }, hidden: ["REG"] });
+  const { spec } = await readGiven(source, { sets: [] }, given, withPassword("hunter3"));
+  expect(spec.engine.registries?.[0]?.password.reveal()).toBe("hunter3");
+  const typed = await readGiven(source, { sets: ["REG=hunter4"] }, given, withPassword(""));
+  expect(typed.given).toEqual(given);
 });
