@@ -82,7 +82,7 @@ async function faultOf(
   if (!text) return undefined;
   const connection = await sessions.connect(machine, answerDeadlineMs, signal);
   try {
-    await runHook(connection, { name: "healthy", text }, signal);
+    await runHook(connection, { name: "healthy", text, engine: spec.engine }, signal);
     return undefined;
   } catch (error) {
     if (isBeltError(error, "host.unfit")) return error;

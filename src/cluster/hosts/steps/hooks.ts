@@ -1,8 +1,10 @@
 import { createHash } from "node:crypto";
 import type { Connection } from "../../../ssh/connection.ts";
+import { hidingCredentials } from "../../../util/credentials.ts";
 import { BeltError } from "../../../util/errors.ts";
 import type { Secret } from "../../../util/secret.ts";
 import type { HookName } from "../../spec/host-settings.ts";
+import type { EngineSpec } from "../../spec/types.ts";
 import { base64, stageFunctions, writeLines } from "./file-scripts.ts";
 import { folder } from "./paths.ts";
 import { field, mustRunScript, runScript } from "./script.ts";
@@ -36,7 +38,7 @@ export function hook(name: Exclude<HookName, "healthy">): Step {
           act: async (context, inner) => {
             const work = async (): Promise<void> => {
               await context.beforeChange();
-              await runHook(context.connection, { name, text }, inner);
+              await runHook(context.connection, { name, text, engine: context.engineSpec }, inner);
               const note = [stageFunctions, ...writeLines(done, digest, "600")].join("\n");
               await mustRunScript(context.connection, { title: "note that the hook has run", text: note }, inner);
             };
@@ -54,11 +56,11 @@ export function hook(name: Exclude<HookName, "healthy">): Step {
  * Runs a script of the user's as root. One that does not end is ended with all that it started, also if beltkit was killed: then by
  * the next one.
  *
- * @throws BeltError `host.unfit` if it fails, with its last line.
+ * @throws BeltError `host.unfit` if it fails, with its last line, in which credentials are hidden.
  */
 export async function runHook(
   connection: Connection,
-  { name, text }: { readonly name: HookName; readonly text: Secret },
+  { name, text, engine }: { readonly name: HookName; readonly text: Secret; readonly engine: EngineSpec },
   signal: AbortSignal,
 ): Promise<void> {
   const seconds = secondsFor(name);
@@ -69,7 +71,8 @@ export async function runHook(
   };
   const { code, output } = await runScript(connection, script, signal);
   if (code === 0) return;
-  const said = output.split("\n").at(-1) || "no output";
+  const passwords = engine.registries?.map(({ password }, index) => [`PASSWORD_${index}`, password.reveal()]) ?? [];
+  const said = hidingCredentials(Object.fromEntries(passwords))(output).split("\n").at(-1) || "no output";
   const how = code === 124 ? `did not end within ${seconds} s` : `ended with code ${code}`;
   throw new BeltError("host.unfit", `${connection.name}: the hook ${name} ${how}: ${said}`, {
     hint: `Correct what it complains about, or host.hooks.${name} of the cluster or of this machine's group.`,
