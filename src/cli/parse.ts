@@ -40,7 +40,7 @@ export interface Typed {
  */
 export function parseCall(typed: Typed): Parsed {
   const { own, rest } = takeRest(typed.verb, typed.words);
-  if (rest === undefined && runsCommand(typed.verb)) refuseAmbiguous(typed);
+  if (rest === undefined && typed.verb.usage.includes("-- CMD")) refuseAmbiguous(typed);
   const command = buildCommand(typed.entry, typed.verb, typed.width);
   let help = "";
   command.exitOverride().configureOutput({
@@ -53,7 +53,7 @@ export function parseCall(typed: Typed): Parsed {
     command.parse([...typed.leading, ...own], { from: "user" });
   } catch (error) {
     if (error instanceof CommanderError && error.exitCode === 0) return { kind: "help", text: help };
-    throw wrongWords(error, typed, own);
+    throw wrongWords(error, typed);
   }
   const values = new Map(Object.entries(command.opts<Record<string, unknown>>()));
   const globals = readGlobals(values, typed.hosts);
@@ -82,18 +82,15 @@ function takeRest(
   return dashes < 0 ? { own: words, rest: undefined } : { own: words.slice(0, dashes), rest: words.slice(dashes + 1) };
 }
 
-function runsCommand(verb: Verb): boolean {
-  return verb.usage.includes("-- CMD");
-}
-
 /** Refuses to take an option away from a remote command, as in `belt ssh node1 apt-get upgrade -y`. */
 function refuseAmbiguous({ entry, words }: Typed): void {
-  const at = words.findLastIndex((word) => ["-y", "--yes", "-h"].includes(word));
-  const isOperand = (word: string, index: number): boolean =>
-    index < at && !word.startsWith("-") && !optionsWithValue.includes(words[index - 1] ?? "");
-  if (words.filter(isOperand).length < 2) return;
-  throw new BeltError("usage.invalid", `${words[at]} could be an option of belt or of the command`, {
-    hint: `Put -- before the command, as in: belt ${entry.name} node1 -- df -h`,
+  const [, second] = words.flatMap((word, index) =>
+    word.startsWith("-") || optionsWithValue.includes(words[index - 1] ?? "") ? [] : [index],
+  );
+  const option = second === undefined ? undefined : words.slice(second).find((word) => word.startsWith("-"));
+  if (option === undefined) return;
+  throw new BeltError("usage.invalid", `${option} could be an option of belt or of the command`, {
+    hint: quoteCommand(["belt", entry.name, ...words.slice(0, second), "--", ...words.slice(second)]),
   });
 }
 
@@ -140,14 +137,11 @@ function globalOptionOf(spec: OptionSpec, verb: Verb): Option {
   return option;
 }
 
-function wrongWords(error: unknown, { entry, verb }: Typed, words: readonly string[]): unknown {
+function wrongWords(error: unknown, { entry, verb }: Typed): unknown {
   if (!(error instanceof CommanderError)) return error;
   if (error.code === "commander.missingArgument" && verb.usage.startsWith("<range...>")) return unnamed(entry, verb);
   const message = error.message.replace(/^error: /, "").replaceAll("\n", " ");
-  const [first = "", ...command] = words;
-  const isRemote = runsCommand(verb) && command.findIndex((word) => word.startsWith("-")) > 0;
-  const hint = isRemote ? quoteCommand(["belt", entry.name, first, "--", ...command]) : `belt ${entry.name} --help`;
-  return new BeltError("usage.invalid", message, { hint, cause: error });
+  return new BeltError("usage.invalid", message, { hint: `belt ${entry.name} --help`, cause: error });
 }
 
 /** No machine is named. */
