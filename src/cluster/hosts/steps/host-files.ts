@@ -4,7 +4,7 @@ import type { HostFile } from "../../spec/host-settings.ts";
 import { stageFunctions, writeLines } from "./file-scripts.ts";
 import { mustRunScript } from "./script.ts";
 
-/** The files of the cluster file that a host lacks, or that differ there in their content or mode. */
+/** The files of the cluster file that a host lacks, or that differ there in their content, mode or owner. */
 export async function differingFiles(
   connection: Connection,
   files: readonly HostFile[],
@@ -23,7 +23,7 @@ export async function differingFiles(
 
 const lookScript = `
 for file in "$@"; do
-  [ ! -f "$file" ] || say file "$(sha256sum <"$file" | cut -d ' ' -f 1) $(stat -Lc %a "$file") $file"
+  [ ! -f "$file" ] || [ ! -O "$file" ] || say file "$(sha256sum <"$file" | cut -d ' ' -f 1) $(stat -Lc %a "$file") $file"
 done`;
 
 /** Writes files on a host, each at once. Their content is sent over stdin. */
