@@ -49,7 +49,8 @@ export async function removeByName(call: Call, context: CliContext, verb: Remova
       enforce(report, true); // before any question; and if no valid file would be left, this says more than the file's error
       const file = call.flag("--no-file") ? undefined : await cluster.file.edit({ kind: "remove", names: named });
       if (file) intro.add(...fileChangeLines(file.change));
-      intro.add(`${doing} ${count(present.length, thing)} of cluster ${name}: ${present.join(" ")}`);
+      if (present.length > 0)
+        intro.add(`${doing} ${count(present.length, thing)} of cluster ${name}: ${present.join(" ")}`);
       intro.add(...(await shortageLines(context, cluster, { names: present, emit })));
       intro.tellWhoIsAsked();
       if (present.length > 0 && !(await confirmNamed(context, ask, present))) return exitCodes.declined;

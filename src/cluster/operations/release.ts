@@ -1,11 +1,12 @@
 import type { Machine, RemoveOutcome } from "../../providers/provider.ts";
-import type { Engine, LocalSwarm } from "../../swarm/engine.ts";
+import type { Engine } from "../../swarm/engine.ts";
 import { clusterLabel } from "../../swarm/identity.ts";
 import { throughElection } from "../../swarm/managers.ts";
 import { poll } from "../../swarm/poll.ts";
 import { mapBounded } from "../../util/concurrency.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { planEngineRelease, releaseEngine } from "../hosts/steps/release-engine.ts";
+import { readNodeCertificate } from "../hosts/swarm-state.ts";
 import { type ClusterContext, emit, type LiveCluster, machinesByName, reach } from "../world/context.ts";
 import type { Session } from "../world/sessions.ts";
 
@@ -14,6 +15,9 @@ const sideBySide = 16;
 
 /** How long an engine may take to start a swarm, in milliseconds. */
 const initMs = 30_000;
+
+const leftBehind =
+  "nothing was undone there: if the host comes back, it still has the cluster's SSH key, certificates, registry logins and firewall";
 
 /**
  * Undoes beltkit's changes on machines that continue to exist without the cluster: they leave the cluster's swarm, if they are
@@ -29,6 +33,8 @@ export async function releaseMachines(
   const taken = machines.filter(({ given }) => given?.taken && !given.abandoned);
   const all = [...(await machinesByName(context, signal)).values(), ...taken];
   const ours = new Set(all.flatMap(({ privateAddress, publicAddress }) => [privateAddress, publicAddress]));
+  for (const { name, given } of machines)
+    if (given?.taken && given.abandoned) emit(context, { event: "note", machine: name, message: leftBehind });
   const results = await mapBounded(taken, sideBySide, (machine) => release(context, { machine, ours }, signal));
   signal.throwIfAborted();
   return taken.flatMap((machine, index): readonly RemoveOutcome[] => {
@@ -87,13 +93,14 @@ export function abandoned(machine: Machine): Machine {
 /** Leaves the cluster's swarm; resolves with how many containers run afterwards. 0 if no engine answers. */
 async function leaveAndCount(
   context: Pick<ClusterContext, "deps" | "id" | "journal">,
-  { session: { engine }, ours }: { readonly session: Session; readonly ours: Releasing["ours"] },
+  { session, ours }: { readonly session: Session; readonly ours: Releasing["ours"] },
   signal: AbortSignal,
 ): Promise<number> {
+  const { engine } = session;
   try {
     const swarmId = context.journal.state.swarmId ?? (await unrecordedSwarm(context, engine, signal));
-    const { swarm } = await engine.info(signal);
-    if (isOurs(swarmId, swarm, ours)) await engine.swarm.leave(true, signal);
+    if (swarmId !== undefined && (await isIn(session, { swarmId, ours }, signal)))
+      await engine.swarm.leave(true, signal);
     return (await engine.info(signal)).containersRunning;
   } catch (error) {
     signal.throwIfAborted();
@@ -121,9 +128,17 @@ async function unrecordedSwarm(
   return swarm.labels[clusterLabel] === id ? swarm.id : undefined;
 }
 
-/** Whether an engine is in the cluster's swarm: by the swarm's id on a manager, else by the managers that a worker knows. */
-function isOurs(swarmId: string | undefined, local: LocalSwarm, ours: Releasing["ours"]): boolean {
-  if (local.state === "inactive" || swarmId === undefined) return false;
-  if (local.swarmId !== undefined) return local.swarmId === swarmId;
-  return local.managers.some((at) => ours.has(at.replace(/:\d+$/, "")));
+/**
+ * Whether an engine is in the cluster's swarm. A manager tells the swarm's id, and a worker has it in its certificate, also when its
+ * managers are gone. One that is still joining has only their addresses.
+ */
+async function isIn(
+  { engine, connection }: Session,
+  { swarmId, ours }: { readonly swarmId: string; readonly ours: Releasing["ours"] },
+  signal: AbortSignal,
+): Promise<boolean> {
+  const { swarm, rootFolder = "/var/lib/docker" } = await engine.info(signal);
+  if (swarm.state === "inactive") return false;
+  const own = swarm.swarmId ?? (await readNodeCertificate(connection, rootFolder, signal))?.swarmId;
+  return own === undefined ? swarm.managers.some((at) => ours.has(at.replace(/:\d+$/, ""))) : own === swarmId;
 }
