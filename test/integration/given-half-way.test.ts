@@ -1,6 +1,7 @@
 import { mkdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { expect, it } from "vitest";
+import { tlsGuardFile } from "../../src/cluster/hosts/steps/paths.ts";
 import { openGivenHosts } from "../support/given-hosts.ts";
 import { endingOf, startBelt } from "../support/rig.ts";
 import { temporaryFolder } from "../support/temporary.ts";
@@ -29,4 +30,35 @@ it("up starts a stopped containerd, and down ends a swarm whose start is not in 
   await writeFile(journal, begun);
   expect(await belt("down", "half")).toBe("done");
   expect(await hosts.run(alpha, "docker info --format '{{.Swarm.LocalNodeState}}'")).toBe("inactive\n");
+});
+
+it("an engine does not start without TLS, and down takes out a worker whose manager is gone", async () => {
+  await using hosts = await openGivenHosts(["alpha", "beta"], "debian-13-docker");
+  await using folder = await temporaryFolder();
+  const [alpha = expect.fail("no host"), beta = expect.fail("no host")] = hosts.machines;
+  const env = { PATH: hosts.own.env["PATH"] ?? "" };
+  const belt = async (...words: readonly string[]) =>
+    endingOf(await startBelt(folder.path, [...words, "--yes", "--json"], { env }).ended);
+  await mkdir(path.join(folder.path, ".belt"));
+  const groups = `  managers: { role: manager, hosts: { mg1: { address: ${alpha.privateAddress} } } }
+  workers: { role: worker, hosts: { node1: { address: ${beta.privateAddress} } } }`;
+  await writeFile(path.join(folder.path, "cluster.yml"), `version: 1\nname: late\nprovider: ssh\ngroups:\n${groups}\n`);
+  for (const host of hosts.machines) await hosts.run(host, "rm -rf /etc/docker/beltkit; systemctl enable --now docker");
+  expect(await belt("up")).toBe("done");
+
+  const restart = "systemctl restart docker 2>/dev/null || journalctl -u docker -o cat";
+  expect(await hosts.run(beta, `echo {} >/etc/docker/daemon.json; ${restart}`)).toContain("lacks tlsverify");
+  expect(await hosts.run(beta, "pgrep -x dockerd || echo none")).toBe("none\n");
+  await hosts.run(alpha, `rm ${tlsGuardFile}`); // as an earlier belt left it
+  const engine = await hosts.run(alpha, "pgrep -x dockerd");
+  expect(await belt("up")).toBe("done");
+  expect(await hosts.run(alpha, `test -s ${tlsGuardFile} && pgrep -x dockerd`)).toBe(engine);
+
+  // The first down cannot change the worker, and releases only its manager.
+  await hosts.run(beta, "mv /etc/docker/daemon.json /root/; echo broken >/etc/docker/daemon.json");
+  expect(await belt("down", "late")).toBe("partial node1");
+  await hosts.run(beta, "mv /root/daemon.json /etc/docker/");
+  expect(await belt("down", "late")).toBe("done");
+  const left = `docker info --format '{{.Swarm.LocalNodeState}}'; ls ${tlsGuardFile} 2>/dev/null || :`;
+  for (const host of hosts.machines) expect(await hosts.run(host, left)).toBe("inactive\n");
 });

@@ -74,6 +74,7 @@ it("neither is left once the file has none", async () => {
   await up(/restart-engine +mg1 .*its proxy changes/);
   const machine = await rig.machine("mg1");
   expect(await machine.script("tr '\\0' '\\n' </proc/$(pidof dockerd)/environ")).not.toMatch(/proxy/i);
-  const files = "/etc/systemd/system/docker.service.d /etc/docker/beltkit/proxy.env /root/.docker/config.json";
+  const files =
+    "/etc/systemd/system/docker.service.d/90-beltkit.conf /etc/docker/beltkit/proxy.env /root/.docker/config.json";
   expect(await machine.script(`ls -d ${files} 2>/dev/null || true`)).toBe("");
 });

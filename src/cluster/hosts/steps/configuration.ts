@@ -43,11 +43,13 @@ export function applicationFor(context: Configured, fields: Fields): Application
     changesKeys ||
     [dropIn, proxy].some(({ kind }) => kind !== "keep") ||
     field(fields, "applied") === "no";
-  if (!restart && !changesOwned && isUp(context, fields)) return undefined;
+  const isUnguarded = dropIn.kind === "keep" && field(fields, "unguarded") === "yes";
+  if (!restart && !changesOwned && !isUnguarded && isUp(context, fields)) return undefined;
   return {
     daemonJson: changesKeys ? jsonText(next.merged) : undefined,
     owned: changesOwned ? jsonText(next.owned) : undefined,
     dropIn,
+    isUnguarded,
     proxy,
     place,
     restart,

@@ -12,7 +12,7 @@ import {
   validationScript,
 } from "./engine-unit.ts";
 import type { HostFacts } from "./facts.ts";
-import { daemonJsonFile, serviceDropInFile, socketDropInFile } from "./paths.ts";
+import { daemonJsonFile, serviceDropInFile, socketDropInFile, tlsGuardFile } from "./paths.ts";
 import { type Fields, field, mustRunScript, runScript, type Script } from "./script.ts";
 import { type Look, type LookContext, lookingFirst, type Step, type StepContext } from "./step.ts";
 
@@ -80,7 +80,7 @@ export const readCertificatesAnew: Step = lookingFirst({
 });
 
 function changesOf(
-  { daemonJson, dropIn, proxy, place }: Application,
+  { daemonJson, dropIn, isUnguarded, proxy, place }: Application,
   fields: Fields,
   facts: HostFacts,
 ): readonly string[] {
@@ -89,6 +89,7 @@ function changesOf(
     : `write ${daemonJsonFile}`;
   return [
     ...(dropIn.kind === "write" ? [`write ${socketDropInFile}: the engine's TLS endpoint`] : []),
+    ...(isUnguarded ? [`write ${tlsGuardFile}: the engine does not start without TLS`] : []),
     ...(dropIn.kind === "remove" ? [`remove ${socketDropInFile}: engine.api is off`] : []),
     ...(proxy.kind === "keep" ? [] : [`${proxy.kind} ${serviceDropInFile}: the engine's proxy`]),
     ...(daemonJson === undefined ? [] : [keys]),

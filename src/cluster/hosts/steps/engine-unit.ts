@@ -14,6 +14,7 @@ import {
   proxyFile,
   serviceDropInFile,
   socketDropInFile,
+  tlsGuardFile,
 } from "./paths.ts";
 import { proxyDropIn } from "./proxy.ts";
 
@@ -30,6 +31,15 @@ export function socketDropIn(address: string): string {
     "",
   ].join("\n");
 }
+
+/**
+ * systemd listens on the TCP address whatever daemon.json says, and an engine without `tlsverify` would give root to anyone who
+ * connects. Others may replace that file, so the engine must not start then.
+ */
+const tlsGuard = `# Written by beltkit.
+[Service]
+ExecStartPre=/bin/sh -c 'test ! -e ${socketDropInFile} || grep -Eqs "tlsverify.[[:space:]]*:[[:space:]]*true" ${daemonJsonFile} || { echo "${daemonJsonFile} lacks tlsverify, so port ${tlsPort} would be open to all. To repair it: belt up"; exit 1; }'
+`;
 
 /** `10.0.0.5:2376`, `[fd00::5]:2376`. */
 export function endpoint(address: string): string {
@@ -66,6 +76,7 @@ done <<END
 ${engineState}
 END
 [ ! -e ${keyFile} ] || say key yes
+[ ! -e ${socketDropInFile} ] || [ -s ${tlsGuardFile} ] || say unguarded yes
 if [ -e ${appliedFile} ]; then
   read -r applied <${appliedFile}
   if [ "$(digest)" = "$applied" ]; then say applied yes; else say applied no; fi
@@ -86,6 +97,8 @@ export interface Application {
   readonly owned: string | undefined;
   /** What to do with the socket's drop-in; `remove` also removes our certificates, after the restart. */
   readonly dropIn: FileChange;
+  /** Whether a drop-in that stays lacks its guard; a new one always gets it. */
+  readonly isUnguarded?: boolean;
   /** What to do with the variables of the engine's proxy, and with the drop-in that reads them. */
   readonly proxy: FileChange;
   /** The engine's addresses in the swarm, if it gets others. */
@@ -108,7 +121,7 @@ export const applicationFailures = { configurationRefused: 3, notStarted: 4 } as
  * the running engine is stopped. File contents are inside the script, which is sent over stdin, so they appear in no argv.
  */
 export function applicationScript(application: Application): string {
-  const { daemonJson, owned, dropIn, proxy, place, restart, hasSocket } = application;
+  const { daemonJson, owned, dropIn, isUnguarded, proxy, place, restart, hasSocket } = application;
   const units = hasSocket ? "docker.socket docker.service" : "docker.service";
   return [
     engineFunctions,
@@ -118,8 +131,9 @@ export function applicationScript(application: Application): string {
     `mkdir -p ${folder} && chmod go-w ${folder} && echo pending >${appliedFile} || exit 1`,
     ...(owned === undefined ? [] : writeLines(ownedFile, owned)),
     ...(daemonJson === undefined ? [] : [`settle ${daemonJsonFile} || exit 1`]),
+    ...(dropIn.kind === "write" || isUnguarded ? writeLines(tlsGuardFile, tlsGuard) : []),
     ...(dropIn.kind === "write" ? writeLines(socketDropInFile, dropIn.text) : []),
-    ...(dropIn.kind === "remove" ? [`rm -f ${socketDropInFile}`, removeFolderOf(socketDropInFile)] : []),
+    ...(dropIn.kind === "remove" ? [socketDropInFile, tlsGuardFile].flatMap(removeDropIn) : []),
     ...proxyLines(proxy),
     `${enable} ${units} || exit 1`,
     "systemctl daemon-reload",
@@ -162,6 +176,10 @@ function proxyLines(proxy: FileChange): readonly string[] {
   if (proxy.kind === "keep") return [];
   if (proxy.kind === "remove") return [`rm -f ${serviceDropInFile} ${proxyFile}`, removeFolderOf(serviceDropInFile)];
   return [...writeLines(proxyFile, proxy.text, "600"), ...writeLines(serviceDropInFile, proxyDropIn)];
+}
+
+function removeDropIn(file: string): readonly string[] {
+  return [`rm -f ${file}`, removeFolderOf(file)];
 }
 
 /** Removes the folder of a drop-in if it is empty. */

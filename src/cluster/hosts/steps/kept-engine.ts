@@ -16,6 +16,7 @@ import {
   proxyFile,
   serviceDropInFile,
   socketDropInFile,
+  tlsGuardFile,
 } from "./paths.ts";
 import { field, mustRunScript } from "./script.ts";
 import { lookingFirst, type Step } from "./step.ts";
@@ -25,7 +26,7 @@ const keptFolder = `${folder}/before`;
 
 /** The files that configuring an engine changes. */
 const files = [
-  ...[daemonJsonFile, ownedFile, socketDropInFile, serviceDropInFile, proxyFile],
+  ...[daemonJsonFile, ownedFile, tlsGuardFile, socketDropInFile, serviceDropInFile, proxyFile],
   ...[authorityFile, certificateFile, keyFile, issuedFile],
 ].join(" ");
 

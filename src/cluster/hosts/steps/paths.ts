@@ -31,6 +31,9 @@ export const modulesFile = "/etc/modules-load.d/beltkit.conf";
 /** The drop-in that gives the engine's socket unit its TCP address. */
 export const socketDropInFile = "/etc/systemd/system/docker.socket.d/10-beltkit.conf";
 
+/** The drop-in that keeps the engine from starting with that address and without TLS. */
+export const tlsGuardFile = "/etc/systemd/system/docker.service.d/10-beltkit-tls.conf";
+
 /** The engine's proxy, as variables. It may contain a password (0600): systemd shows variables in a unit's own files to every user. */
 export const proxyFile = `${folder}/proxy.env`;
 
@@ -39,6 +42,9 @@ export const serviceDropInFile = "/etc/systemd/system/docker.service.d/90-beltki
 
 /** The logins of root's docker client. */
 export const loginsFile = "/root/.docker/config.json";
+
+/** The host's own logins that ours have replaced, so that they come back (0600). */
+export const formerLoginsFile = `${folder}/logins-before.json`;
 
 /** The logins in {@link loginsFile} that we set, so that only these are ever removed (0600). */
 export const ownedLoginsFile = `${folder}/logins.json`;

@@ -3,7 +3,7 @@ import { BeltError } from "../../../util/errors.ts";
 import type { EngineSpec } from "../../spec/types.ts";
 import { type DaemonKeys, mergeDaemonJson, parseKeys } from "./daemon-json.ts";
 import { contentFunction, stageFunctions, writeLines } from "./file-scripts.ts";
-import { loginsFile, ownedLoginsFile } from "./paths.ts";
+import { formerLoginsFile, loginsFile, ownedLoginsFile } from "./paths.ts";
 import { decodedField, type Fields, mustRunScript } from "./script.ts";
 import { lookingFirst, type Step } from "./step.ts";
 
@@ -55,11 +55,13 @@ const dockerHub = "https://index.docker.io/v1/";
 /** Reports the logins of root's client, and which of them are ours. */
 export const loginsScript = `${contentFunction}
 content logins ${loginsFile}
-content ownedLogins ${ownedLoginsFile}`;
+content ownedLogins ${ownedLoginsFile}
+content formerLogins ${formerLoginsFile}`;
 
 /**
  * The lines of a script that leave exactly these logins of ours; none if nothing changes. The list of ours has the old and the new
- * ones while the client's file changes, so that none is forgotten there if the script is cut off.
+ * ones while the client's file changes, so that none is forgotten there if the script is cut off. A login of the host's own
+ * for the same registry is kept aside meanwhile.
  */
 export function loginLines(name: string, fields: Fields, logins: DaemonKeys): readonly string[] {
   const config = keysIn(name, loginsFile, decodedField(fields, "logins"));
@@ -69,14 +71,26 @@ export function loginLines(name: string, fields: Fields, logins: DaemonKeys): re
   const current = keysIn(name, loginsFile, JSON.stringify(auths));
   const next = mergeDaemonJson(current, owned, logins);
   if (isDeepStrictEqual(next.merged, current) && isDeepStrictEqual(next.owned, owned)) return [];
-  const after = Object.keys(next.merged).length === 0 ? rest : { ...config, auths: next.merged };
+  const replaced = Object.entries(current).filter(([key]) => key in next.owned && !(key in owned));
+  const former = {
+    ...keysIn(name, formerLoginsFile, decodedField(fields, "formerLogins")),
+    ...Object.fromEntries(replaced),
+  };
+  const formerWhere = (isOurs: boolean): DaemonKeys =>
+    Object.fromEntries(Object.entries(former).filter(([key]) => key in next.owned === isOurs));
+  const merged = { ...formerWhere(false), ...next.merged };
   return [
-    ...writeLines(ownedLoginsFile, jsonText({ ...owned, ...next.owned }), "600"),
-    ...(Object.keys(after).length === 0 ? [`rm -f ${loginsFile}`] : writeLines(loginsFile, jsonText(after), "600")),
-    ...(Object.keys(next.owned).length === 0
-      ? [`rm -f ${ownedLoginsFile}`]
-      : writeLines(ownedLoginsFile, jsonText(next.owned), "600")),
+    ...(replaced.length > 0 ? linesFor(formerLoginsFile, former) : []),
+    ...linesFor(ownedLoginsFile, { ...owned, ...next.owned }),
+    ...linesFor(loginsFile, Object.keys(merged).length === 0 ? rest : { ...config, auths: merged }),
+    ...(Object.keys(former).length > 0 ? linesFor(formerLoginsFile, formerWhere(true)) : []),
+    ...linesFor(ownedLoginsFile, next.owned),
   ];
+}
+
+/** Writes keys to a file for root alone; without any, removes the file. */
+function linesFor(file: string, keys: DaemonKeys): readonly string[] {
+  return Object.keys(keys).length === 0 ? [`rm -f ${file}`] : writeLines(file, jsonText(keys), "600");
 }
 
 /** A client with a credential store does not look into its file. */

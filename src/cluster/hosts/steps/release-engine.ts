@@ -11,6 +11,7 @@ import {
   serviceDropInFile,
   socketDropInFile,
   sysctlFile,
+  tlsGuardFile,
 } from "./paths.ts";
 import { loginLines, loginsScript } from "./registry-logins.ts";
 import { decodedField, mustRunScript } from "./script.ts";
@@ -67,7 +68,7 @@ function releaseScript({ daemonJson, logins, restart }: EngineRelease & { readon
   return [
     ...(logins.length > 0 ? [stageFunctions, ...logins] : []),
     `if ${isOurs} && [ -e ${daemonJsonFile} ]; then ${write} || exit 1; fi`,
-    `rm -f ${socketDropInFile} ${serviceDropInFile}`,
+    `rm -f ${socketDropInFile} ${serviceDropInFile} ${tlsGuardFile}`,
     ...[socketDropInFile, serviceDropInFile].map(removeFolderOf),
     releaseHolds,
     `rm -rf ${folder}`,

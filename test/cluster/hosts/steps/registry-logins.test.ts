@@ -74,6 +74,17 @@ describe("the logins of a machine", () => {
     expect(await machine.owned()).toBeUndefined();
   });
 
+  it("give the host its own login for the same registry back", async () => {
+    await using machine = await openMachine();
+    const own = { auths: { "registry.example:5000": { auth: "b3du" } } };
+    await machine.write(own);
+    await machine.run(withLogins);
+    expect(await machine.read()).toEqual({ auths: ours });
+    await machine.run({ ...anyEngine, registries: logins.map((one) => ({ ...one, password: new Secret("hunter3") })) });
+    await machine.run(anyEngine);
+    expect(await machine.read()).toEqual(own);
+  });
+
   it("leave no file where there was none", async () => {
     await using machine = await openMachine();
     await machine.run(withLogins);
