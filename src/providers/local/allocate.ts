@@ -38,11 +38,18 @@ export async function allocate(
   const existing = await host.store.readMachine(request.clusterId, request.name);
   if (existing?.phase === "removing") return { kind: "half-removed", record: existing };
   if (!existing) await requireImage(host, options.image);
-  const cluster = await ensureCluster(host, request, signal);
+  const cluster =
+    (await runningCluster(host, request.clusterId, options)) ?? (await ensureCluster(host, request, signal));
   if (existing) return await takeUp(host, cgroups, { existing, request }, signal);
   const record = await newRecord(host, cluster, request);
   await host.store.writeMachine(record);
   return { kind: "make", record, isNew: true };
+}
+
+/** The record of a cluster whose network is there. A command repairs that once, not for each machine. */
+async function runningCluster(host: Host, id: string, { subnet }: LocalOptions): Promise<ClusterRecord | undefined> {
+  const known = await host.store.readCluster(id);
+  return known && !movedSubnet(known, subnet) && (await hasLink(known.bridge)) ? known : undefined;
 }
 
 /** The cluster's record, network and settings; created with its first machine. Call with the host locked. */

@@ -14,8 +14,12 @@ export async function seedMachine(
 ): Promise<void> {
   // The folders of this layer override the modes of those below.
   for (const [folder, mode] of folders) await makeFolder(path.join(upper, folder), mode);
-  for (const [file, content, mode] of files(record, seed, random))
-    await writeFileAtomic(path.join(upper, file), content, mode);
+  const writes = files(record, seed, random).map(([file, content, mode]) =>
+    writeFileAtomic(path.join(upper, file), content, mode),
+  );
+  // After a failure the folder is removed: nothing may still be writing there.
+  await Promise.allSettled(writes);
+  await Promise.all(writes);
 }
 
 /** A string of `count` random hexadecimal digits. */
