@@ -87,14 +87,20 @@ const mayHold = /[\w-]{16}|:\/\/|-----BEGIN/;
 /** Shorter values of variables are not searched for in texts: they may be ordinary words. */
 const leastHidden = 8;
 
-/**
- * Hides credentials in texts by others, such as what a host printed: private keys, words that look like a credential, and the values
- * of the variables in `env` that hold one.
- */
-export function hidingCredentials(env: Values): (text: string) => string {
-  const values = Object.entries(env).flatMap(([name, value = ""]) =>
+/** The values of those variables that hold a credential. */
+export function credentialsIn(env: Values): readonly string[] {
+  return Object.entries(env).flatMap(([name, value = ""]) =>
     value.length >= leastHidden && isCredential(name, value) ? [value] : [],
   );
+}
+
+/**
+ * Hides credentials in texts by others, such as what a host printed: private keys, words that look like a credential, and those that
+ * are `known`, however short.
+ */
+export function hidingCredentials(known: readonly string[]): (text: string) => string {
+  // The longest first: one may be a part of another.
+  const values = known.filter((value) => value !== "").toSorted((a, b) => b.length - a.length);
   return (text) => {
     const rest = values.reduce((left, value) => left.replaceAll(value, "[secret]"), text);
     if (!mayHold.test(rest) || !looksLikeCredential(rest)) return rest;

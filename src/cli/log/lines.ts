@@ -1,4 +1,4 @@
-import { hidingCredentials } from "../../util/credentials.ts";
+import { credentialsIn, hidingCredentials } from "../../util/credentials.ts";
 import type { Io } from "../context.ts";
 import type { LogEntry } from "./entry.ts";
 import { levels } from "./levels.ts";
@@ -10,7 +10,7 @@ const ownFields = new Set(
 
 /** Turns entries into lines in pino's format, for the programs that read it. Credentials in them are hidden. */
 export function lineFormat({ env, host }: Pick<Io, "env" | "host">): (entry: LogEntry) => string {
-  const hide = hidingCredentials(env);
+  const hide = hidingCredentials(credentialsIn(env));
   const hidden = (key: string, value: unknown): unknown =>
     typeof value === "string" && !ownFields.has(key) ? hide(value) : value;
   return ({ level, time, msg, fields }) => {

@@ -1,7 +1,7 @@
 import { mkdir, readdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { expect, it } from "vitest";
-import { hidingCredentials } from "../../../src/util/credentials.ts";
+import { credentialsIn, hidingCredentials } from "../../../src/util/credentials.ts";
 import { cheapPassphrases } from "../../support/cheap-passphrases.ts";
 import { JumpingClock } from "../../support/jumping-clock.ts";
 import { filesIn } from "../../support/marks.ts";
@@ -58,7 +58,7 @@ it("no token, key or passphrase reaches a log, whatever is done with them", asyn
 });
 
 it("credentials that a host or a cloud quotes are hidden, and the rest of the text is not", () => {
-  const hide = hidingCredentials(env);
+  const hide = hidingCredentials(credentialsIn(env));
   const key = "-----BEGIN OPENSSH PRIVATE KEY-----\nb3BlbnNzaC1rZXktdjE\n-----END OPENSSH PRIVATE KEY-----";
   const quoted = `Bearer ${env.CLOUD_TOKEN} broke us; docker swarm join --token SWMTKN-1-49nj1-8vxv8 10.0.0.1:2377`;
   expect(hide(`${quoted}\n${key}\nas ${passphrase}.`)).toBe(

@@ -71,8 +71,8 @@ export async function runHook(
   };
   const { code, output } = await runScript(connection, script, signal);
   if (code === 0) return;
-  const passwords = engine.registries?.map(({ password }, index) => [`PASSWORD_${index}`, password.reveal()]) ?? [];
-  const said = hidingCredentials(Object.fromEntries(passwords))(output).split("\n").at(-1) || "no output";
+  const hide = hidingCredentials(engine.registries?.map(({ password }) => password.reveal()) ?? []);
+  const said = hide(output).split("\n").at(-1) || "no output";
   const how = code === 124 ? `did not end within ${seconds} s` : `ended with code ${code}`;
   throw new BeltError("host.unfit", `${connection.name}: the hook ${name} ${how}: ${said}`, {
     hint: `Correct what it complains about, or host.hooks.${name} of the cluster or of this machine's group.`,
