@@ -132,12 +132,16 @@ rm -f "$log"
 say dockerd "$(dockerd --version 2>/dev/null)"
 say active "$(systemctl is-active docker.service 2>/dev/null)"`;
 
-/** Apt's error: the last three lines with an `E:`, or dpkg's error lines, or at least the last line. */
+/**
+ * Apt's error: the last three lines with an `E:`, or dpkg's error lines, or at least the last line. Before them comes a list that could
+ * not be fetched: apt only warns of that, and then misses the package.
+ */
 function complaintOf(output: string): string {
   const lines = output.split("\n").map((line) => line.trim());
   const errors = lines.filter((line) => /^(E:|dpkg: error|curl: )/.test(line));
   const chosen = errors.length > 0 ? [...new Set(errors)].slice(-3) : lines.filter((line) => line !== "").slice(-1);
-  return chosen.join("; ") || "apt printed nothing";
+  const cause = lines.filter((line) => line.startsWith("W: Failed to fetch")).slice(0, 1);
+  return [...cause, ...chosen].join("; ") || "apt printed nothing";
 }
 
 /** The error for a failed script that uses apt. */

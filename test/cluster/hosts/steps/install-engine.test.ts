@@ -147,6 +147,19 @@ describe("an engine that is not there", () => {
       message: "node1: cannot install docker.io: E: Unmet dependencies.",
     });
   });
+
+  it("names a list that apt could not fetch before the package that it misses", async () => {
+    const unfetched = "W: Failed to fetch http://apt.example.com/InRelease  Could not connect";
+    const missed = "E: Package 'docker.io' has no installation candidate";
+    const stdout = [unfetched, "W: Some index files failed to download.", missed].join("\n");
+    const connection = new ScriptedConnection([
+      distroKnows("docker.io"),
+      { command: "install the engine", answer: { code: 1, stdout } },
+    ]);
+    await expect(installEngine.run(contextOver(connection), signal())).rejects.toMatchObject({
+      message: `node1: cannot install docker.io: ${unfetched}; ${missed}`,
+    });
+  });
 });
 
 describe("what stands in apt's way", () => {
