@@ -29,7 +29,11 @@ export const exitMeanings: readonly {
   { code: exitCodes.partial, means: "partly done: stderr says what is left, why, and how to continue" },
   { code: exitCodes.guard, means: "refused by a guard: quorum, data, lock, limit, removal, protection" },
   { code: exitCodes.provider, means: "refused by the provider; nothing was done" },
-  { code: exitCodes.unhealthy, means: "a manager does not answer, or a node is not ready", commands: ["status"] },
+  {
+    code: exitCodes.unhealthy,
+    means: "a manager does not answer, a node is not ready, or a machine has not joined",
+    commands: ["status"],
+  },
   { code: exitCodes.unhealthy, means: "no manager could be asked", commands: ["plan"] },
   { code: exitCodes.changes, means: "up would change something (with --detailed-exit-code)", commands: ["plan"] },
   { code: exitCodes.interrupted, means: "interrupted; run the same command again to continue" },

@@ -208,7 +208,9 @@ it("belt status names machines that never joined the swarm", async () => {
   const node = aManagerNode("mg1");
   const views = [aView("mg1", { node }), aView("node1")];
   const library = libraryOf(fakeCluster({ observe: async () => observed(views, { nodes: [node] }) }));
-  expect((await belt(["status"], { library })).stderr).toContain("node1: not in the swarm: belt up joins it\n");
+  const { code, stderr } = await belt(["status"], { library });
+  expect(stderr).toContain("node1: not in the swarm: belt up joins it\n");
+  expect(code).toBe(6);
 });
 
 it.each([

@@ -29,7 +29,7 @@ const againMs = 3000;
 export const status: Verb = {
   usage: "",
   details:
-    "Machines are active, stopped, creating, removing, failed, silent (a host that did not answer in time) or missing; nodes of the swarm are ready, down, disconnected or unknown. Nodes that get no new tasks are listed again as drained or paused. --wait returns when at least that many machines are active, or nodes are ready. Without --wait, the exit code is 6 if a manager does not answer, a node is not ready or the managers have formed no swarm yet, and 0 otherwise. If a command was interrupted or a rollout is not finished, it says how to go on, and what was left in the swarm.",
+    "Machines are active, stopped, creating, removing, failed, silent (a host that did not answer in time) or missing; nodes of the swarm are ready, down, disconnected or unknown. Nodes that get no new tasks are listed again as drained or paused. --wait returns when at least that many machines are active, or nodes are ready. Without --wait, the exit code is 6 if a manager does not answer, a node is not ready, a running machine has not joined, or the managers have formed no swarm yet, and 0 otherwise. If a command was interrupted or a rollout is not finished, it says how to go on, and what was left in the swarm.",
   options: [
     {
       flags: "--wait <status=count>",
@@ -97,7 +97,8 @@ export const status: Verb = {
       for (const warning of warnings) say(context, warning);
     }
     await followManager(context, cluster);
-    return goals.length > 0 || (isHealthy(health) && !isUnformed) ? exitCodes.done : exitCodes.unhealthy;
+    const isWhole = isHealthy(health) && !isUnformed && outside(observed).length === 0;
+    return goals.length > 0 || isWhole ? exitCodes.done : exitCodes.unhealthy;
   },
 };
 
