@@ -16,16 +16,9 @@ export interface RecordedCommand {
   readonly sudo: boolean;
 }
 
-/** A file as it was written. */
-export interface RecordedFile {
-  readonly path: string;
-  readonly content: string;
-  readonly mode: number;
-}
-
 /**
  * A connection that knows exactly the commands of its script, each for as often as it may be asked, and fails on any other.
- * Commands are matched in the script's order, and recorded; so are files, which may be written freely if `writable` is set.
+ * Commands are matched in the script's order, and recorded.
  */
 export class ScriptedConnection implements Connection {
   readonly user = "root";
@@ -33,17 +26,11 @@ export class ScriptedConnection implements Connection {
   readonly hostKey: string;
   readonly name: string;
   readonly commands: RecordedCommand[] = [];
-  readonly files: RecordedFile[] = [];
   readonly #script: { readonly expected: ScriptedCommand; left: number }[];
-  readonly #writable: boolean;
 
-  constructor(
-    script: readonly ScriptedCommand[],
-    options: { readonly name?: string; readonly writable?: boolean; readonly hostKey?: string } = {},
-  ) {
+  constructor(script: readonly ScriptedCommand[], options: { readonly name?: string; readonly hostKey?: string } = {}) {
     this.name = options.name ?? "node1";
     this.hostKey = options.hostKey ?? "";
-    this.#writable = options.writable ?? false;
     this.#script = script.map((expected) => ({ expected, left: expected.times ?? 1 }));
   }
 
@@ -67,10 +54,8 @@ export class ScriptedConnection implements Connection {
     return { code: 0, stdout: "", stderr: "", ...answer };
   }
 
-  async writeFile(path: string, content: string | Uint8Array, mode: number, signal: AbortSignal): Promise<void> {
-    signal.throwIfAborted();
-    if (!this.#writable) throw new Error(`not in the script: writing ${path}`);
-    this.files.push({ path, content: Buffer.from(content).toString("utf8"), mode });
+  writeFile(path: string): Promise<never> {
+    return Promise.reject(new Error(`not in the script: writing ${path}`));
   }
 
   openSocket(path: string): Promise<never> {

@@ -28,6 +28,7 @@ export const bareHost: HostFacts = {
   freeDiskMiB: 40_000,
   clockSkewSeconds: 0,
   missingModules: [],
+  hasUnloadedModules: false,
   networks: [],
   cloudInit: "done",
   aptHolder: undefined,

@@ -23,7 +23,7 @@ function echoing(): Connection {
     hostKey: "",
     address: base.address,
     exec: (argv, options) => base.exec(argv, options),
-    writeFile: (path, content, mode, signal) => base.writeFile(path, content, mode, signal),
+    writeFile: (path) => base.writeFile(path),
     openSocket,
     terminal: () => base.terminal(),
     [Symbol.asyncDispose]: async () => {},

@@ -36,8 +36,8 @@ export function worldConnect(folder: string, around: Around = { now: Date.now })
           await options.beforeInput?.();
           return await handled(folder, around, `exec ${name}`, () => run(folder, name, argv, options));
         },
-        writeFile: (file, content) =>
-          handled(folder, around, `write on ${name}`, () => void receive(folder, name, file, content)),
+        writeFile: (_, content) =>
+          handled(folder, around, `write on ${name}`, () => void receive(folder, name, content)),
         openSocket: () => {
           if (hostAt(folder, target.address)?.isEngineOff)
             throw new BeltError("ssh.unreachable", `cannot open /var/run/docker.sock on ${name}`, { retryable: true });
@@ -70,7 +70,7 @@ function run(folder: string, name: string, argv: readonly string[], options: Exe
 function runOne(folder: string, name: string, argv: readonly string[], options: ExecOptions): ExecResult {
   const { stdin } = options;
   if (argv.includes("belt-backup")) return sendCopy(folder, name, options);
-  if (argv.includes("belt-write")) return receive(folder, name, argv[4] ?? "", stdin);
+  if (argv.includes("belt-write")) return receive(folder, name, stdin);
   const title = /^# beltkit: (.*)$/m.exec(typeof stdin === "string" ? stdin : "")?.[1] ?? "";
   const { machines, nowMs } = readWorld(folder);
   const host = mustHave(machines, name);
@@ -190,6 +190,7 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
     case "run the hook healthy":
       changeWorld(folder, ({ ledger }) => ({ ledger: [...ledger, `${title.replace("run the hook ", "")} ${name}`] }));
       return { code: host.isStubborn ? 1 : 0, stdout: "", stderr: "it does not answer" };
+    case "write the certificates":
     case "note that the hook has run":
       changeMachine(folder, name, (before) => ({ files: written(before, String(stdin)) }));
       return said(folder, title, {});

@@ -5,11 +5,10 @@ import { changeMachine } from "./swarm-copies.ts";
 
 type Files = Readonly<Record<string, string>>;
 
-/** Takes a file that is sent to a machine. Only certificates stay where they were sent to. */
-export function receive(folder: string, name: string, file: string, content: unknown): ExecResult {
+/** Takes a file that is sent to a machine. */
+export function receive(folder: string, name: string, content: unknown): ExecResult {
   const upload = Buffer.from(content instanceof Uint8Array ? content : String(content)).toString("base64");
-  const isKept = [authorityFile, certificateFile, issuedFile].includes(file);
-  changeMachine(folder, name, ({ files }) => ({ upload, ...(isKept ? { files: { ...files, [file]: upload } } : {}) }));
+  changeMachine(folder, name, () => ({ upload }));
   return { code: 0, stdout: "", stderr: "" };
 }
 

@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import { endOfCertificate } from "../../../pki/fits.ts";
 import { loopbackAddress, tlsAddress } from "./configuration.ts";
+import { stageFunctions, writeLines } from "./file-scripts.ts";
 import { authorityFile, certificateFile, folder, issuedFile, keyFile } from "./paths.ts";
 import { decodedField, type Fields, field, mustRunScript, type Script } from "./script.ts";
 import { type LookContext, lookingFirst, type Step, type StepContext } from "./step.ts";
@@ -96,13 +97,19 @@ function noteRenewal(context: LookContext, certificatePem: string): void {
 async function issue({ authority, connection }: StepContext, subject: Subject, signal: AbortSignal): Promise<string> {
   const issued = authority.issueServer(subject.names, subject.addresses);
   const files = [
-    { path: authorityFile, content: authority.certificatePem, mode: 0o644 },
-    { path: certificateFile, content: issued.certificatePem, mode: 0o644 },
-    { path: keyFile, content: issued.keyPem.reveal(), mode: 0o600 },
+    { path: authorityFile, content: authority.certificatePem, mode: "644" },
+    { path: certificateFile, content: issued.certificatePem, mode: "644" },
+    { path: keyFile, content: issued.keyPem.reveal(), mode: "600" },
   ];
-  await Promise.all(files.map((file) => connection.writeFile(file.path, file.content, file.mode, signal)));
-  const digests = files.map((file) => `${sha256(file.content)}  ${file.path}\n`);
-  await connection.writeFile(issuedFile, digests.join(""), 0o600, signal);
+  const digests = files.map((file) => `${sha256(file.content)}  ${file.path}\n`).join("");
+  const all = [...files, { path: issuedFile, content: digests, mode: "600" }];
+  const text = [
+    stageFunctions,
+    // The key must not follow a link out of our folder.
+    `[ ! -L ${keyFile} ] || rm -f ${keyFile}`,
+    ...all.flatMap(({ path, content, mode }) => writeLines(path, content, mode)),
+  ].join("\n");
+  await mustRunScript(connection, { title: "write the certificates", text }, signal);
   return issued.certificatePem;
 }
 

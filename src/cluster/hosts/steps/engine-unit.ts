@@ -174,7 +174,7 @@ const enable = "SYSTEMCTL_SKIP_SYSV=1 systemctl -q --no-reload enable";
 
 function proxyLines(proxy: FileChange): readonly string[] {
   if (proxy.kind === "keep") return [];
-  if (proxy.kind === "remove") return [`rm -f ${serviceDropInFile} ${proxyFile}`, removeFolderOf(serviceDropInFile)];
+  if (proxy.kind === "remove") return [...removeDropIn(serviceDropInFile), `rm -f ${proxyFile}`];
   return [...writeLines(proxyFile, proxy.text, "600"), ...writeLines(serviceDropInFile, proxyDropIn)];
 }
 

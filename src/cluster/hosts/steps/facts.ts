@@ -43,6 +43,8 @@ export interface HostFacts {
   readonly clockSkewSeconds: number;
   /** Kernel features that swarm uses and this kernel lacks: a subset of ip_vs, vxlan, br_netfilter, overlay, esp4. */
   readonly missingModules: readonly string[];
+  /** Whether a look has left modules to load, so that {@link missingModules} is not final. */
+  readonly hasUnloadedModules: boolean;
   /** cloud-init's state: `running`, `done`, …; `absent` if it is not installed. */
   readonly cloudInit: string;
   /** The process that holds a lock of apt or dpkg, as `unattended-upgr (pid 812)`; absent if none does. */

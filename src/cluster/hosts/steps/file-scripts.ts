@@ -7,13 +7,14 @@ export const contentFunction = `content() { [ ! -r "$2" ] || say "$1" "$(base64 
  */
 export const stageFunctions = `
 stage() { # path, content in base64, mode: as before, or else 644, unless given
-  mkdir -p "$(dirname "$1")"
-  rm -f "$1.beltkit-new"
-  (umask 077 && printf %s "$2" | base64 -d >"$1.beltkit-new") || exit 1
-  chmod "\${3:-$(stat -Lc %a "$1" 2>/dev/null || echo 644)}" "$1.beltkit-new"
+  [ -d "\${1%/*}/" ] || mkdir -p "\${1%/*}"
+  if [ -e "$1.beltkit-new" ] || [ -L "$1.beltkit-new" ]; then rm -f "$1.beltkit-new"; fi
+  printf %s "$2" | (umask 077 && exec base64 -d >"$1.beltkit-new") || exit 1
+  if [ -n "\${3-}" ] || [ ! -e "$1" ]; then chmod "\${3:-644}" "$1.beltkit-new"
+  else chmod "$(stat -Lc %a "$1" 2>/dev/null || echo 644)" "$1.beltkit-new"; fi
 }
 settle() { # path: through a link, into its target
-  target=$(readlink -f "$1") || target=$1
+  [ -L "$1" ] && target=$(readlink -f "$1") || target=$1
   sync "$1.beltkit-new" 2>/dev/null
   mv -f "$1.beltkit-new" "$target"
 }`;

@@ -97,6 +97,7 @@ function factsOf(fields: Fields, parsed: z.infer<typeof schema>, asked: Asked): 
     freeDiskMiB: Math.floor(Math.min(...parsed.freeKiB) / 1024),
     clockSkewSeconds: skewSeconds(parsed.now, asked),
     missingModules: fields.get("missing") ?? [],
+    hasUnloadedModules: fields.has("unloaded"),
     cloudInit: field(fields, "cloudInit") || "unknown",
     aptHolder: field(fields, "aptHolder") || undefined,
     ufw: field(fields, "filter") === "ufw" ? (fields.get("allowed") ?? []) : undefined,

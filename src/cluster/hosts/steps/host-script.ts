@@ -5,7 +5,7 @@ import { inputRulesScript } from "./input-rules.ts";
 import { daemonJsonFile, installingFile, ownedLoginsFile, sysctlFile } from "./paths.ts";
 
 /**
- * `apt_holder` prints the process that holds a lock of apt or dpkg, as `name (pid N)`. The kernel lists the processes that hold
+ * `apt_holder` reports the process that holds a lock of apt or dpkg, as `name (pid N)`. The kernel lists the processes that hold
  * any POSIX lock; the one we want has the lock file open. Comparing files instead of inode numbers also works on overlay file
  * systems, where the two numbers differ.
  */
@@ -18,7 +18,7 @@ apt_holder() {
       for fd in "/proc/$pid/fd"/*; do
         [ "$fd" -ef "$lock" ] || continue
         read -r name <"/proc/$pid/comm" || name=unknown
-        printf '%s (pid %s)' "$name" "$pid"
+        say aptHolder "$name (pid $pid)"
         return 0
       done
     done
@@ -26,30 +26,36 @@ apt_holder() {
 }`;
 
 /**
- * `cloud_init` prints cloud-init's state in one or two words, or `absent`. It first reads the files under /run that cloud-init's
+ * `cloud_init` reports cloud-init's state in one or two words, or `absent`. It first reads the files under /run that cloud-init's
  * own status command uses, which avoids starting Python.
  */
 const cloudInitFunction = `
 cloud_init() {
-  command -v cloud-init >/dev/null 2>&1 || { printf absent; return 0; }
-  if [ -e /run/cloud-init/disabled ]; then printf disabled; return 0; fi
+  command -v cloud-init >/dev/null 2>&1 || { say cloudInit absent; return 0; }
+  if [ -e /run/cloud-init/disabled ]; then say cloudInit disabled; return 0; fi
   if [ -e /run/cloud-init/result.json ]; then
-    if tr -d ' \\n' </run/cloud-init/result.json | grep -q '"errors":\\[\\]'; then printf done; else printf error; fi
+    if tr -d ' \\n' </run/cloud-init/result.json | grep -q '"errors":\\[\\]'; then say cloudInit done; else say cloudInit error; fi
     return 0
   fi
   state=$(cloud-init status 2>/dev/null | sed -n 's/^status: //p')
   case $state in
     not*) case $(systemctl is-system-running 2>/dev/null) in initializing|starting) ;; *) state=idle ;; esac ;;
   esac
-  printf %s "\${state:-unknown}"
+  say cloudInit "\${state:-unknown}"
 }`;
 
+/**
+ * `modules` reports those that are `missing`. A look also reports as `unloaded` those that are yet to be loaded, or of which only an
+ * attempt can tell, as in a container. No attempt is made if the kernel's configuration rules a module out.
+ */
 const modulesFunction = `
-built_in() {
+configured() { # option, and y or m
   [ -n "$config" ] || config=$({ zcat /proc/config.gz || cat "/boot/config-$kernel"; } 2>/dev/null |
-    grep -E '^CONFIG_(OVERLAY_FS|VXLAN|BRIDGE_NETFILTER|IP_VS|NF_TABLES|INET_ESP)=y'; echo .)
-  case $config in *"CONFIG_$1=y"*) ;; *) return 1 ;; esac
+    grep -E '^CONFIG_(NET|OVERLAY_FS|VXLAN|BRIDGE_NETFILTER|IP_VS|NF_TABLES|INET_ESP)='; echo .)
+  case $config in *"CONFIG_$1=$2"*) ;; *) return 1 ;; esac
 }
+built_in() { configured "$1" y; }
+ruled_out() { built_in NET && ! configured "$1" m; }
 there() {
   [ ! -d "/sys/module/$1" ] || return 0
   case $1 in
@@ -69,7 +75,15 @@ works() {
     *) return 1 ;;
   esac
 }
-module() { there "$1" || modprobe $PEEK -q "$1" 2>/dev/null || built_in "$2" || works "$1" || say missing "$1"; }
+unloaded() { [ -z "$PEEK" ] || say unloaded "$1"; }
+module() {
+  if there "$1"; then :
+  elif modprobe $PEEK -q "$1" 2>/dev/null; then unloaded "$1"
+  elif built_in "$2"; then :
+  elif ruled_out "$2"; then say missing "$1"
+  elif ! works "$1"; then say missing "$1"; unloaded "$1"
+  fi
+}
 modules() {
   config=
   module overlay OVERLAY_FS
@@ -187,8 +201,8 @@ ip -4 route show 2>/dev/null | while read -r to next _; do
 done`;
 
 /**
- * Reports everything in HostFacts, on any Linux with a POSIX shell. It loads kernel modules and changes nothing else. Every program
- * that it starts costs milliseconds on each machine, so it starts few.
+ * Reports everything in HostFacts, on any Linux with a POSIX shell. It loads kernel modules on a host that is not a node yet, and
+ * changes nothing else. Every program and every subshell costs milliseconds on each machine, so it starts few.
  */
 export const hostScript = `${aptHolderFunction}
 ${engineUnitFunction}
@@ -218,9 +232,11 @@ root=
 if command -v dockerd >/dev/null 2>&1; then engine_start; engine_version; fi
 root=\${root:-/var/lib/docker}
 ${obstaclesScript}
-df -Pk / /var/lib "$root" 2>/dev/null | while read -r _ _ _ free _; do
+while read -r _ _ _ free _; do
   case $free in *[!0-9]*) ;; *) say freeKiB "$free" ;; esac
-done
+done <<END
+$(df -Pk / /var/lib "$root" 2>/dev/null)
+END
 set -- "$root"/containers/*
 place=$root/swarm/docker-state.json
 if [ -s "$place" ]; then
@@ -230,12 +246,14 @@ if [ -s "$place" ]; then
 elif [ ! -e "$1" ]; then
   say unused yes
 fi
-modules
-say cloudInit "$(cloud_init)"
-say aptHolder "$(apt_holder 2>/dev/null)"
-ip -o addr show 2>/dev/null | while read -r _ interface family address _; do
+if [ -n "$PEEK" ] || [ ! -s "$place" ]; then modules; fi
+cloud_init
+apt_holder 2>/dev/null
+while read -r _ interface family address _; do
   case $family in inet|inet6) say address "\${interface%%@*} \${address%%/*}" ;; esac
-done
+done <<END
+$(ip -o addr show 2>/dev/null)
+END
 ${filterScript}
 { read -r id </etc/machine-id; } 2>/dev/null || id=
 say machineId "$id"
@@ -250,5 +268,6 @@ export const peekScript = `PEEK=-n\n${hostScript}`;
 /** Reports only what can block apt; polled while something does. */
 export const readyScript = `${aptHolderFunction}
 ${cloudInitFunction}
-say cloudInit "$(cloud_init)"
-say aptHolder "$(apt_holder 2>/dev/null)"`;
+cloud_init
+apt_holder 2>/dev/null
+true`;

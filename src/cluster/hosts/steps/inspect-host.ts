@@ -15,9 +15,10 @@ export const readHost: Step = {
   },
   run: async (context, signal) => {
     const { connection, clock, factsBefore } = context;
-    context.facts = factsBefore
-      ? { ...factsBefore, missingModules: await loadModules(connection, signal) }
-      : await readHostFacts(connection, clock, signal);
+    const facts = factsBefore ?? (await readHostFacts(connection, clock, signal));
+    context.facts = facts.hasUnloadedModules
+      ? { ...facts, missingModules: await loadModules(connection, signal), hasUnloadedModules: false }
+      : facts;
     return { effect: "unchanged", detail: summary(context.facts) };
   },
 };

@@ -20,7 +20,20 @@ const good = {
 
 function machineWith(said: Readonly<Record<string, string>>) {
   const stdout = Object.entries(said).map(([key, value]) => `belt.${key}=${value}\n`);
-  return new ScriptedConnection([{ command, answer: { stdout: stdout.join("") } }], { writable: true });
+  return new ScriptedConnection([
+    { command, answer: { stdout: stdout.join("") } },
+    { command: "write the certificates", answer: {} },
+  ]);
+}
+
+/** The files that the scripts write, in order. */
+function filesOn({ commands }: ScriptedConnection) {
+  const staged = commands.flatMap(({ stdin }) => [...stdin.matchAll(/^stage (\S+) (\S+) (\d+)$/gm)]);
+  return staged.map(([, path, content = "", mode]) => ({
+    path,
+    content: Buffer.from(content, "base64").toString(),
+    mode,
+  }));
 }
 
 describe("certificates", () => {
@@ -31,7 +44,6 @@ describe("certificates", () => {
       detail: "for node1, 10.0.0.5",
     });
     expect(connection.commands).toHaveLength(1);
-    expect(connection.files).toEqual([]);
   });
 
   it.each([
@@ -41,10 +53,11 @@ describe("certificates", () => {
     ["are of another cluster", { ...good, authority: base64("another authority") }],
     ["have a key that is missing or damaged", { ...good, whole: "" }],
     ["have a key that others could read", { ...good, keyMode: "644:0" }],
-  ])("that %s are issued anew", async (_, said) => {
+  ])("that %s are issued anew, by one script", async (_, said) => {
     const connection = machineWith(said);
     expect(await certificates.run(contextOver(connection), signal())).toMatchObject({ effect: "changed" });
-    expect(connection.files.map(({ path, mode }) => [path, mode.toString(8)])).toEqual([
+    expect(connection.commands).toHaveLength(2);
+    expect(filesOn(connection).map(({ path, mode }) => [path, mode])).toEqual([
       ["/etc/docker/beltkit/ca.pem", "644"],
       ["/etc/docker/beltkit/server-cert.pem", "644"],
       ["/etc/docker/beltkit/server-key.pem", "600"],
@@ -55,17 +68,18 @@ describe("certificates", () => {
   it("are written with their digests last, as sha256sum reads them", async () => {
     const connection = machineWith({});
     await certificates.run(contextOver(connection), signal());
-    const written = connection.files.slice(0, 3);
+    const written = filesOn(connection).slice(0, 3);
     const lines = written.map(
       ({ path, content }) => `${createHash("sha256").update(content).digest("hex")}  ${path}\n`,
     );
-    expect(connection.files[3]?.content).toBe(lines.join(""));
+    expect(filesOn(connection)[3]?.content).toBe(lines.join(""));
   });
 
   it("send no key in the words of a command", async () => {
     const connection = machineWith({});
     await certificates.run(contextOver(connection), signal());
-    expect(JSON.stringify(connection.commands)).not.toContain("the key");
+    expect(filesOn(connection)[2]?.content).toContain("the key");
+    expect(connection.commands.map(({ argv }) => argv.join(" "))).toEqual(["sh -s --", "sh -s --"]);
   });
 
   it("name each address once where a machine has one only", async () => {
@@ -73,7 +87,7 @@ describe("certificates", () => {
     const one = { ...machine, publicAddress: "10.0.0.5" };
     const engineSpec = { ...anyEngine, api: "operators" } as const;
     await certificates.run(contextOver(connection, { machine: one, engineSpec }), signal());
-    expect(connection.files[1]?.content).toBe("good for node1 10.0.0.5");
+    expect(filesOn(connection)[1]?.content).toBe("good for node1 10.0.0.5");
   });
 
   it.each([
@@ -83,7 +97,7 @@ describe("certificates", () => {
   ] as const)("name the addresses at which clients connect: with engine.api: %s, %s", async (api, words) => {
     const connection = machineWith({});
     await certificates.run(contextOver(connection, { engineSpec: { ...anyEngine, api } }), signal());
-    expect(connection.files[1]?.content).toBe(`good for ${words}`);
+    expect(filesOn(connection)[1]?.content).toBe(`good for ${words}`);
   });
 
   it("tell the day from which they are replaced, whether they were there or not", async () => {

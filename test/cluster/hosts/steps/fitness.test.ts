@@ -59,9 +59,17 @@ describe("a host", () => {
   it("that was read when it was adopted only loads its kernel modules", async () => {
     const answer = { stdout: "belt.missing=ip_vs\n" };
     const connection = new ScriptedConnection([{ command: "load kernel modules", answer }]);
-    const context = contextOver(connection, { isNew: true, factsBefore: { ...bareHost, codename: "read before" } });
+    const factsBefore = { ...bareHost, codename: "read before", hasUnloadedModules: true };
+    const context = contextOver(connection, { isNew: true, factsBefore });
     await inspectHost.run(context, AbortSignal.timeout(60_000));
     expect(context.facts).toMatchObject({ codename: "read before", missingModules: ["ip_vs"] });
+  });
+
+  it("that had no module left to load when it was adopted is not asked again", async () => {
+    const factsBefore = { ...bareHost, missingModules: ["ip_vs"] };
+    const context = contextOver(new ScriptedConnection([]), { isNew: true, factsBefore });
+    await inspectHost.run(context, AbortSignal.timeout(60_000));
+    expect(context.notes).toEqual([expect.stringContaining("ip_vs")]);
   });
 
   it("is refused at its inspection, once it was looked at", async () => {

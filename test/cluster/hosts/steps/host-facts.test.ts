@@ -59,6 +59,7 @@ describe("the facts of a host", () => {
       freeDiskMiB: 20_480,
       clockSkewSeconds: 0,
       missingModules: ["ip_vs"],
+      hasUnloadedModules: false,
       cloudInit: "done",
       aptHolder: undefined,
       ufw: undefined,

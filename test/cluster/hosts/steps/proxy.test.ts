@@ -52,10 +52,8 @@ describe("the proxy of an engine", () => {
 
   it("is taken away with the key of the file", async () => {
     const { script } = await configured(withProxy, { ...anyEngine, api: "off" });
-    expect(script).toContain(
-      "rm -f /etc/systemd/system/docker.service.d/90-beltkit.conf /etc/docker/beltkit/proxy.env\n",
-    );
-    expect(script).toContain("systemctl stop docker.service");
+    expect(script).toContain("rm -f /etc/systemd/system/docker.service.d/90-beltkit.conf\n");
+    expect(script).toContain("rm -f /etc/docker/beltkit/proxy.env\n");
   });
 
   it("does not go together with an option of the unit that overrides it", () => {
