@@ -46,7 +46,9 @@ it("shows what was lost and the steps, and does only what was agreed to", async 
   const { run, asked } = await recovering(rebuild, [], ["y"]);
   expect(run.stderr).toContain("The swarm of shop has lost the majority of its managers:\n  mg2 no longer exists\n");
   expect(run.stderr).toMatch(/fence +mg\[2:3\] +cannot act\nlead +mg1 +becomes the only manager/);
-  expect(run.stderr).toContain("It takes about 80 seconds.\n\nCannot be saved: the last moments.");
+  expect(run.stderr).toContain(
+    "It takes about 80 seconds; then belt watches whether all nodes stay ready.\n\nCannot be saved: the last moments.",
+  );
   const watching = { verifyMs: 120_000, steadyMs: 60_000, onComplete: expect.any(Function) };
   expect(asked).toEqual([{ givenUp: [], shown: rebuild.steps, ...watching }]);
   expect(run).toMatchObject({ code: 0, stdout: expect.stringContaining("The swarm of shop was rebuilt and works") });

@@ -6,7 +6,9 @@ import { table } from "../table.ts";
 export function recoveryText(cluster: string, { situation, lost, steps, unsaved, others, seconds }: Recovery): string {
   const parts = [
     `${titles[situation](cluster)}\n${lost.map((line) => `  ${line}\n`).join("")}`,
-    steps.length === 0 ? "" : `${stepsText(steps)}It takes about ${timeText(seconds)}.\n`,
+    steps.length === 0
+      ? ""
+      : `${stepsText(steps)}It takes about ${timeText(seconds)}; then belt watches whether all nodes stay ready.\n`,
     unsaved.map((line) => `Cannot be saved: ${line}.\n`).join(""),
     others.map((line) => `${line}\n`).join(""),
   ];

@@ -2,7 +2,7 @@ import type { Machine } from "../../providers/provider.ts";
 import type { SwarmNode } from "../../swarm/engine.ts";
 import { isMember, membersOf } from "../../swarm/members.ts";
 import { isOpen } from "../../swarm/placement.ts";
-import { judge, type ManagerChange, type ManagerState, removalOrder } from "../../swarm/quorum.ts";
+import { judge, type ManagerChange, type ManagerState, majorityOf, removalOrder, spareOf } from "../../swarm/quorum.ts";
 import { BeltError } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges.ts";
 import { type ClusterSpec, isNodeSpec, type MachineSpec } from "../spec/types.ts";
@@ -146,6 +146,7 @@ function judgeInTurn(kind: GuardedChange, all: readonly ManagerState[], order: r
   for (const manager of order) {
     const word = judge(managers, { kind, manager });
     const offer = word.kind === "allowed" ? report.offer : (word.offer ?? report.offer);
+    if (word.kind === "refused" && kind === "stop" && manager !== order[0]) return tooManyStopped(all, order);
     if (word.kind === "refused") return { verdict: "refused", reasons: [...report.reasons, word.reason], offer };
     report = {
       verdict: word.kind === "ask" ? "ask" : report.verdict,
@@ -154,7 +155,18 @@ function judgeInTurn(kind: GuardedChange, all: readonly ManagerState[], order: r
     };
     managers = afterwards(managers, { kind, manager });
   }
-  return report;
+  const shrinks = (kind === "remove" || kind === "demote") && order.length > 1 && all.every((one) => one.reachable);
+  return shrinks && report.verdict === "ask" ? { ...report, offer: "Keep three managers." } : report;
+}
+
+/** The refusal to stop several managers. It speaks of all at once: those that would be stopped first still answer. */
+function tooManyStopped(all: readonly ManagerState[], order: readonly Manager[]): GuardReport {
+  const left = all.filter(({ id, reachable }) => reachable && order.every((one) => one.id !== id));
+  const names = compressNames(order.map(({ name }) => name));
+  const reason = `with ${names} stopped the swarm loses its quorum: ${left.length} of ${all.length} managers would answer, ${majorityOf(all.length)} are needed`;
+  const spare = spareOf(all);
+  const some = spare > 0 ? `at most ${spare} of the managers that answer` : "no manager that answers";
+  return { verdict: "refused", reasons: [reason], offer: `Stop ${some}, or all machines of the cluster.` };
 }
 
 /** The changes after which a manager comes back before the next one is changed. */

@@ -135,7 +135,7 @@ async function untilClear(
   signal: AbortSignal,
 ): Promise<SwarmNode | undefined> {
   const { clock } = context.deps;
-  const message = `its machine is gone, but the swarm lists the node as ${ghost.status}: waiting until it is known to be down`;
+  const message = `waiting to remove a node that has no machine in this cluster: the swarm lists it as ${ghost.status}, not yet as down`;
   emit(context, { event: "note", machine: name, message });
   const patienceMs = ghost.status === "ready" ? lateMs.ready : lateMs.unclear;
   for (const end = clock.elapsed() + patienceMs; ; await clock.sleep(pollMs, signal)) {

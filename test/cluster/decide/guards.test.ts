@@ -28,6 +28,25 @@ function world(...machines: MachineView[]): Observed {
 }
 const silent = (...machines: MachineView[]): Observed => ({ machines, nodes: undefined, swarmError: "no answer" });
 
+describe("a change to several managers", () => {
+  it("that stops too many calls none of them silent", () => {
+    expect(judgeChange("stop", [m2, m3], world(m1, m2, m3, w1))).toEqual({
+      verdict: "refused",
+      reasons: ["with m[2:3] stopped the swarm loses its quorum: 1 of 3 managers would answer, 2 are needed"],
+      offer: "Stop at most 1 of the managers that answer, or all machines of the cluster.",
+    });
+    expect(judgeChange("stop", [m2, dead], world(m1, m2, dead, w1))).toMatchObject({
+      verdict: "refused",
+      offer: "Stop no manager that answers, or all machines of the cluster.",
+    });
+  });
+
+  it("that leaves one is not advised to add another", () => {
+    const report = judgeChange("remove", [m2, m3], world(m1, m2, m3, w1));
+    expect(report).toMatchObject({ verdict: "ask", offer: "Keep three managers." });
+  });
+});
+
 describe("the guard of the managers", () => {
   it.each<[string, GuardedChange, MachineView[], Observed, string]>([
     ["removing a worker", "remove", [w1], world(m1, w1), "allowed"],
