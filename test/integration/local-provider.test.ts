@@ -6,10 +6,12 @@ import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { local } from "../../src/providers/local/index.ts";
 import { hostLockFile } from "../../src/providers/local/layout.ts";
+import { deletions } from "../../src/providers/local/network.ts";
 import type { CreateOutcome, Machine } from "../../src/providers/provider.ts";
 import { generateKeyPair } from "../../src/ssh/keys.ts";
 import { testProvider } from "../contract/provider.ts";
 import { type LocalRoot, localContext, openLocalRoot, readJson, untilState } from "../support/local.ts";
+import { aProviderSpec } from "../support/provider-spec.ts";
 
 let root: LocalRoot;
 beforeAll(async () => {
@@ -278,6 +280,21 @@ describe("clusters on one host", () => {
       expect(await root.traces(words)).toEqual([]);
     },
   );
+
+  it("get their rules back after the host's firewall has dropped them", async () => {
+    const clusterId = unique("rules");
+    await create(clusterId, "a");
+    const { shared = expect.fail("nothing is shared") } = root.provider;
+    const spec = aProviderSpec([], { clusterId });
+    const rules = () => deletions(execFileSync("iptables-save", { encoding: "utf8" }), clusterId);
+    const before = rules();
+    expect(await shared.inspect(spec, signal)).toEqual([]);
+    execFileSync("iptables-restore", ["--noflush", "--wait"], { input: before });
+    expect(await shared.inspect(spec, signal)).toEqual([expect.stringContaining("iptables rules")]);
+    await shared.ensure(spec, signal);
+    expect(rules()).toBe(before);
+    await removeAll(clusterId);
+  });
 
   it("come back after a reboot of the host", async () => {
     const clusterId = unique("reboot");

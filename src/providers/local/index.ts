@@ -8,6 +8,7 @@ import { fileFaults } from "./file-faults.ts";
 import { type Host, openHost } from "./host.ts";
 import { openImages } from "./images.ts";
 import { observeMachine, providerName } from "./machine.ts";
+import { lacksRules } from "./network.ts";
 import { localOptions } from "./options.ts";
 import { openPower } from "./power.ts";
 import { removeClusterIfEmpty, removeMachines } from "./remove.ts";
@@ -46,7 +47,7 @@ function openLocal(host: Host, context: ProviderContext): Provider {
     create: async (requests, signal) => createMachines(host, await hostCgroups(), requests, signal),
     remove: async (machines, signal) => removeMachines(host, await hostCgroups(), machines, signal),
     shared: {
-      inspect: async () => [], // its network comes and goes with the machines
+      inspect: (spec, signal) => inspectShared(host, spec, signal),
       ensure: (spec, signal) => ensureShared(host, spec, signal),
       remove: async (clusterId, signal) => {
         await removeClusterIfEmpty(host, await hostCgroups(), clusterId, signal);
@@ -69,9 +70,19 @@ async function list(host: Host, clusterId: string): Promise<readonly Machine[]> 
   return await Promise.all(records.map((record) => observeMachine(host.store, cgroups, record)));
 }
 
+/** The network itself comes and goes with the machines. */
+async function inspectShared(host: Host, { clusterId }: ProviderSpec, signal: AbortSignal): Promise<readonly string[]> {
+  const cluster = await host.store.readCluster(clusterId);
+  return cluster && (await lacksRules(host, cluster, signal))
+    ? ["restore the machines' iptables rules on this host"]
+    : [];
+}
+
 async function ensureShared(host: Host, spec: ProviderSpec, signal: AbortSignal): Promise<void> {
   const [first] = spec.requests;
   const { clusterId, clusterName } = spec;
-  if (first)
-    await host.locked(signal, () => ensureCluster(host, { clusterId, clusterName, options: first.options }, signal));
+  if (!first && !(await host.store.readCluster(clusterId))) return;
+  await host.locked(signal, () =>
+    ensureCluster(host, { clusterId, clusterName, options: first?.options ?? {} }, signal),
+  );
 }

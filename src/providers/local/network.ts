@@ -111,9 +111,19 @@ export function deletions(saved: string, clusterId: string): string {
   return restoreInput(tables);
 }
 
+/** Whether a network that is there has lost rules, as when the host's firewall is reloaded; false if they cannot be listed. */
+export async function lacksRules(host: Host, cluster: ClusterRecord, signal: AbortSignal): Promise<boolean> {
+  if (!(await hasLink(cluster.bridge))) return false;
+  const saved = await host.command(["iptables-save"], { signal }).catch(() => signal.throwIfAborted());
+  return saved !== undefined && countRules(saved, cluster) < wantedRules(cluster).length;
+}
+
+function countRules(saved: string, { clusterId }: ClusterRecord): number {
+  return saved.split("\n").filter((line) => isRuleOf(line, clusterId)).length;
+}
+
 async function addRules(host: Host, cluster: ClusterRecord, signal: AbortSignal): Promise<void> {
-  const saved = await host.command(["iptables-save"], { signal });
-  const there = saved.split("\n").filter((line) => isRuleOf(line, cluster.clusterId)).length;
+  const there = countRules(await host.command(["iptables-save"], { signal }), cluster);
   const wanted = wantedRules(cluster);
   if (there === wanted.length) return;
   if (there > 0) await removeRules(host, cluster.clusterId, signal);
