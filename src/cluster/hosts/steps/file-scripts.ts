@@ -7,6 +7,7 @@ export const contentFunction = `content() { [ ! -r "$2" ] || say "$1" "$(base64 
  */
 export const stageFunctions = `
 stage() { # path, content in base64, mode: as before, or else 644, unless given
+  [ -f "$1" ] || [ ! -e "$1" ] || { echo "$1 is not a regular file"; exit 1; }
   [ -d "\${1%/*}/" ] || mkdir -p "\${1%/*}"
   if [ -e "$1.beltkit-new" ] || [ -L "$1.beltkit-new" ]; then rm -f "$1.beltkit-new"; fi
   printf %s "$2" | (umask 077 && exec base64 -d >"$1.beltkit-new") || exit 1
@@ -21,7 +22,7 @@ settle() { # path: through a link, into its target
 
 /** The lines that write a file with {@link stageFunctions}. */
 export function writeLines(file: string, text: string, mode = ""): readonly string[] {
-  return [`stage ${file} ${base64(text)} ${mode}`.trimEnd(), `settle ${file} || exit 1`];
+  return [`stage ${file} ${base64(text) || "''"} ${mode}`.trimEnd(), `settle ${file} || exit 1`];
 }
 
 /** A text as a word for `stage`. */

@@ -1,4 +1,4 @@
-import { chmod, chown, readFile, readlink, stat, symlink, writeFile } from "node:fs/promises";
+import { chmod, chown, mkdir, readdir, readFile, readlink, stat, symlink, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { expect, it } from "vitest";
 import { withExec } from "../../../../src/cluster/hosts/read-ahead.ts";
@@ -43,4 +43,20 @@ it("a link stays, and one in the place of the unfinished file is not followed", 
   await writeHostFiles(here, [fileAt(at("motd"))], signal);
   expect([await readlink(at("motd")), await readFile(at("target"), "utf8")]).toEqual([at("target"), "ours\n"]);
   await expect(stat(at("elsewhere"))).rejects.toMatchObject({ code: "ENOENT" });
+});
+
+it("an empty file is empty, and has its mode", async () => {
+  await using folder = await temporaryFolder();
+  const file = { ...fileAt(path.join(folder.path, "motd")), content: new Secret("") };
+  await writeHostFiles(here, [file], signal);
+  const { size, mode } = await stat(file.path);
+  expect([size, mode & 0o777]).toEqual([0, 0o640]);
+});
+
+it("a folder in the place of a file is an error, and gets nothing", async () => {
+  await using folder = await temporaryFolder();
+  const file = fileAt(path.join(folder.path, "motd"));
+  await mkdir(file.path);
+  await expect(writeHostFiles(here, [file], signal)).rejects.toThrow(`${file.path} is not a regular file`);
+  expect(await readdir(folder.path, { recursive: true })).toEqual(["motd"]);
 });
