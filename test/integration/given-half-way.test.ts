@@ -1,7 +1,13 @@
 import { mkdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { expect, it } from "vitest";
-import { tlsGuardFile } from "../../src/cluster/hosts/steps/paths.ts";
+import {
+  authorityFile,
+  certificateFile,
+  keyFile,
+  folder as ours,
+  tlsGuardFile,
+} from "../../src/cluster/hosts/steps/paths.ts";
 import { openGivenHosts } from "../support/given-hosts.ts";
 import { endingOf, startBelt } from "../support/rig.ts";
 import { temporaryFolder } from "../support/temporary.ts";
@@ -61,4 +67,40 @@ it("an engine does not start without TLS, and down takes out a worker whose mana
   expect(await belt("down", "late")).toBe("done");
   const left = `docker info --format '{{.Swarm.LocalNodeState}}'; ls ${tlsGuardFile} 2>/dev/null || :`;
   for (const host of hosts.machines) expect(await hosts.run(host, left)).toBe("inactive\n");
+});
+
+it("up repairs certificates that others could replace, and down leaves no key", async () => {
+  await using hosts = await openGivenHosts(["alpha"], "debian-13-docker");
+  await using folder = await temporaryFolder();
+  const [alpha = expect.fail("no host")] = hosts.machines;
+  const env = { PATH: hosts.own.env["PATH"] ?? "" };
+  const run = (...words: readonly string[]) => startBelt(folder.path, [...words, "--yes", "--json"], { env }).ended;
+  const belt = async (...words: readonly string[]) => endingOf(await run(...words));
+  await mkdir(path.join(folder.path, ".belt"));
+  const managers = `{ role: manager, hosts: { mg1: { address: ${alpha.privateAddress} } } }`;
+  const file = `version: 1\nname: keys\nprovider: ssh\ngroups: { managers: ${managers} }\n`;
+  await writeFile(path.join(folder.path, "cluster.yml"), file);
+  await hosts.run(alpha, `rm -rf ${ours}; mkdir /srv/ours; ln -s /srv/ours ${ours}; systemctl enable --now docker`);
+
+  await hosts.run(alpha, `echo 'DOCKER_OPTS="--config-file /etc/docker/other.json"' >/etc/default/docker`);
+  expect((await run("up")).stdout).toContain("--config-file (/etc/default/docker:1), so it ignores the TLS settings");
+  await hosts.run(alpha, "rm /etc/default/docker");
+  expect(await belt("up")).toBe("done");
+
+  const modes = `stat -c '%a %u %F' ${ours}/ ${authorityFile} ${certificateFile} ${keyFile}`;
+  const good = "755 0 directory\n644 0 regular file\n644 0 regular file\n600 0 regular file\n";
+  for (const damage of [
+    `chmod 777 ${ours}; chown nobody ${ours} ${authorityFile}`,
+    `rm ${keyFile} ${certificateFile}; mkdir ${keyFile}; mkfifo ${certificateFile}`,
+  ]) {
+    await hosts.run(alpha, damage);
+    expect(await belt("up"), damage).toBe("done");
+    expect(await hosts.run(alpha, modes)).toBe(good);
+  }
+
+  await hosts.run(alpha, "mount --bind -o ro /srv/ours /srv/ours");
+  expect(await belt("down", "keys")).toBe("partial mg1");
+  await hosts.run(alpha, "umount /srv/ours");
+  expect(await belt("down", "keys")).toBe("done");
+  expect(await hosts.run(alpha, "grep -rl 'PRIVATE KEY' /srv/ours /etc/docker || echo none")).toBe("none\n");
 });

@@ -9,21 +9,35 @@ import { type LookContext, lookingFirst, type Step, type StepContext } from "./s
 /** A certificate with fewer days left than this is replaced. */
 const leastDays = 30;
 
-/** Reports the certificates, which are public; of the key, only its mode and whether it is still the issued one. */
+const allFiles = [authorityFile, certificateFile, keyFile, issuedFile].join(" ");
+
+/**
+ * Reports the certificates, which are public; of the key, only its mode and whether it is still the issued one; and whether anyone but
+ * root could replace the authority.
+ */
 const reading: Script = {
   title: "read the certificates",
   text: `
-cd ${folder} 2>/dev/null || return 0
-[ ! -r ${certificateFile} ] || say certificate "$(base64 -w0 ${certificateFile})"
-[ ! -r ${authorityFile} ] || say authority "$(base64 -w0 ${authorityFile})"
-say keyMode "$(stat -c %a:%u ${keyFile} 2>/dev/null)"
-if [ -e ${issuedFile} ] && sha256sum -c ${issuedFile} >/dev/null 2>&1; then say whole yes; fi`,
+for file in ${allFiles}; do [ -f $file ] || return 0; done
+say certificate "$(base64 -w0 ${certificateFile})"
+say authority "$(base64 -w0 ${authorityFile})"
+set -- $(stat -c %a:%u ${keyFile} ${folder}/ ${authorityFile} ${certificateFile})
+say keyMode "$1"
+for mode; do case $mode in *[2367]:*|*[2367]?:*|*:[1-9]*) say writable yes ;; esac; done
+if sha256sum -c ${issuedFile} >/dev/null 2>&1; then say whole yes; fi`,
 };
 
+/** Leaves the folder to root alone, and removes what is no regular file in the place of ours: the key must not follow a link. */
+const clearScript = `
+[ ! -d ${folder} ] || { chown 0 ${folder} && chmod go-w ${folder}; } || exit 1
+for file in ${allFiles}; do
+  if [ -L $file ] || { [ -e $file ] && [ ! -f $file ]; }; then rm -rf $file; fi
+done`;
+
 /**
- * Installs the engine's certificate, its key and the cluster's authority on the machine if they are missing, damaged, about to
- * expire, from another cluster, or lack the machine's addresses. With `engine.api: off`, nothing is written. The next step
- * restarts the engine if it has not read them yet.
+ * Installs the engine's certificate, its key and the cluster's authority on the machine if they are missing, damaged, open to
+ * others, about to expire, from another cluster, or lack the machine's addresses. With `engine.api: off`, nothing is written.
+ * The next step restarts the engine if it has not read them yet.
  */
 export const certificates: Step = lookingFirst({
   phase: "certificates",
@@ -80,6 +94,7 @@ function isGood({ authority }: LookContext, subject: Subject, fields: Fields, ce
   return (
     field(fields, "whole") === "yes" &&
     field(fields, "keyMode") === "600:0" &&
+    !fields.has("writable") &&
     (authority === undefined ||
       (decodedField(fields, "authority") === authority.certificatePem &&
         authority.accepts(certificatePem, subject.names, subject.addresses, leastDays)))
@@ -105,8 +120,7 @@ async function issue({ authority, connection }: StepContext, subject: Subject, s
   const all = [...files, { path: issuedFile, content: digests, mode: "600" }];
   const text = [
     stageFunctions,
-    // The key must not follow a link out of our folder.
-    `[ ! -L ${keyFile} ] || rm -f ${keyFile}`,
+    clearScript,
     ...all.flatMap(({ path, content, mode }) => writeLines(path, content, mode)),
   ].join("\n");
   await mustRunScript(connection, { title: "write the certificates", text }, signal);

@@ -64,6 +64,8 @@ export function flagConflicts(
     if (name === "live-restore" && value !== "false") return [`${flag}, which swarm mode does not support`];
     if (name === "host" && spec.api !== "off" && /^tcp:.*:2376$/.test(value))
       return [`${flag}, which takes the port of beltkit's TLS endpoint`];
+    if (name === "config-file" && spec.api !== "off" && value !== daemonJsonFile)
+      return [`${flag}, so it ignores the TLS settings in ${daemonJsonFile}, and port 2376 would be open to all`];
     if (/^(https?|no)-proxy$/.test(name) && spec.proxy) return [`${flag}, which overrides engine.proxy`];
     const key = [name, `${name}s`, name.replace(/y$/, "ies")].find((one) => keys.has(one));
     return key === undefined ? [] : [`${flag}, but ${key} belongs in ${daemonJsonFile}, where beltkit sets it`];

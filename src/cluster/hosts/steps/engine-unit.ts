@@ -49,8 +49,11 @@ export function endpoint(address: string): string {
 /** A digest of our files that the engine and its socket read when they start. */
 const digestFunction = `
 digest() {
-  cat ${socketDropInFile} ${authorityFile} ${certificateFile} ${keyFile} ${serviceDropInFile} ${proxyFile} 2>/dev/null |
-    sha256sum
+  set --
+  for file in ${socketDropInFile} ${authorityFile} ${certificateFile} ${keyFile} ${serviceDropInFile} ${proxyFile}; do
+    [ ! -f $file ] || set -- "$@" $file
+  done
+  cat /dev/null "$@" | sha256sum
 }`;
 
 /** Reports the machine's current configuration, and changes nothing. */

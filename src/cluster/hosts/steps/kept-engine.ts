@@ -11,6 +11,7 @@ import {
   folder,
   installingFile,
   issuedFile,
+  keptFolder,
   keyFile,
   ownedFile,
   proxyFile,
@@ -22,7 +23,6 @@ import { field, mustRunScript } from "./script.ts";
 import { lookingFirst, type Step } from "./step.ts";
 
 /** What an engine was before a rollout. It stays on its machine, because its settings may contain passwords. */
-const keptFolder = `${folder}/before`;
 
 /** The files that configuring an engine changes. */
 const files = [

@@ -21,6 +21,9 @@ export const heldFile = `${folder}/held`;
 /** Exists while packages are being installed, so that an install that was cut off is detected. */
 export const installingFile = `${folder}/installing`;
 
+/** The engine's settings and versions from before its last change, with its key (0700). */
+export const keptFolder = `${folder}/before`;
+
 /** The engine's configuration, which others may edit too. */
 export const daemonJsonFile = "/etc/docker/daemon.json";
 

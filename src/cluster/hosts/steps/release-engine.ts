@@ -7,7 +7,10 @@ import {
   daemonJsonFile,
   folder,
   heldFile,
+  keptFolder,
+  keyFile,
   ownedLoginsFile,
+  proxyFile,
   serviceDropInFile,
   socketDropInFile,
   sysctlFile,
@@ -67,13 +70,16 @@ function releaseScript({ daemonJson, logins, restart }: EngineRelease & { readon
       : `printf %s ${Buffer.from(daemonJson).toString("base64")} | base64 -d >${daemonJsonFile}.beltkit-new && cat ${daemonJsonFile}.beltkit-new >${daemonJsonFile} && rm -f ${daemonJsonFile}.beltkit-new`;
   return [
     ...(logins.length > 0 ? [stageFunctions, ...logins] : []),
-    `if ${isOurs} && [ -e ${daemonJsonFile} ]; then ${write} || exit 1; fi`,
-    `rm -f ${socketDropInFile} ${serviceDropInFile} ${tlsGuardFile}`,
+    // The endpoint goes first: wherever this ends, no engine starts with it and without TLS.
+    `rm -f ${socketDropInFile} ${serviceDropInFile} ${tlsGuardFile} || exit 1`,
     ...[socketDropInFile, serviceDropInFile].map(removeFolderOf),
+    "systemctl daemon-reload || exit 1",
+    `if ${isOurs} && [ -e ${daemonJsonFile} ]; then ${write} || exit 1; fi`,
     releaseHolds,
+    // The folder may be a link or a mount point, but no secret may stay in it.
+    `rm -rf ${keyFile} ${proxyFile} ${keptFolder} || exit 1`,
     `rm -rf ${folder}`,
     undoSysctlScript,
-    "systemctl daemon-reload || exit 1",
     ...(restart ? [restartScript] : []),
     "true",
   ].join("\n");

@@ -52,6 +52,7 @@ describe("certificates", () => {
     ["could pose as something else", { ...good, certificate: base64(`good for ${subject} localhost`) }],
     ["are of another cluster", { ...good, authority: base64("another authority") }],
     ["have a key that is missing or damaged", { ...good, whole: "" }],
+    ["others could replace", { ...good, writable: "yes" }],
     ["have a key that others could read", { ...good, keyMode: "644:0" }],
   ])("that %s are issued anew, by one script", async (_, said) => {
     const connection = machineWith(said);
