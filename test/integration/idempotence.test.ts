@@ -61,7 +61,8 @@ groups:
   expect(stdout).toContain("Nothing changed");
 
   const programs = [...(await readFile(trace, "utf8")).matchAll(/execve\("([^"]+)".*= 0/g)].map(([, run]) => run);
-  expect(programs, "programs that were run on the provider's host").toEqual([program[0]]);
+  const listsRules = expect.stringMatching(/\/iptables-save$/); // for the plan, and again under the lock
+  expect(programs, "programs that were run on the provider's host").toEqual([program[0], listsRules, listsRules]);
   for (const machine of machines) {
     const log = await machine.run("cat", "/var/log/commands");
     const titles = [...log.matchAll(/^# beltkit: (.*)$/gm)].map(([, title]) => title);
