@@ -22,8 +22,6 @@ import {
 import { field, mustRunScript } from "./script.ts";
 import { lookingFirst, type Step } from "./step.ts";
 
-/** What an engine was before a rollout. It stays on its machine, because its settings may contain passwords. */
-
 /** The files that configuring an engine changes. */
 const files = [
   ...[daemonJsonFile, ownedFile, tlsGuardFile, socketDropInFile, serviceDropInFile, proxyFile],

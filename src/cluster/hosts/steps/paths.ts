@@ -21,7 +21,7 @@ export const heldFile = `${folder}/held`;
 /** Exists while packages are being installed, so that an install that was cut off is detected. */
 export const installingFile = `${folder}/installing`;
 
-/** The engine's settings and versions from before its last change, with its key (0700). */
+/** What an engine was before a rollout (0700). It stays on its machine, because it has the key and may contain passwords. */
 export const keptFolder = `${folder}/before`;
 
 /** The engine's configuration, which others may edit too. */
