@@ -36,7 +36,14 @@ const browser = ["test/cli/report/browser.test.ts", "test/release/site-browser.t
 export const projects: readonly TestFiles[] = [
   {
     ...{ name: "pure", need: undefined, include: ["test/**/*.test.ts"] },
-    exclude: [...root, ...browser, ...hostileMachines, ...clouds, "test/{sweeps,integration,e2e,long,vm}/**"],
+    exclude: [
+      ...root,
+      ...browser,
+      ...hostileMachines,
+      ...clouds,
+      "test/{sweeps,integration,e2e,long,vm}/**",
+      "test/promises/releases/**",
+    ],
   },
   { name: "clouds", need: undefined, include: clouds, exclude: [] },
   { name: "slow", need: undefined, include: slow, exclude: [] },
