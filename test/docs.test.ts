@@ -4,6 +4,7 @@ import { describe, expect, it } from "vitest";
 import { plan } from "../src/cli/commands/plan.ts";
 import { parseText } from "../src/cluster/world/load-spec.ts";
 import { testDependencies } from "./support/dependencies.ts";
+import { blocksOf } from "./support/page-blocks.ts";
 
 const root = path.join(import.meta.dirname, "..");
 const pages = globSync(["*.md", "docs/**/*.md", "test/*/README.md", "bench/README.md", "src/**/README.md"], {
@@ -48,6 +49,11 @@ it("docs/operations.md and the help of plan explain every class of finding that 
   const told = kinds.filter((kind) => !ofChecks.includes(kind));
   expect(classes.toSorted()).toEqual(told.toSorted());
   expect(told.filter((kind) => !plan.details?.includes(kind.toUpperCase()))).toEqual([]);
+});
+
+it("the pages show the output of many commands", () => {
+  const blocks = ["README.md", ...globSync("docs/*.md", { cwd: root })].flatMap((page) => blocksOf(textOf(page)));
+  expect(blocks.filter(({ shown }) => shown.length > 0).length).toBeGreaterThan(blocks.length / 2);
 });
 
 it("README is short", () => {

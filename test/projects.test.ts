@@ -49,7 +49,7 @@ it("the files that kill belt at every point, by strace or in a world in memory, 
 });
 
 it("the files that make machines are those of the projects machines and long", () => {
-  const makers = ["openRig", "openLocalRoot", "openLocalHosts", "openGivenHosts"];
+  const makers = ["openRig", "openLocalRoot", "openLocalHosts", "openGivenHosts", "describePage"];
   const beside = ["openDropletRig", "openInstanceRig", "openMachineRig", "testRealSwarm"];
   const byHand = ["test/e2e/book.test.ts", "test/e2e/up.test.ts"]; // run belt command by command
   const onPaper = ["test/long/thousands.test.ts"]; // makes none, but takes a minute of a processor

@@ -1,0 +1,78 @@
+import path from "node:path";
+import { afterAll, beforeAll, expect, vi } from "vitest";
+import { systemClock } from "../../src/util/clock.ts";
+import { type AllFakes, startAllFakes } from "../support/clouds/all-fakes.ts";
+import { openGivenHosts } from "../support/given-hosts.ts";
+import { describePage, type Page } from "../support/pages.ts";
+import { temporaryFolder } from "../support/temporary.ts";
+
+/** The clouds here are fakes with no machines behind them. */
+const onlyPlanned = { "belt up": "belt up --dry-run" };
+
+const pages: readonly Page[] = [
+  {
+    file: "docs/install.md",
+    before: "belt cluster new --driver local mine",
+    instead: {
+      // test/e2e/binary.test.ts builds these two.
+      "npm run build:binary && install release/out/belt-linux-x64 /usr/local/bin/belt": "true",
+      "npm run build:deb && apt-get install ./release/out/beltkit_*.deb": "true",
+      "node_modules/.bin/node src/bin.ts version": "belt version",
+      "belt down NAME": "belt down mine --yes",
+    },
+  },
+  { file: "docs/quick-start.md", instead: onlyPlanned, open: existingHosts },
+  { file: "docs/cluster-files.md" },
+  { file: "docs/operations.md" },
+  {
+    file: "docs/operators.md",
+    before: "belt up --yes",
+    instead: {
+      // A pipeline has a folder of its own.
+      "belt import ci.age":
+        "mkdir -p ci/.belt && belt cluster config >ci/cluster.yml && cp ci.age ci && cd ci && BELT_PASSPHRASE='correct horse battery staple' belt import ci.age",
+    },
+  },
+  { file: "docs/scripting.md" },
+  { file: "docs/large-swarms.md" },
+  { file: "docs/registries.md" },
+  { file: "docs/migration.md" },
+];
+
+let folder: Awaited<ReturnType<typeof temporaryFolder>>;
+let clouds: AllFakes;
+beforeAll(async () => {
+  folder = await temporaryFolder();
+  clouds = await startAllFakes(systemClock, folder.path);
+  Object.assign(process.env, clouds.env, {
+    OPERATORS: "203.0.113.7/32",
+    PROXY_URL: "http://me:pass@192.0.2.1",
+    DOCKER_CONFIG: path.join(folder.path, "docker"), // contexts are kept there
+  });
+});
+afterAll(async () => {
+  const changes = clouds.changes();
+  await clouds[Symbol.asyncDispose]();
+  await folder[Symbol.asyncDispose]();
+  expect(changes).toEqual([]);
+});
+
+for (const page of pages) await describePage(page);
+
+/** Two hosts, and an SSH configuration that leads the addresses in the pages to them. */
+async function existingHosts(): Promise<AsyncDisposable> {
+  const names = { "203.0.113.11": "alpha", "203.0.113.12": "beta" };
+  const hosts = await openGivenHosts(Object.values(names), "debian-13-docker");
+  const entries = Object.entries(names).map(([address, host]) => {
+    const machine = hosts.machines.find(({ name }) => name === host);
+    return `Host ${address}\n  HostName ${machine?.privateAddress}`;
+  });
+  await hosts.own.configure(entries.join("\n"));
+  vi.stubEnv("PATH", hosts.own.env["PATH"]);
+  return {
+    [Symbol.asyncDispose]: async () => {
+      vi.unstubAllEnvs();
+      await hosts[Symbol.asyncDispose]();
+    },
+  };
+}
