@@ -1,12 +1,35 @@
-/** Puts the program and the library, with all that they need, into `dist`: few files load in half the time of many. */
-import { chmod, mkdir, writeFile } from "node:fs/promises";
+/** Builds the package into `dist`, unless that was built from these same sources. */
+import { execFileSync } from "node:child_process";
+import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import { bundle } from "./bundle.ts";
+import { refresh } from "./refresh.ts";
 
-const dist = path.resolve(import.meta.dirname, "../dist");
-for (const [name, code] of (await bundle({ withLibrary: true })).files) {
-  await mkdir(path.dirname(path.join(dist, name)), { recursive: true });
-  await writeFile(path.join(dist, name), code);
+const root = path.resolve(import.meta.dirname, "..");
+
+/** All that the build depends on. The hidden lockfile tells which packages are installed. */
+const sources = [
+  "src/**/*.ts",
+  "release/*.ts",
+  "templates/*",
+  "{package,tsconfig,tsconfig.build}.json",
+  "LICENSE",
+  "node_modules/.package-lock.json",
+];
+
+/** Writes the types, and the program and the library with all that they need: few files load in half the time of many. */
+async function build(folder: string): Promise<void> {
+  const tsc = path.join(root, "node_modules/typescript/bin/tsc");
+  execFileSync(process.execPath, [tsc, "-p", "tsconfig.build.json", "--outDir", folder], {
+    cwd: root,
+    stdio: "inherit",
+  });
+  const { bundle } = await import("./bundle.ts");
+  for (const [name, code] of (await bundle({ withLibrary: true })).files) {
+    mkdirSync(path.dirname(path.join(folder, name)), { recursive: true });
+    writeFileSync(path.join(folder, name), code);
+  }
+  writeFileSync(path.join(folder, "package.json"), '{ "type": "commonjs" }\n');
+  chmodSync(path.join(folder, "bin.js"), 0o755);
 }
-await writeFile(path.join(dist, "package.json"), '{ "type": "commonjs" }\n');
-await chmod(path.join(dist, "bin.js"), 0o755);
+
+await refresh(root, sources, build);

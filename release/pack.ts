@@ -27,7 +27,10 @@ async function pack(folder: string): Promise<string> {
   const stage = await mkdtemp(path.join(tmpdir(), "beltkit-pack-"));
   try {
     const own = manifest.parse(JSON.parse(await readFile(path.join(root, "package.json"), "utf8")));
-    for await (const file of glob(own.files, { cwd: root }))
+    for await (const file of glob(
+      own.files.filter((one) => !one.startsWith("!")),
+      { cwd: root },
+    ))
       await cp(path.join(root, file), path.join(stage, file), { recursive: true });
     // The types of the library refer to those of zod.
     await cp(path.join(root, "node_modules/zod"), path.join(stage, "node_modules/zod"), { recursive: true });

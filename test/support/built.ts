@@ -2,7 +2,7 @@ import { execFile } from "node:child_process";
 import path from "node:path";
 import { promisify } from "node:util";
 
-/** Builds the package once before all tests of a project, which import it as its users do. */
+/** Makes sure that `dist` is built from the sources as they are, for tests that use the package as its users do. Quick if it is. */
 export async function setup(): Promise<void> {
-  await promisify(execFile)("npm", ["run", "build"], { cwd: path.resolve(import.meta.dirname, "../..") });
+  await promisify(execFile)(process.execPath, [path.resolve(import.meta.dirname, "../../release/build.ts")]);
 }
