@@ -1,6 +1,6 @@
 import { execFile } from "node:child_process";
 import { once } from "node:events";
-import { readFile } from "node:fs/promises";
+import { readdir, readFile } from "node:fs/promises";
 import { get } from "node:http";
 import { text } from "node:stream/consumers";
 import { promisify } from "node:util";
@@ -20,6 +20,8 @@ export interface Outside {
   run(...argv: readonly string[]): Promise<string>;
   /** Gives what the machine's engine answers to a GET. No process is started for it; rejects at once if the machine is off. */
   askEngine(path: string): Promise<unknown>;
+  /** The containers whose process lives, also while the engine is stopped or busy. A machine that is off has none. */
+  containers(): Promise<readonly Container[]>;
   /** Runs a shell script inside as root. */
   script(text: string): Promise<string>;
   /** Starts a command inside as a service of this name, which lasts until it is stopped or the machine is off. */
@@ -30,6 +32,11 @@ export interface Outside {
   signalSshd(signal: NodeJS.Signals): Promise<void>;
   /** Plugs or unplugs the machine's network cable at the host's end. */
   link(state: "up" | "down"): Promise<void>;
+}
+
+interface Container {
+  readonly id: string;
+  readonly labels: Readonly<Record<string, string>>;
 }
 
 /** Opens a machine from outside. */
@@ -50,6 +57,10 @@ export function outside({ id, name }: Pick<Machine, "id" | "name">): Outside {
       const call = get({ socketPath: `/proc/${init}/root/run/docker.sock`, path, agent: false });
       const [response] = await once(call, "response");
       return JSON.parse(await text(response));
+    },
+    containers: async () => {
+      const init = await initOf(id);
+      return init === undefined ? [] : await containersBelow(`/proc/${init}/root`);
     },
     script: (text) => run("sh", "-euc", text),
     serve: async (unit, ...argv) => {
@@ -76,6 +87,24 @@ export function outside({ id, name }: Pick<Machine, "id" | "name">): Outside {
       await execute("ip", ["link", "set", id, state]);
     },
   };
+}
+
+/** The engine's records give each container's process, and the kernel says whether that lives. */
+async function containersBelow(root: string): Promise<readonly Container[]> {
+  const folder = `${root}/var/lib/docker/containers`;
+  const found = ((await readdir(folder).catch(ifGone)) ?? []).map(async (id) => {
+    const record = await readFile(`${folder}/${id}/config.v2.json`, "utf8").catch(ifGone);
+    if (record === undefined) return [];
+    const { State, Config } = JSON.parse(record);
+    const cgroups = await readFile(`${root}/proc/${State.Pid}/cgroup`, "utf8").catch(ifGone);
+    return cgroups?.includes(id) ? [{ id, labels: Config.Labels ?? {} }] : [];
+  });
+  return (await Promise.all(found)).flat();
+}
+
+/** A container or a machine may go while it is read. Any other error leaves the count unknown. */
+function ifGone(error: NodeJS.ErrnoException): undefined {
+  if (error.code !== "ENOENT" && error.code !== "ESRCH") throw error;
 }
 
 async function processes(id: string): Promise<readonly number[]> {

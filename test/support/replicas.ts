@@ -1,9 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { z } from "zod";
 import type { Outside } from "./outside.ts";
-
-/** The engine's list of running containers. */
-const containers = z.array(z.object({ Id: z.string(), Labels: z.record(z.string(), z.string()) }));
 
 /** How long to pause between two looks, in milliseconds. */
 const pauseMs = 200;
@@ -13,11 +9,10 @@ export async function runningReplicas(machines: readonly Outside[], service: str
   return [...(await runningTasks(machines)).values()].filter((name) => name === service).length;
 }
 
-/** The service of each container that runs. A machine that is off has none. */
+/** The service of each container that runs, by the container's id. */
 export async function runningTasks(machines: readonly Outside[]): Promise<ReadonlyMap<string, string>> {
-  const lists = machines.map((machine) => machine.askEngine("/containers/json").then(containers.parse, () => []));
-  const all = (await Promise.all(lists)).flat();
-  return new Map(all.map(({ Id, Labels }) => [Id, Labels["com.docker.swarm.service.name"] ?? ""]));
+  const all = (await Promise.all(machines.map((machine) => machine.containers()))).flat();
+  return new Map(all.map(({ id, labels }) => [id, labels["com.docker.swarm.service.name"] ?? ""]));
 }
 
 /** The fewest that there were of each kind, and how often somebody looked. */

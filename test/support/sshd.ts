@@ -113,18 +113,19 @@ export async function startSshd(options: SshdOptions = {}): Promise<Sshd> {
 export const patienceMs = Number(process.env["BELT_TEST_PATIENCE"] ?? 45_000);
 
 /**
- * Waits until something is so, looking every few milliseconds. A look that fails is one at which it was not so: an engine between two
- * leaders or two starts answers with errors.
+ * Waits until something is so. A look that fails is one at which it was not so: an engine between two leaders or two starts answers
+ * with errors. The pauses grow, because looks take processor time from what is waited for.
  */
 export async function until(isSo: () => boolean | Promise<boolean>, otherwise: () => string): Promise<void> {
-  const end = performance.now() + patienceMs;
+  const from = performance.now();
   for (;;) {
     const looked = await Promise.resolve()
       .then(isSo)
       .catch((error: unknown) => ({ error }));
     if (looked === true) return;
-    if (performance.now() > end) throw new Error(otherwise(), looked === false ? {} : { cause: looked.error });
-    await delay(5);
+    const waitedMs = performance.now() - from;
+    if (waitedMs > patienceMs) throw new Error(otherwise(), looked === false ? {} : { cause: looked.error });
+    await delay(Math.min(5 + waitedMs / 50, 200));
   }
 }
 
