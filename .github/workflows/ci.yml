@@ -7,11 +7,12 @@ permissions: { contents: read }
 jobs:
   check:
     runs-on: ubuntu-latest
-    timeout-minutes: 180
+    timeout-minutes: 40
     steps:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with: { persist-credentials: false }
-      - run: sudo BELT_TEST_UNTIL= .ci/run # root, as the local provider makes machines
+      - run: ./install && npm run check
+      - run: sudo env "PATH=$PATH" npm test # root, as the local provider makes machines
       - run: npm audit --omit=dev
       - run: PATH="$PWD/node_modules/.bin:$PATH" npm run docs:site
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2

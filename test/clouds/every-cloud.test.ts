@@ -200,9 +200,8 @@ describe.each(Object.entries(clouds))("%s", (_name, cloud) => {
     expect(zonesOf("workers").size).toBe(1);
   });
 
-  test.runIf(hasAddresses(plugin))(
-    "keeps a manager's address until nothing wants it, whichever reply is lost",
-    async () => {
+  if (hasAddresses(plugin))
+    test("keeps a manager's address until nothing wants it, whichever reply is lost", async () => {
       const options = { addresses: { managers: "reserved" } };
       const wanted = [aCloudRequest("mg1", { group: "managers", role: "manager", options })];
       const planned = wanted.map(plannedFrom);
@@ -248,13 +247,11 @@ describe.each(Object.entries(clouds))("%s", (_name, cloud) => {
         expect(Object.values(rig.fake.left()).flat(), operation).toEqual([]);
       }
       expect(calls.length).toBeGreaterThan(0);
-    },
-  );
+    });
 
   // A network at Hetzner has room for a hundred servers, whatever its range: the file is refused before.
-  test.skipIf(plugin.fileFaults)(
-    "tells before anything is made that machines do not fit the usual network",
-    async () => {
+  if (!plugin.fileFaults)
+    test("tells before anything is made that machines do not fit the usual network", async () => {
       await using rig = await open();
       const options = plugin.name === "aws" ? { zones: ["a"] } : {};
       const problemsOf = async (count: number) =>
@@ -265,8 +262,7 @@ describe.each(Object.entries(clouds))("%s", (_name, cloud) => {
       expect(await problemsOf(4095)).toContainEqual(told);
       expect(await problemsOf(4091)).not.toContainEqual(expect.stringContaining("do not fit"));
       expect(changesIn(rig)).toEqual([]);
-    },
-  );
+    });
 
   test("powers many machines off with one look at all of them a poll", async () => {
     await using rig = await open();

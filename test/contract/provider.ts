@@ -1,18 +1,37 @@
-import { afterAll, describe, it } from "vitest";
+import { afterAll, describe, expect, it } from "vitest";
 import { type ProviderSubject, providerConformance } from "../../src/conformance/index.ts";
 
 /** More than the suite gives each case itself, so that it is the suite that says what took too long. */
 const timeout = 310_000;
 
-/** The conformance suite of providers under vitest: call it once in a provider's test. It makes a few machines and removes them. */
-export function testProvider(subject: ProviderSubject): void {
+/** Why the suite says that a case does not apply to a provider, by what the provider or its test lacks. */
+const reasons = {
+  addresses: "it has no reserved addresses",
+  clusters: "it cannot find clusters by name",
+  console: "it keeps no console",
+  existing: "no existing parts were given",
+  firewall: "it has no firewall of its own",
+  images: "it does not tell images",
+  lostReplies: "lost replies cannot be simulated here",
+  ownHosts: "its hosts exist before and after",
+  power: "it cannot power machines off",
+  prices: "it has no prices",
+  resize: "it cannot change sizes",
+  shared: "its machines have no shared parts",
+};
+
+/**
+ * The conformance suite of providers under vitest: call it once in a provider's test. It makes a few machines and removes them. A
+ * case that does not apply fails unless `lacks` expects that, so that no provider loses an ability unseen.
+ */
+export function testProvider(subject: ProviderSubject, lacks: readonly (keyof typeof reasons)[]): void {
   describe(`the provider ${subject.plugin.name}`, () => {
     const suite = providerConformance(subject);
     afterAll(() => suite[Symbol.asyncDispose](), timeout);
     for (const one of suite.cases)
-      it(one.name, { timeout }, async ({ skip }) => {
+      it(one.name, { timeout }, async () => {
         const result = await one.run();
-        if (result.kind === "skipped") skip(result.reason);
+        if (result.kind === "skipped") expect(lacks.map((one) => reasons[one])).toContain(result.reason);
       });
   });
 }

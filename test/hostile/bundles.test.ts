@@ -21,22 +21,6 @@ import { temporaryFolder } from "../support/temporary.ts";
 import { runInProcess } from "../support/world/in-process.ts";
 import { restoreSnapshot, takeSnapshot } from "../support/world/snapshot.ts";
 
-/**
- * Proves a property by so many runs, or by as many as fit into some seconds: each waits for the disk many times. One that is under way
- * then is waited for, since the folder that it writes to is removed next.
- */
-async function assertInTime<T>(property: fc.IAsyncProperty<T>, numRuns: number): Promise<void> {
-  const run = property.run.bind(property);
-  let last: Promise<unknown> | undefined;
-  property.run = (value) => {
-    const running = run(value);
-    last = running;
-    return running;
-  };
-  await fc.assert(property, { numRuns, interruptAfterTimeLimit: 15_000 });
-  await last;
-}
-
 const passphrase = new Secret("correct horse battery");
 async function sealed(text: string, workFactor = 2): Promise<string> {
   const encrypter = new Encrypter();
@@ -76,11 +60,11 @@ describe("an exported cluster by others", () => {
 
   it("writes nothing outside of its own folder, whatever stands in it", async () => {
     expect(await imported(JSON.stringify(bundle))).toBe("dev");
-    await assertInTime(
+    await fc.assert(
       fc.asyncProperty(fc.array(change, { minLength: 1, maxLength: 2 }), async (changes) => {
         await imported(written(changes.reduce<unknown>(changed, bundle)));
       }),
-      100,
+      { numRuns: 100 },
     );
   });
 
@@ -109,19 +93,20 @@ describe("an exported cluster by others", () => {
     const whole = await sealed(JSON.stringify(bundle));
     const open = (text: string) => () =>
       importCluster({ path: "/nowhere" }, { sealed: text, passphrase }, testDependencies("/"));
-    await assertInTime(
+    await fc.assert(
       fc.asyncProperty(fc.nat(whole.length - 30), fc.constantFrom("", "A", "\n", "-----"), async (at, put) => {
         const text = `${whole.slice(0, at)}${put}${put === "" ? "" : whole.slice(at + put.length)}`;
         if (text !== whole) expect(await unlessRefused(open(text))).toBeUndefined();
       }),
-      100,
+      { numRuns: 100 },
     );
     const costly = Buffer.from(
       `age-encryption.org/v1\n-> scrypt ${"A".repeat(22)} 20\n${"A".repeat(43)}\n--- ${"A".repeat(43)}\n`,
     );
-    const from = process.cpuUsage();
     expect(await unlessRefused(open(armor.encode(costly)))).toBeUndefined();
-    expect(process.cpuUsage(from).user).toBeLessThan(1_000_000); // microseconds; opening it takes several seconds
+    await expect(open(armor.encode(costly))()).rejects.toMatchObject({
+      cause: { message: "opening it takes 2^20 KiB of memory" },
+    });
   });
 });
 
@@ -146,7 +131,7 @@ describe("a journal by others", () => {
       command: fc.constantFrom(...commands),
       hasFile: fc.boolean(),
     });
-    await assertInTime(
+    await fc.assert(
       fc.asyncProperty(hostile, async ({ lines: all, command, hasFile }) => {
         await using space = await temporaryFolder();
         const at = path.join(space.path, "a");
@@ -172,7 +157,7 @@ describe("a journal by others", () => {
         );
         expect(touched.filter((name) => !own.includes(name))).toEqual([]);
       }),
-      100,
+      { numRuns: 100 },
     );
   });
 });
@@ -234,12 +219,12 @@ describe("what providers remember, written by others,", () => {
     };
     const whole = [cluster, machine, { version: 1, hosts: [host] }];
     expect(await read(whole)).toEqual(expect.arrayContaining([machine.id, host.hostname, host.jump]));
-    await assertInTime(
+    await fc.assert(
       fc.asyncProperty(fc.array(change, { minLength: 1, maxLength: 2 }), async (changes) => {
         const words = await read(Object.values(changes.reduce<unknown>(changed, whole) ?? {}));
         for (const [index, word] of (words ?? []).entries()) expect(word).toMatch(index < 7 ? part : harmless);
       }),
-      200,
+      { numRuns: 200 },
     );
   });
 });

@@ -14,11 +14,11 @@ import {
 } from "../support/hostile-ssh.ts";
 import { growthDuring } from "../support/memory-growth.ts";
 import { type OwnSsh, openOwnSsh } from "../support/own-ssh.ts";
-import { quickClock } from "../support/quick-clock.ts";
+import { quickClockHere } from "../support/quick-clock.ts";
 import { startSshd } from "../support/sshd.ts";
 
 /** Fast enough that a login is over before ssh itself gives up, after 15 real seconds. */
-const clock = quickClock(6);
+const clock = quickClockHere(6);
 const { signal } = new AbortController();
 
 let own: OwnSsh;
@@ -63,7 +63,7 @@ describe("the operator's ssh, at a server that falls silent", () => {
     const error = await attackedBy(server, (waiting) => waitings.push(waiting));
     expect(waitings.at(-1)).toMatchObject({ machine: "box1", owes });
     expect(error.message).toMatch(new RegExp(`^box1 did not ${owes} within [36]0 s$`));
-    expect(clock.now()).toBeLessThan((waitings.at(-1)?.until ?? 0) + 60_000); // ten real seconds, for a busy host
+    expect(clock.now()).toBeLessThan((waitings.at(-1)?.until ?? 0) + 60_000);
   });
 
   it("after it was slow before: each step is told", async () => {

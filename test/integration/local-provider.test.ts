@@ -21,13 +21,16 @@ afterAll(async () => {
   await root[Symbol.asyncDispose]();
 });
 
-testProvider({
-  plugin: local,
-  open: () => local.open(localContext({ ...process.env, BELT_LOCAL_ROOT: root.path })),
-  request: (clusterId, name) => root.request(clusterId, name),
-  unknownSize: "4giga",
-  otherSize: "0.5cpu-512mb",
-});
+testProvider(
+  {
+    plugin: local,
+    open: () => local.open(localContext({ ...process.env, BELT_LOCAL_ROOT: root.path })),
+    request: (clusterId, name) => root.request(clusterId, name),
+    unknownSize: "4giga",
+    otherSize: "0.5cpu-512mb",
+  },
+  ["addresses", "existing", "firewall", "images", "lostReplies", "prices"],
+);
 
 const { signal } = new AbortController();
 const unique = (word: string): string => `${word}-${process.pid}`;

@@ -66,12 +66,27 @@ function hostsOf(clusterId: string): (name: string) => HostEntry {
   return hostFor;
 }
 
-testProvider({
-  plugin: ssh,
-  open: (clusterId) => ssh.open(contextFor(clusterId, names.map(hostsOf(clusterId)))),
-  request: (clusterId, name) => request(clusterId, name, { host: hostsOf(clusterId)(name) }),
-  unknownSize: "4giga",
-});
+testProvider(
+  {
+    plugin: ssh,
+    open: (clusterId) => ssh.open(contextFor(clusterId, names.map(hostsOf(clusterId)))),
+    request: (clusterId, name) => request(clusterId, name, { host: hostsOf(clusterId)(name) }),
+    unknownSize: "4giga",
+  },
+  [
+    "addresses",
+    "clusters",
+    "console",
+    "existing",
+    "images",
+    "lostReplies",
+    "ownHosts",
+    "power",
+    "prices",
+    "resize",
+    "shared",
+  ],
+);
 
 describe("a host that exists already", () => {
   const host = (): Machine => {

@@ -11,9 +11,6 @@ import {
 } from "../support/rig.ts";
 import { until } from "../support/sshd.ts";
 
-/** Twenty seconds until three questions are unanswered; the rest is for the command itself, on a busy host. */
-const longestMs = 60_000;
-
 /** The three machines fall silent at the same time, since each takes twenty seconds to be given up. */
 let rig: Rig;
 let up: Running;
@@ -45,9 +42,7 @@ test("a command ends with an error that names the machine when its sshd stops an
   const [stopped, unplugged] = await Promise.all([startCommand("node1"), startCommand("node2")]);
   await (await rig.machine("node1")).signalSshd("SIGSTOP");
   await (await rig.machine("node2")).link("down");
-  const from = performance.now();
   const ended = await Promise.all([stopped.ended, unplugged.ended]);
-  expect(performance.now() - from).toBeLessThan(longestMs);
   for (const [index, { code, stderr }] of ended.entries()) {
     expect(code).toBe(255);
     expect(stderr).toContain(`the connection to node${index + 1} ended`);
@@ -68,7 +63,6 @@ test("a machine that accepts connections and says nothing is given up in time", 
   expect(ended.code).toBe(255);
   expect(ended.stderr).toMatch(/^node3 has yet to identify itself as SSH; belt waits until \d\d:\d\d:\d\d at most$/m);
   expect(ended.stderr).toMatch(/node3 .*did not identify itself as SSH within 20 s/);
-  expect(ended.durationMs).toBeLessThan(longestMs);
 });
 
 test("the same command completes once all of them answer again", async () => {

@@ -12,11 +12,10 @@ import {
   type Rig,
   startBelt,
 } from "../support/rig.ts";
-import { isWhole, seed } from "../support/sample.ts";
-import { seeded } from "../support/seeded.ts";
+import { seed, seeded } from "../support/seeded.ts";
 
 /** Two points each; a run that ends before its point counts for nothing. */
-const rounds = isWhole ? 12 : 4;
+const rounds = 12;
 const points: string[] = [];
 
 afterAll(() => {

@@ -8,7 +8,6 @@ import type { Faults } from "../support/clouds/faults.ts";
 import { openProgramRig as openHetzner } from "../support/clouds/hetzner/program-rig.ts";
 import type { ProgramBeside } from "../support/clouds/program-beside.ts";
 import { changesIn } from "../support/clouds/tell-calls.ts";
-import { isWhole } from "../support/sample.ts";
 
 /** The program beside a cloud, and what the cloud knows of machines. */
 interface Crowd {
@@ -21,29 +20,26 @@ interface Crowd {
   present(): number;
 }
 
-/** So many machines in all; otherwise a few, on smaller pages, so that their list has as many pages and takes as long. */
-const thousands = 4700;
-const count = isWhole ? thousands : 280;
-const pageOf = (usual: number): number => Math.ceil((usual * count) / thousands);
+const count = 4700;
 
 /** Each opens its cloud for a cluster file, with room for twice as many machines. */
 const clouds: Readonly<Record<string, (text: string) => Promise<Crowd>>> = {
   aws: async (text) => {
-    const rig = await openAws({ text, vcpuQuota: 4 * count, machinesPerPage: pageOf(1000) });
+    const rig = await openAws({ text, vcpuQuota: 4 * count, machinesPerPage: 1000 });
     const { account } = rig.cloud;
     const present = () => rig.cloud.left().instances.length;
     return { rig, list: "DescribeInstances", made: () => account.instances.size, present };
   },
   azure: async (text) => {
     const block = "azure: { ipRange: 10.10.0.0/18 }";
-    const rig = await openAzure({ text: `${block}\n${text}`, cores: 4 * count, machinesPerPage: pageOf(100) });
+    const rig = await openAzure({ text: `${block}\n${text}`, cores: 4 * count, machinesPerPage: 100 });
     const { vms, counters } = rig.cloud.subscription;
     const list = "GET /resourceGroups/{group}/providers/Microsoft.Compute/virtualMachines";
     return { rig, list, made: () => counters.vm, present: () => vms.size };
   },
   digitalocean: async (text) => {
     const block = "digitalocean: { ipRange: 10.10.0.0/18 }";
-    const account = { dropletLimit: 2 * count, machinesPerPage: pageOf(200), timings: { activeMs: 55_000 } };
+    const account = { dropletLimit: 2 * count, machinesPerPage: 200, timings: { activeMs: 55_000 } };
     const rig = await openDigitalOcean({ text: `${block}\n${text}`, ...account });
     const { counters } = rig.cloud.account;
     return {

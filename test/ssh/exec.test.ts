@@ -4,7 +4,8 @@ import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import { Readable } from "node:stream";
 import fc from "fast-check";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import ssh2 from "ssh2";
+import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { createConnect } from "../../src/ssh/connect.ts";
 import type { Connection } from "../../src/ssh/connection.ts";
 import { LATE_OUTPUT_MS, MAX_COLLECTED_BYTES } from "../../src/ssh/exec.ts";
@@ -334,6 +335,13 @@ describe("a connection that dies", () => {
       message: "the connection to frozen ended: Keepalive timeout",
     });
     sshd.signalSessions("SIGCONT");
+  });
+
+  it("is noticed within 20 s, unless another pace is set", async () => {
+    using dial = vi.spyOn(ssh2.Client.prototype, "connect");
+    await using _connection = await connect(sshd.target(), signal);
+    // ssh2 gives up when the question after the last one is due.
+    expect(dial.mock.lastCall).toMatchObject([{ keepaliveInterval: 5000, keepaliveCountMax: 3 }]);
   });
 
   it("does not keep a command past its deadline when the machine freezes", async () => {

@@ -2,65 +2,80 @@ import { globSync } from "node:fs";
 import path from "node:path";
 import type { Need } from "./needs.ts";
 
-/** The test files that need the same of the host, as globs below the root of the repository. */
-export interface TestFiles {
-  readonly name: "pure" | "clouds" | "slow" | "root" | "browser" | "sweeps" | "machines" | "long" | "vm";
+/** Test files that need the same of the host and may run beside each other. */
+export interface Project {
+  /** Begins with what runs it: `npm test` is the gate, the others are `npm run test:long` and `npm run test:vm`. */
+  readonly name: `${"gate" | "long"}:${string}` | "vm";
   /** `undefined` runs everywhere. */
-  readonly need: Need | undefined;
+  readonly need?: Need;
+  /** Globs below the root of the repository. A file belongs to the first project that names it. */
   readonly include: readonly string[];
-  readonly exclude: readonly string[];
 }
 
-/** Files that start a private sshd, or mount a file system. */
-const root = [
-  "test/ssh/{config,connect,exec,fan-out,login-shell,open-socket,terminal,write-file}.test.ts",
-  "test/ssh/openssh/connect-as-operator.test.ts",
-  "test/ssh/openssh/master.test.ts",
-  "test/hostile/own-ssh.test.ts",
-  "test/integration/{full-disk,refused-hosts}.test.ts",
-];
-
-/** Hostile tests that make machines; the others need nothing of the host. */
-const hostileMachines = ["test/hostile/{neighbours,other-users}.test.ts"];
-
-/** The package built and installed as its users have it. */
-const slow = ["test/e2e/{package,provider-package}.test.ts"];
-
-/** The program and its providers beside a whole fake cloud: half of all computing, and only changes of providers need it. */
-const clouds = ["test/clouds/*.test.ts", "test/providers/{aws,azure,digitalocean,hetzner}/*.test.ts"];
-
-/** Files that open pages in Chromium. */
-const browser = ["test/cli/report/browser.test.ts", "test/release/site-browser.test.ts"];
-
-/** Every test file is in one of these; `projects.test.ts` proves that it is in the one that fits. */
-export const projects: readonly TestFiles[] = [
+export const projects = [
+  { name: "vm", include: ["test/vm/*.test.ts"] },
+  // Beside a private sshd, or with mounts of their own.
   {
-    ...{ name: "pure", need: undefined, include: ["test/**/*.test.ts"] },
-    exclude: [
-      ...root,
-      ...browser,
-      ...hostileMachines,
-      ...clouds,
-      "test/{sweeps,integration,e2e,long,vm}/**",
-      "test/promises/releases/**",
+    name: "gate:root",
+    need: "root",
+    include: [
+      "test/ssh/{config,connect,exec,fan-out,login-shell,open-socket,terminal,write-file}.test.ts",
+      "test/ssh/openssh/{connect-as-operator,master}.test.ts",
+      "test/hostile/own-ssh.test.ts",
+      "test/integration/{full-disk,refused-hosts}.test.ts",
     ],
   },
-  { name: "clouds", need: undefined, include: clouds, exclude: [] },
-  { name: "slow", need: undefined, include: slow, exclude: [] },
-  { name: "root", need: "root", include: root, exclude: [] },
-  { name: "browser", need: "chromium", include: browser, exclude: [] },
-  { name: "sweeps", need: "strace", include: ["test/sweeps/*.test.ts"], exclude: [] },
   {
-    ...{ name: "machines", need: "machines" },
-    include: ["test/{integration,e2e}/*.test.ts", ...hostileMachines],
-    exclude: [...root, ...slow],
+    name: "gate:browser",
+    need: "chromium",
+    include: ["test/cli/report/browser.test.ts", "test/release/site-browser.test.ts"],
   },
-  { name: "long", need: "machines", include: ["test/long/*.test.ts"], exclude: [] },
-  { name: "vm", need: undefined, include: ["test/vm/*.test.ts"], exclude: [] },
-];
+  // The package as its users install it.
+  { name: "gate:package", include: ["test/e2e/{package,provider-package}.test.ts"] },
+  {
+    name: "gate:clouds",
+    include: ["test/clouds/*.test.ts", "test/providers/{aws,azure,digitalocean,hetzner}/*.test.ts"],
+  },
+  {
+    name: "gate:machines",
+    need: "machines",
+    include: ["test/e2e/{lifecycle,readme}.test.ts", "test/integration/given-hosts.test.ts"],
+  },
+  // No machines, but minutes of a processor.
+  { name: "long:sweeps", need: "strace", include: ["test/sweeps/*.test.ts", "test/long/thousands.test.ts"] },
+  // More than four machines at once.
+  {
+    name: "long:large",
+    need: "machines",
+    include: ["test/long/{backup,digitalocean,evacuate,identity,membership,recover,rolls,upgrade}.test.ts"],
+  },
+  {
+    name: "long:machines",
+    need: "machines",
+    include: ["test/{long,integration,e2e}/*.test.ts", "test/hostile/{neighbours,other-users}.test.ts"],
+  },
+  // Whole commands on a simulated cluster, and what else takes seconds.
+  { name: "gate:simulated", include: ["test/promises/**/*.test.ts"] },
+  { name: "gate:quick", include: ["test/**/*.test.ts"] },
+] as const satisfies readonly Project[];
 
-/** The files of a project that are there, as paths from the root of the repository, sorted. */
-export function filesOf({ include, exclude }: Pick<TestFiles, "include" | "exclude">): readonly string[] {
+export type ProjectName = (typeof projects)[number]["name"];
+
+/** The test files that match, as paths from the root of the repository, sorted. */
+export function filesMatching(include: readonly string[], exclude: readonly string[] = []): readonly string[] {
   const cwd = path.resolve(import.meta.dirname, "../..");
-  return globSync(include, { cwd, exclude }).sort();
+  // The recorded releases have tests of their own, which the tests of the promises run.
+  return globSync(include, { cwd, exclude: [...exclude, "test/promises/releases/**"] }).sort();
+}
+
+/** The files of a project. */
+export function filesOf(project: Project): readonly string[] {
+  const earlier = projects.slice(
+    0,
+    projects.findIndex(({ name }) => name === project.name),
+  );
+  return filesMatching(
+    project.include,
+    earlier.flatMap(({ include }) => include),
+  );
 }

@@ -1,3 +1,6 @@
+/** What tests draw their inputs from, so that a commit always runs the same ones. `BELT_TEST_SEED` tries others. */
+export const seed = Number(process.env["BELT_TEST_SEED"] ?? 4700);
+
 /** Numbers in [0, 1) that follow from a seed. Source: Marsaglia, "Xorshift RNGs". */
 export function seeded(seed: number): () => number {
   let state = seed | 0 || 1;

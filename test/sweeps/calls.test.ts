@@ -5,7 +5,6 @@ import { promisify } from "node:util";
 import { generateX25519Identity, identityToRecipient } from "age-encryption";
 import { afterAll, describe, expect, it } from "vitest";
 import type { CallSweep } from "../support/call-sweep.ts";
-import { choice, seed } from "../support/sample.ts";
 import { temporaryFolder } from "../support/temporary.ts";
 
 /** A task of a service on each of these nodes. */
@@ -65,24 +64,20 @@ const sweeps: readonly CallSweep[] = [
 ];
 
 const program = path.resolve(import.meta.dirname, "../support/world/sweep-calls.ts");
-const counted = { calls: 0, cuts: 0, kills: 0 };
-const env = { ...process.env, BELT_TEST_SEED: String(seed) };
+const counted = { calls: 0, cuts: 0 };
 
 afterAll(async () => {
   await keys[Symbol.asyncDispose]();
-  process.stdout.write(
-    `call sweep: ${counted.calls} calls, ${counted.cuts} different states that kills leave, ${counted.kills} tried (${choice})\n`,
-  );
+  process.stdout.write(`call sweep: ${counted.calls} calls, ${counted.cuts} different states that kills leave\n`);
 });
 
 describe("a process that is killed before or after any call, typed again at once", () => {
   it.for(sweeps)("is made good at the first try: $title", { timeout: 600_000 }, async (sweep) => {
-    const { stdout } = await promisify(execFile)(process.execPath, [program, JSON.stringify(sweep)], { env });
-    const { calls, cuts, kills, problems } = JSON.parse(stdout);
+    const { stdout } = await promisify(execFile)(process.execPath, [program, JSON.stringify(sweep)]);
+    const { calls, cuts, problems } = JSON.parse(stdout);
     counted.calls += calls;
     counted.cuts += cuts;
-    counted.kills += kills;
     expect(problems).toEqual([]);
-    expect(kills).toBeGreaterThan(1);
+    expect(cuts).toBeGreaterThan(1);
   });
 });

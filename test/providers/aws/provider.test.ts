@@ -21,19 +21,22 @@ afterAll(async () => {
   await fake[Symbol.asyncDispose]();
 });
 
-testProvider({
-  plugin: { ...aws, pace: { ...aws.pace, pollMs: 50 } },
-  open: () => openOn(fake, clock),
-  request: (clusterId, name) =>
-    aCloudRequest(name, {
-      ...{ clusterId, clusterName: "contract", size: "t3.small", options: { region: "us-east-1" } },
-      authorizedKeys: [keyOf(clusterId)],
-    }),
-  reserving,
-  existing: existingParts(() => givenByAws(fake)),
-  startsWith: "another address",
-  unknownSize: "t3.smal",
-  otherSize: "t3.medium",
-  changes: () => fake.ledger.calls().filter(({ call }) => !call.operation.startsWith("Describe")).length,
-  loseNextReply: () => fake.faults.add({ on: "RunInstances", effect: { kind: "lose-reply" } }),
-});
+testProvider(
+  {
+    plugin: { ...aws, pace: { ...aws.pace, pollMs: 50 } },
+    open: () => openOn(fake, clock),
+    request: (clusterId, name) =>
+      aCloudRequest(name, {
+        ...{ clusterId, clusterName: "contract", size: "t3.small", options: { region: "us-east-1" } },
+        authorizedKeys: [keyOf(clusterId)],
+      }),
+    reserving,
+    existing: existingParts(() => givenByAws(fake)),
+    startsWith: "another address",
+    unknownSize: "t3.smal",
+    otherSize: "t3.medium",
+    changes: () => fake.ledger.calls().filter(({ call }) => !call.operation.startsWith("Describe")).length,
+    loseNextReply: () => fake.faults.add({ on: "RunInstances", effect: { kind: "lose-reply" } }),
+  },
+  ["console", "prices"],
+);

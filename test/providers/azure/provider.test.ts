@@ -20,20 +20,23 @@ afterAll(async () => {
   await fake[Symbol.asyncDispose]();
 });
 
-testProvider({
-  plugin: { ...azure, pace: { ...azure.pace, pollMs: 100 } },
-  open: async () => {
-    const provider = await openAzureOn(fake, clock);
-    const request = aCloudRequest("a", { clusterId: `contract-${process.pid}`, clusterName: "contract" });
-    await provider.shared?.ensure(specOf([request]), signal);
-    return provider;
+testProvider(
+  {
+    plugin: { ...azure, pace: { ...azure.pace, pollMs: 100 } },
+    open: async () => {
+      const provider = await openAzureOn(fake, clock);
+      const request = aCloudRequest("a", { clusterId: `contract-${process.pid}`, clusterName: "contract" });
+      await provider.shared?.ensure(specOf([request]), signal);
+      return provider;
+    },
+    request: (clusterId, name) => aCloudRequest(name, { clusterId, clusterName: "contract", size: "Standard_B2s" }),
+    reserving,
+    existing: existingParts(() => givenByAzure(fake)),
+    startsWith: "same address",
+    unknownSize: "Standard_Z0s",
+    otherSize: "Standard_D2s_v3",
+    changes: () =>
+      fake.ledger.calls("PUT /resourceGroups/{group}/providers/Microsoft.Compute/virtualMachines/{name}").length,
   },
-  request: (clusterId, name) => aCloudRequest(name, { clusterId, clusterName: "contract", size: "Standard_B2s" }),
-  reserving,
-  existing: existingParts(() => givenByAzure(fake)),
-  startsWith: "same address",
-  unknownSize: "Standard_Z0s",
-  otherSize: "Standard_D2s_v3",
-  changes: () =>
-    fake.ledger.calls("PUT /resourceGroups/{group}/providers/Microsoft.Compute/virtualMachines/{name}").length,
-});
+  ["console", "lostReplies", "prices"],
+);

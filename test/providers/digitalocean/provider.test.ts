@@ -19,19 +19,22 @@ afterAll(async () => {
   await fake[Symbol.asyncDispose]();
 });
 
-testProvider({
-  plugin: { ...digitalocean, pace: { ...digitalocean.pace, pollMs: 50 } },
-  open: () => openOn(fake, clock),
-  request: (clusterId, name) =>
-    aCloudRequest(name, {
-      ...{ clusterId, clusterName: "contract", size: "s-1vcpu-1gb" },
-      authorizedKeys: [keyOf(clusterId)],
-    }),
-  reserving,
-  existing: existingParts(() => givenByDigitalOcean(fake)),
-  startsWith: "same address",
-  unknownSize: "s-0vcpu-0gb",
-  otherSize: "s-2vcpu-2gb",
-  changes: () => fake.ledger.calls().filter(({ call }) => call.method !== "GET").length,
-  loseNextReply: () => fake.faults.add({ on: "POST /v2/droplets", effect: { kind: "lose-reply" } }),
-});
+testProvider(
+  {
+    plugin: { ...digitalocean, pace: { ...digitalocean.pace, pollMs: 50 } },
+    open: () => openOn(fake, clock),
+    request: (clusterId, name) =>
+      aCloudRequest(name, {
+        ...{ clusterId, clusterName: "contract", size: "s-1vcpu-1gb" },
+        authorizedKeys: [keyOf(clusterId)],
+      }),
+    reserving,
+    existing: existingParts(() => givenByDigitalOcean(fake)),
+    startsWith: "same address",
+    unknownSize: "s-0vcpu-0gb",
+    otherSize: "s-2vcpu-2gb",
+    changes: () => fake.ledger.calls().filter(({ call }) => call.method !== "GET").length,
+    loseNextReply: () => fake.faults.add({ on: "POST /v2/droplets", effect: { kind: "lose-reply" } }),
+  },
+  ["console"],
+);

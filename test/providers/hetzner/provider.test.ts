@@ -19,20 +19,23 @@ afterAll(async () => {
   await fake[Symbol.asyncDispose]();
 });
 
-testProvider({
-  plugin: { ...hetzner, pace: { ...hetzner.pace, pollMs: 50 } },
-  open: () => openHetznerOn(fake, clock),
-  request: (clusterId, name) =>
-    aCloudRequest(name, {
-      ...{ clusterId, clusterName: "contract", size: "cx23" },
-      authorizedKeys: [keyOf(clusterId)],
-    }),
-  reserving,
-  existing: existingParts(() => givenByHetzner(fake)),
-  startsWith: "same address",
-  unknownSize: "cx0",
-  otherSize: "cx33",
-  changes: () =>
-    fake.ledger.calls().filter(({ call, reply }) => call.method !== "GET" && (reply?.status ?? 0) < 400).length,
-  loseNextReply: () => fake.faults.add({ on: "POST /v1/servers", effect: { kind: "lose-reply" } }),
-});
+testProvider(
+  {
+    plugin: { ...hetzner, pace: { ...hetzner.pace, pollMs: 50 } },
+    open: () => openHetznerOn(fake, clock),
+    request: (clusterId, name) =>
+      aCloudRequest(name, {
+        ...{ clusterId, clusterName: "contract", size: "cx23" },
+        authorizedKeys: [keyOf(clusterId)],
+      }),
+    reserving,
+    existing: existingParts(() => givenByHetzner(fake)),
+    startsWith: "same address",
+    unknownSize: "cx0",
+    otherSize: "cx33",
+    changes: () =>
+      fake.ledger.calls().filter(({ call, reply }) => call.method !== "GET" && (reply?.status ?? 0) < 400).length,
+    loseNextReply: () => fake.faults.add({ on: "POST /v1/servers", effect: { kind: "lose-reply" } }),
+  },
+  ["console"],
+);

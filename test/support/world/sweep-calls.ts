@@ -1,5 +1,4 @@
 import { again, type CallSweep, type Cut, madeCluster, undisturbed } from "../call-sweep.ts";
-import { sampled } from "../sample.ts";
 
 /**
  * Sweeps one command as a program of its own, `sweep-calls.ts SWEEP`, and prints what came of it: within vitest each import is a
@@ -8,9 +7,8 @@ import { sampled } from "../sample.ts";
 const sweep: CallSweep = JSON.parse(process.argv[2] ?? "");
 const whole = await undisturbed(await madeCluster(), sweep, 0);
 const problems = whole.run.code === 0 ? [] : [`undisturbed:\n${whole.run.code}\n${whole.run.output}`];
-const cuts = sampled(whole.cuts, 12);
-if (problems.length === 0) for (const cut of cuts) problems.push(...(await problemsOf(cut, whole.ending)));
-process.stdout.write(JSON.stringify({ calls: whole.calls, cuts: whole.cuts.length, kills: cuts.length, problems }));
+if (problems.length === 0) for (const cut of whole.cuts) problems.push(...(await problemsOf(cut, whole.ending)));
+process.stdout.write(JSON.stringify({ calls: whole.calls, cuts: whole.cuts.length, problems }));
 
 /** What is wrong once the command was run again after a kill. A refusal is right if there is nothing left to do. */
 async function problemsOf(cut: Cut, ending: string): Promise<readonly string[]> {

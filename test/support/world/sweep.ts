@@ -3,7 +3,6 @@ import { cp, mkdir, readdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { expect } from "vitest";
 import { mapBounded } from "../../../src/util/concurrency.ts";
-import { choice, isWhole, sampled } from "../sample.ts";
 import { temporaryFolder } from "../temporary.ts";
 import { journalIn, type Kill, type Point, pointsHit, pointsOf, runOnWorld, traceOnWorld } from "./killed-run.ts";
 import { readWorld } from "./state.ts";
@@ -36,13 +35,11 @@ export async function madeOf(folder: string, workers: string): Promise<void> {
 /** How many runs go on at a time. */
 const sideBySide = 2;
 /** How often points that other runs passed by in another order are tried again. */
-const extraRounds = isWhole ? 4 : 0;
-/** How many kills there are, unless the sweep is whole. */
-const fewKills = 16;
+const extraRounds = 4;
 
 /**
- * Kills a command at points of its journal, each in a world of its own, and proves that the same command makes it good. A whole
- * sweep hits every point. Prints how many there were.
+ * Kills a command at every point of its journal, each in a world of its own, and proves that the same command makes it good. Prints
+ * how many there were.
  */
 export async function sweepKills(sweep: Sweep): Promise<void> {
   await using space = await temporaryFolder();
@@ -52,11 +49,10 @@ export async function sweepKills(sweep: Sweep): Promise<void> {
   const { points, writes } = await wholeRun(space.path, base, sweep);
   expect(points.size, "points that a whole run has").toBeGreaterThan(0);
   const missing = new Set(points);
-  const every = Array.from({ length: writes + 1 }, (_, index) => index + 1).flatMap((number): readonly Kill[] => [
+  const all = Array.from({ length: writes + 1 }, (_, index) => index + 1).flatMap((number): readonly Kill[] => [
     { when: "before-write", number },
     { when: "after-write", number },
   ]);
-  const all = sampled(every, fewKills);
   let kills = 0;
   for (let round = 0; round <= extraRounds && missing.size > 0; round += 1) {
     const results = await mapBounded(all, sideBySide, async (kill) => {
@@ -69,10 +65,8 @@ export async function sweepKills(sweep: Sweep): Promise<void> {
     }
     kills += all.length;
   }
-  if (isWhole) expect([...missing], "points that no run was killed at").toEqual([]);
-  else expect(missing.size).toBeLessThan(points.size);
-  const hit = points.size - missing.size;
-  process.stdout.write(`${sweep.words.join(" ")}: ${kills} kills hit ${hit} of ${points.size} points (${choice})\n`);
+  expect([...missing], "points that no run was killed at").toEqual([]);
+  process.stdout.write(`${sweep.words.join(" ")}: ${kills} kills hit all ${points.size} points\n`);
 }
 
 /** Runs the command undisturbed, and tells the points that it has. */

@@ -1,0 +1,27 @@
+/** The long tests by what they prove, for `npm run test:long -- CAPABILITY`. Each file is in exactly one. */
+export const capabilities: Readonly<Record<string, readonly string[]>> = {
+  apply: [
+    "test/e2e/up.test.ts",
+    "test/integration/{budget,idempotence,interrupted,strangers,unanswered}.test.ts",
+    "test/long/{locks,reconcile}.test.ts",
+  ],
+  backup: ["test/long/{backup,restored-copy}.test.ts"],
+  bootstrap: [
+    "test/integration/{docker-repository,host-key,proxy,registries}.test.ts",
+    "test/long/bare-images.test.ts",
+  ],
+  clouds: [
+    "test/integration/{cloud-hosts,digitalocean*}.test.ts",
+    "test/long/{aws,azure,cloud-secrets,digitalocean*,hetzner,thousands}.test.ts",
+  ],
+  docs: ["test/e2e/{book,examples}.test.ts", "test/long/docs.test.ts"],
+  drain: ["test/long/{evacuate,requests}.test.ts"],
+  hosts: ["test/integration/{given-half-way,host-firewall,moved-hosts,odd-hosts,ssh-provider}.test.ts"],
+  kills: ["test/sweeps/*.test.ts", "test/long/kill-sweep.test.ts"],
+  local: ["test/integration/local-provider.test.ts", "test/hostile/{neighbours,other-users}.test.ts"],
+  membership: ["test/long/{identity,membership}.test.ts"],
+  operators: ["test/e2e/export.test.ts", "test/integration/access.test.ts"],
+  packages: ["test/e2e/{binary,oldest-node}.test.ts", "test/long/package-installs.test.ts"],
+  recovery: ["test/long/{autolock,full-manager,recover}.test.ts"],
+  rollout: ["test/long/{old-engine,rolls,undo,upgrade,upgrade-hosts}.test.ts"],
+};

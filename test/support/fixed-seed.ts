@@ -1,0 +1,4 @@
+import fc from "fast-check";
+import { seed } from "./seeded.ts";
+
+fc.configureGlobal({ seed });
