@@ -7,6 +7,7 @@ import { localContext } from "../support/local.ts";
 import type { Outside } from "../support/outside.ts";
 import { leastOfEach, runningReplicas, runningTasks } from "../support/replicas.ts";
 import { endingOf, openRig, type Rig } from "../support/rig.ts";
+import { until } from "../support/sshd.ts";
 import { temporaryFolder } from "../support/temporary.ts";
 
 /** One swarm with its services goes through all of these tests, in their order. */
@@ -35,7 +36,10 @@ beforeAll(async () => {
   for (const [name, count] of Object.entries(replicas)) {
     const options = `--detach --no-resolve-image --secret key --config theme --stop-grace-period 1s --replicas ${count}`;
     await docker("mg1", `service create --name ${name} ${options} localhost:1/box /bin/busybox sleep 7777`);
-    await expect.poll(() => runningReplicas(workers, name)).toBe(count);
+    await until(
+      async () => (await runningReplicas(workers, name)) === count,
+      () => `${name} does not run`,
+    );
   }
 });
 afterAll(async () => {
