@@ -1,4 +1,5 @@
-import { mkdir, writeFile } from "node:fs/promises";
+import { execFileSync } from "node:child_process";
+import { chmod, mkdir, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { describe, expect, it } from "vitest";
 import { hostsOf, refuseElsewhere } from "../../src/providers/local/elsewhere.ts";
@@ -49,6 +50,33 @@ describe("where machines cannot be made", () => {
       hint: "On a Linux machine, run: sudo belt up",
     });
   });
+});
+
+it("a user whom the folder of machines keeps out is sent to sudo, and is never told that there are none", async () => {
+  await using folder = await temporaryFolder();
+  // No mode keeps root out, so root becomes nobody once the modules are loaded.
+  const script = `
+    import { local } from ${JSON.stringify(import.meta.resolve("../../src/providers/local/index.ts"))};
+    if (process.getuid() === 0) process.setuid(65534);
+    const provider = await local.open({ env: process.env, uid: process.getuid(), platform: "linux" });
+    const id = "0".repeat(32);
+    const calls = [
+      provider.list(id), provider.clusters("shop"), provider.shared.inspect({ clusterId: id }),
+      provider.images.list(), provider.images.remove("debian-13"),
+    ];
+    const ends = await Promise.allSettled(calls);
+    console.log(JSON.stringify(ends.map(({ reason }) => [reason?.code, reason?.message, reason?.hint])));`;
+  const root = path.join(folder.path, "machines");
+  await chmod(folder.path, 0o000);
+  try {
+    const env = { BELT_LOCAL_ROOT: root };
+    const printed = execFileSync(process.execPath, ["--input-type=module", "--eval", script], { env });
+    const message = `the local provider needs root to use this host's machines and images in ${root}`;
+    const refusal = ["provider.requirements", message, "Run the same command with sudo."];
+    expect(JSON.parse(printed.toString())).toEqual(Array(5).fill(refusal));
+  } finally {
+    await chmod(folder.path, 0o700);
+  }
 });
 
 describe("the hosts of an SSH configuration", () => {

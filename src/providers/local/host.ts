@@ -34,7 +34,7 @@ export interface Host {
 /** The real host. */
 export function openHost(context: ProviderContext): Host {
   const env = { PATH: programFolders(context.env).join(":"), LC_ALL: "C.UTF-8" };
-  const store = new Store(rootFolder(context.env));
+  const store = new Store(rootFolder(context.env), context.uid);
   const run: Host["run"] = (argv, options) => context.run(argv, { ...options, env });
   const lock: Host["lock"] = (file, signal) =>
     lockFile(file, signal, (holder) =>
@@ -48,7 +48,7 @@ export function openHost(context: ProviderContext): Host {
     run,
     command: (argv, options) => command(run, argv, options),
     locked: async (signal, work) => {
-      await makeFolder(hostLockFolder, 0o700);
+      await store.needingRoot(makeFolder(hostLockFolder, 0o700));
       await using _lock = await lock(hostLockFile, signal);
       await store.makeRoot();
       return await work();

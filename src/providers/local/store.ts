@@ -1,6 +1,6 @@
 import path from "node:path";
 import type { z } from "zod";
-import { BeltError } from "../../util/errors.ts";
+import { BeltError, isBeltError } from "../../util/errors.ts";
 import { foldersIn, makeFolder, ownerOf, readTextIfThere, writeFileAtomic } from "../../util/files.ts";
 import { clusterFolder, clustersFolder, imageFolder, machineFolder, machinesFolder } from "./layout.ts";
 import {
@@ -14,13 +14,15 @@ import {
 
 /**
  * The records under the provider's root: JSON files that are written atomically. Reading throws `state.damaged` for an invalid
- * one.
+ * one, and `provider.requirements` for a user whom the folder keeps out.
  */
 export class Store {
   readonly root: string;
+  readonly #uid: number;
 
-  constructor(root: string) {
+  constructor(root: string, uid = 0) {
     this.root = root;
+    this.#uid = uid;
   }
 
   /**
@@ -29,7 +31,7 @@ export class Store {
    * @throws BeltError `disk.*`, `provider.refused` for a folder of another user, whom no mode can keep out.
    */
   async makeRoot(): Promise<void> {
-    await makeFolder(this.root, 0o700);
+    await this.needingRoot(makeFolder(this.root, 0o700));
     const [owner, self] = await Promise.all([ownerOf(this.root), ownerOf("/proc/self")]);
     if (owner === self) return;
     throw new BeltError(
@@ -44,7 +46,7 @@ export class Store {
   /** Also throws `state.damaged` for the record of another cluster. */
   async readCluster(clusterId: string): Promise<ClusterRecord | undefined> {
     const file = path.join(clusterFolder(this.root, clusterId), "cluster.json");
-    const record = await readRecord(file, clusterSchema);
+    const record = await this.needingRoot(readRecord(file, clusterSchema));
     if (record && record.clusterId !== clusterId) throw strange(file);
     return record;
   }
@@ -55,7 +57,7 @@ export class Store {
 
   /** The record of every cluster that has one. */
   async clusters(): Promise<readonly ClusterRecord[]> {
-    const ids = await foldersIn(clustersFolder(this.root));
+    const ids = await this.needingRoot(foldersIn(clustersFolder(this.root)));
     const records = await Promise.all(ids.map((id) => this.readCluster(id)));
     return records.filter((record) => record !== undefined);
   }
@@ -63,7 +65,7 @@ export class Store {
   /** Also throws `state.damaged` for the record of another machine. */
   async readMachine(clusterId: string, name: string): Promise<MachineRecord | undefined> {
     const file = path.join(machineFolder(this.root, { clusterId, name }), "machine.json");
-    const record = await readRecord(file, machineSchema);
+    const record = await this.needingRoot(readRecord(file, machineSchema));
     if (record && (record.clusterId !== clusterId || record.name !== name)) throw strange(file);
     return record;
   }
@@ -74,7 +76,7 @@ export class Store {
 
   /** The record of every machine of a cluster. */
   async machines(clusterId: string): Promise<readonly MachineRecord[]> {
-    const names = await foldersIn(machinesFolder(this.root, clusterId));
+    const names = await this.needingRoot(foldersIn(machinesFolder(this.root, clusterId)));
     const whole = names.filter((name) => !name.startsWith(".")); // without the folders that are being deleted
     const records = await Promise.all(whole.map((name) => this.readMachine(clusterId, name)));
     return records.filter((record) => record !== undefined);
@@ -82,13 +84,33 @@ export class Store {
 
   /** The record of every machine of every cluster. */
   async allMachines(): Promise<readonly MachineRecord[]> {
-    const ids = await foldersIn(clustersFolder(this.root));
+    const ids = await this.needingRoot(foldersIn(clustersFolder(this.root)));
     return (await Promise.all(ids.map((id) => this.machines(id)))).flat();
   }
 
   readImage(name: string): Promise<ImageRecord | undefined> {
-    return readRecord(path.join(imageFolder(this.root, name), "image.json"), imageSchema);
+    return this.needingRoot(readRecord(path.join(imageFolder(this.root, name), "image.json"), imageSchema));
   }
+
+  /**
+   * Awaits work in a folder that only root may enter. What an ordinary user cannot read there is unknown, never taken for absent.
+   *
+   * @throws BeltError `provider.requirements` if such a user is denied access.
+   */
+  async needingRoot<T>(work: Promise<T>): Promise<T> {
+    try {
+      return await work;
+    } catch (cause) {
+      if (this.#uid === 0 || !isDenied(cause)) throw cause;
+      const message = `the local provider needs root to use this host's machines and images in ${this.root}`;
+      throw new BeltError("provider.requirements", message, { hint: "Run the same command with sudo.", cause });
+    }
+  }
+}
+
+function isDenied(error: unknown): boolean {
+  const cause = isBeltError(error, "disk.refused") ? error.cause : undefined;
+  return cause instanceof Error && "code" in cause && (cause.code === "EACCES" || cause.code === "EPERM");
 }
 
 async function writeRecord(file: string, record: object): Promise<void> {
