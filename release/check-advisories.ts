@@ -33,5 +33,5 @@ for (const line of found) console.error(line);
 if (found.length > 0) process.exitCode = 1;
 else console.log(`None of ${advisories.length} advisories (${checked}) is about what is installed.`);
 
-const audit = spawnSync("npm", ["audit", "--omit=dev", "--json"], { cwd: root, encoding: "utf8", timeout: 30_000 });
+const audit = spawnSync("npm", ["audit", "--json"], { cwd: root, encoding: "utf8", timeout: 30_000 });
 if (/"auditReportVersion"/.test(audit.stdout)) console.log("The registry answers npm audit, which knows more: use it.");

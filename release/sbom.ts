@@ -11,14 +11,16 @@ const sbom = z.looseObject({
 
 /** What a bundle consists of, in CycloneDX's format: what npm writes about each package that is inside, and the rest beside it. */
 export async function sbomOf(inside: readonly Inside[]): Promise<string> {
-  const words = ["sbom", "--sbom-format=cyclonedx", "--sbom-type=application", "--omit=dev"];
+  const words = ["sbom", "--sbom-format=cyclonedx", "--sbom-type=application"];
   const cwd = path.resolve(import.meta.dirname, "..");
   const { stdout } = await promisify(execFile)("npm", words, { cwd, maxBuffer: 2 ** 26 });
   const { dependencies: _, metadata, components, ...about } = sbom.parse(JSON.parse(stdout));
   const parts = inside.map(({ name, version, license }) => {
     const known = components.find((one) => one.name === name && one.version === version);
     const purl = `pkg:generic/${name}@${version}`;
-    return known ?? { type: "library", name, version, "bom-ref": purl, purl, licenses: [{ expression: license }] };
+    // Its properties would call it a tool for development.
+    if (known) return { ...known, properties: [] };
+    return { type: "library", name, version, "bom-ref": purl, purl, licenses: [{ expression: license }] };
   });
   // npm names the application after its folder.
   const component = { ...metadata.component, name: "beltkit" };

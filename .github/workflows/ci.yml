@@ -13,7 +13,7 @@ jobs:
         with: { persist-credentials: false }
       - run: ./install && npm run check
       - run: sudo env "PATH=$PATH" npm test # root, as the local provider makes machines
-      - run: npm audit --omit=dev
+      - run: npm audit
       - run: PATH="$PWD/node_modules/.bin:$PATH" npm run docs:site
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with: { name: site, path: release/site }

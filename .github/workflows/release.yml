@@ -18,8 +18,10 @@ jobs:
       - run: echo "$PWD/node_modules/.bin" >>"$GITHUB_PATH"
       - run: test "$GITHUB_REF_NAME" = "v$(node -p 'require("./package.json").version')"
       - run: npm run check
-      - run: npm audit --omit=dev
+      - run: npm audit # with devDependencies: the bundled libraries are among them
       - run: npm run --silent sbom >sbom.cdx.json
+      - run: npm pkg set repository.type=git "repository.url=git+$GITHUB_SERVER_URL/$GITHUB_REPOSITORY.git" # for the provenance
+      - run: npm pkg set "homepage=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY#readme" "bugs.url=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/issues"
       - run: npm run package -- release/out
       - run: npm run build:deb -- linux-x64 linux-arm64 # last, as it writes the sums of all files
       - run: npx --yes npm@11.19.1 publish --provenance --access public release/out/beltkit-*.tgz

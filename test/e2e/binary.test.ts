@@ -68,6 +68,10 @@ it("tells what is inside, and comes with its checksum", async () => {
     /^digitalocean-js .* \(MIT\)\n\nCopyright \(c\) \w/m, // nor a text
   ])
     expect(stdout).toMatch(part);
+  const { components } = JSON.parse(await readFile(path.join(out, `${name}.cdx.json`), "utf8"));
+  expect(components).toContainEqual(
+    expect.objectContaining({ name: "ssh2", purl: expect.stringMatching(/^pkg:npm\//), properties: [] }),
+  );
   await execute("sha256sum", ["--check", "--strict", "SHA256SUMS"], { cwd: out });
 });
 

@@ -1,6 +1,6 @@
 import { execFile } from "node:child_process";
 import { existsSync, globSync, readFileSync } from "node:fs";
-import { writeFile } from "node:fs/promises";
+import { cp, mkdir, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { promisify } from "node:util";
 import { checkPackage, createPackageFromTarballData } from "@arethetypeswrong/core";
@@ -8,6 +8,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { z } from "zod";
 import own from "../../package.json" with { type: "json" };
 import { fetchNodeForHere, oldestNodes } from "../support/other-nodes.ts";
+import { snapshot } from "../support/snapshot.ts";
 import { temporaryFolder } from "../support/temporary.ts";
 
 const execute = promisify(execFile);
@@ -42,9 +43,8 @@ async function fetchNodes(): Promise<void> {
 beforeAll(async () => {
   folder = await temporaryFolder();
   nodes = await temporaryFolder();
-  const env = { ...process.env, GITHUB_SERVER_URL: "https://example.com", GITHUB_REPOSITORY: "someone/beltkit" };
   const [packed] = await Promise.all([
-    execute(process.execPath, [path.join(root, "release/pack.ts"), folder.path], { env }),
+    execute(process.execPath, [path.join(root, "release/pack.ts"), folder.path]),
     fetchNodes(),
   ]);
   await writeFile(path.join(folder.path, "package.json"), '{ "name": "project", "private": true }');
@@ -57,8 +57,18 @@ afterAll(async () => {
   await nodes[Symbol.asyncDispose]();
 });
 
-it("says which repository its workflow is in, as its provenance must", () => {
-  expect(manifestOf("")).toMatchObject({
+it("has the checkout's own package.json, so that it is the same however npm packs it", () => {
+  expect(manifestOf("")).toEqual(own);
+  expect(globSync("dist/.*", { cwd: installed() })).toEqual([]);
+});
+
+it("says which repository its workflow is in, as its provenance must", async () => {
+  await using copy = await temporaryFolder();
+  await writeFile(path.join(copy.path, "package.json"), JSON.stringify(own));
+  const steps = readFileSync(path.join(root, ".github/workflows/release.yml"), "utf8").match(/npm pkg set .*/g) ?? [];
+  const env = { ...process.env, GITHUB_SERVER_URL: "https://example.com", GITHUB_REPOSITORY: "someone/beltkit" };
+  await execute("sh", ["-ec", steps.join("\n")], { cwd: copy.path, env });
+  expect(JSON.parse(readFileSync(path.join(copy.path, "package.json"), "utf8"))).toMatchObject({
     repository: { type: "git", url: "git+https://example.com/someone/beltkit.git" },
   });
 });
@@ -71,8 +81,25 @@ it("is small, and brings no package along but the one that its types refer to", 
 
 it("runs no script when it is installed, and builds nothing", () => {
   const scripts = ["", ...places()].flatMap((place) => Object.keys(manifestOf(place).scripts));
-  expect(scripts.filter((name) => /install|prepare/.test(name))).toEqual([]);
+  // npm runs `prepare` for folders and clones, never for a tarball.
+  expect(scripts.filter((name) => /install/.test(name))).toEqual([]);
   expect(globSync(["**/*.node", "**/node_modules/{*,@*/*}/binding.gyp"], { cwd: installed() })).toEqual([]);
+});
+
+it("is built by ./install in a global install from git, and is still there when npm has removed its clone", async () => {
+  await using scratch = await temporaryFolder();
+  const at = (file: string): string => path.join(scratch.path, file);
+  // test/long/package-installs.test.ts does this with the real ./install, which takes a minute.
+  const install = "#!/bin/sh\nmkdir -p dist && printf '#!/bin/sh\\necho built\\n' >dist/bin.js\n";
+  const { name, version, bin, files, scripts } = own;
+  await mkdir(at("source"));
+  await writeFile(at("source/package.json"), JSON.stringify({ name, version, bin, files, scripts }));
+  await writeFile(at("source/install"), install, { mode: 0o755 });
+  await cp(path.join(root, "release/prepare.sh"), at("source/release/prepare.sh"));
+  const url = await snapshot(at("source"), at("repository.git"));
+  const options = ["--global", "--offline", "--prefix", at("prefix"), "--cache", at("cache")];
+  await execute("npm", ["install", ...options, `git+${url}`], { cwd: scratch.path });
+  expect((await execute(at("prefix/bin/belt"))).stdout).toBe("built\n");
 });
 
 it("has all that its README and its guides link to", () => {
@@ -118,7 +145,9 @@ describe.each([...oldestNodes, process.versions.node])("on Node.js %s", (version
   });
 
   it("plans a cluster", async () => {
-    const { stdout } = await execute(node(), [belt(), "plan", "ha"], { cwd: folder.path });
+    // Only root may read the host's own folder of machines, if there is one.
+    const env = { ...process.env, BELT_LOCAL_ROOT: path.join(folder.path, "machines") };
+    const { stdout } = await execute(node(), [belt(), "plan", "ha"], { cwd: folder.path, env });
     expect(stdout).toContain("8 to create, 8 to bootstrap, 8 to join.");
   });
 });
