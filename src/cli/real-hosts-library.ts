@@ -33,7 +33,8 @@ export function hostsLibrary(
       const hosts = file.managers === undefined ? withNamedRoles(given) : given;
       const text = hostsFileText({ ...file, hosts, jump: file.jump ?? found?.jump, leftOut: found?.leftOut });
       const { machines } = await checked(text, await dependencies());
-      return { text, understood: describeFoundHosts(found && { ...found, hosts }, machines) };
+      const isByOrder = file.managers === undefined && hosts.every(({ role }) => role === undefined);
+      return { text, understood: describeFoundHosts(found && { ...found, hosts }, machines, isByOrder) };
     },
     swarmFile: async (word, options, signal) => {
       const { swarmFileText } = await import("../cluster/hosts/given/swarm-hosts.ts");

@@ -25,14 +25,24 @@ it.each<[string, readonly string[], readonly string[]]>([
   expect(await managersOf(words)).toEqual(managers);
 });
 
-it("belt init refuses to guess the managers, and says what to type", async () => {
-  const hosts = ["box1", "mgx2", "db-master", "box4", "box5"];
-  await expect(managersOf(hosts)).rejects.toMatchObject({
-    code: "usage.invalid",
-    message: "nothing says which of these hosts are managers: box1, mgx2, db-master, box4, box5",
-    hint: "Add their names, or how many of the first: --managers box1,db-master,mgx2 or --managers 3",
-  });
-  expect(await managersOf(hosts, ["db-master"])).toEqual(["db-master"]);
+it.each([
+  [["box1", "box2", "box3"], ["box1"]],
+  [["box1", "box2", "box3", "box4"], ["box1"]],
+  [
+    ["box1", "mgx2", "db-master", "box4", "box5"],
+    ["box1", "mgx2", "db-master"],
+  ],
+])("belt init makes the first hosts managers if no name says which: %j", async (hosts, managers) => {
+  expect(await managersOf(hosts)).toEqual(managers);
+  expect(await managersOf(hosts, hosts.slice(-1))).toEqual(hosts.slice(-1));
+});
+
+it("belt init says which managers it chose by their order, and only then", async () => {
+  const from = { name: "shop", words: ["box[1:5]"], input: undefined, jump: undefined };
+  expect((await hostsFile({ ...from, managers: undefined })).understood).toEqual([
+    "Managers, by the order of the hosts: box[1:3]. To choose others: --managers NAMES",
+  ]);
+  expect((await hostsFile({ ...from, managers: 3 })).understood).toEqual([]);
 });
 
 it("belt init has as many managers as were asked for, whatever the names say", async () => {

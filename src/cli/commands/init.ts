@@ -13,7 +13,7 @@ import type { Call, Verb } from "../verb.ts";
 export const init: Verb = {
   usage: "[host...]",
   details:
-    "Name hosts as for ssh, optionally with a machine name, a user and a port: mg1=ops@203.0.113.11:2222. Or name a file with the hosts, or pipe it in: Terraform's outputs as JSON, an Ansible inventory, a launchpad or k0sctl file, a table, or a list. Their names say which hosts are managers and which are workers. If they do not, say it with --managers: init does not guess. It connects to nothing and writes only to standard output.",
+    "Name hosts as for ssh, optionally with a machine name, a user and a port: mg1=ops@203.0.113.11:2222. Or name a file with the hosts, or pipe it in: Terraform's outputs as JSON, an Ansible inventory, a launchpad or k0sctl file, a table, or a list. Their names say which hosts are managers and which are workers. If they do not, the first host is the manager, or the first three of five or more; --managers chooses others. It connects to nothing and writes only to standard output.",
   options: [
     { flags: "--name <name>", summary: "The cluster's name (default: the working folder's name)" },
     {

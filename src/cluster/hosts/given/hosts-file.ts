@@ -21,9 +21,10 @@ export interface HostsFile {
 
 /**
  * The text of a cluster file for existing hosts. Machines get the given names, else the first part of the host name, else
- * `node1`, `node2`, …, and hosts known as managers `mg1`, `mg2`, …
+ * `node1`, `node2`, …, and hosts known as managers `mg1`, `mg2`, … If nothing gives any host a role, the first one is the manager; of
+ * five or more, the first three are.
  *
- * @throws BeltError `usage.invalid` if two hosts have the same name or address, or it is not said which of them are managers.
+ * @throws BeltError `usage.invalid` if two hosts have the same name or address, or only workers are known.
  */
 export function hostsFileText({ name, hosts, managers, jump, leftOut = [], settings = [] }: HostsFile): string {
   refuseTwice(
@@ -65,10 +66,15 @@ function rolesOf(
   leftOut: readonly string[],
 ): readonly string[] {
   if (hosts.every(({ role }) => role !== undefined)) return hosts.map(({ role = "" }) => role);
-  const chosen = managers ?? (hosts.length === 1 ? 1 : []);
+  const chosen = managers ?? (hosts.some(({ role }) => role !== undefined) ? [] : usualManagers(hosts));
   const isManager = typeof chosen === "number" ? firstOf(hosts, chosen) : namedIn(hosts, chosen, leftOut);
   if (!hosts.some((host) => host.role === "manager" || isManager(host))) throw undecided(hosts, leftOut);
   return hosts.map((host) => host.role ?? (isManager(host) ? "manager" : "worker"));
+}
+
+/** Three managers need enough hosts to leave some workers. */
+function usualManagers(hosts: readonly Named[]): number {
+  return hosts.length < 5 ? 1 : 3;
 }
 
 type IsManager = (host: Named) => boolean;
@@ -99,7 +105,7 @@ function beside(leftOut: readonly string[]): string {
 
 function undecided(hosts: readonly Named[], leftOut: readonly string[]): BeltError {
   const list = hosts.map(({ name, address }) => (name === address ? name : `${name} (${address})`)).join(", ");
-  const count = hosts.length < 5 ? 1 : 3;
+  const count = usualManagers(hosts);
   const first = quoteWord(compressNames(hosts.slice(0, count).map(({ name }) => name)));
   return new BeltError("usage.invalid", `nothing says which of these hosts are managers: ${list}`, {
     hint: `Add their names, or how many of the first: --managers ${first} or --managers ${count}${beside(leftOut)}`,

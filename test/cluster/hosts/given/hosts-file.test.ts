@@ -68,8 +68,8 @@ describe("the cluster file of hosts", () => {
     ["more managers than hosts", listed("a"), 3, "3 managers with 1 hosts"],
     ["managers that it does not have", count(2), ["box1", "node1"], "no host is called box1"],
     [
-      "managers that nobody named",
-      listed("box", "10.0.0.2"),
+      "managers that nobody named, beside a worker",
+      [{ address: "box", role: "worker" }, { address: "10.0.0.2" }],
       undefined,
       "which of these hosts are managers: box, node1 (10.0.0.2)",
     ],
@@ -79,7 +79,11 @@ describe("the cluster file of hosts", () => {
 
   it.each([[undefined], [["db1"]]])("names what was left out where the managers are %j", (managers) => {
     const hint = expect.stringContaining("as not part of the swarm: db.db1.");
-    const hosts = { name: "shop", hosts: listed("a", "b"), leftOut: ["db.db1"] };
+    const hosts = {
+      name: "shop",
+      hosts: [{ address: "a", role: "worker" as const }, ...listed("b")],
+      leftOut: ["db.db1"],
+    };
     expect(() => hostsFileText({ ...hosts, managers })).toThrow(expect.objectContaining({ hint }));
   });
 });
