@@ -40,6 +40,12 @@ describe("belt export", () => {
     expect(written["other.age"]).toBeUndefined();
   });
 
+  it("says what a copy without the certificate authority's key cannot do, and how to include it", async () => {
+    const setting = { library, env: { BELT_PASSPHRASE: "from the environment" } };
+    expect((await belt(["export", "-"], setting)).stderr).toMatch(/cannot create machines[\s\S]*--with-ca/);
+    expect((await belt(["export", "-", "--with-ca"], setting)).stderr).not.toContain("cannot");
+  });
+
   it("takes the passphrase from the environment or a file, and prints for a dash", async () => {
     const fromEnvironment = await belt(["export", "-"], { library, env: { BELT_PASSPHRASE: "from the environment" } });
     expect([fromEnvironment.stdout, seen.at(-1)]).toEqual(["sealed\n", "from the environment"]);

@@ -42,6 +42,11 @@ export const exportVerb: Verb = {
       context,
       `Exported cluster ${cluster.name} to ${file === "-" ? "standard output" : file}. To use it elsewhere: belt import FILE`,
     );
+    if (!call.flag("--with-ca"))
+      say(
+        context,
+        "The copy lacks the certificate authority's key: it cannot create machines or issue certificates, so it is not a full backup. To include the key: --with-ca",
+      );
     return exitCodes.done;
   },
 };
