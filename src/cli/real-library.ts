@@ -153,13 +153,13 @@ async function registryHere(deps: Dependencies): Promise<ProviderRegistry> {
 /** Includes the options of trusted third-party providers; the others' are unknown until they are trusted. */
 async function schemaHere(deps: Dependencies): Promise<unknown> {
   const { fullSchema } = await import("../cluster/world/load-spec.ts");
-  const { isReserved } = await import("../cluster/plugins/registry-for.ts");
+  const { isUsed } = await import("../cluster/plugins/registry-for.ts");
   const offered = (await deps.plugins?.find({ folder: deps.cwd, paths: {} })) ?? [];
   const trusted: Record<string, () => Promise<ProviderPlugin>> = {};
   for (const one of offered)
-    if (!isReserved(one.name, deps.providers) && (await one.standing()) === "trusted")
+    if ((await isUsed(one, deps.providers)) && (await one.standing()) === "trusted")
       trusted[one.name] = () => one.load();
-  return await fullSchema({ ...trusted, ...deps.providers });
+  return await fullSchema({ ...deps.providers, ...trusted });
 }
 
 async function sourceOf(home: Home, target: Description["target"], deps: Dependencies): Promise<SpecSource> {

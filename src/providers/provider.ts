@@ -135,8 +135,9 @@ export interface SharedResources {
   inspect(spec: ProviderSpec, signal: AbortSignal): Promise<readonly string[]>;
   /** Idempotent. */
   ensure(spec: ProviderSpec, signal: AbortSignal): Promise<void>;
-  /** Resolves with what was removed, in the user's words ("the VPC shop-1f3a"); empty if there was nothing. */
-  remove(clusterId: string, signal: AbortSignal): Promise<readonly string[]>;
+  /** May resolve with what was removed, in the user's words ("the VPC shop-1f3a"); empty if there was nothing. */
+  // biome-ignore lint/suspicious/noConfusingVoidType: only `void` accepts a method that is declared to return nothing
+  remove(clusterId: string, signal: AbortSignal): Promise<readonly string[] | void>;
 }
 
 /** Power control, if a provider has it: idempotent calls that resolve when the state is reached. Addresses may differ afterwards. */

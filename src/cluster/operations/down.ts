@@ -137,7 +137,7 @@ async function removeShared(
     const { shared } = (await context.fleet.open(name)).provider;
     if (!shared) continue;
     const removed = await context.journal.around("unshare", name, () => shared.remove(context.id, signal));
-    if (removed.length === 0) continue;
+    if (!Array.isArray(removed) || removed.length === 0) continue;
     tally.changed = true;
     emit(context, { event: "note", message: `${name}: removed ${removed.join(", ")}` });
   }

@@ -1,6 +1,6 @@
 import { messageOf } from "../../util/errors.ts";
 import { naturalCompare } from "../../util/natural-compare.ts";
-import { isReserved, placeOf } from "../plugins/registry-for.ts";
+import { isUsed, placeOf } from "../plugins/registry-for.ts";
 import type { Dependencies, SpecSource } from "../record/dependencies.ts";
 import type { FoundPlugin, OfferedProvider, Standing } from "../record/offered-provider.ts";
 import { readProviderPaths } from "../spec/provider-paths.ts";
@@ -23,16 +23,19 @@ export interface ListedProvider extends Omit<FoundPlugin, "kind" | "path"> {
 export async function listProviders(source: SpecSource, deps: Dependencies): Promise<readonly ListedProvider[]> {
   const place = placeOf(source, { providerPaths: await pathsIn(source, deps) }, deps.cwd);
   const offered = (await deps.plugins?.find(place)) ?? [];
+  const verdicts = await Promise.all(offered.map((one) => isUsed(one, deps.providers)));
+  const used = offered.filter((_, index) => verdicts[index]);
   const builtIn = Object.entries(deps.providers).map(async ([name, load]): Promise<ListedProvider> => {
     const { title } = await load();
+    const other = used.find((one) => one.name === name);
     return {
       ...{ name, title, kind: "built-in", standing: "trusted" },
       path: undefined,
       version: undefined,
-      problem: undefined,
+      problem: other && `not used: ${other.path} replaces it`,
     };
   });
-  const byOthers = offered.map((one) => listed(one, isReserved(one.name, deps.providers)));
+  const byOthers = offered.map((one) => listed(one, !used.includes(one)));
   const [own, others] = await Promise.all([Promise.all(builtIn), Promise.all(byOthers)]);
   return [...own, ...[...others].sort((a, b) => naturalCompare(a.name, b.name))];
 }

@@ -1,10 +1,10 @@
 import type { ProviderPlugin } from "../../providers/provider.ts";
 import { BeltError } from "../../util/errors.ts";
 import type { ProviderRegistry } from "../record/dependencies.ts";
-import { isReserved } from "./registry-for.ts";
+import { isFileKey } from "../spec/provider-paths.ts";
 
 /**
- * The built-in providers and those that a program passes in.
+ * The built-in providers and those that a program passes in, which replace built-in ones of their names.
  *
  * @throws BeltError `usage.invalid` for a reserved name.
  */
@@ -12,7 +12,7 @@ export function withGiven(
   builtIn: ProviderRegistry,
   given: Readonly<Record<string, ProviderPlugin>>,
 ): ProviderRegistry {
-  const taken = Object.keys(given).find((name) => isReserved(name, builtIn));
+  const taken = Object.keys(given).find(isFileKey);
   if (taken !== undefined)
     throw new BeltError("usage.invalid", `the provider name ${taken} is reserved`, { hint: "Choose another name." });
   return {

@@ -1,7 +1,8 @@
 import path from "node:path";
+import { providers as builtIn } from "../../providers/registry.ts";
 import type { Dependencies, ProviderRegistry, SpecSource } from "../record/dependencies.ts";
-import type { PluginPlace } from "../record/offered-provider.ts";
-import { clusterFile } from "../spec/schema.ts";
+import type { OfferedProvider, PluginPlace } from "../record/offered-provider.ts";
+import { isFileKey } from "../spec/provider-paths.ts";
 
 /** Where to look for a cluster's third-party providers. */
 export function placeOf(
@@ -13,17 +14,25 @@ export function placeOf(
   return { folder, paths: spec.providerPaths ?? {} };
 }
 
-/** The available providers: the built-in ones, and third-party ones whose names are not reserved. Runs none. */
+/** The available providers: the built-in ones, and the third-party ones that are {@link isUsed used}. Runs none. */
 export async function registryFor(
   { providers, plugins }: Pick<Dependencies, "providers" | "plugins">,
   place: PluginPlace,
 ): Promise<ProviderRegistry> {
-  const offered = (await plugins?.find(place)) ?? [];
-  const free = offered.filter(({ name }) => !isReserved(name, providers));
-  return { ...Object.fromEntries(free.map((one) => [one.name, () => one.load()])), ...providers };
+  const registry = { ...providers };
+  for (const one of (await plugins?.find(place)) ?? [])
+    if (await isUsed(one, providers)) registry[one.name] = () => one.load();
+  return registry;
 }
 
-/** Whether a name is reserved: the name of a built-in provider, or a key of the cluster file. */
-export function isReserved(name: string, providers: ProviderRegistry): boolean {
-  return Object.hasOwn(providers, name) || Object.hasOwn(clusterFile.shape, name);
+/**
+ * Whether a third-party provider gets its name. A release may add a built-in provider whose name a plug-in already has, and the
+ * plug-in's clusters must stay with it: so it wins if the cluster file names its path, or if it is a package that was trusted here
+ * before. A package that is merely installed replaces nothing.
+ */
+export async function isUsed(offered: OfferedProvider, providers: ProviderRegistry): Promise<boolean> {
+  const { name, kind } = offered;
+  if (isFileKey(name)) return false;
+  if (kind === "path" || !Object.hasOwn(providers, name)) return true;
+  return providers[name] === builtIn[name] && (await offered.standing().catch(() => "new")) !== "new";
 }

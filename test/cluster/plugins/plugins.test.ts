@@ -1,13 +1,13 @@
 import { mkdir, readFile, rename, symlink, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { describe, expect, test } from "vitest";
-import { importCluster, openCluster } from "../../../src/cluster/open.ts";
+import { importCluster, type OpenOptions, openCluster } from "../../../src/cluster/open.ts";
 import { listProviders } from "../../../src/cluster/operations/list-providers.ts";
 import { pluginSource } from "../../../src/cluster/plugins/plugin-source.ts";
 import { registryFor } from "../../../src/cluster/plugins/registry-for.ts";
 import { findHome } from "../../../src/cluster/record/home.ts";
 import type { Trust, UntrustedProvider } from "../../../src/cluster/record/offered-provider.ts";
-import type { ProviderPlugin } from "../../../src/providers/provider.ts";
+import type { Provider, ProviderPlugin } from "../../../src/providers/provider.ts";
 import { Secret } from "../../../src/util/secret.ts";
 import { cheapPassphrases } from "../../support/cheap-passphrases.ts";
 import { FakeClock } from "../../support/clock.ts";
@@ -16,6 +16,8 @@ import { memoryProvider } from "../../support/memory-provider.ts";
 import { temporaryFolder } from "../../support/temporary.ts";
 
 cheapPassphrases();
+
+const hetzner = async () => (await import("../../../src/providers/hetzner/index.ts")).hetzner;
 
 /** The text of a provider's module. */
 function moduleOf(name: string, more = ""): string {
@@ -90,6 +92,48 @@ describe("providers by others are found", () => {
       expect(registry["local"]).toBe(all.deps.providers["local"]);
     },
   );
+});
+
+describe("a third-party provider with the name of a built-in one", () => {
+  const file = (more = "") => clusterFile(more).replace("provider: mine", "provider: hetzner");
+  const walled = file("firewall: { operators: [203.0.113.7/32] }\n");
+  const installed = { "node_modules/beltkit-provider-hetzner/index.js": moduleOf("hetzner") };
+  /** The built-in provider has prices, and these have none. */
+  const isBuiltIn = async (cwd: string, options: Pick<OpenOptions, "trust" | "providers"> = {}) => {
+    await using cluster = await openCluster({ file: "cluster.yml", cwd, ...options });
+    return (await cluster.provider()).prices !== undefined;
+  };
+
+  test("wins if the file names its path, once it is trusted", async () => {
+    await using all = await project({
+      "cluster.yml": file("providers: { hetzner: ./mine/index.js }\n"),
+      "mine/index.js": moduleOf("hetzner"),
+    });
+    await expect(isBuiltIn(all.path)).rejects.toThrow("is not trusted");
+    expect(await isBuiltIn(all.path, { trust: ["hetzner"] })).toBe(false);
+    const source = { kind: "file", path: path.join(all.path, "cluster.yml") } as const;
+    const listed = await listProviders(source, { ...all.deps, providers: { hetzner }, plugins: all.source() });
+    expect(listed.map(({ kind, problem }) => [kind, problem])).toEqual([
+      ["built-in", `not used: ${all.path}/mine/index.js replaces it`],
+      ["path", undefined],
+    ]);
+  });
+
+  test("wins as a package only if it was trusted here before, and is asked about again when it has changed", async () => {
+    await using all = await project({ "cluster.yml": walled, ...installed });
+    expect(await isBuiltIn(all.path)).toBe(true);
+    await write(all.path, { "cluster.yml": file() });
+    await all.load("hetzner");
+    expect(await isBuiltIn(all.path)).toBe(false);
+    await write(all.path, { "node_modules/beltkit-provider-hetzner/index.js": moduleOf("hetzner", "// other") });
+    await expect(isBuiltIn(all.path)).rejects.toThrow("is not trusted");
+  });
+
+  test("wins if a program passes it in", async () => {
+    await using all = await project({ "cluster.yml": walled });
+    const open = async () => ({ name: "hetzner", [Symbol.asyncDispose]: async () => {} }) as Provider;
+    expect(await isBuiltIn(all.path, { providers: { hetzner: { ...(await hetzner()), open } } })).toBe(false);
+  });
 });
 
 test("the list tells the title of what is trusted, runs nothing else, and says why one is not used", async () => {
@@ -290,7 +334,7 @@ describe("a program", () => {
   });
 
   test.each([
-    ["local", "is reserved"],
+    ["engine", "is reserved"],
     ["other", "is named memory"],
   ])("cannot hand one over as %s", async (name, message) => {
     await using all = await project({ "cluster.yml": clusterFile("").replace("mine", name) });

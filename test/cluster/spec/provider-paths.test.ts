@@ -8,11 +8,6 @@ test("paths of providers are kept as written", async () => {
 
 test.each([
   [
-    "a built-in provider",
-    "providers: { local: ./mine.js }",
-    "4:14 providers.local: local is built in and cannot be replaced",
-  ],
-  [
     "a word that is no path",
     "providers: { mine: mine.js }",
     '4:20 providers.mine: "mine.js" is not a path: begin it with ./ or /',
@@ -20,6 +15,14 @@ test.each([
   ["no path at all", "providers: { mine: 5 }", '4:20 providers.mine: must be text, so put it in quotes: "5"'],
 ])("%s is refused", async (_what, line, problem) => {
   expect(await problemsOf(`${HEAD}${line}\n`)).toEqual([problem]);
+});
+
+test("a built-in provider can be replaced, but not ssh, which is also a key of the file", async () => {
+  const local = async () => ({ options: (await import("./read.ts")).localOptions, firewall: "none" as const });
+  const text = `${HEAD}providers: { local: ./mine.js, ssh: ./mine.js }\n`;
+  expect(await problemsOf(text, { providers: { local, ssh: local } })).toEqual([
+    "4:32 providers.ssh: ssh is built in and cannot be replaced",
+  ]);
 });
 
 test("a provider that a path names is one", async () => {
