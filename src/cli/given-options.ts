@@ -11,18 +11,30 @@ interface Given extends OptionSpec {
   readonly values: readonly string[];
 }
 
-/** Refuses options that exclude each other, and those that need another one. @throws BeltError `usage.invalid` */
-export function refuseContradictions(command: Command, verb: Verb): void {
+/**
+ * Refuses options that exclude each other, and those that need another one. Returns the warnings of those that only warn.
+ *
+ * @throws BeltError `usage.invalid`
+ */
+export function checkContradictions(command: Command, verb: Verb): readonly string[] {
   const isGiven = (name: string): boolean => command.options.some((one) => one.long === name && isTyped(command, one));
-  for (const { name, excludes = [], needs } of givenOptions(command, verb)) {
-    const other = excludes.find(isGiven);
-    if (other !== undefined)
-      throw new BeltError("usage.invalid", `${name} and ${other} exclude each other`, {
-        hint: "Leave one of them out.",
-      });
-    if (needs !== undefined && !isGiven(needs))
-      throw new BeltError("usage.invalid", `${name} needs ${needs}`, { hint: `Add ${needs}, or leave ${name} out.` });
-  }
+  return givenOptions(command, verb).flatMap((option) => {
+    const found = contradictionOf(option, isGiven);
+    if (!found) return [];
+    if (option.onlyWarns) return [`warning: ${found.message}. ${found.hint}`];
+    throw new BeltError("usage.invalid", found.message, { hint: found.hint });
+  });
+}
+
+function contradictionOf(
+  { name, excludes = [], needs }: Given,
+  isGiven: (name: string) => boolean,
+): { readonly message: string; readonly hint: string } | undefined {
+  const other = excludes.find(isGiven);
+  if (other !== undefined)
+    return { message: `${name} and ${other} exclude each other`, hint: "Leave one of them out." };
+  if (needs === undefined || isGiven(needs)) return undefined;
+  return { message: `${name} needs ${needs}`, hint: `Add ${needs}, or leave ${name} out.` };
 }
 
 /** The command line again, without the options that all commands take; `undefined` if an argument may be a secret. */

@@ -83,6 +83,7 @@ async function runCommand(
   const { options, hosts, words } = leading;
   const parsed = parseCall({ entry, verb, leading: options, hosts, words, width: io.columns });
   if (parsed.kind === "help") return print(io, parsed.text);
+  for (const warning of parsed.warnings) io.stderr.write(`${warning}\n`);
   const asks = entry !== completion;
   const context = contextOf(io, parsed.globals, { argv, asks, typed: parsed.typed, jsonEnd: failing.end });
   const changes = verb.changes?.(parsed.call);

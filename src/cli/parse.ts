@@ -2,7 +2,7 @@ import { Command, CommanderError, Option } from "commander";
 import { BeltError } from "../util/errors.ts";
 import { quoteCommand } from "../util/shell.ts";
 import type { Globals } from "./context.ts";
-import { refuseContradictions, typedLine } from "./given-options.ts";
+import { checkContradictions, typedLine } from "./given-options.ts";
 import { globalOptions, logOptions, optionsWithValue, trustFolderOption, trustOption } from "./globals.ts";
 import { isLevel, type Level } from "./log/levels.ts";
 import { listed } from "./main-help.ts";
@@ -17,6 +17,8 @@ export type Parsed =
       readonly kind: "call";
       readonly call: Call;
       readonly globals: Globals;
+      /** About options that have no effect, one line each. */
+      readonly warnings: readonly string[];
       /** The command line again, without global options; `undefined` if an argument may be a secret. */
       readonly typed: string | undefined;
     };
@@ -58,9 +60,10 @@ export function parseCall(typed: Typed): Parsed {
   const values = new Map(Object.entries(command.opts<Record<string, unknown>>()));
   const globals = readGlobals(values, typed.hosts);
   refuseMisplaced(typed, globals);
-  refuseContradictions(command, typed.verb);
+  const warnings = checkContradictions(command, typed.verb);
   const call = callOf(command, values, rest);
-  return { kind: "call", call, globals, typed: typedLine(command, { name: typed.entry.name, verb: typed.verb }, call) };
+  const line = typedLine(command, { name: typed.entry.name, verb: typed.verb }, call);
+  return { kind: "call", call, globals, warnings, typed: line };
 }
 
 /** The help of one command. */

@@ -43,6 +43,8 @@ export interface OptionSpec {
   readonly excludes?: readonly `--${string}`[];
   /** The option without which it means nothing. */
   readonly needs?: `--${string}`;
+  /** Whether `excludes` and `needs` only warn: scripts may rely on a release that accepted the combination. */
+  readonly onlyWarns?: true;
 }
 
 /** The parsed command line of one verb. */

@@ -22,11 +22,13 @@ export const adopt: Verb = {
       flags: "--swarm",
       summary: "Print a cluster file for the swarm that this host manages",
       excludes: ["--accept-new"],
+      onlyWarns: true,
     },
     {
       flags: "--name <name>",
       summary: "The cluster's name in that file (default: the working folder's name)",
       needs: "--swarm",
+      onlyWarns: true,
     },
     { flags: "--jump <host>", summary: "Jump host, as for ssh -J" },
     {

@@ -16,7 +16,12 @@ export const clusterLs: Verb = {
   usage: "",
   details: "MASTERS counts the managers of the swarm; it is - if none of them answers.",
   options: [
-    { flags: "--names", summary: "Names only, one per line, without connecting to anything", excludes: ["--json"] },
+    {
+      flags: "--names",
+      summary: "Names only, one per line, without connecting to anything",
+      excludes: ["--json"],
+      onlyWarns: true,
+    },
   ],
   examples: [["belt cluster ls", "The clusters of this folder; * marks the one that commands act on"]],
   json: "document",

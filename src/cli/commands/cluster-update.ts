@@ -24,6 +24,7 @@ export const clusterUpdate: Verb = {
       flags: "--no-apply",
       summary: "Only write the file; the next belt up changes the machines",
       excludes: ["--allow-remove", "--move-local-volumes"],
+      onlyWarns: true,
     },
     allowRemove,
     moveLocalVolumes,

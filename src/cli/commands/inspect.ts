@@ -6,7 +6,7 @@ import type { CliContext } from "../context.ts";
 import { exitCodes } from "../exit-code.ts";
 import { machineJson, managerStatus } from "../machine-json.ts";
 import { openCluster } from "../open-cluster.ts";
-import { printJson, printText } from "../output.ts";
+import { printJson, printText, say } from "../output.ts";
 import { journalText } from "../render/journal.ts";
 import { pickMachines } from "../select-machines.ts";
 import type { Verb } from "../verb.ts";
@@ -24,9 +24,7 @@ export const inspect: Verb = {
   completes: "machines",
   run: async (call, context) => {
     if (call.flag("--journal") && call.words.length > 0)
-      throw new BeltError("usage.invalid", "--journal is about the whole cluster, and takes no machines", {
-        hint: "belt inspect --journal",
-      });
+      say(context, "warning: --journal is about the whole cluster, and takes no machines. Leave them out.");
     await using cluster = await openCluster(context);
     if (call.flag("--journal")) return showJournal(context, cluster);
     if (call.words.length === 0) throw nothingNamed();

@@ -12,7 +12,7 @@ export const ls: Verb = {
   usage: "[range...]",
   details:
     "Shows the machines as their provider lists them: a machine that runs is active, others are stopped, creating, removing, failed, silent (a host that did not answer in time) or missing. The swarm is not asked; for its nodes, also drained and paused ones, see belt status.",
-  options: [{ flags: "--names", summary: "Names only, one per line", excludes: ["--json"] }],
+  options: [{ flags: "--names", summary: "Names only, one per line", excludes: ["--json"], onlyWarns: true }],
   examples: [
     ["belt ls", "All machines of the cluster in use"],
     ["belt ls 'node[1:4]' --json", "Four of them, with their nodes, as JSON"],

@@ -40,6 +40,7 @@ export const status: Verb = {
       flags: "--timeout <duration>",
       summary: `How long to wait: 90s, 5m, 1h (default: ${defaultTimeout})`,
       needs: "--wait",
+      onlyWarns: true,
     },
   ],
   examples: [
