@@ -2,9 +2,8 @@ export { type Agreement, agreementTo } from "./cluster/decide/agreement.ts";
 export type { Leniency } from "./cluster/decide/leniency.ts";
 export type { Change, Finding, GuardReport, NodeChange, Plan } from "./cluster/decide/planned.ts";
 export type { ClusterFile } from "./cluster/file.ts";
-export type { Machines } from "./cluster/machines.ts";
 export type { Nodes } from "./cluster/nodes.ts";
-export { checkHost, importCluster, type OpenOptions, openCluster } from "./cluster/open.ts";
+export { checkHost, importCluster, type OpenOptions } from "./cluster/open.ts";
 export type { Access } from "./cluster/operations/access/access.ts";
 export type { EditedFile, FileChange, FileEdit } from "./cluster/operations/file-edit.ts";
 export type { KeysAtRest } from "./cluster/operations/keys-at-rest.ts";
@@ -21,9 +20,10 @@ export type { Trust, UntrustedProvider } from "./cluster/record/offered-provider
 export type { Outcome } from "./cluster/record/result.ts";
 export type { ClusterSpec, GroupRole, MachineSpec, Role, SpecProblem } from "./cluster/spec/types.ts";
 export type { State } from "./cluster/state.ts";
-export type { Cluster } from "./cluster/types.ts";
 export type { MachineView, Observed } from "./cluster/world/observed.ts";
 export type { MachineFailure } from "./cluster/world/tally.ts";
+export { type Cluster, type Machines, openCluster } from "./compat/cluster.ts";
+export type { Engine } from "./compat/engine.ts";
 export { contractVersion, defineProvider, type ProviderDefinition } from "./providers/define.ts";
 export type { FirewallSpec, Publication } from "./providers/firewall-spec.ts";
 export type { HostEntry } from "./providers/hosts.ts";
@@ -52,7 +52,7 @@ export type {
   SharedResources,
 } from "./providers/provider.ts";
 export type { Connection, ExecOptions, ExecResult } from "./ssh/connection.ts";
-export type { Engine, SwarmNode, SwarmTask } from "./swarm/engine.ts";
+export type { SwarmNode, SwarmTask } from "./swarm/engine.ts";
 export type { Clock } from "./util/clock.ts";
 export { BeltError, type ErrorCode, isBeltError } from "./util/errors.ts";
 export type { ProcessOptions, ProcessResult, RunProcess } from "./util/processes.ts";

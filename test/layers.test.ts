@@ -14,7 +14,8 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   conformance: ["providers", "ssh", "util"],
   cluster: ["providers", "swarm", "ssh", "pki", "util"],
   cli: ["cluster", "providers", "swarm", "ssh", "pki", "util"],
-  "": ["cli", "cluster", "providers", "swarm", "ssh", "pki", "util"],
+  compat: ["cluster", "providers", "swarm", "ssh"],
+  "": ["cli", "compat", "cluster", "providers", "swarm", "ssh", "pki", "util"],
 };
 
 /** The rooms of `src/cluster/`, each with those below it: it may import from them, and from none above or beside it. The last is the folder itself. */

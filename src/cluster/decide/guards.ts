@@ -18,7 +18,8 @@ export type JudgedChange =
   | Exclude<GuardedChange, "resize">
   | "leave"
   | "restart-at-once"
-  | { readonly kind: "resize"; readonly size: string };
+  /** Without `size`: to any size that they do not have. */
+  | { readonly kind: "resize"; readonly size?: string };
 
 /** The state that is expected when the change begins. */
 export interface Foreseen extends Observed {

@@ -3,7 +3,7 @@ export interface Leniency {
   /** Continue even if no manager may fail afterwards, or if the whole cluster stops. */
   readonly acceptNoSpare: boolean;
   /** Restart managers' engines even if the swarm has no quorum until they are back. */
-  readonly acceptPause: boolean;
+  readonly acceptPause?: boolean;
   /** Allow tasks to move without their local volumes. */
   readonly moveLocalVolumes: boolean;
   /** Continue if a drained node still has tasks after the drain timeout. */

@@ -78,11 +78,12 @@ export async function resize(
 export async function judgeResize(
   context: Pick<ClusterContext, "fleet" | "spec">,
   targets: readonly MachineView[],
-  size: string,
+  size: string | undefined,
   observed: Observed,
 ): Promise<GuardReport> {
   const present = targets.filter(isPresent);
-  const inTurn = await stoppedFor(context, present, await sizesCalled(context, present, size));
+  const sizes: Sizes = size === undefined ? new Map() : await sizesCalled(context, present, size);
+  const inTurn = await stoppedFor(context, present, sizes);
   return judgeStopped(context, { targets: present, inTurn }, observed);
 }
 

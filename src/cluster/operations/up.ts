@@ -190,7 +190,7 @@ async function upgradeOutdated(
   if (names.length === 0) return true;
   const aside = seen.machines.filter(({ node }) => node && wasPutAside(node)).map(({ name }) => name); // by a failed upgrade
   const all = [...new Set([...aside, ...names])];
-  const accepted = { ...leniency, acceptNoSpare: leniency.acceptPause }; // these engines restart
+  const accepted = { ...leniency, acceptNoSpare: leniency.acceptPause ?? false }; // these engines restart
   return (await upgradeIn(context, { ...accepted, what: "engine", names: all, tally }, signal)).length === 0;
 }
 

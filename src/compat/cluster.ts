@@ -1,0 +1,180 @@
+import type { GuardedChange } from "../cluster/decide/guards.ts";
+import type { Leniency } from "../cluster/decide/leniency.ts";
+import type { GuardReport, NodeChange } from "../cluster/decide/planned.ts";
+import type { Machines as CurrentMachines } from "../cluster/machines.ts";
+import { type OpenOptions, openCluster as openCurrent } from "../cluster/open.ts";
+import type { DownOptions } from "../cluster/operations/down.ts";
+import type { EditedFile, FileEdit } from "../cluster/operations/file-edit.ts";
+import type { LockState } from "../cluster/operations/lock-state.ts";
+import type { Resizing } from "../cluster/operations/resize.ts";
+import type { JournalRecord } from "../cluster/record/journal-records.ts";
+import type { Outcome } from "../cluster/record/result.ts";
+import type { Role } from "../cluster/spec/types.ts";
+import type { Cluster as CurrentCluster } from "../cluster/types.ts";
+import type { MachineView } from "../cluster/world/observed.ts";
+import type { ImageStore } from "../providers/provider.ts";
+import type { Connection } from "../ssh/connection.ts";
+import { type Engine, withEngineAliases } from "./engine.ts";
+
+/** Operations on individual machines. */
+export interface Machines extends CurrentMachines {
+  /** The Engine API of a machine, over its connection. */
+  engine(name: string, signal: AbortSignal): Promise<Engine>;
+}
+
+/**
+ * An open cluster with a folder under `.belt/`. Operations on the whole cluster are here, all others under their subject. The
+ * deprecated flat methods call those, so the same guards apply.
+ */
+export interface Cluster extends CurrentCluster, MachineAliases, NodeAliases, StateAliases {
+  readonly machines: Machines;
+  /** @deprecated Use `down({}, signal)`. */
+  down(signal: AbortSignal): Promise<Outcome>;
+  /**
+   * @throws BeltError before anything is done: `guard.changed` if the machines differ from `shown`, `guard.unseen` if the provider
+   *   lists none and `forget` is not set.
+   */
+  down(options: DownOptions, signal: AbortSignal): Promise<Outcome>;
+}
+
+interface MachineAliases {
+  /** @deprecated Use `machines.create`. */
+  create(
+    names: readonly string[],
+    options: { readonly size: string | undefined; readonly bare: boolean; readonly file?: EditedFile | undefined },
+    signal: AbortSignal,
+  ): Promise<Outcome>;
+  /** @deprecated Use `machines.bootstrap(names, {}, signal)`. */
+  bootstrap(names: readonly string[], signal: AbortSignal): Promise<Outcome>;
+  /** @deprecated Use `machines.remove(names, { ...leniency, file }, signal)`. */
+  remove(
+    names: readonly string[],
+    leniency: Partial<Leniency>,
+    file: EditedFile | undefined,
+    signal: AbortSignal,
+  ): Promise<Outcome>;
+  /** @deprecated Use `machines.resize(names, { size, ...leniency, file }, signal)`. */
+  resize(wanted: Resizing, file: EditedFile | undefined, signal: AbortSignal): Promise<Outcome>;
+  /** @deprecated Use `machines.power(names, { action }, signal)`, or `machines.restart(names, { atOnce: true }, signal)`. */
+  power(
+    action: "start" | "stop" | "restart",
+    names: readonly string[],
+    leniency: Partial<Pick<Leniency, "acceptNoSpare">>,
+    signal: AbortSignal,
+  ): Promise<Outcome>;
+  /** @deprecated Use `machines.connect`. */
+  connect(name: string, signal: AbortSignal): Promise<Connection>;
+  /** @deprecated Use `machines.engine`. */
+  engine(name: string, signal: AbortSignal): Promise<Engine>;
+  /** @deprecated Use `machines.standing`. */
+  standing(view: MachineView): ReturnType<Machines["standing"]>;
+  /** @deprecated Use `images` of `provider()`. */
+  images(): Promise<ImageStore | undefined>;
+}
+
+interface NodeAliases {
+  /** @deprecated Use `nodes.init`. */
+  swarmInit(name: string, signal: AbortSignal): Promise<Outcome>;
+  /** @deprecated Use `nodes.join(names, { leader, role }, signal)`. */
+  swarmJoin(leader: string, names: readonly string[], role: Role, signal: AbortSignal): Promise<Outcome>;
+  /** @deprecated Use `nodes.change(names, { change, ...leniency }, signal)`. */
+  changeNodes(
+    change: NodeChange,
+    names: readonly string[],
+    leniency: Partial<Leniency>,
+    signal: AbortSignal,
+  ): Promise<Outcome>;
+  /** @deprecated Use `nodes.judge(names, change, signal)`. */
+  judge(kind: GuardedChange, names: readonly string[], signal: AbortSignal): Promise<GuardReport>;
+  /** @deprecated Use `nodes.active`. */
+  activeNode(signal: AbortSignal): Promise<string>;
+  /** @deprecated Use `nodes.setActive`. */
+  setActiveNode(name: string): Promise<void>;
+}
+
+interface StateAliases {
+  /** @deprecated Use `state.journal`. */
+  journal(): readonly JournalRecord[];
+  /** @deprecated Use `state.refresh`. */
+  refresh(signal: AbortSignal): Promise<Outcome>;
+  /** @deprecated Use `state.lock`. */
+  lockState(signal: AbortSignal): Promise<LockState>;
+  /** @deprecated Use `state.breakLock`. */
+  breakLock(signal: AbortSignal): Promise<void>;
+  /** @deprecated Use `file.edit`. */
+  editFile(edit: FileEdit): Promise<EditedFile>;
+  /** @deprecated Use `file.write(file, signal)`. */
+  writeFile(file: EditedFile): Promise<void>;
+  /** @deprecated Use `folder` of `access.clientCertificates()`. */
+  clientCertificates(): Promise<string>;
+}
+
+/**
+ * Opens a cluster by its cluster file, by a built-in template, or by its name. Nothing is written or created until a method
+ * that changes something is called. Dispose of the cluster to close its connections.
+ *
+ * @throws BeltError `spec.invalid` with every problem of the file, `usage.no-cluster`, `usage.invalid`, `state.*`.
+ */
+export async function openCluster(options: OpenOptions = {}): Promise<Cluster> {
+  return withAliases(await openCurrent(options));
+}
+
+/** Adds the deprecated methods and argument forms to a cluster. */
+export function withAliases(cluster: CurrentCluster): Cluster {
+  const machines: Machines = {
+    ...cluster.machines,
+    engine: async (name, signal) => withEngineAliases(await cluster.machines.engine(name, signal)),
+  };
+  return {
+    ...cluster,
+    ...machineAliases(cluster, machines),
+    ...nodeAliases(cluster),
+    ...stateAliases(cluster),
+    machines,
+    down: (...args: [AbortSignal] | [DownOptions, AbortSignal]) =>
+      args.length === 1 ? cluster.down({}, ...args) : cluster.down(...args),
+  };
+}
+
+function machineAliases(cluster: CurrentCluster, machines: Machines): MachineAliases {
+  return {
+    create: (names, options, signal) => machines.create(names, options, signal),
+    bootstrap: (names, signal) => machines.bootstrap(names, {}, signal),
+    remove: (names, leniency, file, signal) => machines.remove(names, { ...leniency, file }, signal),
+    resize: ({ names, ...options }, file, signal) => machines.resize(names, { ...options, file }, signal),
+    power: (action, names, leniency, signal) =>
+      action === "restart"
+        ? machines.restart(names, { ...leniency, atOnce: true }, signal)
+        : machines.power(names, { ...leniency, action }, signal),
+    connect: (name, signal) => machines.connect(name, signal),
+    engine: (name, signal) => machines.engine(name, signal),
+    standing: (view) => machines.standing(view),
+    images: async () => (await cluster.provider()).images,
+  };
+}
+
+function nodeAliases({ nodes }: CurrentCluster): NodeAliases {
+  return {
+    swarmInit: (name, signal) => nodes.init(name, signal),
+    swarmJoin: (leader, names, role, signal) => nodes.join(names, { leader, role }, signal),
+    changeNodes: (change, names, leniency, signal) => nodes.change(names, { ...leniency, change }, signal),
+    judge: (kind, names, signal) => {
+      if (kind === "resize") return nodes.judge(names, { kind }, signal);
+      return nodes.judge(names, kind === "restart" ? "restart-at-once" : kind, signal); // as `power` restarts them
+    },
+    activeNode: (signal) => nodes.active(signal),
+    setActiveNode: (name) => nodes.setActive(name),
+  };
+}
+
+function stateAliases({ state, file, access }: CurrentCluster): StateAliases {
+  return {
+    journal: () => state.journal(),
+    refresh: (signal) => state.refresh(signal),
+    lockState: (signal) => state.lock(signal),
+    breakLock: (signal) => state.breakLock(signal),
+    editFile: (edit) => file.edit(edit),
+    writeFile: (edited) => file.write(edited, new AbortController().signal),
+    clientCertificates: async () => (await access.clientCertificates()).folder,
+  };
+}
