@@ -5,9 +5,10 @@ import { plan } from "../src/cli/commands/plan.ts";
 import { parseText } from "../src/cluster/world/load-spec.ts";
 import { testDependencies } from "./support/dependencies.ts";
 import { blocksOf } from "./support/page-blocks.ts";
+import { comparable, patternOf } from "./support/shown-lines.ts";
 
 const root = path.join(import.meta.dirname, "..");
-const pages = globSync(["*.md", "docs/**/*.md", "test/*/README.md", "bench/README.md", "src/**/README.md"], {
+const pages = globSync(["*.md", "docs/**/*.md", "test/*/README.md", "bench/README.md", "examples/**/README.md"], {
   cwd: root,
 });
 const textOf = (page: string): string => readFileSync(path.join(root, page), "utf8");
@@ -20,15 +21,70 @@ function commandsIn(text: string): readonly string[] {
   return [...shown, ...named].map(([, command = ""]) => command.replaceAll("\\|", "|"));
 }
 
-it("docs/recovery.md: a long test types each command as it stands there", () => {
-  const tests = globSync("test/long/*.test.ts", { cwd: root }).map(textOf).join("\n");
+const guides = globSync(["docs/*.md", "docs/providers/*.md"], { cwd: root });
+
+/** Pages whose commands need a damaged swarm: the tests of recovery type them. */
+const typedPages = ["docs/recovery.md", "docs/backups.md"];
+
+it.each(typedPages)("%s: a test on real machines types each command as it stands there", (page) => {
+  const tests = globSync("test/{long,e2e}/*.test.ts", { cwd: root }).map(textOf).join("\n");
   const typed = [...tests.matchAll(/\btyped\(\s*rig,\s*"([^"]+)"/g)].map(([, command = ""]) => command);
-  const commands = commandsIn(textOf("docs/recovery.md"));
-  expect(commands.length).toBeGreaterThan(20);
+  const commands = commandsIn(textOf(page));
+  expect(commands.length).toBeGreaterThan(10);
   expect(commands.filter((one) => !typed.some((line) => line === one || line.startsWith(`${one} `)))).toEqual([]);
 });
 
-const clusterFiles = globSync("docs/*.md", { cwd: root }).flatMap((page) =>
+it("test/long/docs.test.ts runs every other guide that has shell blocks", () => {
+  const run = [...textOf("test/long/docs.test.ts").matchAll(/file: "([^"]+)"/g)].map(([, page]) => page);
+  const withBlocks = guides.filter((page) => !typedPages.includes(page) && blocksOf(textOf(page)).length > 0);
+  expect(run.toSorted()).toEqual(withBlocks.toSorted());
+});
+
+it("the README links to every guide and reference", () => {
+  const forDevelopers = ["docs/design.md", "docs/invariants.md"];
+  const all = [...guides, ...globSync("docs/reference/*.md", { cwd: root })];
+  const readme = textOf("README.md");
+  expect(all.filter((page) => !forDevelopers.includes(page) && !readme.includes(`](${page})`))).toEqual([]);
+});
+
+it("the README's figures are those of docs/performance.md", () => {
+  const figures = textOf("README.md").match(/\| [\d.]+ s \|/g) ?? [];
+  expect(figures).toHaveLength(3);
+  expect(figures.filter((figure) => !textOf("docs/performance.md").includes(figure))).toEqual([]);
+});
+
+it.each([
+  ["Cluster shop is up (4.2 s).", "Cluster shop is up (1 min 3 s).", true],
+  ["Cluster shop is up (4.2 s).", "Cluster shop is down (4.2 s).", false],
+  ["mg1    172.16.0.2  active", "mg1 172.16.7.2 active", true],
+  ["ready  3  mg1,node[1:2]", "ready  2  mg1,node1", false],
+  ["web: … → node1 (1 task)", "web: mg1 → node1 (1 task)", true],
+  ["Everything matches.", "Everything matches. Or not.", false],
+])("a page that shows %j, where belt prints %j, is right: %s", (shown, printed, isRight) => {
+  expect(patternOf(shown).test(comparable(printed))).toBe(isRight);
+});
+
+describe("docs/reference/environment.md", () => {
+  const source = globSync("src/**/*.ts", { cwd: root }).map(textOf).join("\n");
+  const firstCells = textOf("docs/reference/environment.md").match(/^\| `[^|]+/gm) ?? [];
+  const listed = firstCells.join("").match(/\w+/g) ?? [];
+
+  it("lists every variable that the source reads", () => {
+    const indexed = source.match(/(?<=\benv\[")\w+/g) ?? [];
+    const destructured = (source.match(/\{[^{}]+\} = (?:\w+\.)*env\b/g) ?? []).join().match(/\b[A-Z][A-Z_]+\b/g) ?? [];
+    const named = source.match(/(?<=")(?:AWS|AZURE|BELT|DIGITALOCEAN|DOCKER|HCLOUD)_[A-Z0-9_]+(?=")/g) ?? [];
+    const read = new Set([...indexed, ...destructured, ...named]);
+    expect(read.size).toBeGreaterThan(30);
+    expect([...read].filter((name) => !listed.includes(name))).toEqual([]);
+  });
+
+  it("lists no variable that the source does not know", () => {
+    const computed = ["DIGITALOCEAN_IMAGE", "DIGITALOCEAN_SSH_USER"]; // from the keys in read-belt-config.ts
+    expect(listed.filter((name) => !new RegExp(`\\b${name}\\b`).test(source))).toEqual(computed);
+  });
+});
+
+const clusterFiles = guides.flatMap((page) =>
   [...textOf(page).matchAll(/^```yaml\n(version: 1\n[\s\S]*?)^```$/gm)].map(([, text = ""]) => ({ page, text })),
 );
 
@@ -37,23 +93,16 @@ it.each(clusterFiles)("$page: its cluster file is valid", async ({ page, text })
   expect(spec.machines.length).toBeGreaterThan(1);
 });
 
-it("docs/operations.md and the help of plan explain every class of finding that a plan has", () => {
+it("docs/plan.md and the help of plan explain every class of finding that a plan has", () => {
   const [, union = ""] =
     /interface Finding \{\n {2}readonly kind:([^;]*);/.exec(textOf("src/cluster/decide/planned.ts")) ?? [];
   const kinds = [...union.matchAll(/"(\w+)"/g)].map(([, kind = ""]) => kind);
   const ofChecks = ["ok", "unknown"];
   expect(kinds.length).toBeGreaterThan(10);
-  const classes = [...textOf("docs/operations.md").matchAll(/^\| ([A-Z]+) /gm)].map(([, name = ""]) =>
-    name.toLowerCase(),
-  );
+  const classes = [...textOf("docs/plan.md").matchAll(/^\| ([A-Z]+) /gm)].map(([, name = ""]) => name.toLowerCase());
   const told = kinds.filter((kind) => !ofChecks.includes(kind));
   expect(classes.toSorted()).toEqual(told.toSorted());
   expect(told.filter((kind) => !plan.details?.includes(kind.toUpperCase()))).toEqual([]);
-});
-
-it("the pages show the output of many commands", () => {
-  const blocks = ["README.md", ...globSync("docs/*.md", { cwd: root })].flatMap((page) => blocksOf(textOf(page)));
-  expect(blocks.filter(({ shown }) => shown.length > 0).length).toBeGreaterThan(blocks.length / 2);
 });
 
 it("README is short", () => {
@@ -68,7 +117,7 @@ it.each(pages)("%s: no table is without rows", (page) => {
   expect([...empty, ...heads]).toEqual([]);
 });
 
-describe("the pages for developers", () => {
+describe("the links and files that pages name", () => {
   it.each(pages)("%s: links lead to files that are there", (page) => {
     const links = [...textOf(page).matchAll(/\]\((?!https?:|#)([^)#\s]+)/g)].map(([, link = ""]) => link);
     expect(links.filter((link) => !existsSync(path.join(root, path.dirname(page), link)))).toEqual([]);

@@ -8,14 +8,24 @@ export interface MenuEntry {
   readonly address: string;
 }
 
+/** Pages on one topic. */
+export interface MenuGroup {
+  readonly title: string;
+  readonly entries: readonly MenuEntry[];
+}
+
 /** A whole page: the menu, the page's own sections, and its text. */
-export function frame({ title, html, sections }: Rendered, address: string, menu: readonly MenuEntry[]): string {
+export function frame({ title, html, sections }: Rendered, address: string, menu: readonly MenuGroup[]): string {
   const to = (other: string): string => path.posix.relative(path.posix.dirname(address), other);
-  const entries = menu.map((entry) => {
+  const item = (entry: MenuEntry): string => {
     const isHere = entry.address === address;
     const inner = isHere ? sections.map((one) => `<li><a href="#${one.anchor}">${escaped(one.title)}</a></li>`) : [];
     const below = inner.length === 0 ? "" : `<ul>${inner.join("")}</ul>`;
     return `<li><a href="${to(entry.address)}"${isHere ? ' aria-current="page"' : ""}>${escaped(entry.title)}</a>${below}</li>`;
+  };
+  const groups = menu.map((group) => {
+    const isOpen = address === "index.html" || group.entries.some((entry) => entry.address === address);
+    return `<details${isOpen ? " open" : ""}><summary>${escaped(group.title)}</summary><ul>${group.entries.map(item).join("")}</ul></details>`;
   });
   return `<!doctype html>
 <html lang="en">
@@ -30,7 +40,7 @@ export function frame({ title, html, sections }: Rendered, address: string, menu
 <header><a href="${to("index.html")}">beltkit</a> <a href="#pages">Pages</a></header>
 <main>
 ${html}</main>
-<nav id="pages" aria-label="Pages"><ul>${entries.join("")}</ul></nav>
+<nav id="pages" aria-label="Pages">${groups.join("")}</nav>
 </body>
 </html>
 `;

@@ -1,6 +1,6 @@
 import { existsSync, readFileSync, statSync } from "node:fs";
 import path from "node:path";
-import { frame } from "./frame.ts";
+import { frame, type MenuGroup } from "./frame.ts";
 import { type Rendered, render } from "./render.ts";
 
 const root = path.resolve(import.meta.dirname, "../..");
@@ -29,15 +29,21 @@ export function siteFiles(): ReadonlyMap<string, string | Buffer> {
     pages.set(file, page);
     waiting.push(...page.targets.map(fileAt));
   }
-  const start = pages.get("README.md");
-  // In the order of the table at the end of the start page, whatever is linked above it.
-  const linked = start?.targets.map(fileAt).filter((file, index, all) => all.lastIndexOf(file) === index) ?? [];
-  const menu = linked.flatMap((file) => {
-    const title = pages.get(file)?.title;
-    return title === undefined ? [] : [{ title, address: addressOf(file) }];
-  });
+  const menu = menuOf(readFileSync(path.join(root, "README.md"), "utf8"));
   for (const [file, page] of pages) files.set(addressOf(file), frame(page, addressOf(file), menu));
   return files;
+}
+
+/** The menu: the rows of the table under the start page's heading "Documentation". */
+function menuOf(readme: string): readonly MenuGroup[] {
+  const [, table = ""] = readme.split("\n## Documentation\n");
+  return [...table.matchAll(/^\| (.+?) +\| (\[.+)\|$/gm)].map(([, title = "", links = ""]) => ({
+    title,
+    entries: [...links.matchAll(/\[(.+?)\]\((.+?)\)/g)].map(([, name = "", file = ""]) => ({
+      title: name,
+      address: addressOf(file),
+    })),
+  }));
 }
 
 /** Where the site has a file of the repository, or a folder's README. */

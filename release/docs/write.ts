@@ -1,4 +1,4 @@
-/** Writes the reference pages in `docs/reference/` from the program and its schemas: `npm run docs`. */
+/** Writes the generated pages from the program, its schemas and its types: `npm run docs`. */
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import { referencePages } from "./reference.ts";

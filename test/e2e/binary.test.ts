@@ -47,7 +47,7 @@ it("makes a swarm from hosts on a bare Debian, installed as a package", async ()
   expect(await hosts.run(control, "dpkg --install /root/beltkit.deb >&2; command -v node npm belt")).toBe(
     "/usr/bin/belt\n",
   );
-  await hosts.run(control, "cd /usr/share/doc/beltkit/html && ls index.html docs/operations.html >&2");
+  await hosts.run(control, "cd /usr/share/doc/beltkit/html && ls index.html docs/scaling.html >&2");
   const addresses = targets.map(({ privateAddress }) => privateAddress).join(" ");
   await hosts.run(control, `belt init ${addresses} --name shop --managers 1 >cluster.yml && belt up --yes >&2`);
   const nodes = await hosts.run(control, "belt docker node ls --format '{{.Hostname}} {{.Status}} {{.ManagerStatus}}'");

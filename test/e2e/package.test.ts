@@ -107,7 +107,7 @@ it("has all that its README and its guides link to", () => {
     const links = readFileSync(installed(page), "utf8").matchAll(/\]\(([^):#]+)[)#]/g);
     return [...links].map(([, target = ""]) => path.join(path.dirname(page), target));
   });
-  expect(linked).toContain("src/providers/aws/README.md");
+  expect(linked).toContain("docs/providers/aws.md");
   expect(linked.filter((file) => !existsSync(installed(file)))).toEqual([]);
 });
 

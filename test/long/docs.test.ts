@@ -1,18 +1,26 @@
+import { readFileSync } from "node:fs";
 import path from "node:path";
 import { afterAll, beforeAll, expect, vi } from "vitest";
 import { systemClock } from "../../src/util/clock.ts";
 import { type AllFakes, startAllFakes } from "../support/clouds/all-fakes.ts";
 import { openGivenHosts } from "../support/given-hosts.ts";
+import { blocksOf } from "../support/page-blocks.ts";
 import { describePage, type Page } from "../support/pages.ts";
 import { temporaryFolder } from "../support/temporary.ts";
 
 /** The clouds here are fakes with no machines behind them. */
 const onlyPlanned = { "belt up": "belt up --dry-run" };
 
+const up = ["belt up --yes"];
+
+/** The commands with which docs/docker.md starts the service `web`. */
+const runService =
+  blocksOf(readFileSync(path.join(import.meta.dirname, "../../docs/docker.md"), "utf8")).at(-1)?.commands ?? [];
+
 const pages: readonly Page[] = [
   {
     file: "docs/install.md",
-    before: "belt cluster new --driver local mine",
+    before: ["belt cluster new --driver local mine"],
     instead: {
       // test/e2e/binary.test.ts builds these two.
       "npm run build:binary && install release/out/belt-linux-x64 /usr/local/bin/belt": "true",
@@ -21,12 +29,29 @@ const pages: readonly Page[] = [
       "belt down NAME": "belt down mine --yes",
     },
   },
-  { file: "docs/quick-start.md", instead: onlyPlanned, open: existingHosts },
+  { file: "docs/quick-start.md" },
+  { file: "docs/providers/local.md" },
+  { file: "docs/providers/ssh.md", open: existingHosts },
+  { file: "docs/providers/aws.md", instead: onlyPlanned },
+  { file: "docs/providers/azure.md", instead: onlyPlanned },
+  { file: "docs/providers/digitalocean.md", instead: onlyPlanned },
+  { file: "docs/providers/hetzner.md", instead: onlyPlanned },
+  { file: "docs/plugins.md" },
   { file: "docs/cluster-files.md" },
-  { file: "docs/operations.md" },
+  { file: "docs/docker.md", before: up },
+  { file: "docs/ssh.md", before: up },
+  { file: "docs/plan.md", before: up },
+  { file: "docs/nodes.md", before: up },
+  { file: "docs/moving-tasks.md", before: [...up, ...runService] },
+  { file: "docs/power.md", before: up },
+  { file: "docs/rollouts.md", before: up },
+  { file: "docs/scaling.md", before: up },
+  { file: "docs/logs.md", before: up },
+  { file: "docs/state.md", before: up },
+  { file: "docs/operators.md", before: up },
   {
-    file: "docs/operators.md",
-    before: "belt up --yes",
+    file: "docs/pipelines.md",
+    before: up,
     instead: {
       // A pipeline has a folder of its own.
       "belt import ci.age":

@@ -1,8 +1,9 @@
-import { readFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { describe, expect, it } from "vitest";
 import { clusterFileBlocks } from "../../release/docs/cluster-file.ts";
 import { allCommands } from "../../release/docs/commands.ts";
+import { errorCodes } from "../../release/docs/error-codes.ts";
 import { jsonSamples } from "../../release/docs/json-samples.ts";
 import { referencePages } from "../../release/docs/reference.ts";
 import { splitLeading } from "../../src/cli/globals.ts";
@@ -11,12 +12,39 @@ import { findCommand } from "../../src/cli/program.ts";
 import { parseText } from "../../src/cluster/world/load-spec.ts";
 import { isBeltError } from "../../src/util/errors.ts";
 import { testDependencies } from "../support/dependencies.ts";
+import { temporaryFolder } from "../support/temporary.ts";
 
 const [pages, commands, blocks] = await Promise.all([referencePages(), allCommands(), clusterFileBlocks()]);
 const keys = blocks.flatMap((block) => block.keys);
 
 it.each([...pages])("%s is as the program is now; to write it again, type: npm run docs", async (file, text) => {
   expect(await readFile(path.join(import.meta.dirname, "../..", file), "utf8")).toBe(text);
+});
+
+describe("the error codes", () => {
+  it("are all in the troubleshooting page, with their exit codes", () => {
+    const rows = pages.get("docs/troubleshooting.md")?.match(/^\| `[a-z.-]+` \| \d+ /gm) ?? [];
+    expect(rows).toHaveLength(errorCodes().length);
+    expect(rows).toEqual(expect.arrayContaining(["| `guard.quorum` | 4 ", "| `internal` | 1 "]));
+  });
+
+  it.each([
+    ["no comment", ""],
+    ["no fix", "/** It broke. */"],
+  ])("are refused with %s", async (_, comment) => {
+    await using folder = await temporaryFolder();
+    const file = path.join(folder.path, "errors.ts");
+    await writeFile(file, `export type ErrorCode =\n/** It broke. Fix: Mend it. */\n| "a"\n${comment}\n| "b";`);
+    expect(() => errorCodes(file)).toThrow("the error code b needs a comment");
+  });
+});
+
+it("the reference of the library has every export, and no function's body", async () => {
+  const page = pages.get("docs/reference/library.md") ?? "";
+  const exported = { ...(await import("../../src/index.ts")), ...(await import("../../src/conformance/index.ts")) };
+  const names = [...Object.keys(exported), "Cluster", "DownOptions"];
+  expect(names.filter((name) => !page.includes(`\n### ${name}\n`))).toEqual([]);
+  expect(page).toMatch(/^function openCluster\(.*\): Promise<Cluster>;$/m);
 });
 
 describe("the reference of commands", () => {

@@ -22,15 +22,18 @@ afterAll(async () => {
 });
 
 // A start page with a picture, long commands, and the widest tables.
-it.each(["index", "docs/quick-start", "docs/reference/commands", "docs/reference/cluster-file", "bench/index"])(
-  "%s fits a phone and a wide window, light and dark, without a message on the console",
-  async (name) => {
-    const url = pathToFileURL(path.join(folder.path, `${name}.html`)).href;
-    for (const look of [{ width: 400, scheme: "light" } as const, { width: 1920, scheme: "dark" } as const]) {
-      const page = await browser.open(url, look);
-      expect(page.messages).toEqual([]);
-      expect(await page.evaluate("document.querySelector('h1')?.textContent")).toBeTruthy();
-      expect(await page.evaluate(tooWide)).toBe(0);
-    }
-  },
-);
+it.each([
+  "index",
+  "docs/quick-start",
+  "docs/reference/commands",
+  "docs/reference/cluster-file",
+  "docs/troubleshooting",
+])("%s fits a phone and a wide window, light and dark, without a message on the console", async (name) => {
+  const url = pathToFileURL(path.join(folder.path, `${name}.html`)).href;
+  for (const look of [{ width: 400, scheme: "light" } as const, { width: 1920, scheme: "dark" } as const]) {
+    const page = await browser.open(url, look);
+    expect(page.messages).toEqual([]);
+    expect(await page.evaluate("document.querySelector('h1')?.textContent")).toBeTruthy();
+    expect(await page.evaluate(tooWide)).toBe(0);
+  }
+});

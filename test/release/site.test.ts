@@ -17,6 +17,12 @@ it("has the pages that the start page names, and the references", () => {
   expect([...files.keys()]).toEqual(expect.arrayContaining(named));
 });
 
+it("has a menu by topic, in which a page's own topic is open", () => {
+  const menu = /<nav.*<\/nav>/.exec(String(files.get("docs/backups.html")))?.[0];
+  expect(menu?.match(/<details open><summary>\w+/g)).toEqual(["<details open><summary>Repair"]);
+  expect(menu).toContain('<a href="providers/ssh.html">Existing hosts</a>');
+});
+
 function leadsSomewhere(from: string, link: string): boolean {
   const [target = "", anchor] = link.split("#");
   const content = files.get(target === "" ? from : path.posix.join(path.posix.dirname(from), target));

@@ -3,14 +3,15 @@ import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { blocksOf } from "./page-blocks.ts";
 import { runShell } from "./rig.ts";
+import { comparable, patternOf } from "./shown-lines.ts";
 import { temporaryFolder } from "./temporary.ts";
 
 /** A page of the documentation whose commands are run. */
 export interface Page {
   /** Its path from the root of the repository. */
   readonly file: string;
-  /** A command that creates what the page assumes. */
-  readonly before?: string;
+  /** Commands that create what the page assumes. */
+  readonly before?: readonly string[];
   /** What runs in place of commands that cannot run in a test as they are printed. */
   readonly instead?: Readonly<Record<string, string>>;
   /** Starts what the page needs outside its folder. */
@@ -21,14 +22,13 @@ const repository = path.resolve(import.meta.dirname, "../..");
 const downAll = "for name in $(belt cluster ls --names); do belt down $name --yes; done";
 
 /** Declares tests that run a page's shell blocks in order, in an empty folder, and compare the output that the page shows. */
-export async function describePage({ file, before, instead = {}, open }: Page): Promise<void> {
+export async function describePage({ file, before = [], instead = {}, open }: Page): Promise<void> {
   const blocks = blocksOf(await readFile(path.join(repository, file), "utf8"));
   const asRun = (line: string): string =>
     // Credentials are those of the fakes, and other tests have a cluster called quickstart on this host too.
-    (instead[line] ?? (/^export [A-Z_]+=/.test(line) ? "true" : line)).replace(
-      /^belt up .*--yes$/,
-      "$& --allow-same-name",
-    );
+    (instead[line] ?? (/^export [A-Z_]+=/.test(line) ? "true" : line))
+      .replace(/^\.\/belt /, "belt ")
+      .replace(/^belt up .*--yes$/, "$& --allow-same-name");
 
   describe(file, () => {
     let folder: Awaited<ReturnType<typeof temporaryFolder>>;
@@ -39,7 +39,10 @@ export async function describePage({ file, before, instead = {}, open }: Page): 
       cwd = path.join(folder.path, "page");
       await mkdir(path.join(cwd, ".belt"), { recursive: true });
       opened = await open?.();
-      if (before !== undefined) expect(await runShell(cwd, asRun(before))).toMatchObject({ code: 0 });
+      for (const line of before) {
+        const { code, output } = await runShell(cwd, asRun(line));
+        expect(code, output).toBe(0);
+      }
     });
     afterAll(async () => {
       const everywhere = `find . -name .belt | while read -r home; do (cd $home/.. && ${downAll}) </dev/null; done`;
@@ -56,21 +59,12 @@ export async function describePage({ file, before, instead = {}, open }: Page): 
         const { code, output } = await runShell(cwd, `${asRun(line)}\nended=$?; pwd >${where}; exit $ended`);
         cwd = (await readFile(where, "utf8")).trim(); // `cd` counts for the lines below
         expect(code, output).toBe(0);
-        printed.push(...output.split("\n").map((one) => one.trim().split(/\s+/).join(" ")));
+        printed.push(...output.split("\n"));
       });
 
-      it.each(shown.filter((line) => line !== "…"))("prints what is shown: %s", (line) => {
-        const stable = stableOf(line);
-        expect(printed.filter((one) => one === stable || one.startsWith(`${stable} `))).not.toEqual([]);
+      it.each(shown.filter((line) => !["", "…"].includes(line)))("prints what is shown: %s", (line) => {
+        expect(printed.map(comparable).join("\n")).toMatch(patternOf(line));
       });
     });
   });
-}
-
-/** What of a line of output is the same in every run: all of a table's head, of other lines the first word. */
-function stableOf(line: string): string {
-  const words = line.trim().split(/\s+/);
-  return words.length > 1 && words.every((word) => /^[A-Z#][A-Za-z0-9#]+$/.test(word))
-    ? words.join(" ")
-    : (words[0] ?? "");
 }

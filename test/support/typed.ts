@@ -6,7 +6,7 @@ import { type Rig, runShell } from "./rig.ts";
 export const briefly = ["--steady", "5s"];
 
 /**
- * Types a command of docs/recovery.md into a shell in a cluster's folder, as it stands there, and answers yes: `test/docs.test.ts`
+ * Types a command of the recovery or backup page into a shell in a cluster's folder, as it stands there, and answers yes: `test/docs.test.ts`
  * proves that each command of that page is typed by a test.
  *
  * @param places what is written here in place of words there, such as the folder for backups.
