@@ -123,7 +123,7 @@ function homeOf({ cwd, env, uid }: Surroundings, trust: TrustFolder): () => Prom
   const find = async (): Promise<Home> => {
     const { findHome } = await import("../cluster/record/home.ts");
     const { admitted } = await import("../cluster/record/foreign-home.ts");
-    return await admitted(await findHome(cwd, env, uid), trust);
+    return await admitted(await findHome(cwd, env, uid), trust, env);
   };
   let found: Promise<Home> | undefined;
   return () => {

@@ -12,7 +12,10 @@ export async function agreedToFolder(context: CliContext, home: ForeignHome): Pr
   const { io, globals, signal } = context;
   if (globals.trustFolder) return true;
   const names = home.clusters.length > 0 ? ` (${home.clusters.join(", ")})` : "";
-  const what = `${home.path}${names} was not created here: it came with a clone, a copy, an archive or an earlier belt`;
+  const origin = home.mayBeEarlier
+    ? "does not say where it was created: an earlier release of belt may have made it, or it came with a clone, a copy or an archive"
+    : "was not created here: it came with a clone, a copy or an archive";
+  const what = `${home.path}${names} ${origin}`;
   if (!io.terminal.stdin || !io.terminal.stderr)
     throw new BeltError("usage.confirmation-needed", `${what}, and there is no terminal to ask on`, {
       hint: "Check its contents, then run the same command with --trust-folder",

@@ -97,7 +97,7 @@ export async function checkHost(options: Pick<OpenOptions, "cwd" | "trustFolder"
 type Around = Pick<OpenOptions, "cwd" | "onEvent" | "providers" | "trust" | "trustFolder">;
 
 async function homeFor({ cwd, env, uid }: Surroundings, { trustFolder = false }: Around): Promise<Home> {
-  return await admitted(await findHome(cwd, env, uid), () => trustFolder);
+  return await admitted(await findHome(cwd, env, uid), () => trustFolder, env);
 }
 
 function dependencies({ cwd, onEvent, providers: given = {}, trust = [], ...more }: Around): Dependencies {

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
-import { readdir, realpath, stat } from "node:fs/promises";
+import { lstat, readdir, realpath, stat } from "node:fs/promises";
 import path from "node:path";
 import { BeltError } from "./errors.ts";
 import { isMissing } from "./files.ts";
@@ -52,6 +52,12 @@ export async function birthOf(file: string): Promise<string | undefined> {
     if (isMissing(error)) return undefined;
     throw error;
   }
+}
+
+/** When a file or folder was created, in nanoseconds; `undefined` for a link, and if that cannot be read or is not stored. */
+export async function createdAtNs(file: string): Promise<bigint | undefined> {
+  const found = await lstat(file, { bigint: true }).catch(() => undefined);
+  return found && !found.isSymbolicLink() && found.birthtimeNs > 0n ? found.birthtimeNs : undefined;
 }
 
 /** Which entries of a folder to include. */

@@ -13,6 +13,11 @@ export async function isOurs(folder: string): Promise<boolean> {
   return (await namesIn(folder)).every((name) => name.includes(".")); // as no cluster's name does
 }
 
+/** Whether a `.belt` has no mark at all, as those of the first release. */
+export async function isUnmarked(folder: string): Promise<boolean> {
+  return (await readTextIfThere(markOf(folder))) === undefined;
+}
+
 /** Marks a `.belt` as ours, unless it is. */
 export async function markAsOurs(folder: string): Promise<void> {
   const birth = await birthOf(folder);
