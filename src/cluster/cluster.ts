@@ -56,11 +56,11 @@ function looking(context: ClusterContext, { look }: Lookout): Looking {
       const { diskRisks } = await import("./hosts/disk-risks.ts");
       return [...managerRisks(observed), ...(await diskRisks(context, observed, measures, signal))];
     },
-    plan: async ({ file, checked = false, patient = false }, signal) => {
+    plan: async ({ file, checked = false, patient = false, inspect = false }, signal) => {
       const { planFor } = await import("./operations/plan-for.ts");
-      if (!file) return await planFor(requireFresh(context), look(true, signal, patient), checked, signal);
+      if (!file) return await planFor(requireFresh(context), look(true, signal, patient), { checked, inspect }, signal);
       const edited = { ...context, spec: file.spec };
-      return await planFor(edited, observe(edited, true, signal, readingDeadlineMs), checked, signal);
+      return await planFor(edited, observe(edited, true, signal, readingDeadlineMs), { checked, inspect }, signal);
     },
     planRecovery: async (givenUp, signal) => {
       const { findRecovery } = await import("./operations/recovery/find-recovery.ts");

@@ -60,10 +60,16 @@ export interface Cluster extends AsyncDisposable {
   ): Promise<readonly string[]>;
   /**
    * Plans for the current or an edited file. `checked` skips the providers' {@link check}, if it has just run. With `patient`, it
-   * waits as long for a manager as a command that changes something.
+   * waits as long for a manager as a command that changes something. With `inspect`, it connects to every machine, and so also finds
+   * the engine restarts that revert manual changes.
    */
   plan(
-    options: { readonly file?: EditedFile; readonly checked?: boolean; readonly patient?: boolean },
+    options: {
+      readonly file?: EditedFile;
+      readonly checked?: boolean;
+      readonly patient?: boolean;
+      readonly inspect?: boolean;
+    },
     signal: AbortSignal,
   ): Promise<Plan>;
   /**

@@ -26,7 +26,7 @@ export const bootstrap: Verb = {
       }),
       agree: async (cluster, names, intro) => {
         intro.tell();
-        const { changes } = await cluster.plan({ patient: true }, context.signal);
+        const { changes } = await cluster.plan({ patient: true, inspect: true }, context.signal);
         const ours = changes.filter(({ machine }) => names.includes(machine));
         return await agreedToRestarts(context, cluster, ours);
       },

@@ -63,7 +63,7 @@ async function act(
     await cluster.file.write(file, context.signal);
     return exitCodes.done;
   }
-  const plan = await cluster.plan({ file }, context.signal);
+  const plan = await cluster.plan({ file, inspect: true }, context.signal);
   printText(context, planText(plan, context.io.columns));
   if (!(await agreedToRemoval(context, { call, plan }))) return exitCodes.declined;
   const question = { text: "Save the file and apply the change?", what: "applying the new file", flag: "--yes" };

@@ -92,7 +92,9 @@ async function bringUp(
 ): Promise<Performed | number> {
   say(context, describeCluster(cluster, why));
   if (!(await meetRequirements(context, cluster))) return exitCodes.declined;
-  const plan = await cluster.plan({ checked: true, patient: true }, context.signal);
+  const file = call.text("--plan");
+  // A plan file is compared with a plan that is made as it was.
+  const plan = await cluster.plan({ checked: true, patient: true, inspect: file === undefined }, context.signal);
   if (!(await agreedToSameName(context, cluster.name, { call, plan }))) return exitCodes.declined;
   for (const { kind, name, what } of plan.findings) if (kind === "warning") say(context, `${name}: ${what}`);
   const left = leftIn(plan);
@@ -104,7 +106,6 @@ async function bringUp(
   };
   const { refuseBadPin } = await import("../../cluster/decide/known-bad.ts");
   refuseBadPin(cluster.spec, plan.changes, word);
-  const file = call.text("--plan");
   const agreement =
     file === undefined ? await ask(context, cluster, { call, plan }) : await readPlanFile(context, file, cluster, plan);
   if (!agreement) return exitCodes.declined;
@@ -153,7 +154,7 @@ async function ask(
 
 async function dryRun(context: CliContext, cluster: Cluster, why: string | undefined): Promise<number> {
   say(context, describeCluster(cluster, why));
-  const plan = await cluster.plan({}, context.signal);
+  const plan = await cluster.plan({ inspect: true }, context.signal);
   if (context.globals.json) printJson(context, planJson(cluster.name, plan));
   else printText(context, planText(plan, context.io.columns));
   return exitCodes.done;

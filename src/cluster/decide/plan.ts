@@ -131,7 +131,7 @@ function changesFor(wanted: MachineSpec, view: MachineView | undefined, observed
           ...(view?.node && isNodeSpec(wanted) ? roleChange(wanted, view.node, change) : []),
           replace(),
         ];
-      if (!isNodeSpec(wanted)) return []; // whether it was joined by hand is not the file's business
+      if (!isNodeSpec(wanted)) return settingsChanges(view, observed, change); // whether it was joined by hand is not the file's business
       if (view?.node)
         return [...settingsChanges(view, observed, change), ...updates(wanted, { node: view.node, machine }, change)];
       // The machine may be in a swarm that does not answer: what to do is unknown.
@@ -148,11 +148,17 @@ function withoutVersion({ settings = new Map(), ...observed }: Observed): Observ
 /** The settings that an engine reads when it starts. */
 const startingWords: Readonly<Partial<Record<SettingsPart, string>>> = {
   version: "the file pins another version of Docker Engine",
+  engine: "its engine's configuration differs from the file",
   daemon: "its daemon.json changes",
   api: "the address of its API changes",
   certificates: "its certificate changes",
   proxy: "its proxy changes",
 };
+
+/** Whether the engine restarts for a change of this setting. */
+export function needsRestart(part: SettingsPart): boolean {
+  return part === "address" || part in startingWords;
+}
 
 /** Those that follow from the machine's addresses. */
 const ofAddresses: ReadonlySet<SettingsPart> = new Set(["api", "certificates"]);

@@ -30,6 +30,7 @@ export interface BootstrapOptions {
   readonly swarmAddresses?: LookContext["swarmAddresses"];
   readonly wall?: HostWall | undefined;
   /** See {@link StepContext}. */
+  readonly beforeRestart?: StepContext["beforeRestart"];
   readonly inTurn?: StepContext["inTurn"];
   readonly inPlace?: StepContext["inPlace"];
   /** What the steps will read from the host: it is sent along with the first script. */
@@ -54,6 +55,7 @@ export function bootstrapContext(
     otherHosts,
     swarmAddresses,
     wall,
+    beforeRestart,
     inTurn,
     inPlace,
     reads = [],
@@ -74,6 +76,7 @@ export function bootstrapContext(
       await beforeChange();
     },
     ...{ isNew, isNode, canRecover, dataPathPort, otherHosts, swarmAddresses, wall, inTurn, inPlace, note },
+    beforeRestart,
     factsBefore: before?.facts,
   });
 }

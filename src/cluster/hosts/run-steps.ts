@@ -10,7 +10,7 @@ import type { Step, StepResult } from "./steps/step.ts";
 export interface HostAtWork
   extends Pick<
     BootstrapOptions,
-    "isNew" | "isNode" | "canRecover" | "swarmAddresses" | "wall" | "inTurn" | "inPlace" | "before"
+    "isNew" | "isNode" | "canRecover" | "swarmAddresses" | "wall" | "beforeRestart" | "inTurn" | "inPlace" | "before"
   > {
   readonly session: Session;
   /** What the journal calls the work. */

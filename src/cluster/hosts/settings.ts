@@ -12,7 +12,7 @@ import { proxyVariables } from "./steps/proxy.ts";
 import { loginsIn } from "./steps/registry-logins.ts";
 
 /** A part with a digest: nodes report the engine's version themselves, and hosts their addresses. */
-type DigestedPart = Exclude<SettingsPart, "version" | "address">;
+type DigestedPart = Exclude<SettingsPart, "version" | "address" | "engine">;
 
 /**
  * The settings that `up` maintains on a machine, each with its own digest. The engine reads all but the last three when it starts.

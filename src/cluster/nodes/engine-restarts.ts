@@ -77,15 +77,19 @@ export class EngineRestarts {
     return await this.#turn.run(() => this.#isLeft(machine, signal));
   }
 
+  /** Refuses a restart that the confirmed plan did not name. @throws BeltError `guard.changed` */
+  requireAgreed({ id, name }: Machine): void {
+    if (this.#word.unasked?.has(id)) throw notAgreed(name);
+  }
+
   /**
    * Runs work that restarts the engine of a machine, once its turn has come and the guard allows it. After a pause, and outside of
    * the window of the cluster file, the engine is left as it is: see {@link paused}.
    *
-   * @throws BeltError `guard.quorum`, `guard.no-spare`, `guard.changed`, `guard.unhealthy` before anything is done;
+   * @throws BeltError `guard.quorum`, `guard.no-spare`, `guard.unhealthy` before anything is done;
    *   `engine.unreachable` after one that failed.
    */
   async run(machine: Machine, work: () => Promise<void>, signal: AbortSignal): Promise<void> {
-    if (this.#word.unasked?.has(machine.id)) throw notAgreed(machine.name);
     await this.#context.journal.record({ kind: "rollout", machines: [machine.name], flags: [] });
     await this.#earlier(machine.name);
     await this.#turn.run(async () => {
@@ -229,7 +233,7 @@ function groupOf({ machines }: ClusterSpec, name: string): string {
 }
 
 function notAgreed(name: string): BeltError {
-  const message = `the engine of ${name} would restart, which was not confirmed: no manager answered before`;
+  const message = `the engine of ${name} would restart, which was not confirmed: it was not in the plan`;
   return new BeltError("guard.changed", message, {
     hint: "Run the same command again to see and confirm the restarts.",
   });

@@ -214,13 +214,18 @@ async function bootstrap(
 ): Promise<HostFacts> {
   const { machine } = session;
   const wall = walls.around(machine);
+  let wasActive: boolean | undefined;
   const host: HostAtWork = {
     ...{ session, operation: "bootstrap", isNew, before, isNode: role !== undefined, canRecover, wall },
     ...(role && { swarmAddresses: (facts) => swarmAddresses(context.spec.swarm, machine, facts) }),
+    beforeRestart: () => {
+      if (wasActive) restarts.requireAgreed(machine); // one that this command has started ran nothing before
+    },
     inTurn: (work, inner) => restarts.run(machine, work, inner),
     inPlace: (work, inner) => restarts.inPlace(machine, work, inner),
     through: (step, work) => tally.phase(machine.name, step.phase, work),
     learned: (facts) => {
+      wasActive ??= facts.engineActive;
       requirePoolsBeside(context, machine.name, facts);
       networks.set(machine.name, facts.networks);
     },

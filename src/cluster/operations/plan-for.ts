@@ -3,10 +3,11 @@ import { disturbancesIn } from "../decide/agreement.ts";
 import { findingsOf } from "../decide/findings.ts";
 import { riskOfChange } from "../decide/manager-risks.ts";
 import { strandedManagers } from "../decide/moved-managers.ts";
-import { missing, plan } from "../decide/plan.ts";
+import { missing, needsRestart, plan } from "../decide/plan.ts";
 import type { Finding, Plan } from "../decide/planned.ts";
 import { swarmHealth } from "../decide/swarm-health.ts";
 import { whollyUnseen } from "../decide/unseen.ts";
+import { engineDrift } from "../hosts/engine-drift.ts";
 import type { lookAtNewHosts, NewHosts } from "../hosts/given/new-hosts.ts";
 import { settingsDrift } from "../hosts/settings-drift.ts";
 import { namesakes } from "../machines/namesakes.ts";
@@ -23,7 +24,7 @@ import type { Observed, SettingsPart } from "../world/observed.ts";
 export async function planFor(
   context: ClusterContext,
   looking: Promise<Observed>,
-  checked: boolean,
+  { checked, inspect }: { readonly checked: boolean; readonly inspect: boolean },
   signal: AbortSignal,
 ): Promise<Plan> {
   const { spec } = context;
@@ -34,10 +35,11 @@ export async function planFor(
   const { nodes } = observed;
   const wanted = missing(spec, observed);
   const machines = observed.machines.flatMap(({ machine }) => machine ?? []);
-  const [shared, prices, settings, advice, images, hosts, taken, alike] = await Promise.all([
+  const [shared, prices, settings, engines, advice, images, hosts, taken, alike] = await Promise.all([
     inspectShared(context, signal),
     priceOf(context, spec, signal),
     settingsDrift(context, observed),
+    engineDrift(context, observed, inspect, signal),
     adviceOn(context, wanted, signal),
     checked ? [] : imagesFor(context, wanted, signal),
     lookAtNew(context, { machines: [...(checked ? [] : wanted), ...unadopted(spec, observed)], nodes }, signal),
@@ -52,7 +54,10 @@ export async function planFor(
   const requirements = [...required, ...stops].concat(unseen);
   const seen = {
     ...{ ...observed, shared, requirements, advice, ...(hosts && { filtered: hosts.filtered }) },
-    settings: withRestarts(settings, hosts?.restarting ?? []),
+    settings: withRestarts(settings, [
+      ...engines,
+      ...(hosts?.restarting ?? []).map((name) => [name, "daemon"] as const),
+    ]),
   };
   const changes = plan(spec, seen);
   // `up` refuses a missing key file, so its plan does too.
@@ -76,12 +81,15 @@ function unadopted({ machines }: ClusterSpec, observed: Observed): readonly Mach
   return machines.filter(({ name }) => known.has(name));
 }
 
-/** No label tells the settings of a host that is not adopted yet; whoever looked at it knows whether its engine restarts. */
+/** Adds the restarts that were found on the hosts themselves, unless their labels already give a reason. */
 function withRestarts(
   settings: NonNullable<Observed["settings"]>,
-  restarting: readonly string[],
+  restarting: readonly (readonly [string, SettingsPart])[],
 ): NonNullable<Observed["settings"]> {
-  const added = restarting.map((name) => [name, [...(settings.get(name) ?? []), "daemon"]] as const);
+  const added = restarting.flatMap(([name, part]) => {
+    const known = settings.get(name) ?? [];
+    return known.some(needsRestart) ? [] : [[name, [...known, part]] as const];
+  });
   return new Map<string, readonly SettingsPart[]>([...settings, ...added]);
 }
 

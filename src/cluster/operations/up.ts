@@ -195,20 +195,23 @@ async function upgradeOutdated(
 }
 
 /**
- * The ids of running machines whose engine restarts were not confirmed: no manager answered, so it was unknown which would
- * restart. Empty if there is no swarm yet, or if the caller accepted all changes.
+ * The ids of running machines whose engines must not be restarted, because the confirmed plan did not say so. Those that are yet to
+ * enter the cluster are not among them: their bootstrap is in the plan. Empty if the caller accepted all changes.
  */
 function unaskedIn(
   { journal }: Pick<ClusterContext, "journal">,
   { nodes, machines }: Observed,
   agreed: Agreement | undefined,
 ): ReadonlySet<string> {
-  if (nodes || !agreed || journal.state.swarmId === undefined) return new Set();
+  if (!agreed) return new Set();
+  const { swarmId, bootstrapped } = journal.state;
   const asked = new Set(agreed.actions.flatMap(({ action, id }) => (action === "restart-engine" ? [id] : [])));
   return new Set(
-    machines.flatMap(({ machine }) =>
-      machine?.state.kind === "running" && !asked.has(machine.id) ? [machine.id] : [],
-    ),
+    machines.flatMap(({ name, machine, node, role }) => {
+      const mayBeNode = nodes ? node !== undefined : swarmId !== undefined;
+      const isIn = role === undefined ? bootstrapped.has(name) : mayBeNode;
+      return isIn && machine?.state.kind === "running" && !asked.has(machine.id) ? [machine.id] : [];
+    }),
   );
 }
 

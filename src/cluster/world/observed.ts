@@ -115,10 +115,14 @@ export interface Requirement {
   readonly problem: Problem;
 }
 
-/** One part of the settings that `up` maintains on a machine; `version` is the engine's, if the file pins one, `address` its own in the swarm. */
+/**
+ * One part of the settings that `up` maintains on a machine; `version` is the engine's, if the file pins one, `address` its own in
+ * the swarm, `engine` any that the engine reads, as found on the machine itself.
+ */
 export type SettingsPart =
   | "version"
   | "address"
+  | "engine"
   | "daemon"
   | "api"
   | "certificates"

@@ -49,7 +49,7 @@ export const certificates: Step = lookingFirst({
     const fields = await mustRunScript(context.connection, reading, signal);
     const present = decodedField(fields, "certificate");
     const detail = detailOf(subject);
-    if (present !== undefined && isGood(context, subject, fields, present)) {
+    if (present !== undefined && [subject, wideSubject(context)].some((one) => isGood(context, one, fields, present))) {
       noteRenewal(context, present);
       return { detail, changes: [] };
     }
@@ -84,6 +84,12 @@ export function subjectOf({ machine, engineSpec }: Pick<LookContext, "machine" |
     return { names: [name, "localhost"], addresses: [loopbackAddress] };
   const own = engineSpec.api === "operators" ? [privateAddress, publicAddress] : [privateAddress ?? publicAddress];
   return { names: [name], addresses: [...new Set(own.filter((each) => each !== undefined))] };
+}
+
+/** The subject that the first release gave every certificate. It stays until its renewal, which spares the engine a restart. */
+function wideSubject({ machine: { name, privateAddress, publicAddress } }: LookContext): Subject {
+  const addresses = [privateAddress, publicAddress, loopbackAddress].filter((each) => each !== undefined);
+  return { names: [name, "localhost"], addresses: [...new Set(addresses)] };
 }
 
 function detailOf(subject: Subject): string {

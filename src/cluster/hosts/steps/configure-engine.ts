@@ -101,6 +101,7 @@ function changesOf(
 /** Changes nothing if restarts of engines are paused when its turn comes. */
 async function bringAbout(context: StepContext, application: Application, signal: AbortSignal): Promise<Effect> {
   const restarts = application.restart && context.facts.engineActive;
+  if (restarts) context.beforeRestart?.();
   let effect: Effect = "unchanged";
   const work = async (): Promise<void> => {
     if (restarts) await noteRestart(context, signal);

@@ -58,6 +58,8 @@ export interface StepContext extends LookContext {
   readonly random: () => number;
   /** Must be called before anything on the machine is changed: it writes the intent to disk. */
   readonly beforeChange: () => Promise<void>;
+  /** Must be called before a running engine is restarted. @throws BeltError `guard.changed` if nobody agreed to that. */
+  readonly beforeRestart?: (() => void) | undefined;
   /**
    * Runs work that restarts a node's engine when it is its turn: one node at a time, managers under the quorum guard. Absent if
    * no other node is affected.

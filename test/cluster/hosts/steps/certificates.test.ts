@@ -46,6 +46,12 @@ describe("certificates", () => {
     expect(connection.commands).toHaveLength(1);
   });
 
+  it("of the first release, which named all addresses and localhost, are left alone", async () => {
+    const certificate = base64("good for node1 localhost 10.0.0.5 203.0.113.5 127.0.0.1");
+    const context = contextOver(machineWith({ ...good, certificate }));
+    expect(await certificates.run(context, signal())).toMatchObject({ effect: "unchanged" });
+  });
+
   it.each([
     ["are not there", {}],
     ["do not name an address of the machine", { ...good, certificate: base64("good for node1") }],
