@@ -20,6 +20,7 @@ import type { Cluster } from "./types.ts";
 import { answerDeadlineMs, type ClusterContext } from "./world/context.ts";
 import { type ClusterFor, Fleet } from "./world/fleet.ts";
 import { nothingGiven, readGiven, type Wishes } from "./world/given.ts";
+import { blockOf } from "./world/kept-defaults.ts";
 import { operatorLogin, reachWith, Sessions, tellWaiting } from "./world/sessions.ts";
 import { hostsOf } from "./world/wanted.ts";
 
@@ -146,7 +147,7 @@ async function contextFor(home: Home, described: Described, outside: Dependencie
   });
   const clusterFor: ClusterFor = (provider) => ({
     name: spec.name,
-    options: spec.providerOptions[provider],
+    options: blockOf({ spec, journal }, provider),
     hosts: hostsOf(spec, provider),
     folder: path.join(folder.providers, provider),
     hostKeys: (name) => knownHosts.keysOf(name),

@@ -37,6 +37,8 @@ export interface Machine {
   /** The zone of the region that it is in, if its provider has zones. */
   readonly zone?: string | undefined;
   readonly image: string;
+  /** The image that {@link image} meant at the machine's creation, if that is a name for whichever release is the newest. */
+  readonly release?: string | undefined;
   /** The provider's own id of the image, if its API shows one: the exact build of a release. */
   readonly imageId?: string | undefined;
   /** The SSH host key's public line (`ssh-ed25519 AAAA…`) if the provider can vouch for it. */

@@ -22,7 +22,7 @@ function setting(files: Map<string, string>, changes: readonly Change[] = [remov
   const ups: Partial<UpOptions>[] = [];
   const cluster = fakeCluster({
     id,
-    state: { journal: () => [{ kind: "cluster", at: "", version: 5, id, name: "shop" }] },
+    state: { journal: () => [{ kind: "cluster", at: "", version: 6, id, name: "shop" }] },
     plan: async () => aPlan(changes),
     up: async (options) => {
       ups.push(options);

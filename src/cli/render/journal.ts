@@ -34,6 +34,8 @@ function lineOf(record: JournalRecord, outcomes: ReadonlyMap<number, OutcomeReco
       return line(
         `machines at ${record.provider} get ${record.image}${record.id === undefined ? "" : ` (${record.id})`}`,
       );
+    case "defaults":
+      return line(`the defaults of ${record.provider} are kept for ${Object.keys(record.values).join(", ")}`);
     case "failure":
       return line(`  ${record.machine} failed in ${record.phase}: ${record.code}`);
     case "met":

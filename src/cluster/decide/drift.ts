@@ -33,5 +33,6 @@ export function missingMake(former: string, machine: WantedMake): string {
 }
 
 function differing(machine: Machine, wanted: WantedMake): readonly (keyof WantedMake)[] {
-  return keys.filter((key) => machine[key] !== "" && wanted[key] !== "" && machine[key] !== wanted[key]);
+  const has = { ...machine, image: machine.release === wanted.image ? wanted.image : machine.image };
+  return keys.filter((key) => has[key] !== "" && wanted[key] !== "" && has[key] !== wanted[key]);
 }

@@ -1,5 +1,6 @@
 import type { Machine, Problem } from "../../providers/provider.ts";
 import type { ClusterContext } from "../world/context.ts";
+import { keptDefaults } from "../world/kept-defaults.ts";
 import { optionsOf, type WantedMachine } from "../world/wanted.ts";
 
 /**
@@ -28,11 +29,11 @@ export async function keepImage(
 
 /** Says that new machines get the cluster's earlier image, if this version's default is another, and how to move on. */
 export function keptImageAdvice(
-  { spec, journal }: Pick<ClusterContext, "spec" | "journal">,
+  context: Pick<ClusterContext, "spec" | "journal">,
   provider: string,
   wanted: readonly WantedMachine[],
 ): readonly Problem[] {
-  const [kept, usual] = [journal.state.images.get(provider)?.image, spec.defaultImages?.[provider]];
+  const [kept, usual] = [keptDefaults(context, provider)["image"], context.spec.defaultImages?.[provider]];
   if (kept === undefined || usual === undefined || kept === usual) return [];
   if (wanted.every(({ image }) => image !== undefined)) return [];
   return [

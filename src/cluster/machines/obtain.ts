@@ -83,6 +83,7 @@ async function obtainFrom(
   const existing = await lookAgain(context, open, { existing: listed, names }, signal);
   const missing = wanted.filter(({ name }) => isMissing(existing.get(name)));
   if (missing.length > 0) {
+    await context.journal.recordAssumed();
     await ensureImages(context, open, missing, signal);
     await ensureShared(context, providerName, missing, signal);
   }

@@ -1,6 +1,7 @@
 import type { Problem } from "../../providers/provider.ts";
 import { BeltError } from "../../util/errors.ts";
-import type { ProviderAsker } from "../world/context.ts";
+import { machinesByName, type ProviderAsker } from "../world/context.ts";
+import { lacksDefaults } from "../world/kept-defaults.ts";
 import type { Requirement } from "../world/observed.ts";
 import { providerSpec, type WantedMachine } from "../world/wanted.ts";
 import { engineProblems } from "./engine-offer.ts";
@@ -23,6 +24,7 @@ export async function requirementsOf(
   wanted: readonly WantedMachine[],
   signal: AbortSignal,
 ): Promise<readonly Requirement[]> {
+  if (lacksDefaults(context)) await machinesByName(context, signal);
   const byProvider = Map.groupBy(wanted, ({ provider }) => provider);
   if (byProvider.size === 0) byProvider.set(context.spec.provider, []);
   const problems = [...byProvider].map(async ([name, machines]) => {

@@ -143,7 +143,10 @@ async function removeShared(
   }
 }
 
-async function provenGone(context: Pick<ClusterContext, "fleet" | "id" | "spec">, signal: AbortSignal): Promise<void> {
+async function provenGone(
+  context: Pick<ClusterContext, "fleet" | "id" | "journal" | "spec">,
+  signal: AbortSignal,
+): Promise<void> {
   const machines = [...(await machinesByName(context, signal)).values()];
   // The file still names hosts that were nodes before; they have nothing of ours on them.
   const left = machines.filter(({ given }) => given?.taken !== false).map(({ name }) => name);

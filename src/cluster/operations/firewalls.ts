@@ -58,7 +58,7 @@ const noWalls: Walls = {
 };
 
 async function membersAfter(
-  context: Pick<ClusterContext, "fleet" | "id" | "spec">,
+  context: Pick<ClusterContext, "fleet" | "id" | "journal" | "spec">,
   tasks: readonly Task[],
   signal: AbortSignal,
 ): Promise<readonly Machine[]> {

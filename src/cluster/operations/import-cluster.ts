@@ -140,6 +140,8 @@ async function unpack(
   if (bundle.given) await journal.record({ kind: "given", ...bundle.given });
   for (const [provider, image] of Object.entries(bundle.images ?? {}))
     await journal.record({ kind: "image", provider, image });
+  for (const [provider, values] of Object.entries(bundle.defaults ?? {}))
+    await journal.record({ kind: "defaults", provider, values });
   for (const machine of bundle.made) {
     await noteMet(journal, machine); // its progress is unknown here
     await journal.around("create", machine, async () => {});

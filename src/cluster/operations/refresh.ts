@@ -1,4 +1,3 @@
-import type { Machine } from "../../providers/provider.ts";
 import { clusterLabel } from "../../swarm/identity.ts";
 import type { Journal } from "../record/journal.ts";
 import { noteMet } from "../record/meet-machine.ts";
@@ -29,7 +28,7 @@ export async function refresh(
       await context.knownHosts.pin(machine.name, [machine.hostKey]);
   }
   for (const name of made) if (!machines.has(name)) await note(context.journal, tally, { operation: "remove", name });
-  await recallImages(context, [...machines.values()]);
+  await context.journal.recordAssumed();
   const answer = await askSwarm(context, machines, signal);
   if (answer.kind === "answered") {
     const { id, labels } = await answer.by.engine.swarm.inspect(signal);
@@ -39,17 +38,6 @@ export async function refresh(
     }
   }
   return conclude(context, tally, [...machines.values()], `belt refresh --cluster ${context.spec.name}`);
-}
-
-/** Later machines get the image of those that exist, if the journal has lost it. */
-async function recallImages(
-  { journal, spec }: Pick<ClusterContext, "journal" | "spec">,
-  machines: readonly Machine[],
-): Promise<void> {
-  const usual = new Set(spec.machines.flatMap(({ name, image }) => (image === undefined ? [name] : [])));
-  for (const { name, provider, image } of machines)
-    if (usual.has(name) && spec.defaultImages?.[provider] !== undefined && !journal.state.images.has(provider))
-      await journal.record({ kind: "image", provider, image });
 }
 
 /** Records a finding as a successful operation, without doing anything. */

@@ -93,7 +93,7 @@ export async function underLock(
   let isFileChanged = false;
   try {
     const save = async (): Promise<void> => {
-      if (command === "up") await remember(context);
+      await remember(context, command);
       if (!file) return;
       // The swarm may refuse its lock only now: then the file must not have changed either.
       if (file.change.before !== file.change.after) await lock.assertHeld();
@@ -173,9 +173,10 @@ async function begin({ journal, id, home, spec, source }: ClusterContext): Promi
   if (known !== JSON.stringify([described.spec, described.source])) await journal.record(described);
 }
 
-/** Records the values that the file was read with, so that later commands read it the same way in any shell. */
-async function remember({ journal, given }: Pick<ClusterContext, "given" | "journal">): Promise<void> {
-  if (!isDeepStrictEqual(journal.state.given, given))
+/** Records the defaults and, for `up`, the values that the file was read with, so that later commands read it the same way. */
+async function remember({ journal, given }: Pick<ClusterContext, "given" | "journal">, command: string): Promise<void> {
+  await journal.recordAssumed();
+  if (command === "up" && !isDeepStrictEqual(journal.state.given, given))
     await journal.record({
       ...{ kind: "given", sets: [...given.sets], env: given.env, hidden: [...given.hidden] },
     });

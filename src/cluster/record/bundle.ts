@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { BeltError } from "../../util/errors.ts";
 import { clusterIdPattern, namePattern } from "../../util/names.ts";
+import { isShallow } from "./journal-records.ts";
 
 /** The files of a cluster's `keys` folder that are exported. */
 export const keyFiles = ["ssh", "ssh.pub", "ca.pem", "ca-key.pem", "unlock-key"] as const;
@@ -61,6 +62,11 @@ const schema = z.object({
   takenHosts: z.string().optional(),
   /** What each provider's machines are made from unless the file names an image. */
   images: z.record(z.string(), z.string()).optional(),
+  /** The defaults of each provider's options, as the cluster first used them. */
+  defaults: z
+    .record(z.string(), z.record(z.string(), z.unknown()))
+    .refine((all) => isShallow(all, 32))
+    .optional(),
   /** The machines that existed. */
   made: listOf(z.string().regex(namePattern)),
   /** The state of the swarm, in backups only. */

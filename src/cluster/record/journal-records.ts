@@ -4,7 +4,7 @@ import { clusterIdPattern } from "../../util/names.ts";
 import { phases } from "./events.ts";
 
 /** The version of the journal's format that this program writes. */
-export const journalVersion = 5;
+export const journalVersion = 6;
 
 /**
  * The operations that the journal records. `share` and `unshare` create and remove the resources that a provider's machines
@@ -91,6 +91,12 @@ const recordSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("rebuilt"), at, machine: z.string(), mark: z.string(), outdated: z.array(z.string()) }),
   z.object({ kind: z.literal("data-path"), at, port: z.int().min(1).max(65_535) }),
   z.object({ kind: z.literal("image"), at, provider: z.string(), image: z.string(), id: z.string().optional() }),
+  z.object({
+    kind: z.literal("defaults"),
+    at,
+    provider: z.string(),
+    values: z.record(z.string(), z.unknown()).refine((values) => isShallow(values, 32)),
+  }),
 ]);
 
 /**
@@ -106,7 +112,8 @@ const recordSchema = z.discriminatedUnion("kind", [
  * overlay traffic, if it is not the usual one. `rebuilt` has the manager that the swarm was rebuilt from, the value of the
  * swarm's label since then, and the lost managers, which still have the swarm from before. `image` has the image that a
  * provider's machines are made from unless the file names another, as the provider's `image` option names it, and the provider's
- * own id of it once a machine has shown it.
+ * own id of it once a machine has shown it. `defaults` has the values that a provider's options had when the file first left them
+ * out; the last one counts.
  */
 export type JournalRecord = z.infer<typeof recordSchema>;
 
@@ -199,6 +206,8 @@ const migrations: readonly ((document: Document) => readonly Document[])[] = [
     });
     return [document, ...images];
   },
+  // 5 → 6: the journal did not record defaults. They are recalled once the machines are listed.
+  (document) => [document["kind"] === "cluster" ? { ...document, version: 6 } : document],
 ];
 
 function migrate(document: Document, from: number): readonly Document[] {
@@ -208,7 +217,7 @@ function migrate(document: Document, from: number): readonly Document[] {
 }
 
 /** Whether a value is nested at most this deep: deeper values could not be written again. */
-function isShallow(value: unknown, depth: number): boolean {
+export function isShallow(value: unknown, depth: number): boolean {
   if (typeof value !== "object" || value === null) return true;
   return depth > 0 && Object.values(value).every((one) => isShallow(one, depth - 1));
 }

@@ -44,6 +44,8 @@ export interface JournalState {
   readonly dataPathPort: number | undefined;
   /** What each provider's machines are made from unless the file names an image. */
   readonly images: ReadonlyMap<string, KeptImage>;
+  /** The defaults of each provider's options, as the cluster first used them. */
+  readonly defaults: ReadonlyMap<string, Readonly<Record<string, unknown>>>;
   /** The last applied spec, as stored: parse it before use. */
   readonly spec: unknown;
   readonly source:
@@ -101,6 +103,7 @@ export class JournalFold {
   readonly #failures = new Map<string, LastFailure>();
   readonly #lacking = new Map<string, Lacking>();
   readonly #images = new Map<string, KeptImage>();
+  readonly #defaults = new Map<string, Readonly<Record<string, unknown>>>();
   readonly #outdated = new Set<string>();
   #rebuilt: Omit<Rebuilt, "outdated"> | undefined;
   #header: Header = {
@@ -132,6 +135,9 @@ export class JournalFold {
         break;
       case "image":
         this.#images.set(record.provider, { image: record.image, id: record.id });
+        break;
+      case "defaults":
+        this.#defaults.set(record.provider, record.values);
         break;
       case "command":
         this.#header = { ...this.#header, fence: Math.max(this.#header.fence, record.fence) };
@@ -177,6 +183,7 @@ export class JournalFold {
       failures: this.#failures,
       lacking: this.#lacking,
       images: this.#images,
+      defaults: this.#defaults,
     };
   }
 

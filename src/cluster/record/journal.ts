@@ -49,6 +49,10 @@ export interface Journal {
   /** Sets the command that writes from now on, while it holds the lock. Its name is recorded before its first change. */
   writeAs(writer: Writer): void;
   record(entry: JournalEntry): Promise<void>;
+  /** Applies an entry to the state without writing it, as commands that only read must. It is dropped if another command writes first. */
+  assume(entry: JournalEntry): void;
+  /** Writes the entries that were assumed. */
+  recordAssumed(): Promise<void>;
   /** Closes open intents of earlier commands, all or those that `isDone` selects, because a later command has completed them. */
   closeOpen(isDone?: (intent: OpenIntent) => boolean): Promise<void>;
   /** Writes an intent; resolves once it is stored, with the function that writes its outcome. */
@@ -76,6 +80,8 @@ export async function openJournal(lines: JournalLines, clock: Clock): Promise<Jo
 /** The stored lines, and their records in memory. */
 class Log {
   records: JournalRecord[] = [];
+  /** What is part of the state, but not written. */
+  assumed: JournalRecord[] = [];
   #fold = new JournalFold();
   readonly #stored: JournalLines;
   /** Lines that arrive while the store is busy are written together: one wait for many machines. */
@@ -90,9 +96,10 @@ class Log {
 
   async read(): Promise<void> {
     const { records, migrated } = readRecords(this.#stored.name, await this.#stored.read());
+    if (records.length !== this.records.length) this.assumed = [];
     this.records = [...records];
     this.#fold = new JournalFold();
-    for (const record of records) this.#fold.add(record);
+    for (const record of [...records, ...this.assumed]) this.#fold.add(record);
     this.#converted = migrated ? records : undefined;
   }
 
@@ -102,6 +109,11 @@ class Log {
 
   get state(): JournalState {
     return this.#fold.state;
+  }
+
+  assume(record: JournalRecord): void {
+    this.assumed.push(record);
+    this.#fold.add(record);
   }
 
   async append(lines: readonly JournalRecord[]): Promise<void> {
@@ -162,6 +174,8 @@ function journalOn(log: Log, clock: Clock): Journal {
       named = false;
     },
     record,
+    assume: (entry) => log.assume(toRecord(entry, clock.now())),
+    recordAssumed: async () => void (await Promise.all(log.assumed.splice(0).map(record))),
     closeOpen: async (isDone = () => true) => {
       for (const { seq } of log.state.open.filter(isDone))
         await record({ kind: "outcome", seq, ok: false, detail: "superseded" });

@@ -13,6 +13,7 @@ const schema = z.object({
   provider: z.string(),
   providerOptions: z.record(z.string(), z.unknown()),
   defaultImages: z.record(z.string(), z.string()).optional(),
+  defaultKeys: z.record(z.string(), z.array(z.string())).optional(),
   providerPaths: z.record(z.string(), z.string()).optional(),
   ssh: z.object({
     user: userName.optional(),

@@ -36,6 +36,14 @@ export function knownKeys(schema: JsonSchema, path: readonly (string | number)[]
   return schemasAt(schema, path).flatMap((one) => (isObject(one.properties) ? Object.keys(one.properties) : []));
 }
 
+/** The keys of a provider's block that have a default. */
+export function keysWithDefault(options: z.ZodType): readonly string[] {
+  const { properties } = toJsonSchema(options);
+  return Object.entries(isObject(properties) ? properties : {}).flatMap(([key, schema]) =>
+    isObject(schema) && "default" in schema ? [key] : [],
+  );
+}
+
 /** The schemas for the value at a path, including alternatives; empty if the path is not in the schema. */
 export function schemasAt(schema: JsonSchema, path: readonly (string | number)[]): readonly JsonSchema[] {
   return path.reduce<readonly JsonSchema[]>(

@@ -1,8 +1,9 @@
 import { z } from "zod";
 import type { ProviderPlugin } from "../../providers/provider.ts";
+import { saysCredential } from "../../util/credentials.ts";
 import { nearest } from "../../util/nearest.ts";
 import { describeIssues } from "./issues.ts";
-import { clusterFileJsonSchema } from "./json-schema.ts";
+import { clusterFileJsonSchema, keysWithDefault } from "./json-schema.ts";
 import { parseTree } from "./parse-tree.ts";
 import { clusterFile } from "./schema.ts";
 import { entriesOf, lookUp, type MapTree, type Path, problemAt, type ScalarTree } from "./tree.ts";
@@ -20,6 +21,8 @@ export interface ProviderBlocks {
   readonly values: Readonly<Record<string, unknown>>;
   /** The images that the providers' own defaults name, where the file names none. */
   readonly defaultImages: Readonly<Record<string, string>>;
+  /** The keys that the file leaves to their defaults, of the providers in use that have any; none that may hold a credential. */
+  readonly defaultKeys: Readonly<Record<string, readonly string[]>>;
   /** The schema of each loaded provider's block, for suggesting known keys. */
   readonly options: Readonly<Record<string, z.ZodType>>;
   /** Who enforces the firewall for the machines of each provider in use. */
@@ -59,6 +62,7 @@ export async function readProviders(tree: MapTree, plugins: Plugins): Promise<Pr
   }
   const values: Record<string, unknown> = {};
   const defaultImages: Record<string, string> = {};
+  const defaultKeys: Record<string, readonly string[]> = {};
   const problems = uses.flatMap(({ path, node }) => unknownProvider(path, node, plugins));
   for (const name of new Set([...used, ...blockNames].filter((name) => Object.hasOwn(plugins, name)))) {
     const block = readBlock(own.has(name) ? withoutBlocks(tree, [name]) : tree, name, options);
@@ -67,11 +71,16 @@ export async function readProviders(tree: MapTree, plugins: Plugins): Promise<Pr
       values[name] = block.value;
       const image = lookUp(tree, [name, "image"]) === undefined ? imageIn(block.value) : undefined;
       if (image !== undefined) defaultImages[name] = image;
+      const open = keysWithDefault(options[name] ?? z.unknown()).filter(
+        (key) => lookUp(tree, [name, key]) === undefined && !saysCredential(key),
+      );
+      if (used.has(name) && open.length > 0) defaultKeys[name] = open;
     }
   }
   return {
     values,
     defaultImages,
+    defaultKeys,
     options,
     firewalls,
     zoneless,

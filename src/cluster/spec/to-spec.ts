@@ -11,13 +11,15 @@ import type { ClusterSpec, EngineSpec, MachineSpec, RolloutSpec } from "./types.
 /** Converts a valid cluster file for the rest of beltkit: ranges expanded, overrides applied. */
 export function toSpec(
   file: ClusterFile,
-  { values: providerOptions, defaultImages, mtu }: Pick<ProviderBlocks, "values" | "defaultImages" | "mtu">,
+  { values: providerOptions, defaultImages, defaultKeys, mtu }: ProviderBlocks,
 ): ClusterSpec {
   const { certExpiry, ...swarm } = file.swarm;
   return {
     name: file.name,
     provider: file.provider,
-    ...{ providerOptions, defaultImages },
+    providerOptions,
+    defaultImages,
+    defaultKeys,
     providerPaths: file.providers,
     ssh: { user: file.ssh.user, authorizedKeys: file.ssh.authorizedKeys, jump: file.ssh.jump, reach: file.ssh.reach },
     ...hostsOf(file),

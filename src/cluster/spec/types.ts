@@ -131,6 +131,8 @@ export interface ClusterSpec {
   readonly providerOptions: Readonly<Record<string, unknown>>;
   /** The image in the options of each provider whose block names none: this version's default, which later ones may change. */
   readonly defaultImages?: Readonly<Record<string, string>> | undefined;
+  /** The keys that each provider's block leaves to their defaults. An existing cluster keeps the values that it first used. */
+  readonly defaultKeys?: Readonly<Record<string, readonly string[]>> | undefined;
   readonly ssh: {
     readonly user: string | undefined;
     readonly authorizedKeys: readonly string[];

@@ -11,6 +11,7 @@ import type { UnlockKeys } from "../record/unlock-keys.ts";
 import type { Vault } from "../record/vault.ts";
 import type { ClusterSpec } from "../spec/types.ts";
 import type { Fleet } from "./fleet.ts";
+import { settleDefaults } from "./kept-defaults.ts";
 import type { Session, Sessions } from "./sessions.ts";
 
 /** The shared state of one open cluster. */
@@ -74,12 +75,13 @@ export function providerNames(spec: ClusterSpec): readonly string[] {
   return [...new Set([spec.provider, ...spec.machines.map((machine) => machine.provider)])];
 }
 
-/** All existing machines of the cluster by name, according to their providers. */
+/** All existing machines of the cluster by name, according to their providers. From then on, the cluster's defaults are known. */
 export async function machinesByName(
-  context: Pick<ClusterContext, "fleet" | "spec" | "id">,
+  context: Pick<ClusterContext, "fleet" | "journal" | "spec" | "id">,
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, Machine>> {
   const machines = await context.fleet.list(providerNames(context.spec), context.id, signal);
+  settleDefaults(context, machines);
   return new Map(machines.map((machine) => [machine.name, machine]));
 }
 

@@ -19,7 +19,7 @@ interface Look {
  * serves all machines that fail together.
  */
 export function stoppedInstead(
-  context: Pick<ClusterContext, "deps" | "fleet" | "id" | "source" | "spec">,
+  context: Pick<ClusterContext, "deps" | "fleet" | "id" | "journal" | "source" | "spec">,
   signal: AbortSignal,
 ): Explain {
   const limit = { ms: lookMs, what: "the provider did not list the machines" };

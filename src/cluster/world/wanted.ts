@@ -2,6 +2,7 @@ import type { HostEntry } from "../../providers/hosts.ts";
 import type { PlannedMachine, ProviderSpec } from "../../providers/provider.ts";
 import type { ClusterSpec, GroupRole, MachineSpec } from "../spec/types.ts";
 import type { ClusterContext } from "./context.ts";
+import { blockOf } from "./kept-defaults.ts";
 
 /** A machine to create, from the cluster file or from `belt create`. */
 export interface WantedMachine {
@@ -33,7 +34,7 @@ export function providerSpec(
     authorizedKeys: context.authorizedKeys,
     firewall: spec.firewall,
     pools: spec.swarm.addressPools.map(({ base }) => base),
-    options: spec.providerOptions[provider],
+    options: blockOf(context, provider),
   };
 }
 
@@ -50,17 +51,12 @@ export function nodeRole(role: GroupRole | undefined): Pick<PlannedMachine, "rol
   return role === "manager" || role === "worker" ? { role } : {};
 }
 
-/**
- * The provider's options for one machine: its block in the cluster file, with the machine's own image and zones, if any. If the
- * file names no image, the cluster keeps the one that its machines were made from.
- */
+/** The provider's options for one machine: the cluster's block, with the machine's own image and zones, if any. */
 export function optionsOf(
-  { spec, journal }: Pick<ClusterContext, "spec" | "journal">,
-  { provider, image: own, zones }: Pick<WantedMachine, "provider" | "image" | "zones">,
+  context: Pick<ClusterContext, "spec" | "journal">,
+  { provider, image, zones }: Pick<WantedMachine, "provider" | "image" | "zones">,
 ): Readonly<Record<string, unknown>> {
-  const block = spec.providerOptions[provider];
-  const isOpen = spec.defaultImages?.[provider] !== undefined;
-  const image = own ?? (isOpen ? journal.state.images.get(provider)?.image : undefined);
+  const block = blockOf(context, provider);
   const options = typeof block === "object" && block !== null ? { ...block } : {};
   return { ...options, ...(image === undefined ? {} : { image }), ...(zones === undefined ? {} : { zones }) };
 }

@@ -1,8 +1,10 @@
 import { z } from "zod";
-import { BeltError } from "../../util/errors.ts";
+import { BeltError, isBeltError } from "../../util/errors.ts";
+import { oldestRelease } from "../cloud/oldest-release.ts";
+import type { Machine } from "../provider.ts";
 import type { Client } from "./client.ts";
 import { codeOf } from "./codes.ts";
-import { type Architecture, loginOf, newest, searchFor } from "./image-words.ts";
+import { type Architecture, loginOf, ltsImage, ltsRelease, newest, ofNewestLts, searchFor } from "./image-words.ts";
 
 const zonesSchema = z.object({
   AvailabilityZones: z
@@ -70,6 +72,7 @@ export class Catalog {
   readonly #architectures = new Map<string, Architecture | undefined>();
   readonly #cores = new Map<string, number>();
   readonly #images = new Map<string, Promise<Image | undefined>>();
+  #release: string | undefined;
   #zones: Promise<readonly string[]> | undefined;
 
   constructor(client: Client) {
@@ -139,12 +142,29 @@ export class Catalog {
   }
 
   /** The image that a name in the cluster file means for an architecture; `undefined` if there is none. */
-  async findImage(word: string, architecture: Architecture, signal: AbortSignal): Promise<Image | undefined> {
+  async findImage(name: string, architecture: Architecture, signal: AbortSignal): Promise<Image | undefined> {
+    const word = name === ltsImage ? (this.#release ?? name) : name;
     const key = word.startsWith("ami-") ? word : `${word} ${architecture}`;
     const known = this.#images.get(key) ?? this.#askImage(word, architecture, signal);
     this.#images.set(key, known);
     known.catch(() => this.#images.delete(key));
     return await known;
+  }
+
+  /** The cluster's machines, those of {@link ltsImage} with their release. That name means the oldest one's from then on. */
+  async withReleases(machines: readonly Machine[], signal: AbortSignal): Promise<readonly Machine[]> {
+    const named = machines.map(async (machine) => {
+      if (machine.image !== ltsImage || machine.imageId === undefined) return machine;
+      const image = await this.findImage(machine.imageId, "x86_64", signal).catch((error: unknown) => {
+        signal.throwIfAborted();
+        if (isBeltError(error)) return undefined; // the machine exists all the same
+        throw error;
+      });
+      return { ...machine, release: image && ltsRelease(image.name) };
+    });
+    const all = await Promise.all(named);
+    this.#release ??= oldestRelease(all);
+    return all;
   }
 
   /** The image for machines of an instance type. @throws BeltError `provider.refused` if the type or the image does not exist. */
@@ -215,7 +235,8 @@ export class Catalog {
         if (/^InvalidAMIID/.test(codeOf(error) ?? "")) return { Images: [] };
         throw error;
       });
-    return newest(reply.Images.map(imageOf));
+    const images = reply.Images.map(imageOf);
+    return newest(word === ltsImage ? ofNewestLts(images) : images);
   }
 }
 

@@ -42,7 +42,8 @@ function openInstances(cloud: Cloud): Provider {
       const { image, size: usual } = optionsOf(options);
       return (await cloud.catalog.imageFor(image, instanceType(size ?? usual), signal)).id;
     },
-    list: (clusterId, signal) => cloud.inventory.list(clusterId, signal),
+    list: async (clusterId, signal) =>
+      await cloud.catalog.withReleases(await cloud.inventory.list(clusterId, signal), signal),
     clusters: async (name, signal) => {
       const filters = [
         { Name: `tag:${clusterNameKey}`, Values: [name] },

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { commonOptions, privateRange, reachesMetadata } from "../cloud/options.ts";
 import { addressesOption } from "../cloud/reserved.ts";
+import { parseOptions } from "../parse-options.ts";
 import { defaultImage, isImageWord } from "./image-words.ts";
 import { type Tag, tagPrefix } from "./tags.ts";
 
@@ -104,7 +105,7 @@ export type AwsOptions = z.infer<typeof awsOptions>;
 
 /** The parsed options of one request, or the defaults for a cluster without a block of its own. */
 export function optionsOf(options: unknown): AwsOptions {
-  return awsOptions.parse(options ?? {});
+  return parseOptions("aws", awsOptions, options);
 }
 
 /** The user's own tags. */

@@ -1,7 +1,10 @@
 import { z } from "zod";
 import { isBeltError } from "../../util/errors.ts";
+import { oldestRelease } from "../cloud/oldest-release.ts";
+import type { Machine } from "../provider.ts";
 import type { Client } from "./client.ts";
 import { isGone } from "./gone.ts";
+import { releaseOfOffer } from "./image-names.ts";
 
 const skuSchema = z.object({
   resourceType: z.string().nullish(),
@@ -55,6 +58,7 @@ export class Catalog {
   readonly #sizes = new Map<string, Promise<readonly Size[]>>();
   readonly #offers = new Map<string, Promise<readonly string[]>>();
   readonly #builds = new Map<string, Promise<string | undefined>>();
+  #release: string | undefined;
 
   constructor(client: Client) {
     this.#client = client;
@@ -68,6 +72,18 @@ export class Catalog {
   /** The names of Canonical's offers; each is one release of Ubuntu. */
   async offers(location: string, signal: AbortSignal): Promise<readonly string[]> {
     return await once(this.#offers, location, () => this.#askOffers(location, signal));
+  }
+
+  /** Notes the release that `ubuntu-lts` has meant for the cluster's machines. */
+  noteRelease(machines: readonly Machine[]): void {
+    this.#release ??= oldestRelease(machines);
+  }
+
+  /** The release that `ubuntu-lts` means: the cluster's own, or else the newest long-term one. Empty if there is none. */
+  async ltsRelease(location: string, signal: AbortSignal): Promise<string> {
+    if (this.#release !== undefined) return this.#release;
+    const releases = (await this.offers(location, signal)).flatMap((offer) => releaseOfOffer(offer) ?? []);
+    return releases.sort().at(-1) ?? "";
   }
 
   /** The newest version of one of Canonical's images; undefined if the role may not read it. */

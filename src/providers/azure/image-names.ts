@@ -1,6 +1,9 @@
 /** The release that beltkit is tested with. It is named, so that machines created later get the same one. */
 export const defaultImage = "ubuntu-24.04";
 
+/** The name for the release that a cluster's machines of this name have; without any, for the newest long-term release. */
+export const ltsImage = "ubuntu-lts";
+
 /** An image as a machine's PUT takes it. */
 export type ImageReference =
   | { readonly id: string }
@@ -8,13 +11,19 @@ export type ImageReference =
 
 /** Whether a text names an image. */
 export function readsAsImage(text: string): boolean {
-  return ubuntuOffer(text) !== undefined || parseImage(text) !== undefined;
+  return text === ltsImage || ubuntuOffer(text) !== undefined || parseImage(text) !== undefined;
 }
 
 /** Canonical's offer for a long-term release, named like `ubuntu-24.04`; `undefined` for any other text. */
 export function ubuntuOffer(text: string): string | undefined {
   const year = /^ubuntu-(\d[02468])\.04$/.exec(text)?.[1];
   return year === undefined ? undefined : `ubuntu-${year}_04-lts`;
+}
+
+/** The inverse of {@link ubuntuOffer}. */
+export function releaseOfOffer(offer: string): string | undefined {
+  const year = /^ubuntu-(\d[02468])_04-lts$/.exec(offer)?.[1];
+  return year === undefined ? undefined : `ubuntu-${year}.04`;
 }
 
 /**

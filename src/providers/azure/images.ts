@@ -1,6 +1,6 @@
 import { BeltError } from "../../util/errors.ts";
 import type { Catalog, Size } from "./catalog.ts";
-import { type ImageReference, parseImage, ubuntuOffer } from "./image-names.ts";
+import { type ImageReference, ltsImage, parseImage, ubuntuOffer } from "./image-names.ts";
 
 /** The image for machines of a size, in its newest version by name if that is known. @throws BeltError `provider.refused` if there is none. */
 export async function imageFor(
@@ -11,7 +11,7 @@ export async function imageFor(
 ): Promise<ImageReference> {
   const named = parseImage(image);
   if (named) return named;
-  const offer = ubuntuOffer(image);
+  const offer = ubuntuOffer(image === ltsImage ? await catalog.ltsRelease(location, signal) : image);
   if (offer === undefined || !(await catalog.offers(location, signal)).includes(offer)) throw noImage(image, location);
   const sku = skuFor(size);
   const version = (await catalog.newestBuild({ location, offer, sku }, signal)) ?? "latest";

@@ -43,7 +43,11 @@ function openMachines(cloud: Cloud): Provider {
       const size = sizeNamed(await cloud.catalog.sizes(location, signal), requestedSize(machine));
       return size && buildOf(await imageFor(cloud.catalog, { image, location }, size, signal));
     },
-    list: (clusterId, signal) => cloud.inventory.list(clusterId, signal),
+    list: async (clusterId, signal) => {
+      const machines = await cloud.inventory.list(clusterId, signal);
+      cloud.catalog.noteRelease(machines);
+      return machines;
+    },
     clusters: (name, signal) => cloud.places.clustersNamed(name, signal),
     create: (requests, signal) => createMachines(cloud, requests, signal),
     remove: (machines, signal) => removeWith(removalOn(cloud), machines, signal),

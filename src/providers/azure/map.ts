@@ -1,4 +1,5 @@
 import type { Machine, MachineState } from "../provider.ts";
+import { ltsImage, releaseOfOffer } from "./image-names.ts";
 import { readMarks } from "./tags.ts";
 import type { Power, Vm } from "./vms.ts";
 
@@ -29,6 +30,7 @@ export function machineOf(vm: Vm, clusterId: string, beside: Beside): Machine | 
     // A replacement size counts as the requested one until someone resizes the machine.
     size: vmSize === marks.insteadOf ? marks.size : vmSize,
     ...{ region: vm.location, zone: vm.zones?.[0], image: marks.image, imageId: marks.build },
+    ...(marks.image === ltsImage && { release: releaseOfOffer(vm.storageProfile?.imageReference?.offer ?? "") }),
     ...{ hostKey: undefined }, // the API does not know it
     ...{ createdAt: vm.timeCreated.toISOString(), specHash: marks.specHash },
   };

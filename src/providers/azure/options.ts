@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { commonOptions, privateRange, reachesMetadata } from "../cloud/options.ts";
 import { addressesOption } from "../cloud/reserved.ts";
+import { parseOptions } from "../parse-options.ts";
 import { defaultImage, readsAsImage } from "./image-names.ts";
 import { tagPrefix } from "./tags.ts";
 
@@ -114,7 +115,7 @@ export type AzureOptions = z.infer<typeof azureOptions>;
 
 /** The parsed options of one request, or the defaults for a cluster without a block of its own. */
 export function optionsOf(options: unknown): AzureOptions {
-  return azureOptions.parse(options ?? {});
+  return parseOptions("azure", azureOptions, options);
 }
 
 /** The address range of the cluster's own network. */

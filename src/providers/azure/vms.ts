@@ -18,6 +18,7 @@ const vmSchema = z.object({
   hardwareProfile: z.object({ vmSize: z.string() }),
   storageProfile: z
     .object({
+      imageReference: z.object({ offer: z.string().nullish() }).nullish(),
       osDisk: z.object({ managedDisk: z.object({ id: z.string().optional() }).nullish() }).nullish(),
     })
     .nullish(),

@@ -2,6 +2,7 @@ import { z } from "zod";
 import { firewallsOption } from "../cloud/given-firewalls.ts";
 import { commonOptions, privateRange, reachesMetadata } from "../cloud/options.ts";
 import { addressesOption } from "../cloud/reserved.ts";
+import { parseOptions } from "../parse-options.ts";
 import { defaultImage } from "./images.ts";
 import { tagPrefix } from "./tags.ts";
 
@@ -54,5 +55,5 @@ export type DigitaloceanOptions = z.infer<typeof digitaloceanOptions>;
 
 /** The parsed options of one request, or the defaults for a cluster without a block of its own. */
 export function optionsOf(options: unknown): DigitaloceanOptions {
-  return digitaloceanOptions.parse(options ?? {});
+  return parseOptions("digitalocean", digitaloceanOptions, options);
 }

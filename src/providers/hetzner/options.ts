@@ -2,6 +2,7 @@ import { z } from "zod";
 import { firewallsOption } from "../cloud/given-firewalls.ts";
 import { commonOptions, privateRange, reachesMetadata } from "../cloud/options.ts";
 import { addressesOption } from "../cloud/reserved.ts";
+import { parseOptions } from "../parse-options.ts";
 import { labelPrefix } from "./labels.ts";
 
 const size = z.string().regex(/^[a-z0-9][a-z0-9-]{0,62}$/i, { error: "must be a server type such as cx23 or cax11" });
@@ -82,5 +83,5 @@ export type HetznerOptions = z.infer<typeof hetznerOptions>;
 
 /** The parsed options of one request, or the defaults for a cluster without a block of its own. */
 export function optionsOf(options: unknown): HetznerOptions {
-  return hetznerOptions.parse(options ?? {});
+  return parseOptions("hetzner", hetznerOptions, options);
 }

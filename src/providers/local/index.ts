@@ -1,3 +1,4 @@
+import { parseOptions } from "../parse-options.ts";
 import type { Machine, Provider, ProviderContext, ProviderPlugin, ProviderSpec } from "../provider.ts";
 import { ensureCluster } from "./allocate.ts";
 import { hostCgroups } from "./cgroup.ts";
@@ -25,7 +26,7 @@ export const local: ProviderPlugin = {
   firewall: "none",
   options: localOptions,
   describe: (options) => {
-    const { image, region } = localOptions.parse(options ?? {});
+    const { image, region } = parseOptions("local", localOptions, options);
     return { image, region, defaultSize: unlimited };
   },
   fileFaults,

@@ -17,6 +17,7 @@ describe("a cluster file that is valid", () => {
       provider: "local",
       providerOptions: { local: { image: "debian-13", region: "local" } },
       defaultImages: { local: "debian-13" },
+      defaultKeys: { local: ["image", "region"] },
       ssh: { user: undefined, authorizedKeys: [] },
       engine: { version: undefined, install: "auto", api: "members", daemon: {}, mirrors: [] },
       swarm: { advertise: "private", addressPools: [] },
@@ -55,6 +56,7 @@ protect: true
       provider: "local",
       providerOptions: { local: { image: "debian-12", region: "attic" } },
       defaultImages: {},
+      defaultKeys: {},
       ssh: { user: "ops", authorizedKeys: ["~/.ssh/id_ed25519.pub"] },
       engine: {
         version: "29.10",

@@ -36,7 +36,7 @@ describe("images", () => {
     ["ubuntu-24.04", true],
     ["debian-13", true],
     ["ami-0123456789abcdef0", true],
-    ["ubuntu", false], // which release that is would change with time
+    ["ubuntu", true],
     ["ubuntu-24", false],
     ["windows", false],
   ])("%s may be asked for: %s", (word, is) => {

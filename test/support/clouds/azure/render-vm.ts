@@ -1,4 +1,7 @@
+import { z } from "zod";
 import { idOf, type Subscription, type Vm, vmIdOf } from "./state.ts";
+
+const ordered = z.object({ storageProfile: z.object({ imageReference: z.unknown() }) });
 
 /** A machine as the API shows it: neither its addresses nor whether it is on. */
 export function renderVm(subscription: Subscription, vm: Vm) {
@@ -12,6 +15,7 @@ export function renderVm(subscription: Subscription, vm: Vm) {
       ...{ vmId, provisioningState: state, hardwareProfile: { vmSize: size } },
       timeCreated: new Date(subscription.epochMs + madeMs).toISOString(),
       storageProfile: {
+        imageReference: ordered.parse(vm.properties).storageProfile.imageReference,
         osDisk: { createOption: "FromImage", managedDisk: hasDisk ? { id: disk } : {} },
         dataDisks: [],
       },
