@@ -31,7 +31,7 @@ const onMachines = { globalSetup: [tools, built, images], timeoutMs: 15 * minute
 
 const settings: Readonly<Record<ProjectName, Settings>> = {
   "gate:quick": { phase: "computing", globalSetup: [], timeoutMs: minute, sharesModules: true },
-  "gate:simulated": { phase: "computing", globalSetup: [tools, built], timeoutMs: 2 * minute, sharesModules: true },
+  "gate:commands": { phase: "computing", globalSetup: [tools, built], timeoutMs: 2 * minute, sharesModules: true },
   "gate:clouds": { phase: "computing", globalSetup: [], timeoutMs: minute, sharesModules: true },
   "gate:package": { phase: "computing", globalSetup: [built], timeoutMs: 10 * minute },
   "gate:root": { phase: "computing", globalSetup: [tools], timeoutMs: minute },

@@ -54,8 +54,18 @@ export const projects = [
     need: "machines",
     include: ["test/{long,integration,e2e}/*.test.ts", "test/hostile/{neighbours,other-users}.test.ts"],
   },
-  // Whole commands on a simulated cluster, and what else takes seconds.
-  { name: "gate:simulated", include: ["test/promises/**/*.test.ts"] },
+  // Whole commands, on a simulated cluster or as processes, and what else takes seconds.
+  {
+    name: "gate:commands",
+    include: [
+      "test/{promises,hostile,cluster/operations}/**/*.test.ts",
+      "test/cluster/*.test.ts",
+      "test/{belt,bin,install,kept-code,recovery-page,summary}.test.ts",
+      "test/cli/{interrupted,own-proxy,waits}.test.ts",
+      "test/cluster/{nodes/engine-restarts,record/vault,spec/edit-styles,world/given}.test.ts",
+      "test/util/file-lock.test.ts",
+    ],
+  },
   { name: "gate:quick", include: ["test/**/*.test.ts"] },
 ] as const satisfies readonly Project[];
 
