@@ -31,6 +31,7 @@ export function render(file: string, text: string, addressOf: (target: string) =
     return `${path.posix.relative(from, addressOf(named))}${anchor === undefined ? "" : `#${anchor}`}`;
   };
   const tokens = markdown.parse(text, {});
+  labelCells(tokens);
   for (const [index, token] of tokens.entries()) {
     for (const inner of token.children ?? [])
       for (const name of ["href", "src"]) {
@@ -46,13 +47,28 @@ export function render(file: string, text: string, addressOf: (target: string) =
     token.attrSet("id", anchor);
     if (token.tag === "h2") sections.push({ title, anchor });
   }
-  markdown.renderer.rules["table_open"] = () => '<div class="table"><table>';
+  markdown.renderer.rules["table_open"] = (all, index, options, _, self) =>
+    `<div class="table">${self.renderToken(all, index, options)}`;
   markdown.renderer.rules["table_close"] = () => "</table></div>";
   const html = markdown.renderer.render(tokens, markdown.options, {});
   return { title: textOf(tokens[1]), html, sections, targets };
 }
 
-/** The text of a heading, without its markup. */
+/** Marks tables of four or more columns, and gives their cells the column's title: narrow screens show each row as a list. */
+function labelCells(tokens: readonly Token[]): void {
+  let [table, titles, column]: [Token | undefined, string[], number] = [undefined, [], 0];
+  for (const [index, token] of tokens.entries()) {
+    if (token.type === "table_open") [table, titles] = [token, []];
+    else if (token.type === "th_open") titles.push(textOf(tokens[index + 1]));
+    else if (token.type === "tr_open") column = 0;
+    else if (token.type === "td_open" && titles.length >= 4) {
+      table?.attrSet("class", "wide");
+      token.attrSet("data-title", titles[column++] ?? "");
+    }
+  }
+}
+
+/** The text of a heading or cell, without its markup. */
 function textOf(inline: Token | undefined): string {
   return (inline?.children ?? []).map(({ content }) => content).join("");
 }

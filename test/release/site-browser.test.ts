@@ -28,6 +28,7 @@ it.each([
   "docs/reference/commands",
   "docs/reference/cluster-file",
   "docs/troubleshooting",
+  "docs/reference/environment",
 ])("%s fits a phone and a wide window, light and dark, without a message on the console", async (name) => {
   const url = pathToFileURL(path.join(folder.path, `${name}.html`)).href;
   for (const look of [{ width: 400, scheme: "light" } as const, { width: 1920, scheme: "dark" } as const]) {
