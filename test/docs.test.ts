@@ -40,6 +40,16 @@ it("test/long/docs.test.ts runs every other guide that has shell blocks", () => 
   expect(run.toSorted()).toEqual(withBlocks.toSorted());
 });
 
+it("docs/upgrading.md names every deprecated member of the library", () => {
+  const source = globSync("src/compat/*.ts", { cwd: root }).map(textOf).join("\n");
+  const names = [...source.matchAll(/@deprecated[\s\S]*?\*\/\s+(?:readonly )?(\w*)/g)].flatMap(
+    ([, name]) => name || [],
+  );
+  const listed = (textOf("docs/upgrading.md").match(/^\| `[^|]+/gm) ?? []).join().match(/(?<=`)\w+/g) ?? [];
+  expect(names.length).toBeGreaterThan(30);
+  expect(names.filter((name) => !listed.includes(name))).toEqual([]);
+});
+
 it("the README links to every guide and reference", () => {
   const forDevelopers = ["docs/design.md", "docs/invariants.md"];
   const all = [...guides, ...globSync("docs/reference/*.md", { cwd: root })];
