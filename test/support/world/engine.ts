@@ -132,7 +132,7 @@ function tasksFor(nodes: readonly SwarmNode[], filters: string, { nowMs, tasks, 
     .map(({ on, service, volumes = [], ...task }) => ({
       ServiceID: `id-${service}`,
       NodeID: ids.get(on) ?? "",
-      Status: { State: "running" },
+      Status: { State: on === "" ? "pending" : "running" },
       DesiredState: "untilMs" in task ? "shutdown" : "running",
       Spec: { ContainerSpec: { Mounts: volumes.map((Source) => ({ Type: "volume", Source })) } },
     }))

@@ -1,0 +1,65 @@
+import path from "node:path";
+import { beforeAll, describe, expect, test } from "vitest";
+import { exceptions, handedOut } from "./exceptions.ts";
+import { folderOf, releases, root } from "./releases.ts";
+import { typeBreaks } from "./surface/compare-types.ts";
+import { lostFacts, newRefusals } from "./surface/facts.ts";
+import { commandLineOf, libraryOf, readSurface, type Surface } from "./surface/surface.ts";
+import type { TypeSurface } from "./surface/types.ts";
+
+let library: TypeSurface;
+beforeAll(() => {
+  library = libraryOf(root);
+});
+
+const unexcused = (breaks: readonly string[]) =>
+  breaks.filter((line) => !exceptions.some(({ change }) => change.test(line)));
+
+const breaks = new Map<string, readonly string[]>();
+
+describe.each(releases)("nothing has vanished from %s:", (release) => {
+  let recorded: Surface;
+  let log: string;
+
+  beforeAll(async () => {
+    recorded = await readSurface(path.join(folderOf(release), "surface"));
+    const today = await commandLineOf(root, library, recorded.session);
+    log = today.log;
+    const found = {
+      types: typeBreaks(recorded.library, library, handedOut),
+      commands: [...lostFacts(recorded.commands, today.commands), ...newRefusals(recorded, today.refused)],
+      clusterFile: lostFacts(recorded.clusterFile, today.clusterFile),
+      session: recorded.session.flatMap(({ words, facts }, index) =>
+        lostFacts(facts, today.session[index]?.facts ?? []).map((fact) => `belt ${words.join(" ")}: ${fact}`),
+      ),
+    };
+    for (const [part, lines] of Object.entries(found)) breaks.set(`${release} ${part}`, lines);
+  });
+
+  const lost = (part: string) => unexcused(breaks.get(`${release} ${part}`) ?? ["it was not compared"]);
+
+  test("exports and their types", () => {
+    expect(recorded.library.exports).toHaveProperty(["value beltkit openCluster"]);
+    expect(lost("types")).toEqual([]);
+  });
+
+  test("commands, arguments, options, exit codes and error codes", () => {
+    expect(recorded.commands).toEqual(expect.arrayContaining(["belt up --dry-run", "error guard.quorum exits 4"]));
+    expect(lost("commands")).toEqual([]);
+  });
+
+  test("keys of the cluster file", () => {
+    expect(recorded.clusterFile).toContain(".groups.*.role: string = manager");
+    expect(lost("clusterFile")).toEqual([]);
+  });
+
+  test("what commands print and exit with", () => {
+    expect(recorded.session.flatMap(({ facts }) => facts)).toContain(".machines[].name: string");
+    expect(lost("session"), log).toEqual([]);
+  });
+});
+
+test("every exception excuses something", () => {
+  const all = [...breaks.values()].flat();
+  expect(exceptions.filter(({ change }) => !all.some((line) => change.test(line)))).toEqual([]);
+});
