@@ -1,0 +1,7 @@
+import { main } from "../../../src/cli/main.ts";
+import { realLibrary, realParts } from "../../../src/cli/real-library.ts";
+import { providers } from "../../../src/providers/registry.ts";
+import type { Program } from "./program.ts";
+
+/** The program of this checkout. */
+export const today: Program = { main, realLibrary, realParts, providers };
