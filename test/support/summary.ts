@@ -1,4 +1,4 @@
-import type { Reporter, TestModule, Vitest } from "vitest/node";
+import type { Reporter, TestCase, TestModule, Vitest } from "vitest/node";
 import { type LeftOut, sayLeftOut } from "./needs.ts";
 
 /** How the note of a skipped test begins that only another kernel could run, as in `skip("the kernel has no ip_vs")`. */
@@ -17,6 +17,12 @@ export class Summary implements Reporter {
   onInit({ projects }: Vitest): void {
     const chosen = new Set(projects.map(({ name }) => name));
     this.#leftOut = this.#leftOut.filter(({ project }) => chosen.has(project));
+  }
+
+  /** The default reporter keeps the reason of a failure until the end, which may be an hour away. */
+  onTestCaseResult(test: TestCase): void {
+    for (const { message, diff } of test.result().errors ?? [])
+      process.stdout.write(`failed: ${test.module.relativeModuleId} > ${test.fullName}\n${message}\n${diff ?? ""}\n`);
   }
 
   onTestRunEnd(modules: readonly TestModule[]): void {
