@@ -4,13 +4,28 @@ import { exceptions, handedOut } from "./exceptions.ts";
 import { folderOf, releases, root } from "./releases.ts";
 import { typeBreaks } from "./surface/compare-types.ts";
 import { lostFacts, newRefusals } from "./surface/facts.ts";
+import { session } from "./surface/session.ts";
 import { commandLineOf, libraryOf, readSurface, type Surface } from "./surface/surface.ts";
 import type { TypeSurface } from "./surface/types.ts";
 
 let library: TypeSurface;
-beforeAll(() => {
+let today: Awaited<ReturnType<typeof commandLineOf>>;
+beforeAll(async () => {
   library = libraryOf(root);
+  today = await commandLineOf(root, library, session);
 });
+
+/** What the steps of a release no longer show. They are among today's steps, in the same order. */
+function lostInSession(recorded: Surface["session"]): readonly string[] {
+  let from = 0;
+  return recorded.flatMap(({ words, facts }) => {
+    const line = words.join(" ");
+    const index = today.session.findIndex((step, at) => at >= from && step.words.join(" ") === line);
+    if (index < 0) return [`belt ${line}: the step is no longer in the session`];
+    from = index + 1;
+    return lostFacts(facts, today.session[index]?.facts ?? []).map((fact) => `belt ${line}: ${fact}`);
+  });
+}
 
 const unexcused = (breaks: readonly string[]) =>
   breaks.filter((line) => !exceptions.some(({ change }) => change.test(line)));
@@ -19,19 +34,14 @@ const breaks = new Map<string, readonly string[]>();
 
 describe.each(releases)("nothing has vanished from %s:", (release) => {
   let recorded: Surface;
-  let log: string;
 
   beforeAll(async () => {
     recorded = await readSurface(path.join(folderOf(release), "surface"));
-    const today = await commandLineOf(root, library, recorded.session);
-    log = today.log;
     const found = {
       types: typeBreaks(recorded.library, library, handedOut),
       commands: [...lostFacts(recorded.commands, today.commands), ...newRefusals(recorded, today.refused)],
       clusterFile: lostFacts(recorded.clusterFile, today.clusterFile),
-      session: recorded.session.flatMap(({ words, facts }, index) =>
-        lostFacts(facts, today.session[index]?.facts ?? []).map((fact) => `belt ${words.join(" ")}: ${fact}`),
-      ),
+      session: lostInSession(recorded.session),
     };
     for (const [part, lines] of Object.entries(found)) breaks.set(`${release} ${part}`, lines);
   });
@@ -55,7 +65,7 @@ describe.each(releases)("nothing has vanished from %s:", (release) => {
 
   test("what commands print and exit with", () => {
     expect(recorded.session.flatMap(({ facts }) => facts)).toContain(".machines[].name: string");
-    expect(lost("session"), log).toEqual([]);
+    expect(lost("session"), today.log).toEqual([]);
   });
 });
 

@@ -25,7 +25,7 @@ const change = (line: string): Step => json(`${line} --yes`);
 const plain = (line: string): Step => ({ words: line.split(" ") });
 const text = (line: string): Step => ({ ...plain(line), isText: true });
 
-/** What the recorder types on a simulated cluster. A release keeps the steps that it understands, and only those are run later. */
+/** What is typed on a simulated cluster. Each release records the steps that it understands, so steps may only be added. */
 export const session: readonly Step[] = [
   ...["--version", "-V", "-v", "--help", "-h", "help up", "__complete -- u"].map(plain),
   ...["init box1 box2 box3", "init box[1:5] --name shop", "init mg1=ops@203.0.113.11:2222 box2 --jump gate"].map(text),
