@@ -1,6 +1,7 @@
 import { execFile } from "node:child_process";
 import { hash } from "node:crypto";
-import { globSync, readFileSync, statSync } from "node:fs";
+import { existsSync, globSync, readFileSync, statSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import path from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, it } from "vitest";
@@ -16,6 +17,7 @@ const PATH = (process.env["PATH"] ?? "")
   .join(":");
 
 let folder: Awaited<ReturnType<typeof temporaryFolder>>;
+let url: string;
 const at = (...parts: string[]) => path.join(folder.path, ...parts);
 
 async function run(cwd: string, file: string, ...words: string[]): Promise<string> {
@@ -35,19 +37,42 @@ function filesOf(way: string) {
   );
 }
 
+/** What each way gives to `npm install --global`. */
+const ways = {
+  git: async () => `git+${url}`,
+  pack: async () => {
+    await run(at(), "git", "clone", "--quiet", url, "clone");
+    return at("clone", await run(at("clone"), "npm", "pack", "--silent"));
+  },
+  package: () => run(root, "npm", "run", "--silent", "package", "--", at("out")),
+};
+
+const names = Object.keys(ways) as (keyof typeof ways)[];
+
+/** Installs by one way, unless an earlier test has. The clone goes, so that nothing can depend on it. */
+async function installed(way: keyof typeof ways): Promise<void> {
+  if (existsSync(at(way, "bin/belt"))) return;
+  await run(at(), "npm", "install", "--global", "--prefix", at(way), await ways[way]());
+  await rm(at("clone"), { recursive: true, force: true });
+}
+
 beforeAll(async () => {
   folder = await temporaryFolder();
-  const url = await snapshot(root, at("repository.git"));
-  const install = (way: string, what: string) => run(at(), "npm", "install", "--global", "--prefix", at(way), what);
-  await install("git", `git+${url}`);
-  await run(at(), "git", "clone", "--quiet", url, "clone");
-  await install("pack", at("clone", await run(at("clone"), "npm", "pack", "--silent")));
-  await install("package", await run(at("clone"), "npm", "run", "--silent", "package", "--", at("out")));
-  await run(at(), "rm", "-rf", "clone", "repository.git");
+  url = await snapshot(root, at("repository.git"));
 });
 afterAll(() => folder[Symbol.asyncDispose]());
 
-it("is the same small package from git, from npm pack in a bare clone, and from npm run package", () => {
+it.each(names)("makes a swarm and takes it down, installed by way of %s", async (way) => {
+  await installed(way);
+  const groups = "groups:\n  managers: { role: manager, machines: mg1 }\n";
+  await using rig = await openRig(`from-${way}`, groups, ["env", `PATH=${PATH}`, at(way, "bin/belt")]);
+  const up = await rig.up();
+  expect(endingOf(up), up.stderr).toBe("done");
+  expect((await rig.belt("docker", "node", "ls", "--format", "{{.Hostname}} {{.Status}}")).stdout).toBe("mg1 Ready");
+});
+
+it("is the same small package from git, from npm pack in a bare clone, and from npm run package", async () => {
+  for (const way of names) await installed(way);
   const files = filesOf("package");
   expect(filesOf("git")).toEqual(files);
   expect(filesOf("pack")).toEqual(files);
@@ -55,12 +80,4 @@ it("is the same small package from git, from npm pack in a bare clone, and from 
   expect(Object.keys(files)).toContain("beltkit/dist/bin.js");
   expect(packages.filter((one) => one !== "beltkit" && one !== "beltkit/node_modules/zod")).toEqual([]);
   expect(Object.values(files).reduce((sum, { bytes }) => sum + bytes, 0)).toBeLessThan(30e6);
-});
-
-it.each(["git", "pack", "package"])("makes a swarm and takes it down, installed by way of %s", async (way) => {
-  const groups = "groups:\n  managers: { role: manager, machines: mg1 }\n";
-  await using rig = await openRig(`from-${way}`, groups, ["env", `PATH=${PATH}`, at(way, "bin/belt")]);
-  const up = await rig.up();
-  expect(endingOf(up), up.stderr).toBe("done");
-  expect((await rig.belt("docker", "node", "ls", "--format", "{{.Hostname}} {{.Status}}")).stdout).toBe("mg1 Ready");
 });
