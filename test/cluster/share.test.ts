@@ -79,7 +79,11 @@ async function scene() {
   const to = path.join(space.path, "to");
   await mkdir(to);
   return {
-    ...{ sealed: shop.sealed, from: shop.from, home: { path: path.join(to, ".belt") }, deps: testDependencies(to) },
+    sealed: shop.sealed,
+    from: shop.from,
+    home: { path: path.join(to, ".belt") },
+    // Only root may read the host's own folder of machines.
+    deps: testDependencies(to, { env: { ...process.env, BELT_LOCAL_ROOT: path.join(to, "machines") } }),
     [Symbol.asyncDispose]: () => space[Symbol.asyncDispose](),
   };
 }
