@@ -51,6 +51,8 @@ const together = {
     "cluster/plugins/plugin-source.ts",
     "cluster/record/folder-store.ts",
     "cluster/record/foreign-home.ts",
+    "providers/local/layout.ts",
+    "providers/parse-options.ts",
     "providers/registry.ts",
     "util/processes.ts",
     "util/read-page.ts",
