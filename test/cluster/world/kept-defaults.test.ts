@@ -10,7 +10,7 @@ import { worldProvider } from "../../support/world/provider.ts";
 import { readWorld } from "../../support/world/state.ts";
 
 /** A cluster at a provider whose defaults a test can change, and the options of the machines that it was asked for. */
-async function openRig() {
+async function openCluster() {
   const folder = await temporaryFolder();
   const usual = { disk: 20, spot: false, token: "first" };
   const requested: unknown[] = [];
@@ -52,7 +52,7 @@ async function openRig() {
 
 describe("a provider's defaults", () => {
   it("stay as the cluster first used them, except credentials; the file still wins", async () => {
-    await using rig = await openRig();
+    await using rig = await openCluster();
     await rig.describe("node1");
     await rig.belt("up", "--yes");
     Object.assign(rig.usual, { disk: 40, spot: true, token: "second" });

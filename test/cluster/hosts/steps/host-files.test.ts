@@ -18,12 +18,12 @@ const here = withExec(new ScriptedConnection([]), async (argv, { stdin }) => {
 
 const fileAt = (at: string) => ({ path: at, content: new Secret("ours\n"), mode: "640" });
 
-// Only root can give a file away.
-it.skipIf(process.getuid?.() !== 0).each([
+it.for([
   ["content", (file: string) => writeFile(file, "theirs\n")],
   ["mode", (file: string) => chmod(file, 0o666)],
   ["owner", (file: string) => chown(file, 65_534, 65_534)],
-])("a file of the cluster file whose %s was changed is written again", async (_, change) => {
+])("a file of the cluster file whose %s was changed is written again", async ([, change], { skip }) => {
+  skip(process.getuid?.() !== 0, "only root can give a file away");
   await using folder = await temporaryFolder();
   const file = fileAt(path.join(folder.path, "new/folder/motd"));
   await writeHostFiles(here, [file], signal);
