@@ -4,6 +4,7 @@ import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { expectEngine } from "../support/expect-engine.ts";
 import { openGivenHosts } from "../support/given-hosts.ts";
+import { makePerlImage } from "../support/requests.ts";
 import { type Ended, endingOf, managersAndWorkers, openRig, type Rig, starts } from "../support/rig.ts";
 import { until } from "../support/sshd.ts";
 import { temporaryFolder } from "../support/temporary.ts";
@@ -71,6 +72,11 @@ it("is tried beside the living cluster, also after a kill, and neither knows of 
 
   expect(await typed(rig, "belt --cluster drill docker service ls")).toMatch(/ web +replicated /);
   expect((await belt("drill", "swarm", "unlock-key")).stdout).toMatch(/^SWMKEY-1-/);
+  // The copy has another address, for which a second engine ran beside the manager's own.
+  const onManager = async (script: string) => await belt("drill", "ssh", "mg1", script);
+  const plain = await onManager(`${makePerlImage} && docker run --rm --pull never perl:1 perl -e 'print "started"'`);
+  expect(plain.stdout, plain.stderr).toMatch(/started$/);
+  expect((await onManager("ip -brief link")).stdout).not.toContain("beltkit");
   const drill = await swarmOf("drill");
   for (const swarm of [before, drill])
     expect(swarm).toMatchObject({

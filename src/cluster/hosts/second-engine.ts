@@ -4,17 +4,20 @@ import { openEngine } from "../../swarm/engine-client.ts";
 import type { Clock } from "../../util/clock.ts";
 import { mustRunScript } from "./steps/script.ts";
 
-/** Its service, and its folder below the first engine's and below /run. */
+/** Its service, its bridge, and its folder below the first engine's and below /run. */
 const name = "beltkit-second";
 const socket = `/run/${name}/docker.sock`;
 
+/** The bridge carries nothing, but with `--bridge none` dockerd deletes docker0, which belongs to the machine's own engine. */
 const startScript = `
 data=$1/${name} run=/run/${name}
 mkdir -p -m 700 "$data" "$run" && printf '{}' >"$data/daemon.json" || exit 1
+[ -e /sys/class/net/${name} ] || ip link add ${name} type bridge || exit 1
+ip address replace 169.254.191.1/30 dev ${name} || exit 1
 systemctl is-active --quiet ${name} || systemd-run --quiet --collect --unit=${name} dockerd \\
   --config-file "$data/daemon.json" --data-root "$data/data" --exec-root "$run/exec" --pidfile "$run/pid" \\
   --host unix://${socket} --containerd-namespace ${name} --containerd-plugins-namespace ${name}-plugins \\
-  --bridge none --iptables=false --ip6tables=false || exit 1
+  --bridge ${name} --ip-forward=false --iptables=false --ip6tables=false || exit 1
 left=600
 until [ -S ${socket} ]; do
   left=$((left - 1))
@@ -26,6 +29,7 @@ until [ -S ${socket} ]; do
 done`;
 
 const stopScript = `systemctl stop ${name} 2>/dev/null
+ip link del ${name} 2>/dev/null
 rm -rf "$1/${name}" /run/${name}`;
 
 /**
