@@ -58,7 +58,7 @@ it("the README links to every guide and reference", () => {
 });
 
 it("the README's figures are those of docs/performance.md", () => {
-  const figures = textOf("README.md").match(/\| [\d.]+ s \|/g) ?? [];
+  const figures = textOf("README.md").match(/\| [\d.]+ s /g) ?? [];
   expect(figures).toHaveLength(3);
   expect(figures.filter((figure) => !textOf("docs/performance.md").includes(figure))).toEqual([]);
 });

@@ -46,7 +46,7 @@ export type ErrorCode =
   | "spec.invalid"
   /**
    * The change would cost the managers their majority, or could split the swarm in two.
-   * Fix: Bring the missing managers back, or add managers first.
+   * Fix: Bring the missing managers back, or add managers first. If a manager still has the swarm, recover instead of restoring.
    */
   | "guard.quorum"
   /** After the change, the swarm could not lose another manager. Fix: Add managers first, or confirm the change. */

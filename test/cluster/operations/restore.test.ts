@@ -57,6 +57,14 @@ it("refuses to start a second swarm while a manager may have the first, and touc
     code: "guard.quorum",
     hint: expect.stringContaining("belt start mg3"),
   });
+  all.change(({ machines }) => {
+    const mg3 = mustHave(machines, "mg3");
+    return { machines: { ...machines, mg3: { ...mg3, machine: { ...mg3.machine, given: { taken: true } } } } };
+  });
+  await expect(restore()).rejects.toMatchObject({
+    code: "guard.quorum",
+    hint: expect.stringMatching(/^Switch it on\. If it is lost, replace it in the cluster file/),
+  });
   expect(all.news()).toEqual([]);
 });
 

@@ -137,11 +137,8 @@ async function findBegun(
   { at }: SwarmBackup,
   signal: AbortSignal,
 ): Promise<Begun | undefined> {
-  const off = managers.filter(({ state }) => state.kind !== "running").map(({ name }) => name);
-  if (off.length > 0)
-    throw new BeltError("guard.quorum", `${compressNames(off)} is off and may still have the swarm`, {
-      hint: `Start it: ${quoteCommand(["belt", "start", compressNames(off)])}. If it is lost, remove it at its provider first.`,
-    });
+  const off = managers.filter(({ state }) => state.kind !== "running");
+  if (off.length > 0) throw mayHaveSwarm(off);
   const looked = await Promise.all(
     managers.map(async (machine) => {
       const connection = await context.sessions.connect(machine, bootDeadlineMs, signal);
@@ -156,6 +153,15 @@ async function findBegun(
   throw new BeltError("guard.quorum", message, {
     hint: "See what is wrong with belt status. To try the backup beside this cluster: belt restore FILE --as NAME",
   });
+}
+
+function mayHaveSwarm(off: readonly Machine[]): BeltError {
+  const names = compressNames(off.map(({ name }) => name));
+  // An adopted host has no provider that could start or remove it.
+  const hint = off.some(({ given }) => given)
+    ? "Switch it on. If it is lost, replace it in the cluster file by a host with another name, and keep it off until its disk is wiped."
+    : `Start it: ${quoteCommand(["belt", "start", names])}. If it is lost, remove it at its provider first.`;
+  return new BeltError("guard.quorum", `${names} is off and may still have the swarm`, { hint });
 }
 
 /** The machine with the address of the backup's manager, else the one with its name, else the first. */
