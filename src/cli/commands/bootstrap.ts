@@ -7,7 +7,7 @@ import type { Verb } from "../verb.ts";
 export const bootstrap: Verb = {
   usage: "<range...>",
   details:
-    "Each step checks before it acts: a machine that already has everything is not changed. Changes that restart engines are shown and need confirmation.",
+    "Each step checks before it acts: a machine that already has everything is not changed. Changes that restart the engines of swarm nodes are shown and need confirmation.",
   options: [{ flags: "--trace <file>", summary: "Write a timing trace for chrome://tracing or ui.perfetto.dev" }],
   examples: [["belt bootstrap 'node[1:4]'", "Engine and certificates on four machines"]],
   json: "lines",
@@ -26,8 +26,9 @@ export const bootstrap: Verb = {
       }),
       agree: async (cluster, names, intro) => {
         intro.tell();
-        const { changes } = await cluster.plan({ patient: true, inspect: true }, context.signal);
-        const ours = changes.filter(({ machine }) => names.includes(machine));
+        const { changes } = await cluster.plan({ patient: true }, context.signal);
+        // For a machine outside the swarm, naming it is the consent: scripts rely on that.
+        const ours = changes.filter(({ machine, role }) => role !== undefined && names.includes(machine));
         return await agreedToRestarts(context, cluster, ours);
       },
       run: async (cluster, names) => await cluster.machines.bootstrap(names, { acceptPause: true }, context.signal),
