@@ -77,6 +77,9 @@ ${more}groups:
 async function recordCloud(rig: CloudRig, provider: string): Promise<CloudFixture> {
   const belt = rig.beltWith();
   const describe = (name: string, text: string): Promise<void> => writeFile(path.join(rig.project, name), text);
+  // The manager gets the first address, as in a restore: simulated hosts cannot move a swarm to another one.
+  await describe("cluster.yml", cloudFile(provider, "node1").replace(/^ {2}workers:.*\n/m, ""));
+  await belt("up", "--yes");
   await describe("cluster.yml", cloudFile(provider, "node1"));
   await belt("up", "--yes");
   if (await knows(belt, "access add")) await belt("access", "add", "anna", "anna.age", "--yes");
