@@ -47,7 +47,10 @@ export const projects = [
   {
     name: "long:large",
     need: "machines",
-    include: ["test/long/{backup,digitalocean,evacuate,identity,membership,recover,rolls,upgrade}.test.ts"],
+    include: [
+      "test/long/{backup,evacuate,identity,membership,recover,rolls,upgrade}.test.ts",
+      "test/long/{aws,azure,digitalocean,hetzner}.test.ts",
+    ],
   },
   {
     name: "long:machines",

@@ -55,7 +55,8 @@ export async function openLocalHosts(reach: State["reach"] = "public"): Promise<
   const name = `cloud-${randomBytes(4).toString("hex")}`;
   const [host, provider] = [openHost(context), await local.open(context)];
   const state: State = { host, provider, name, behind: new Map(), bridges: new Set(), reach, signal };
-  const second = randomInt(64, 192);
+  // Two files run at a time: one gets even ranges, the other odd ones.
+  const second = 2 * randomInt(32, 96) + (Number(process.env["VITEST_POOL_ID"] ?? 0) % 2);
   return {
     root,
     rangeOf: (index) => `10.${second}.${index * 16}.0/20`,
