@@ -48,6 +48,7 @@ const HOMES: Readonly<Record<string, string>> = {
   "@aws-sdk/client-ec2": "providers/aws/",
   "@noble/ciphers": "swarm/node-key.ts",
   "@aws-sdk/client-s3": "cluster/record/bucket-place.ts",
+  "@smithy/core": "cluster/record/bucket-place.ts",
 };
 
 /** Modules and globals by which the outside world comes in. */
