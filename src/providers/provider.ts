@@ -265,7 +265,16 @@ export interface ProviderPlugin {
   /** What a cluster file asks for that can never be created, as far as that is known without calling the provider. */
   fileFaults?(wish: FileWish): readonly FileFault[];
   /** The image that a request with these options gets, and the default size; for the plan and for `ls`. */
-  describe(options: unknown): { readonly image: string; readonly region: string; readonly defaultSize: string };
+  describe(options: unknown): {
+    readonly image: string;
+    readonly region: string;
+    readonly defaultSize: string;
+    /**
+     * The fallback sizes in the option of the same name, as machines report them. A machine that has one has not drifted. beltkit
+     * takes those that the price limit does not cover out of a request's option.
+     */
+    readonly otherSizes?: readonly string[];
+  };
   open(context: ProviderContext): Promise<Provider>;
 }
 

@@ -32,7 +32,11 @@ export function missingMake(former: string, machine: WantedMake): string {
     .join(" and ");
 }
 
-function differing(machine: Machine, wanted: WantedMake): readonly (keyof WantedMake)[] {
-  const has = { ...machine, image: machine.release === wanted.image ? wanted.image : machine.image };
+function differing(machine: Machine, wanted: WantedMake): readonly (typeof keys)[number][] {
+  const has = {
+    image: machine.release === wanted.image ? wanted.image : machine.image,
+    size: wanted.otherSizes?.includes(machine.size) ? wanted.size : machine.size,
+    region: machine.region,
+  };
   return keys.filter((key) => has[key] !== "" && wanted[key] !== "" && has[key] !== wanted[key]);
 }

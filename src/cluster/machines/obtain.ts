@@ -15,7 +15,7 @@ import { keepImage } from "./kept-image.ts";
 import { lookAgain } from "./look-again.ts";
 import { expendable } from "./may-recreate.ts";
 import { Poller } from "./poller.ts";
-import { guardPrice } from "./price.ts";
+import { withinPriceLimit } from "./price.ts";
 import { withReservedAddress } from "./reserved-addresses.ts";
 import type { ObtainedMachine } from "./task.ts";
 
@@ -44,17 +44,17 @@ export async function obtainMachines(
     existing,
     wanted.map(({ name }) => name),
   );
-  if (wanted.some(({ name }) => isMissing(existing.get(name)))) {
-    await requireAuthority(context.keys);
-    await guardPrice(context, signal);
-  }
+  const missing = wanted.filter(({ name }) => isMissing(existing.get(name)));
+  if (missing.length > 0) await requireAuthority(context.keys);
+  const allowed = missing.length > 0 ? await withinPriceLimit(context, { missing, existing }, signal) : [];
+  const requested = [...new Map([...wanted, ...allowed].map((machine) => [machine.name, machine])).values()];
   const providers = [...new Set(wanted.map(({ provider }) => provider))];
   const parts = await Promise.all(
     providers.map((provider) =>
       obtainFrom(
         context,
         provider,
-        wanted.filter((machine) => machine.provider === provider),
+        requested.filter((machine) => machine.provider === provider),
         { existing, signal },
       ),
     ),

@@ -18,7 +18,7 @@ import { inspectShared } from "../machines/provider-resources.ts";
 import { takenPools } from "../nodes/swarm-pools.ts";
 import type { ClusterSpec, MachineSpec } from "../spec/types.ts";
 import type { ClusterContext } from "../world/context.ts";
-import type { Observed, SettingsPart } from "../world/observed.ts";
+import { machinesIn, type Observed, type SettingsPart } from "../world/observed.ts";
 
 /** Everything that `belt plan` shows: changes to machines and shared resources, mismatches, and the price. */
 export async function planFor(
@@ -37,7 +37,7 @@ export async function planFor(
   const machines = observed.machines.flatMap(({ machine }) => machine ?? []);
   const [shared, prices, settings, engines, advice, images, hosts, taken, alike] = await Promise.all([
     inspectShared(context, signal),
-    priceOf(context, spec, signal),
+    priceOf(context, machinesIn(observed), signal),
     settingsDrift(context, observed),
     engineDrift(context, observed, inspect, signal),
     adviceOn(context, wanted, signal),

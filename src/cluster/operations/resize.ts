@@ -15,7 +15,7 @@ import { guardVolumes } from "../nodes/data-guard.ts";
 import type { Outcome, Saving } from "../record/result.ts";
 import type { ClusterContext, HostKeeper, LiveCluster } from "../world/context.ts";
 import { observe } from "../world/observe.ts";
-import type { MachineView, Observed } from "../world/observed.ts";
+import { type MachineView, machinesIn, type Observed } from "../world/observed.ts";
 import { conclude } from "../world/outcome.ts";
 import { type PhaseResult, Tally } from "../world/tally.ts";
 import type { WantedMachine } from "../world/wanted.ts";
@@ -56,7 +56,8 @@ export async function resize(
   await guardVolumes(context, { observed, targets: inTurn, returns: true }, wanted, signal);
   await refuseUnmakeable(context, asWanted(context, targets, wanted.size), signal);
   await refuseUnfit(context, targets, sizes, signal);
-  await guardPrice(context, signal);
+  const others = [...machinesIn(observed)].filter(([name]) => !wanted.names.includes(name));
+  await guardPrice(context, new Map(others), signal);
   await wanted.save();
   const tally = new Tally(context);
   if (file && file.change.before !== file.change.after) tally.changed = true;

@@ -94,7 +94,7 @@ async function letPass(
   guardCount(context.spec, machinesIn(observed), coming);
   await requireAuthority(context.keys);
   await refuseUnmakeable(context, joining, signal);
-  await guardPrice(context, signal);
+  await guardPrice(context, machinesIn(observed), signal);
   return observed;
 }
 

@@ -81,9 +81,9 @@ async function wantedMakes(
 ): Promise<ReadonlyMap<string, WantedMake>> {
   const makes = context.spec.machines.map(async (machine) => {
     const { plugin } = await context.fleet.open(machine.provider);
-    const { image, region, defaultSize } = plugin.describe(optionsOf(context, machine));
+    const { image, region, defaultSize, otherSizes = [] } = plugin.describe(optionsOf(context, machine));
     const size = machine.size === undefined ? defaultSize : (plugin.sizeOf?.(machine.size) ?? machine.size);
-    return [machine.name, { image, region, size }] as const;
+    return [machine.name, { image, region, size, ...(otherSizes.length > 0 && { otherSizes }) }] as const;
   });
   return new Map(await Promise.all(makes));
 }

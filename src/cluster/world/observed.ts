@@ -89,6 +89,8 @@ export interface WantedMake {
   readonly image: string;
   readonly size: string;
   readonly region: string;
+  /** The fallback sizes that the file allows as well. */
+  readonly otherSizes?: readonly string[];
 }
 
 /** The swarm node that a machine's own engine reports; `silent` if it does not answer. */

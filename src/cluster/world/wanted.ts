@@ -14,6 +14,8 @@ export interface WantedMachine {
   readonly size: string | undefined;
   readonly image: string | undefined;
   readonly zones?: MachineSpec["zones"];
+  /** Its fallback sizes, if the price limit does not cover all that the file allows. */
+  readonly otherSizes?: readonly string[] | undefined;
   /** Its existing host, if it is one. */
   readonly host?: MachineSpec["host"];
 }
@@ -51,14 +53,19 @@ export function nodeRole(role: GroupRole | undefined): Pick<PlannedMachine, "rol
   return role === "manager" || role === "worker" ? { role } : {};
 }
 
-/** The provider's options for one machine: the cluster's block, with the machine's own image and zones, if any. */
+/** The provider's options for one machine: the cluster's block, with the machine's own image, zones and fallback sizes, if any. */
 export function optionsOf(
   context: Pick<ClusterContext, "spec" | "journal">,
-  { provider, image, zones }: Pick<WantedMachine, "provider" | "image" | "zones">,
+  { provider, image, zones, otherSizes }: Pick<WantedMachine, "provider" | "image" | "zones" | "otherSizes">,
 ): Readonly<Record<string, unknown>> {
   const block = blockOf(context, provider);
   const options = typeof block === "object" && block !== null ? { ...block } : {};
-  return { ...options, ...(image === undefined ? {} : { image }), ...(zones === undefined ? {} : { zones }) };
+  return {
+    ...options,
+    ...(image === undefined ? {} : { image }),
+    ...(zones && { zones }),
+    ...(otherSizes && { otherSizes }),
+  };
 }
 
 /** The hosts that the file lists for a provider. */

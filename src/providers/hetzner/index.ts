@@ -28,8 +28,8 @@ export const hetzner: ProviderPlugin = {
   policy,
   options: hetznerOptions,
   describe: (options) => {
-    const { image, region, size } = optionsOf(options);
-    return { image, region, defaultSize: serverType(size) };
+    const { image, region, size, otherSizes } = optionsOf(options);
+    return { image, region, defaultSize: serverType(size), otherSizes: otherSizes.map(serverType) };
   },
   sizeOf: serverType,
   fileFaults,
