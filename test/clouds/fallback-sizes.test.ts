@@ -43,7 +43,8 @@ test("every cloud that has fallback sizes is tested here", () => {
 
 describe.each(Object.entries(soldOut))("%s", (name, { sizes: [size, fallback], open }) => {
   const text = `${name}: { size: ${size}, otherSizes: [${fallback}] }\ngroups:\n  hosts: { role: bare, machines: "node[1:4]" }\n`;
-  const ids = async (rig) => JSON.parse((await rig.belt("ls", "--json")).stdout).machines.flatMap(({ id }) => (id ? [id] : []));
+  const ids = async (rig) =>
+    JSON.parse((await rig.belt("ls", "--json")).stdout).machines.flatMap(({ id }) => (id ? [id] : []));
 
   test("a machine with a fallback size has not drifted", async () => {
     await using rig = await open(text);

@@ -13,7 +13,7 @@ export async function setup(): Promise<void> {
   if (problems.length > 0)
     throw new Error(problems.map(({ message, hint }) => `These tests need more: ${message}. ${hint}`).join("\n"));
   const bake = (image: string): Promise<unknown> => images.bake(image, (line) => console.error(line), signal);
-  const { BELT_TEST_ENGINE: engine, BELT_LOCAL_ROOT: root } = process.env;
-  if (engine !== undefined && root !== undefined) await buildBaseFor(engine, root, bake);
+  const { BELT_TEST_ENGINE: engine, BELT_TEST_ENGINE_PACKAGES: packages, BELT_LOCAL_ROOT: root } = process.env;
+  if (engine !== undefined && root !== undefined) await buildBaseFor({ engine, packages }, root, bake);
   for (const image of needed) await bake(image);
 }

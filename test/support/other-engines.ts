@@ -1,5 +1,7 @@
+import { execFileSync } from "node:child_process";
+import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
-import { readFile, rename, writeFile } from "node:fs/promises";
+import { mkdir, readdir, readFile, rename, writeFile } from "node:fs/promises";
 import path from "node:path";
 
 /** The default image, and the one below it. */
@@ -30,13 +32,16 @@ Pin-Priority: 990
 
 /** Builds the base image in such a place, so that an engine that is installed there is the wanted one. */
 export async function buildBaseFor(
-  engine: string,
+  { engine, packages }: { readonly engine: string; readonly packages: string | undefined },
   root: string,
   build: (name: string) => Promise<unknown>,
 ): Promise<void> {
   const images = path.join(root, "images");
   if (existsSync(path.join(images, image))) return;
-  if (engine === "20.10") {
+  if (packages !== undefined) {
+    await build(base);
+    await offerPackages(packages, path.join(images, base, "root"));
+  } else if (engine === "20.10") {
     await build("debian-12");
     const record = path.join(images, "debian-12", "image.json");
     await writeFile(record, (await readFile(record, "utf8")).replace('"debian-12"', `"${base}"`));
@@ -49,4 +54,22 @@ export async function buildBaseFor(
     await writeFile(path.join(apt, "apt.conf.d/90unstable"), 'Acquire::Check-Valid-Until "false";\n'); // mirrors may lag
     await writeFile(path.join(apt, "sources.list.d/unstable.list"), `${main.replace("trixie", "sid")}\n`);
   }
+}
+
+/** Makes the Debian packages in a folder a repository inside an image, which its apt prefers to all others. */
+async function offerPackages(folder: string, root: string): Promise<void> {
+  const names = (await readdir(folder)).filter((name) => name.endsWith(".deb"));
+  if (names.length === 0) throw new Error(`BELT_TEST_ENGINE_PACKAGES: there is no .deb file in ${folder}`);
+  const repository = path.join(root, "srv/packages");
+  await mkdir(repository, { recursive: true });
+  let index = "";
+  for (const name of names) {
+    const bytes = await readFile(path.join(folder, name));
+    await writeFile(path.join(repository, name), bytes);
+    const fields = execFileSync("dpkg-deb", ["--field", path.join(folder, name)], { encoding: "utf8" });
+    index += `${fields}Filename: ./${name}\nSize: ${bytes.length}\nSHA256: ${createHash("sha256").update(bytes).digest("hex")}\n\n`;
+  }
+  await writeFile(path.join(repository, "Packages"), index);
+  await writeFile(path.join(root, "etc/apt/sources.list.d/packages.list"), "deb [trusted=yes] file:/srv/packages ./\n");
+  await writeFile(path.join(root, "etc/apt/preferences.d/packages"), 'Package: *\nPin: origin ""\nPin-Priority: 990\n');
 }
