@@ -10,7 +10,7 @@ export const moveLocalVolumes = {
 /** The flag that allows engines that are known to break swarms. */
 export const allowBadEngine = {
   flags: "--allow-bad-engine",
-  summary: "Install a version of Docker Engine that is known to break swarms",
+  summary: "Install an engine, or add a manager, despite a known fault of Docker Engine",
 };
 
 /** The flag that ignores `rollout.window`. */

@@ -54,7 +54,12 @@ function looking(context: ClusterContext, { look }: Lookout): Looking {
       (await import("./hosts/firewall-faults.ts")).firewallFaults(context, observed, signal),
     warnings: async (observed, { measures }, signal) => {
       const { diskRisks } = await import("./hosts/disk-risks.ts");
-      return [...managerRisks(observed), ...(await diskRisks(context, observed, measures, signal))];
+      const { engineRisks } = await import("./decide/known-bad.ts");
+      return [
+        ...managerRisks(observed),
+        ...engineRisks(spec, observed, measures),
+        ...(await diskRisks(context, observed, measures, signal)),
+      ];
     },
     plan: async ({ file, checked = false, patient = false, inspect = false }, signal) => {
       const { planFor } = await import("./operations/plan-for.ts");

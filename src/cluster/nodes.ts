@@ -26,7 +26,7 @@ export interface Nodes {
   /** Joins machines to the swarm that `leader` manages. */
   join(
     names: readonly string[],
-    options: { readonly leader: string; readonly role: Role },
+    options: { readonly leader: string; readonly role: Role } & Pick<Leniency, "allowBadEngine">,
     signal: AbortSignal,
   ): Promise<Outcome>;
   /** Changes nodes; managers one at a time, under the quorum guard. */

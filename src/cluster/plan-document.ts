@@ -29,9 +29,9 @@ const schema = z.object({
 /** A plan as the JSON document of `belt plan --json`, without its version. */
 export function planJson(
   cluster: string,
-  { changes, findings, prices, images = [], swarmError, swarm }: Plan,
+  { changes, findings, prices, images = [], engine, swarmError, swarm }: Plan,
 ): Readonly<Record<string, unknown>> {
-  const seen = { changes, findings, prices, images, swarm, swarmError: swarmError ?? null };
+  const seen = { changes, findings, prices, images, ...(engine && { engine }), swarm, swarmError: swarmError ?? null };
   return { cluster, ...seen, summary: countActions(changes) };
 }
 

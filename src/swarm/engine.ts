@@ -219,6 +219,8 @@ export interface EngineSwarm {
   rotateTokens(signal: AbortSignal): Promise<void>;
   /** All secrets and configs. */
   stored(signal: AbortSignal): Promise<readonly StoredObject[]>;
+  /** The names of the overlay networks that encrypt their traffic. */
+  encryptedNetworks(signal: AbortSignal): Promise<readonly string[]>;
   /** What a restarted manager is unlocked with; `undefined` if the swarm has no autolock. */
   unlockKey(signal: AbortSignal): Promise<Secret | undefined>;
   /** Replaces the unlock key. A manager that is off needs the former one when it starts. */

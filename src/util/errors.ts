@@ -96,8 +96,8 @@ export type ErrorCode =
    */
   | "guard.unhealthy"
   /**
-   * This version of Docker Engine is known to break swarms.
-   * Fix: Choose the version in the hint, or add `--allow-bad-engine`.
+   * This version of Docker Engine is known to break swarms, or would damage a new manager.
+   * Fix: Choose the version or run the upgrade in the hint, or add `--allow-bad-engine`.
    */
   | "guard.bad-engine"
   /** The `rollout.window` of the machine is closed. Fix: Run the command within the window, or add `--now`. */

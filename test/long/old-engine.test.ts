@@ -42,7 +42,8 @@ async function versions(): Promise<readonly string[]> {
   return (await rig.belt("docker", "node", "ls", "--format", format)).stdout.trim().split("\n");
 }
 
-const newer = 'version: "26.1"';
+/** With `never`, an upgrade does not ask Docker's repository. */
+const newer = 'version: "26.1", install: never';
 
 it("refuses a version that the release does not offer before it changes anything", async () => {
   const before = await versions();

@@ -4,7 +4,7 @@ import type { Cluster } from "../../cluster/types.ts";
 import type { CliContext } from "../context.ts";
 import { exitCodes } from "../exit-code.ts";
 import { showFileChange } from "../file-change.ts";
-import { agreed, allowRemove, moveLocalVolumes } from "../leniency.ts";
+import { agreed, allowBadEngine, allowRemove, moveLocalVolumes } from "../leniency.ts";
 import { clusterName } from "../open-cluster.ts";
 import { printText, say } from "../output.ts";
 import { type Performed, perform } from "../perform.ts";
@@ -28,6 +28,7 @@ export const clusterUpdate: Verb = {
     },
     allowRemove,
     moveLocalVolumes,
+    allowBadEngine,
   ],
   examples: [
     ["belt cluster update region=sgp1", "For machines created from now on"],
@@ -68,7 +69,13 @@ async function act(
   if (!(await agreedToRemoval(context, { call, plan }))) return exitCodes.declined;
   const question = { text: "Save the file and apply the change?", what: "applying the new file", flag: "--yes" };
   if (!(await confirm(context, question))) return exitCodes.declined;
-  const options = { ...agreed(call), allowRemove: call.flag("--allow-remove"), agreed: agreementTo(plan), file };
+  const options = {
+    ...agreed(call),
+    allowBadEngine: call.flag("--allow-bad-engine"),
+    allowRemove: call.flag("--allow-remove"),
+    agreed: agreementTo(plan),
+    file,
+  };
   const words = {
     done: `Cluster ${cluster.name} matches its file`,
     unchanged: `The machines of ${cluster.name} already match the file`,

@@ -4,6 +4,7 @@ import type { Cluster } from "../../cluster/types.ts";
 import { parseRanges } from "../../util/ranges.ts";
 import { followManager } from "../docker-context.ts";
 import { exitCodes } from "../exit-code.ts";
+import { allowBadEngine } from "../leniency.ts";
 import { clusterName, clusterNamed, notesTo } from "../open-cluster.ts";
 import { printJson, printText, say } from "../output.ts";
 import { perform } from "../perform.ts";
@@ -26,6 +27,7 @@ export const recover: Verb = {
     },
     { flags: "--dry-run", summary: "Show what was lost and the steps, and stop" },
     ...watchingOptions,
+    allowBadEngine,
     { flags: "--rebalance", summary: "Afterwards, spread the tasks evenly over the nodes, as belt rebalance does" },
     { flags: "--trace <file>", summary: "Write a timing trace for chrome://tracing or ui.perfetto.dev" },
   ],
@@ -55,7 +57,12 @@ export const recover: Verb = {
         const question = { text: "Recover the swarm in these steps?", what: `recovering ${name}`, flag: "--yes" };
         if (recovery.steps.length > 0 && !(await confirm(context, question))) return exitCodes.declined;
         const outcome = await cluster.recover(
-          { givenUp, shown: recovery.steps, ...watchingOf(call, context, emit) },
+          {
+            givenUp,
+            shown: recovery.steps,
+            ...watchingOf(call, context, emit),
+            allowBadEngine: call.flag("--allow-bad-engine"),
+          },
           context.signal,
         );
         await followManager(context, cluster);

@@ -3,6 +3,7 @@ import { openBackup } from "../../cluster/operations/backup/open-backup.ts";
 import { quoteCommand } from "../../util/shell.ts";
 import type { CliContext } from "../context.ts";
 import { exitCodes } from "../exit-code.ts";
+import { allowBadEngine } from "../leniency.ts";
 import { notesTo } from "../open-cluster.ts";
 import { say } from "../output.ts";
 import { passphraseFile } from "../passphrase.ts";
@@ -28,6 +29,7 @@ export const restore: Verb = {
     passphraseFile,
     identityFile,
     ...watchingOptions,
+    allowBadEngine,
   ],
   examples: [
     ["belt restore shop-20261217T060000Z.age", "The cluster shop, from this backup"],
@@ -50,7 +52,7 @@ export const restore: Verb = {
       run: async (emit) => {
         await using cluster = await context.library.openDescribed({ target, sets: [], unset: [] }, emit);
         const again = quoteCommand(["belt", "restore", `${place.name}/${file}`, ...copy.words]);
-        const options = { ...watchingOf(call, context, emit), again };
+        const options = { ...watchingOf(call, context, emit), allowBadEngine: call.flag("--allow-bad-engine"), again };
         const outcome = await cluster.backups.restore(backup, options, context.signal);
         const done = `Cluster ${name} is restored`;
         return {

@@ -6,7 +6,7 @@ import type { CliContext } from "../context.ts";
 import { followManager } from "../docker-context.ts";
 import { exitCodes } from "../exit-code.ts";
 import { showFileChange } from "../file-change.ts";
-import { agreedByForce, force, moveLocalVolumes, noFile, refuseLeavingData } from "../leniency.ts";
+import { agreedByForce, allowBadEngine, force, moveLocalVolumes, noFile, refuseLeavingData } from "../leniency.ts";
 import { acceptedBy, acceptNoSpare, confirmNamed } from "../named-work.ts";
 import { clusterName, openCluster } from "../open-cluster.ts";
 import { printJson, say } from "../output.ts";
@@ -27,6 +27,7 @@ export const scale: Verb = {
     { flags: "--replace-all", summary: "Allow replacing every machine of a group (--yes does not cover this)" },
     moveLocalVolumes,
     force,
+    allowBadEngine,
     { flags: "--trace <file>", summary: "Write a timing trace for chrome://tracing or ui.perfetto.dev" },
   ],
   examples: [
@@ -72,6 +73,7 @@ async function act(context: CliContext, cluster: Cluster, order: Order): Promise
   const leniency = {
     ...agreedByForce(call),
     ...acceptedBy(plan.guard),
+    allowBadEngine: call.flag("--allow-bad-engine"),
     writesFile: !call.flag("--no-file"),
     replaceAll: plan.replaced.length > 0,
   };

@@ -1,5 +1,6 @@
 import { BeltError } from "../../util/errors.ts";
 import { parseRanges } from "../../util/ranges.ts";
+import { allowBadEngine } from "../leniency.ts";
 import { workOnNamed } from "../named-work.ts";
 import { count } from "../units.ts";
 import type { Verb } from "../verb.ts";
@@ -9,7 +10,7 @@ import { exactlyOne, firstWord } from "../words.ts";
 export const swarmJoin: Verb = {
   usage: "<leader> <range...>",
   details: "Workers join all at once, managers one at a time. The join token is sent only through the Engine API.",
-  options: [{ flags: "--manager", summary: "Join them as managers" }],
+  options: [{ flags: "--manager", summary: "Join them as managers" }, allowBadEngine],
   examples: [
     ["belt swarm join node1 'node[2:4]'", "Three workers into the swarm that node1 leads"],
     ["belt swarm join mg0 'mg[1:2]' --manager", "Two more managers"],
@@ -32,7 +33,12 @@ export const swarmJoin: Verb = {
         detailed: false,
         next: "belt swarm status",
       }),
-      run: async (cluster, names) => await cluster.nodes.join(names, { leader, role }, context.signal),
+      run: async (cluster, names) =>
+        await cluster.nodes.join(
+          names,
+          { leader, role, allowBadEngine: call.flag("--allow-bad-engine") },
+          context.signal,
+        ),
     });
   },
 };

@@ -5,7 +5,7 @@ import type { Move } from "../../swarm/moves.ts";
 import { BeltError } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges.ts";
 import { emptying } from "../emptying.ts";
-import { agreed, moveLocalVolumes } from "../leniency.ts";
+import { agreed, allowBadEngine, moveLocalVolumes } from "../leniency.ts";
 import { workOnNamed } from "../named-work.ts";
 import { alreadyText, count } from "../units.ts";
 import type { Verb } from "../verb.ts";
@@ -91,7 +91,7 @@ function nodeVerb({ kind, details, doing, done, already, guard, moves = false }:
   return {
     ...(details === undefined ? {} : { details }),
     usage: "<range...>",
-    options: moves ? [moveLocalVolumes] : [],
+    options: [...(moves ? [moveLocalVolumes] : []), ...(kind === "promote" ? [allowBadEngine] : [])],
     examples: [[`belt swarm ${kind} node2`, "One node"]],
     json: "lines",
     completes: "machines",
@@ -106,7 +106,12 @@ function nodeVerb({ kind, details, doing, done, already, guard, moves = false }:
         run: async (cluster, names, { accepted }) =>
           await cluster.nodes.change(
             names,
-            { ...(moves ? agreed(call) : {}), ...accepted, change: { kind } },
+            {
+              ...(moves ? agreed(call) : {}),
+              ...(kind === "promote" && { allowBadEngine: call.flag("--allow-bad-engine") }),
+              ...accepted,
+              change: { kind },
+            },
             context.signal,
           ),
       }),

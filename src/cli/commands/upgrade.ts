@@ -21,7 +21,8 @@ import type { Call, Verb } from "../verb.ts";
 
 const toVersion = {
   flags: "--to <version>",
-  summary: "The version, such as 29.1 (default: engine.version of the cluster file, or the newest)",
+  summary:
+    "The version, such as 29.1 (default: engine.version of the cluster file, or the newest without a known fault)",
 };
 /** The options of everything that changes machines one after another. */
 export const rollingOptions = [
@@ -39,7 +40,7 @@ export const rollingOptions = [
 export const upgradeEngine: Verb = {
   usage: "[range...]",
   details:
-    "Upgrades the engines of these machines, or of all that run, in turn: workers first, one at a time or in batches as rollout in the cluster file says, then managers one at a time, the leader last. The tasks of a machine start elsewhere before its engine stops, and a manager is demoted while it is upgraded. The next machine follows once all services have run again for a while. A failure stops the upgrade; the same command continues it.",
+    "Upgrades the engines of these machines, or of all that run, in turn: workers first, one at a time or in batches as rollout in the cluster file says, then managers one at a time, the leader last. The tasks of a machine start elsewhere before its engine stops, and a manager is demoted while it is upgraded. The next machine follows once all services have run again for a while. If the distribution's package has a known fault, Docker's own packages take its place. A failure stops the upgrade; the same command continues it.",
   options: [toVersion, ...rollingOptions, allowBadEngine],
   examples: [
     ["belt upgrade engine", "All engines, to the newest version"],
@@ -86,8 +87,8 @@ export async function upgrade(context: CliContext, call: Call, target: Target): 
   if (call.flag("--dry-run")) {
     await using cluster = await openCluster(context);
     const { names } = await targetsFor(context, cluster, call.words);
-    const { upgrades, current } = await shownPlan(context, cluster, { names, target });
-    if (context.globals.json) printJson(context, { cluster: cluster.name, upgrades, current });
+    const { upgrades, current, warnings = [] } = await shownPlan(context, cluster, { names, target });
+    if (context.globals.json) printJson(context, { cluster: cluster.name, upgrades, current, warnings });
     else if (upgrades.length === 0) say(context, `${unchanged}${currentText(current)}.`);
     return exitCodes.done;
   }
@@ -125,7 +126,12 @@ async function shownPlan(
   const turns = { command: `belt ${commandFor(target.what)}`, replaces: false, machines: plan.upgrades.length };
   const time = turnTimeLines(cluster.state.journal(), [turns]);
   const isFinal = target.what === "hosts" && plan.upgrades.length > 0;
-  const more = [...time, ...(isFinal ? ["This cannot be undone: packages and kernels do not go back."] : [])];
+  const warnings = (plan.warnings ?? []).map((warning) => `Warning: ${warning}`);
+  const more = [
+    ...warnings,
+    ...time,
+    ...(isFinal ? ["This cannot be undone: packages and kernels do not go back."] : []),
+  ];
   for (const line of [...upgradeLines(plan.upgrades), ...guardLines(plan.guard), ...more]) say(context, line);
   refuseBadEngines(enginesIn(plan.upgrades.map(({ change }) => change)), target);
   return plan;

@@ -34,6 +34,8 @@ function lineOf(record: JournalRecord, outcomes: ReadonlyMap<number, OutcomeReco
       return line(
         `machines at ${record.provider} get ${record.image}${record.id === undefined ? "" : ` (${record.id})`}`,
       );
+    case "engine":
+      return line(`new machines get Docker Engine ${record.version}`);
     case "defaults":
       return line(`the defaults of ${record.provider} are kept for ${Object.keys(record.values).join(", ")}`);
     case "failure":

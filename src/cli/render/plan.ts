@@ -1,4 +1,4 @@
-import type { Change, Finding, Plan, PlannedImage, Price } from "../../cluster/decide/planned.ts";
+import type { Change, Finding, Plan, PlannedEngine, PlannedImage, Price } from "../../cluster/decide/planned.ts";
 import { healthLine, isHealthy } from "../../cluster/decide/swarm-health.ts";
 import { amount } from "../../cluster/machines/price.ts";
 import { compressNames } from "../../util/ranges.ts";
@@ -10,7 +10,7 @@ import { table } from "../table.ts";
  * @param width the characters of a line, if there is a limit.
  */
 export function planText(
-  { changes, findings, prices, images = [], swarm }: Omit<Plan, "disturbs">,
+  { changes, findings, prices, images = [], engine, swarm }: Omit<Plan, "disturbs">,
   width?: number,
 ): string {
   const line = isHealthy(swarm) ? undefined : healthLine(swarm);
@@ -28,10 +28,27 @@ export function planText(
     changes.length === 0 ? nothing : changesText(changes, width),
     isRefused ? "belt up will not run until this is fixed:\n" : undefined,
     findings.length === 0 ? undefined : findingsText(findings, width),
+    engine && getEngines(changes) ? engineText(engine) : undefined,
     images.length === 0 ? undefined : images.map(imageText).join(""),
     prices.length === 0 ? undefined : prices.map(priceText).join(""),
   ];
   return parts.filter((part) => part !== undefined).join("\n");
+}
+
+/** Whether machines are made or adopted that are to have an engine. */
+function getEngines(changes: readonly Change[]): boolean {
+  const has = (wanted: Change["action"]): boolean => changes.some(({ action }) => action === wanted);
+  return has("replace") || (has("create") && has("bootstrap"));
+}
+
+function engineText({ version, install }: PlannedEngine): string {
+  const dockers = "the newest without a known fault from Docker's repository";
+  const rule = {
+    docker: dockers,
+    distro: "the distribution's",
+    auto: `the distribution's if it has no known fault, else ${dockers}`,
+  };
+  return `Machines without an engine get ${version === undefined ? rule[install] : `Docker Engine ${version}`}.\n`;
 }
 
 function imageText({ provider, image, id }: PlannedImage): string {

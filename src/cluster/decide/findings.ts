@@ -160,7 +160,7 @@ function driftIn(
     const what = `Docker Engine is ${runs}, should be ${version}`;
     const isOlder = !isAtLeast(version, runs);
     const back = `engines cannot go back: set engine.version to ${runs}, or recreate the machine`;
-    const fix = isOlder ? { fix: back } : { fix: "belt up upgrades it, if its apt has that version", byUp: true };
+    const fix = isOlder ? { fix: back } : { fix: "belt up upgrades it", byUp: true };
     return { kind: "drifted", name, what, ...fix };
   }
   if (node.role === wanted.role) return undefined;

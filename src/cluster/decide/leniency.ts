@@ -8,7 +8,7 @@ export interface Leniency {
   readonly moveLocalVolumes: boolean;
   /** Continue if a drained node still has tasks after the drain timeout. */
   readonly force: boolean;
-  /** Install versions of Docker Engine that are known to break swarms. */
+  /** Install versions of Docker Engine that are known to break swarms, and add managers that the leader's engine would damage. */
   readonly allowBadEngine?: boolean;
   /** Upgrade machines and restart engines outside of the window of the cluster file. */
   readonly outsideWindow?: boolean;

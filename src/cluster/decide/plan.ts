@@ -67,6 +67,12 @@ export function destructive(changes: readonly Change[]): readonly Change[] {
   return changes.filter(({ action }) => action === "destroy" || action === "replace");
 }
 
+/** The machines that enter the managers' Raft group with these changes. */
+export function newManagers(changes: readonly Change[]): readonly string[] {
+  const entering = changes.filter(({ action }) => action === "join" || action === "promote" || action === "replace");
+  return [...new Set(entering.flatMap(({ role, machine }) => (role === "manager" ? [machine] : [])))];
+}
+
 /** How many changes there are of each kind. */
 export function countActions(changes: readonly Change[]): Readonly<Record<string, number>> {
   const counts: Record<string, number> = {};

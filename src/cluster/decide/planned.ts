@@ -120,11 +120,21 @@ export interface Plan {
   readonly prices: readonly Price[];
   /** The exact images that new machines would get now; absent if there are none, or their providers do not tell. */
   readonly images?: readonly PlannedImage[];
+  /** What machines without an engine get; absent with `engine.install: never`. */
+  readonly engine?: PlannedEngine;
   /** Why the swarm did not answer, if it did not: the plan may then be incomplete. */
   readonly swarmError: string | undefined;
   readonly swarm: SwarmHealth;
   /** What needs confirmation. `agreementTo(plan)` in the options of `up` allows exactly these changes. */
   readonly disturbs: Disturbances;
+}
+
+/** The Docker Engine for new machines. */
+export interface PlannedEngine {
+  /** The cluster's version, else the pinned one; absent if the first machine is yet to choose it. */
+  readonly version?: string;
+  /** `engine.install` of the cluster file. */
+  readonly install: "auto" | "docker" | "distro";
 }
 
 /** An image as the file names it, and its provider's own id for the build that it stands for now. */

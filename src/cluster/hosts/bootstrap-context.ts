@@ -31,6 +31,7 @@ export interface BootstrapOptions {
   readonly wall?: HostWall | undefined;
   /** See {@link StepContext}. */
   readonly beforeRestart?: StepContext["beforeRestart"];
+  readonly engineChoice?: StepContext["engineChoice"];
   readonly inTurn?: StepContext["inTurn"];
   readonly inPlace?: StepContext["inPlace"];
   /** What the steps will read from the host: it is sent along with the first script. */
@@ -56,6 +57,7 @@ export function bootstrapContext(
     swarmAddresses,
     wall,
     beforeRestart,
+    engineChoice,
     inTurn,
     inPlace,
     reads = [],
@@ -77,6 +79,7 @@ export function bootstrapContext(
     },
     ...{ isNew, isNode, canRecover, dataPathPort, otherHosts, swarmAddresses, wall, inTurn, inPlace, note },
     beforeRestart,
+    engineChoice,
     factsBefore: before?.facts,
   });
 }

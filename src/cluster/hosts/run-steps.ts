@@ -10,7 +10,16 @@ import type { Step, StepResult } from "./steps/step.ts";
 export interface HostAtWork
   extends Pick<
     BootstrapOptions,
-    "isNew" | "isNode" | "canRecover" | "swarmAddresses" | "wall" | "beforeRestart" | "inTurn" | "inPlace" | "before"
+    | "isNew"
+    | "isNode"
+    | "canRecover"
+    | "swarmAddresses"
+    | "wall"
+    | "beforeRestart"
+    | "inTurn"
+    | "inPlace"
+    | "before"
+    | "engineChoice"
   > {
   readonly session: Session;
   /** What the journal calls the work. */

@@ -18,8 +18,8 @@ import { operatorLogin, reachWith, Sessions } from "../world/sessions.ts";
 /** The bootstrap steps that are the same for every machine, and can therefore be part of an image. */
 const bakeSteps: readonly Step[] = [inspectHost, installEngine];
 
-/** The distribution's engine; its version is in the image's record. */
-const engineSpec: EngineSpec = { version: undefined, install: "distro", api: "off", daemon: {}, mirrors: [] };
+/** The engine that a new cluster gets; its version is in the image's record. */
+const engineSpec: EngineSpec = { version: undefined, install: "auto", api: "off", daemon: {}, mirrors: [] };
 
 /** The suffix of names of images with an engine. */
 const engineSuffix = "-docker";

@@ -2,6 +2,7 @@ import type { NodeUpdate, SwarmNode } from "../../swarm/engine.ts";
 import { isAlive, isMember } from "../../swarm/members.ts";
 import { BeltError, messageOf } from "../../util/errors.ts";
 import { enforce, judgeNode } from "../decide/guards.ts";
+import type { Allowing } from "../decide/known-bad.ts";
 import type { Leniency } from "../decide/leniency.ts";
 import { asideLabel, beforeAside, noteOf, wasPutAside } from "../decide/owned-labels.ts";
 import type { PresentView } from "../decide/pick.ts";
@@ -12,6 +13,7 @@ import { promote, untilCertified } from "./change-nodes.ts";
 import { guardData } from "./data-guard.ts";
 import { untilIdle } from "./drain.ts";
 import { emptyNodes } from "./empty.ts";
+import { risksDamage } from "./engine-guard.ts";
 import { changeEach, type Evacuation } from "./evacuate.ts";
 import { demote, type NodeAtHand } from "./leave.ts";
 import { nodeNow, until, untilItLeads } from "./node-wait.ts";
@@ -38,7 +40,8 @@ export interface AsideWork {
  * Takes a machine's node out of service during work that stops the machine, then restores it: the node is evacuated and drained,
  * a manager is demoted unless it is the only one, and after the work it becomes ready, then a manager, and only then gets tasks
  * again. So the other managers hold the majority by themselves, whatever happens to the machine. If the leader is demoted, another
- * manager takes over first. If the work fails, the node is restored, too; if the command is killed, running it again does it.
+ * manager takes over first. No manager is demoted that might get a damaged snapshot on its way back.
+ * If the work fails, the node is restored, too; if the command is killed, running it again does it.
  *
  * @throws BeltError `guard.*` before the node is changed, `timeout`, naming what it waited for.
  */
@@ -58,6 +61,9 @@ export async function aside(
     enforce(report, leniency.acceptNoSpare || whole);
     emit(context, { event: "note", machine: name, message: report.reasons.join("; ") });
   }
+  const stays =
+    isOnly || (stops && isMember(node) && (await risksDamage(context, { node, nodes: observed.nodes ?? [] }, signal)));
+  if (stays && !isOnly) emit(context, { event: "note", machine: name, message: staysWords(managers.length) });
   // The provider is asked each time: a machine may have another address after a restart.
   const speaker: Finder = async (inner) =>
     speakerAmong(context, await machinesByName(context, inner), isOnly ? "" : name, inner);
@@ -65,17 +71,16 @@ export async function aside(
   const before = await nodeNow(manager, node, signal);
   if (!leniency.moveLocalVolumes && context.spec.drain.localVolumes === "keep")
     await guardData(context, { manager, node: before, returns: true }, signal);
-  const at: AtNode = { speaker, node: before, view };
+  const at: AtNode = { speaker, node: before, view, allowBadEngine: leniency.allowBadEngine };
   await emptyAside(context, { manager, nodes: [before] }, leniency, signal);
   try {
     await untilIdle(context, { manager, node: before }, signal);
-    if (stops && !isOnly)
-      await resign(context, { manager, node: await nodeNow(manager, before, signal), view }, signal);
+    if (stops && !stays) await resign(context, { manager, node: await nodeNow(manager, before, signal), view }, signal);
     const certified = await offAndOn(context, view, work, signal);
     await until(context, `${name} was restarted, but the managers did not see it as ready`, signal, (inner) =>
       isReady(at, inner),
     );
-    if (isOnly) await untilItLeads(context, view, signal);
+    if (stays) await untilItLeads(context, view, signal);
     if (certified) await noteCertificate(context, { node: before }, certified, signal);
   } catch (error) {
     await putBack(context, at, signal).catch((other: unknown) => tell(context, name, other));
@@ -87,6 +92,11 @@ export async function aside(
     const now = (await (await speaker(inner)).nodes.list(inner)).filter(isAlive);
     return reachable.every((id) => now.some((one) => one.id === id));
   });
+}
+
+function staysWords(managers: number): string {
+  const pause = managers === 2 ? "; the swarm cannot make changes until it is back" : "";
+  return `stays a manager meanwhile, because the leader's engine would send it a damaged snapshot${pause}`;
 }
 
 /** Evacuates and drains nodes, and notes what they were; the same later for one of them has nothing left to do. */
@@ -102,7 +112,7 @@ export async function emptyAside(
 /** Finds a manager that answers now: an earlier one may have been off in the meantime. */
 type Finder = (signal: AbortSignal) => Promise<Speaker>;
 
-interface AtNode {
+interface AtNode extends Allowing {
   readonly speaker: Finder;
   readonly node: SwarmNode;
   readonly view: PresentView;
@@ -128,7 +138,11 @@ async function isReady({ speaker, node }: AtNode, signal: AbortSignal): Promise<
   return nodes?.find(({ id }) => id === node.id)?.status === "ready";
 }
 
-async function putBack(context: LiveCluster, { speaker, node, view }: AtNode, signal: AbortSignal): Promise<void> {
+async function putBack(
+  context: LiveCluster,
+  { speaker, node, view, allowBadEngine }: AtNode,
+  signal: AbortSignal,
+): Promise<void> {
   const manager = await speaker(signal);
   const now = await onceClear(
     context,
@@ -140,7 +154,7 @@ async function putBack(context: LiveCluster, { speaker, node, view }: AtNode, si
   if (!before) return;
   if (before.role === "manager" && !isMember(now)) {
     if (now.status !== "ready") throw new BeltError("engine.unreachable", `${view.name} is ${now.status}`);
-    await promote(context, { manager, node: now, view }, signal);
+    await promote(context, { manager, node: now, view, allowBadEngine }, signal);
   }
   const { availability } = before;
   const restored = ({ labels: { [asideLabel]: _, ...labels } }: SwarmNode): NodeUpdate => ({ availability, labels });

@@ -6,6 +6,7 @@ import { compressNames } from "../../util/ranges.ts";
 import { retry } from "../../util/retry.ts";
 import { quoteCommand } from "../../util/shell.ts";
 import { enforce, judgeChange } from "../decide/guards.ts";
+import type { Allowing } from "../decide/known-bad.ts";
 import type { Leniency } from "../decide/leniency.ts";
 import { noSwarmYet } from "../decide/no-swarm.ts";
 import { managersInOrder, type PresentView, pickAgain, pickViews } from "../decide/pick.ts";
@@ -23,6 +24,7 @@ import { type PhaseResult, Tally } from "../world/tally.ts";
 import { guardData } from "./data-guard.ts";
 import { untilIdle } from "./drain.ts";
 import { activated, drainedByHand, emptyNodes } from "./empty.ts";
+import { guardNewManagers } from "./engine-guard.ts";
 import { changeEach } from "./evacuate.ts";
 import { noManager } from "./leader.ts";
 import { demote, type Leaving, leaveSwarm, type NodeAtHand, settled } from "./leave.ts";
@@ -49,6 +51,13 @@ export async function changeNodes(context: LiveCluster, wanted: ChangeNodes, sig
   const targets = pickViews(wanted.names, observed.machines);
   enforce(report(wanted.change, targets, observed), wanted.acceptNoSpare);
   if (wanted.change.kind !== "leave") requireNodes(observed);
+  const rising = targets.filter(({ node }) => wanted.change.kind === "promote" && node?.role === "worker");
+  await guardNewManagers(
+    context,
+    { names: rising.map(({ name }) => name), swarm: observed.nodes ?? [] },
+    wanted,
+    signal,
+  );
   const tally = new Tally(context);
   const done = await changeInTurn(
     context,
@@ -134,7 +143,7 @@ async function apply(
   switch (change.kind) {
     case "promote":
       if (isMember(node) && node.role === "manager") return { effect: "unchanged", detail: "is already a manager" };
-      await promote(context, at, signal);
+      await promote(context, { ...at, allowBadEngine: wanted.allowBadEngine }, signal);
       return { effect: "changed", detail: "is a manager" };
     case "demote":
       if (!isManager(node)) return { effect: "unchanged", detail: "is already a worker" };
@@ -179,8 +188,8 @@ export async function untilCertified(
 
 /** Makes a node a manager, and waits until the others reach it and its own engine can act for the swarm. */
 export async function promote(
-  context: EngineAsker,
-  { manager, node, view }: NodeAtHand,
+  context: LiveCluster,
+  { manager, node, view, allowBadEngine }: NodeAtHand & Allowing,
   signal: AbortSignal,
 ): Promise<void> {
   const word = await askOwn(context, view.machine, signal);
@@ -194,6 +203,7 @@ export async function promote(
   if (now.role === "worker" && isMember(now) && (await demotionEnds(context, { manager, node }, signal)))
     await untilCertified(context, view, signal);
   if (now.role === "worker") {
+    await guardNewManagers(context, { names: [view.name], swarm: manager }, { allowBadEngine }, signal);
     const { connection } = await reach(context, view.machine, signal);
     requireRoom(view.name, (await lookAtDisk(connection, { measures: false }, signal)).freeMiB);
     await retry(election, context.deps, signal, () => setRole(manager, node.id, "manager", signal));

@@ -38,6 +38,8 @@ export interface Entry {
   readonly networks: NetworksByMachine;
   /** The manager whose swarm the user chose for the cluster. */
   readonly adopt: string | undefined;
+  /** Called before a machine joins as a manager. @throws BeltError `guard.bad-engine` */
+  readonly guardManager: (name: string, swarm: Leader["engine"]) => Promise<void>;
   readonly session: Session;
   readonly facts: HostFacts;
   readonly node: NodeSpec;
@@ -209,6 +211,7 @@ async function join(entry: Entry, leader: Leader, signal: AbortSignal, before?: 
   const isSettled = before?.state === "active" || before?.state === "inactive";
   const local = isSettled ? before : (await session.engine.info(signal)).swarm;
   if (node.role === "manager" && local.state === "inactive") requireRoom(node.name, entry.facts.freeDiskMiB);
+  if (node.role === "manager" && local.state !== "active") await entry.guardManager(node.name, leader.engine);
   const enter = () =>
     joinSwarm(
       {

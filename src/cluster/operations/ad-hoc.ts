@@ -3,6 +3,7 @@ import { BeltError } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges.ts";
 import { quoteCommand } from "../../util/shell.ts";
 import { guardCount } from "../decide/guards.ts";
+import type { Allowing } from "../decide/known-bad.ts";
 import { pickViews } from "../decide/pick.ts";
 import { obtainMachines, startStopped } from "../machines/obtain.ts";
 import { refuseUnmakeable } from "../machines/provider-check.ts";
@@ -135,7 +136,12 @@ export async function initOn(context: ClusterContext, name: string, signal: Abor
 /** Joins machines to the swarm that `leader` manages; that swarm becomes the cluster's. */
 export async function joinNamed(
   context: ClusterContext,
-  { leader, names, role }: { readonly leader: string; readonly names: readonly string[]; readonly role: Role },
+  {
+    leader,
+    names,
+    role,
+    allowBadEngine,
+  }: Allowing & { readonly leader: string; readonly names: readonly string[]; readonly role: Role },
   signal: AbortSignal,
 ): Promise<Outcome> {
   const others = names.filter((name) => name !== leader).map((name) => ({ name, role }));
@@ -145,10 +151,14 @@ export async function joinNamed(
     const joining = left.length > 0 ? left : others.map(({ name }) => name);
     return quoteCommand(["belt", "swarm", "join", leader, compressNames(joining), ...how]);
   };
-  return await enter(context, { members: [{ name: leader, role: "manager" }, ...others], leader, goOn }, signal);
+  return await enter(
+    context,
+    { members: [{ name: leader, role: "manager" }, ...others], leader, goOn, allowBadEngine },
+    signal,
+  );
 }
 
-interface Entrance {
+interface Entrance extends Allowing {
   readonly members: readonly { readonly name: string; readonly role: Role }[];
   readonly leader?: string;
   /** The command that continues if these machines failed. */
@@ -157,7 +167,7 @@ interface Entrance {
 
 async function enter(
   context: ClusterContext,
-  { members, leader, goOn }: Entrance,
+  { members, leader, goOn, allowBadEngine }: Entrance,
   signal: AbortSignal,
 ): Promise<Outcome> {
   const roles = new Map(members.map(({ name, role }) => [name, role]));
@@ -168,7 +178,11 @@ async function enter(
     (name) => nodeSpec(context, name, roles.get(name) ?? "worker"),
     signal,
   );
-  const result = await bringUp({ context, tally, ...(leader === undefined ? {} : { leader }) }, tasks, signal);
+  const result = await bringUp(
+    { context, tally, allowBadEngine, ...(leader === undefined ? {} : { leader }) },
+    tasks,
+    signal,
+  );
   if (result.members.length > 0)
     await verify(context, { members: result.members, leader: await result.formation.leader }, tally, signal);
   return conclude(context, tally, result.machines, goOn(failedMachines(tally)));

@@ -49,8 +49,8 @@ export async function bringAbout(
       ...obtain(node.name),
     }),
   );
-  const { acceptPause, outsideWindow } = leniency;
-  const word = { ...rest, acceptPause, outsideWindow };
+  const { acceptPause, outsideWindow, allowBadEngine } = leniency;
+  const word = { ...rest, acceptPause, outsideWindow, allowBadEngine };
   const result = await bringUp({ context, tally, through, ...word }, tasks, signal);
   if (result.members.length === 0) return result.machines;
   const machines = new Map([...existing, ...result.machines.map((machine) => [machine.name, machine] as const)]);

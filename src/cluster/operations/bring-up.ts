@@ -2,16 +2,20 @@ import type { Machine } from "../../providers/provider.ts";
 import type { ExpectedNode } from "../../swarm/verify.ts";
 import { Mutex, mapBounded } from "../../util/concurrency.ts";
 import type { NetworksByMachine } from "../decide/address-pools.ts";
+import type { Allowing } from "../decide/known-bad.ts";
 import { swarmAddresses } from "../hosts/advertise.ts";
+import { engineChoiceFor } from "../hosts/cluster-engine.ts";
 import { CopiedHosts } from "../hosts/copied-hosts.ts";
 import { ownHostKey } from "../hosts/host-key.ts";
 import { type HostAtWork, runSteps } from "../hosts/run-steps.ts";
 import { settingsDigests } from "../hosts/settings-drift.ts";
 import type { HostFacts } from "../hosts/steps/facts.ts";
 import { bootstrapSteps, walledSteps } from "../hosts/steps/index.ts";
+import type { EngineChoice } from "../hosts/steps/step.ts";
 import type { Task } from "../machines/task.ts";
+import { guardNewManagers } from "../nodes/engine-guard.ts";
 import { EngineRestarts, type RestartWord } from "../nodes/engine-restarts.ts";
-import { enterSwarm } from "../nodes/enter-swarm.ts";
+import { type Entry, enterSwarm } from "../nodes/enter-swarm.ts";
 import { Formation, type Leader, type Why } from "../nodes/formation.ts";
 import { faultSinceChange } from "../nodes/healthy.ts";
 import { leaderToJoin } from "../nodes/leader.ts";
@@ -26,7 +30,7 @@ import { letOperatorsIn } from "./access/let-operators-in.ts";
 import { type Walls, wallsAround } from "./firewalls.ts";
 
 /** The options for bringing machines up. */
-export interface BringUpOptions extends RestartWord {
+export interface BringUpOptions extends RestartWord, Allowing {
   readonly context: ClusterContext;
   readonly tally: Tally;
   /** The manager that the user named: the machines join its swarm, and no new one is started. */
@@ -54,7 +58,7 @@ const maxPipelines = 64;
  * another. One machine's failure never stops the others.
  */
 export async function bringUp(
-  { context, tally, leader, through, ...word }: BringUpOptions,
+  { context, tally, leader, through, allowBadEngine, ...word }: BringUpOptions,
   given: readonly Task[],
   signal: AbortSignal,
 ): Promise<BroughtUp> {
@@ -74,6 +78,9 @@ export async function bringUp(
         ? async () => await leaderToJoin(context, await machinesByName(context, signal), signal)
         : undefined,
   });
+  // A swarm that this command starts has no snapshot yet. One on adopted hosts may be years old.
+  const hadSwarm =
+    context.journal.state.swarmId !== undefined || managers.some(({ existed, node }) => existed || node?.host);
   let digests: ReturnType<typeof settingsDigests> | undefined;
   const shared: Shared = {
     context,
@@ -84,6 +91,10 @@ export async function bringUp(
     networks: new Map(),
     digests: () => (digests ??= settingsDigests(context)),
     adopt: leader,
+    engineChoice: engineChoiceFor(context, signal),
+    guardManager: async (name, swarm) => {
+      if (hadSwarm) await guardNewManagers(context, { names: [name], swarm }, { allowBadEngine }, signal);
+    },
     walls,
     restarts: new EngineRestarts(
       context,
@@ -110,6 +121,8 @@ interface Shared {
   readonly tally: Tally;
   /** The manager whose swarm the user chose for the cluster. */
   readonly adopt: string | undefined;
+  readonly engineChoice: EngineChoice;
+  readonly guardManager: Entry["guardManager"];
   readonly formation: Formation;
   readonly managersInTurn: Mutex;
   readonly copies: CopiedHosts;
@@ -208,7 +221,7 @@ interface Bootstrapped extends Pick<HostAtWork, "session" | "before" | "canRecov
 }
 
 async function bootstrap(
-  { context, tally, walls, restarts, copies, networks }: Shared,
+  { context, tally, walls, restarts, copies, networks, engineChoice }: Shared,
   { session, isNew, role, canRecover, before }: Bootstrapped,
   signal: AbortSignal,
 ): Promise<HostFacts> {
@@ -218,6 +231,7 @@ async function bootstrap(
   const host: HostAtWork = {
     ...{ session, operation: "bootstrap", isNew, before, isNode: role !== undefined, canRecover, wall },
     ...(role && { swarmAddresses: (facts) => swarmAddresses(context.spec.swarm, machine, facts) }),
+    engineChoice,
     beforeRestart: () => {
       if (wasActive) restarts.requireAgreed(machine); // one that this command has started ran nothing before
     },

@@ -98,7 +98,7 @@ interface Credentials {
 async function bundleWith(context: Exporting, credentials: Credentials): Promise<Bundle> {
   const { folder, spec, source, deps } = context;
   const { keys, client, operators } = credentials;
-  const { clusterId, swarmId, made, given, images, defaults } = context.journal.state;
+  const { clusterId, swarmId, made, given, images, defaults, engine } = context.journal.state;
   if (clusterId === undefined)
     throw new BeltError("usage.no-cluster", `the cluster ${spec.name} does not exist yet`, {
       hint: "Create it: belt up",
@@ -122,6 +122,7 @@ async function bundleWith(context: Exporting, credentials: Credentials): Promise
     operatorKeys: await operatorKeys(context),
     images: Object.fromEntries([...images].map(([provider, { image }]) => [provider, image])),
     defaults: Object.fromEntries(defaults),
+    ...(engine && { engine }),
     made: [...made],
   };
 }

@@ -142,6 +142,7 @@ async function unpack(
     await journal.record({ kind: "image", provider, image });
   for (const [provider, values] of Object.entries(bundle.defaults ?? {}))
     await journal.record({ kind: "defaults", provider, values });
+  if (bundle.engine) await journal.record({ kind: "engine", ...bundle.engine });
   for (const machine of bundle.made) {
     await noteMet(journal, machine); // its progress is unknown here
     await journal.around("create", machine, async () => {});

@@ -1,5 +1,6 @@
 import { isMember } from "../../swarm/members.ts";
 import { disturbancesIn } from "../decide/agreement.ts";
+import { clusterEngineOf } from "../decide/engine-choice.ts";
 import { findingsOf } from "../decide/findings.ts";
 import { riskOfChange } from "../decide/manager-risks.ts";
 import { strandedManagers } from "../decide/moved-managers.ts";
@@ -15,6 +16,7 @@ import { imagesFor } from "../machines/planned-images.ts";
 import { priceOf } from "../machines/price.ts";
 import { adviceOn, requirementsOf } from "../machines/provider-check.ts";
 import { inspectShared } from "../machines/provider-resources.ts";
+import { overlayWarnings } from "../nodes/engine-guard.ts";
 import { takenPools } from "../nodes/swarm-pools.ts";
 import type { ClusterSpec, MachineSpec } from "../spec/types.ts";
 import type { ClusterContext } from "../world/context.ts";
@@ -62,14 +64,35 @@ export async function planFor(
   const changes = plan(spec, seen);
   // `up` refuses a missing key file, so its plan does too.
   if (changes.some(({ action }) => action === "create" || action === "replace")) await context.operatorsKeys();
+  const { engine, warnings } = await planEngines(context, seen, signal);
   return {
     changes,
-    findings: [...findingsOf(spec, seen), ...(hosts?.findings ?? []), ...alike, ...evenManagers(context, observed)],
+    ...(engine && { engine }),
+    findings: [
+      ...findingsOf(spec, seen),
+      ...warnings,
+      ...(hosts?.findings ?? []),
+      ...alike,
+      ...evenManagers(context, observed),
+    ],
     prices,
     ...(images.length > 0 && { images }),
     swarmError: observed.swarmError,
     swarm: swarmHealth(seen),
     disturbs: disturbancesIn(spec, changes, seen),
+  };
+}
+
+/** The engine for new machines, and what an upgrade to the pinned version would cut. */
+async function planEngines(context: ClusterContext, observed: Observed, signal: AbortSignal) {
+  const { spec, journal } = context;
+  const { install, version: pin } = spec.engine;
+  const version = clusterEngineOf(spec.engine, observed.nodes, journal.state.engine)?.version ?? pin;
+  const outdated = [...(observed.settings ?? [])].filter(([, parts]) => parts.includes("version"));
+  const cuts = await overlayWarnings(context, observed, new Map(outdated.map(([name]) => [name, pin ?? ""])), signal);
+  return {
+    engine: install === "never" ? undefined : { install, ...(version !== undefined && { version }) },
+    warnings: cuts.map((what): Finding => ({ kind: "warning", name: "docker", what })),
   };
 }
 

@@ -8,6 +8,7 @@ import { requireShown } from "../decide/shown.ts";
 import { guardPrice } from "../machines/price.ts";
 import { refuseUnmakeable } from "../machines/provider-check.ts";
 import { guardVolumes } from "../nodes/data-guard.ts";
+import { guardNewManagers } from "../nodes/engine-guard.ts";
 import type { Leader } from "../nodes/formation.ts";
 import { leaderAmong, leaderToJoin } from "../nodes/leader.ts";
 import { forgetGhosts } from "../nodes/reconcile-roles.ts";
@@ -92,6 +93,8 @@ async function letPass(
   await guardVolumes(context, { observed, targets: leaving }, leniency, signal);
   if (coming.length === 0) return observed;
   guardCount(context.spec, machinesIn(observed), coming);
+  const managers = joining.flatMap(({ name, role }) => (role === "manager" ? [name] : []));
+  await guardNewManagers(context, { names: managers, swarm: observed.nodes ?? [] }, leniency, signal);
   await requireAuthority(context.keys);
   await refuseUnmakeable(context, joining, signal);
   await guardPrice(context, machinesIn(observed), signal);

@@ -8,7 +8,7 @@ import type { Leniency } from "../decide/leniency.ts";
 import { strandedManagers } from "../decide/moved-managers.ts";
 import { refuseOutdated } from "../decide/outdated.ts";
 import { wasPutAside } from "../decide/owned-labels.ts";
-import { destructive, missing, plan } from "../decide/plan.ts";
+import { destructive, missing, newManagers, plan } from "../decide/plan.ts";
 import type { Change } from "../decide/planned.ts";
 import { renamedHost } from "../decide/renamed-hosts.ts";
 import { closedWindow } from "../decide/roll-order.ts";
@@ -21,7 +21,9 @@ import { keepShared } from "../machines/provider-resources.ts";
 import { releaseAddresses } from "../machines/reserved-addresses.ts";
 import { checkSwarmLock } from "../nodes/check-swarm-lock.ts";
 import { guardVolumes } from "../nodes/data-guard.ts";
+import { guardNewManagers } from "../nodes/engine-guard.ts";
 import { closeRollout } from "../nodes/roll.ts";
+import { managerNow } from "../nodes/speaker.ts";
 import { standDown } from "../nodes/stand-down.ts";
 import { takenPools } from "../nodes/swarm-pools.ts";
 import { learnSwarm } from "../nodes/swarm-settings.ts";
@@ -69,7 +71,8 @@ interface Applying extends UpOptions, Saving {
  * removed only if all of that succeeded, and only if it was confirmed.
  *
  * @throws BeltError `guard.removal` before anything is done, if machines would be removed without confirmation; `guard.bad-engine`
- *   for a pinned engine that is known to break swarms; `guard.changed` if more would change than was confirmed; `guard.unseen` if all its machines seem gone; `provider.requirements` for machines that their provider would refuse.
+ *   for a pinned engine that is known to break swarms, and for managers that the leader's engine would damage;
+ *   `guard.changed` if more would change than was confirmed; `guard.unseen` if all its machines seem gone; `provider.requirements` for machines that their provider would refuse.
  */
 export async function up(context: ClusterContext, options: Applying, signal: AbortSignal): Promise<Outcome> {
   const tally = new Tally(context, stoppedInstead(context, signal));
@@ -110,6 +113,10 @@ export async function applyFile(
   if (taken) throw taken;
   const stranded = strandedManagers(context.spec, observed);
   if (stranded) throw stranded;
+  // An upgrade comes first, and may remove the fault; a restore goes on with its workers. Each manager is guarded again in its turn.
+  const isUpgrading = [...(observed.settings?.values() ?? [])].some((parts) => parts.includes("version"));
+  if (!options.onlyAdds && !isUpgrading)
+    await guardNewManagers(context, { names: newManagers(changes), swarm: observed.nodes ?? [] }, options, signal);
   await options.save();
   await tellExposed(context, existing, observed);
   if (existing.size > 0) await keepShared(context, tally, signal);
@@ -272,5 +279,9 @@ async function takeAway(
   const spares = new Set(sparesFor(context.spec, going).map(({ name }) => name));
   const leaving = machines("destroy").filter(({ name }) => !spares.has(name));
   if (leaving.length > 0) await removeSeen(context, leaving, work, signal);
-  if (replaced.length > 0 && work.tally.failures.length === 0) await replaceInTurn(context, replaced, work, signal);
+  if (replaced.length === 0 || work.tally.failures.length > 0) return;
+  const names = newManagers(going); // before the first one goes: it might not get back in
+  if (names.length > 0)
+    await guardNewManagers(context, { names, swarm: await managerNow(context, signal) }, work.leniency, signal);
+  await replaceInTurn(context, replaced, work, signal);
 }

@@ -1,22 +1,27 @@
 import type { Machine } from "../../providers/provider.ts";
 import { BeltError } from "../../util/errors.ts";
+import { Secret } from "../../util/secret.ts";
 import { quoteCommand } from "../../util/shell.ts";
 import type { EngineUpgrade } from "../decide/engine-upgrade.ts";
 import { matchesVersion } from "../decide/engine-versions.ts";
+import { faultOf, wayOut } from "../decide/known-bad.ts";
 import { settingsLabel } from "../decide/owned-labels.ts";
 import type { PresentView } from "../decide/pick.ts";
+import { recordEngine } from "../hosts/cluster-engine.ts";
 import { runSteps } from "../hosts/run-steps.ts";
 import { settingsDigests } from "../hosts/settings-drift.ts";
 import { upgradeSteps } from "../hosts/steps/index.ts";
 import { findUpgrade } from "../hosts/steps/upgrade-engine.ts";
+import { largeSnapshotOn } from "../nodes/engine-guard.ts";
 import { keepBefore, noteSettings } from "../nodes/keep-before.ts";
-import { answerDeadlineMs, type ClusterContext, reach } from "../world/context.ts";
+import { answerDeadlineMs, type ClusterContext, emit, reach } from "../world/context.ts";
+import type { Session } from "../world/sessions.ts";
 import type { UpgradeKind } from "./upgrade-kind.ts";
 
 /**
  * Upgrades of Docker Engine.
  *
- * @param to such as `29.1`. Absent: `engine.version` of the cluster file, else the newest that apt prefers on each machine.
+ * @param to such as `29.1`. Absent: `engine.version` of the cluster file, else the newest sound one on each machine.
  * @throws BeltError `usage.invalid` for another version than the file's.
  */
 export function engineUpgrades(context: ClusterContext, to: string | undefined): UpgradeKind {
@@ -60,8 +65,37 @@ async function install(
     upgradeSteps(upgrade),
     signal,
   );
+  await recordEngine(context.journal, upgrade.engine);
   const digest = await settingsDigests(context);
   if (digest && node?.labels[settingsLabel] !== undefined)
     await noteSettings(context, view, digest(machine, facts.engineVersion ?? "", facts.certificateRenewal), signal);
   return upgrade.isInstalled ? upgrade.to : `${upgrade.from} → ${upgrade.to}`;
+}
+
+/**
+ * Gives a manager that was just restored a sound engine, if its own would damage its snapshot by sending it. The cluster file is not
+ * asked: the manager cannot take its new address otherwise.
+ *
+ * @throws BeltError `engine.install`, `engine.unfit`; the restored state is as it was then.
+ */
+export async function upgradeSender(
+  context: ClusterContext,
+  session: Session,
+  unlockKey: string | undefined,
+  signal: AbortSignal,
+): Promise<void> {
+  const { connection, engine, machine } = session;
+  const { version } = await engine.info(signal);
+  const fault = faultOf(version, "snapshots");
+  if (!fault || (await largeSnapshotOn(session, signal)) === undefined) return;
+  const engineSpec = { ...context.spec.engine, install: "auto", version: undefined } as const;
+  const upgrade = await findUpgrade({ connection, engineSpec }, undefined, signal);
+  if (faultOf(upgrade.to, "snapshots"))
+    throw new BeltError("engine.install", `${machine.name}: apt has no engine without this fault: ${fault.what}`);
+  const message = `Docker Engine ${version} would damage the large snapshot when this manager takes its new address, so it gets ${upgrade.to}. For the other machines: ${wayOut(context.spec.engine, version, { ...fault, better: upgrade.to })}`;
+  emit(context, { event: "note", machine: machine.name, message });
+  const host = { session, operation: "bootstrap", isNew: false, isNode: true } as const;
+  await runSteps({ ...context, spec: { ...context.spec, engine: engineSpec } }, host, upgradeSteps(upgrade), signal);
+  const isLocked = (await engine.info(signal)).swarm.state === "locked";
+  if (isLocked && unlockKey !== undefined) await engine.swarm.unlock(new Secret(unlockKey), signal);
 }

@@ -4,7 +4,7 @@ import { mapBounded } from "../../util/concurrency.ts";
 import { compressNames } from "../../util/ranges.ts";
 import { quoteCommand } from "../../util/shell.ts";
 import { enforce, judgeChange } from "../decide/guards.ts";
-import { refuseBadEngines } from "../decide/known-bad.ts";
+import { faultsOf, refuseBadEngines } from "../decide/known-bad.ts";
 import { flagsOf, type Leniency } from "../decide/leniency.ts";
 import { wasPutAside } from "../decide/owned-labels.ts";
 import { type PresentView, pickViews } from "../decide/pick.ts";
@@ -13,6 +13,7 @@ import { rollOrder } from "../decide/roll-order.ts";
 import { wayBackAfter } from "../decide/undoable.ts";
 import { requireNodes } from "../nodes/change-nodes.ts";
 import { guardVolumes } from "../nodes/data-guard.ts";
+import { overlayWarnings } from "../nodes/engine-guard.ts";
 import { lookAtWork } from "../nodes/evacuate.ts";
 import { closeRollout, roll } from "../nodes/roll.ts";
 import { speakerAmong } from "../nodes/speaker.ts";
@@ -62,6 +63,8 @@ export interface UpgradePlan {
   /** The engine's version on the machines that have it already, by name; empty unless engines are upgraded. */
   readonly current: Readonly<Record<string, string>>;
   readonly guard: GuardReport;
+  /** Known faults of the new engines, and encrypted overlay networks that are cut meanwhile; absent if there are none. */
+  readonly warnings?: readonly string[];
 }
 
 /** What {@link upgradeMachines} would do. Refreshes apt's lists on the machines, and changes nothing else. */
@@ -91,8 +94,16 @@ export async function planUpgrade(
     return version === undefined ? [] : [[name, version] as const];
   });
   const allowed: GuardReport = { verdict: "allowed", reasons: [], offer: undefined };
+  const versions = new Map(
+    upgrades.flatMap(({ name, change }) => enginesIn([change]).map((to) => [name, to] as const)),
+  );
+  const warnings = [
+    ...[...new Set(versions.values())].flatMap((to) => faultsOf(to).map(({ what }) => `Docker Engine ${to}: ${what}`)),
+    ...(await overlayWarnings(context, observed, versions, signal)),
+  ];
   return {
     upgrades,
+    ...(warnings.length > 0 && { warnings }),
     current: Object.fromEntries(current),
     guard: mayMend && !observed.nodes ? allowed : judgeChange("upgrade", due, observed),
   };

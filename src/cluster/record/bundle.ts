@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { BeltError } from "../../util/errors.ts";
 import { clusterIdPattern, namePattern } from "../../util/names.ts";
-import { isShallow } from "./journal-records.ts";
+import { clusterEngineSchema, isShallow } from "./journal-records.ts";
 
 /** The files of a cluster's `keys` folder that are exported. */
 export const keyFiles = ["ssh", "ssh.pub", "ca.pem", "ca-key.pem", "unlock-key"] as const;
@@ -67,6 +67,8 @@ const schema = z.object({
     .record(z.string(), z.record(z.string(), z.unknown()))
     .refine((all) => isShallow(all, 32))
     .optional(),
+  /** The engine that new machines get. */
+  engine: clusterEngineSchema.optional(),
   /** The machines that existed. */
   made: listOf(z.string().regex(namePattern)),
   /** The state of the swarm, in backups only. */

@@ -30,6 +30,9 @@ const operations = [
 ] as const;
 export type Operation = (typeof operations)[number];
 
+/** An engine as Docker counts it, such as `29.7.2`, and the source of its packages if that is known. */
+export const clusterEngineSchema = z.object({ version: z.string(), source: z.enum(["distro", "docker"]).optional() });
+
 const at = z.string();
 const count = z.int().min(0);
 /** The highest accepted number: commands continue counting from there. */
@@ -90,6 +93,7 @@ const recordSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("swarm"), at, swarmId: z.string() }),
   z.object({ kind: z.literal("rebuilt"), at, machine: z.string(), mark: z.string(), outdated: z.array(z.string()) }),
   z.object({ kind: z.literal("data-path"), at, port: z.int().min(1).max(65_535) }),
+  z.object({ kind: z.literal("engine"), at, ...clusterEngineSchema.shape }),
   z.object({ kind: z.literal("image"), at, provider: z.string(), image: z.string(), id: z.string().optional() }),
   z.object({
     kind: z.literal("defaults"),
@@ -113,7 +117,7 @@ const recordSchema = z.discriminatedUnion("kind", [
  * swarm's label since then, and the lost managers, which still have the swarm from before. `image` has the image that a
  * provider's machines are made from unless the file names another, as the provider's `image` option names it, and the provider's
  * own id of it once a machine has shown it. `defaults` has the values that a provider's options had when the file first left them
- * out; the last one counts.
+ * out; the last one counts. `engine` has the version of Docker Engine that new machines get; the last one counts.
  */
 export type JournalRecord = z.infer<typeof recordSchema>;
 

@@ -15,6 +15,12 @@ export interface KeptImage {
   readonly id: string | undefined;
 }
 
+/** The version of Docker Engine that a cluster's machines get, and the source of its packages if that is known. */
+export interface ClusterEngine {
+  readonly version: string;
+  readonly source?: "distro" | "docker" | undefined;
+}
+
 /** A swarm that was rebuilt from one manager, while machines with the swarm from before remain. */
 export interface Rebuilt {
   /** The manager that it was rebuilt from. */
@@ -46,6 +52,8 @@ export interface JournalState {
   readonly images: ReadonlyMap<string, KeptImage>;
   /** The defaults of each provider's options, as the cluster first used them. */
   readonly defaults: ReadonlyMap<string, Readonly<Record<string, unknown>>>;
+  /** The engine that was last chosen for new machines. */
+  readonly engine?: ClusterEngine;
   /** The last applied spec, as stored: parse it before use. */
   readonly spec: unknown;
   readonly source:
@@ -90,8 +98,30 @@ const renewing: ReadonlySet<Operation> = new Set(["create", "join", "leave", "re
 
 type Header = Pick<
   JournalState,
-  "clusterId" | "clusterName" | "swarmId" | "dataPathPort" | "spec" | "source" | "given" | "fence"
+  "clusterId" | "clusterName" | "swarmId" | "dataPathPort" | "engine" | "spec" | "source" | "given" | "fence"
 >;
+
+/** The single values that a record sets. */
+function headerIn(record: JournalRecord, { fence }: Header): Partial<Header> {
+  switch (record.kind) {
+    case "cluster":
+      return { clusterId: record.id, clusterName: record.name };
+    case "spec":
+      return { spec: record.spec, source: record.source };
+    case "given":
+      return { given: { sets: record.sets, env: record.env, hidden: record.hidden } };
+    case "swarm":
+      return { swarmId: record.swarmId };
+    case "data-path":
+      return { dataPathPort: record.port };
+    case "engine":
+      return { engine: { version: record.version, source: record.source } };
+    case "command":
+      return { fence: Math.max(fence, record.fence) };
+    default:
+      return {};
+  }
+}
 
 /** Applies records one by one, in order. The cost of a record does not depend on the number of earlier ones. */
 export class JournalFold {
@@ -112,35 +142,18 @@ export class JournalFold {
   };
 
   add(record: JournalRecord): void {
+    this.#header = { ...this.#header, ...headerIn(record, this.#header) };
     switch (record.kind) {
-      case "cluster":
-        this.#header = { ...this.#header, clusterId: record.id, clusterName: record.name };
-        break;
-      case "spec":
-        this.#header = { ...this.#header, spec: record.spec, source: record.source };
-        break;
-      case "given":
-        this.#header = { ...this.#header, given: { sets: record.sets, env: record.env, hidden: record.hidden } };
-        break;
-      case "swarm":
-        this.#header = { ...this.#header, swarmId: record.swarmId };
-        break;
       case "rebuilt":
         this.#rebuilt = record;
         this.#outdated.clear();
         for (const name of record.outdated) this.#outdated.add(name);
-        break;
-      case "data-path":
-        this.#header = { ...this.#header, dataPathPort: record.port };
         break;
       case "image":
         this.#images.set(record.provider, { image: record.image, id: record.id });
         break;
       case "defaults":
         this.#defaults.set(record.provider, record.values);
-        break;
-      case "command":
-        this.#header = { ...this.#header, fence: Math.max(this.#header.fence, record.fence) };
         break;
       case "failure":
         this.#failures.set(record.machine, record);

@@ -51,13 +51,13 @@ export const engine = z.strictObject({
   version: engineVersion
     .optional()
     .describe(
-      "Exactly this version of Docker Engine, with its packages held. New engines come from Docker's repository; belt up upgrades others if their apt has that version. Unset: any engine from 20.10 on is left alone.",
+      "Exactly this version of Docker Engine, with its packages held. New engines come from Docker's repository; belt up upgrades others. Unset: engines from 20.10 on are left alone, and new machines get the version that the cluster has.",
     ),
   install: z
     .enum(["auto", "docker", "distro", "never"])
     .default("auto")
     .describe(
-      "Where the engine comes from: Docker's repository (docker), the distribution (distro), whichever fits (auto), or already installed (never).",
+      "Where the engine comes from: Docker's repository (docker), the distribution (distro), the distribution unless its package has a known fault (auto), or already installed (never).",
     ),
   api: z
     .enum(["members", "operators", "loopback", "off"])

@@ -60,6 +60,12 @@ export function swarmOf(calls: EngineCalls): EngineSwarm {
         ...configs.map((one) => ({ kind: "config", ...one }) as const),
       ];
     },
+    encryptedNetworks: async (signal) => {
+      const networks = await calls.list("/networks", networkSchema, signal);
+      return networks.flatMap(({ Name, Options }) =>
+        /^(|1|t|true)$/i.test(Options?.["encrypted"] ?? "no") ? [Name] : [],
+      );
+    },
     unlockKey: async (signal) => {
       const { UnlockKey } = await calls.get("/swarm/unlockkey", unlockKeySchema, signal);
       return UnlockKey ? new Secret(UnlockKey) : undefined;
@@ -70,6 +76,8 @@ export function swarmOf(calls: EngineCalls): EngineSwarm {
 }
 
 /** An item of `GET /secrets` or `GET /configs`. */
+const networkSchema = z.object({ Name: z.string(), Options: z.record(z.string(), z.string()).nullish() });
+
 const storedSchema = z
   .object({ ID: z.string(), Spec: z.object({ Name: z.string() }) })
   .transform(({ ID, Spec }) => ({ id: ID, name: Spec.Name }));

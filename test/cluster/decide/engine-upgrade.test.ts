@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { type EnginePackages, upgradeOf } from "../../../src/cluster/decide/engine-upgrade.ts";
 import { readMadison } from "../../../src/cluster/decide/engine-versions.ts";
 
-const versions = ["5:29.2.0-1~debian.13~trixie", "5:29.1.3-1~debian.13~trixie", "5:28.5.2-1~debian.13~trixie"];
+const versions = ["5:29.7.2-1~debian.13~trixie", "5:29.1.3-1~debian.13~trixie", "5:28.5.2-1~debian.13~trixie"];
 const docker: EnginePackages = {
   ...{ engine: "docker-ce", client: "docker-ce-cli", installed: versions[2] ?? "", candidate: versions[0] ?? "" },
   isFormer: false,
@@ -15,14 +15,19 @@ const docker: EnginePackages = {
 
 describe("the version to upgrade an engine to", () => {
   it.each([
-    ["the one that apt prefers", undefined, "29.2.0"],
+    ["the one that apt prefers", undefined, "29.7.2"],
     ["the newest of those that are meant", "29.1", "29.1.3"],
     ["the one that is there", "28.5", "28.5.2"],
   ])("is %s, with its client", (_, wanted, to) => {
     expect(upgradeOf("node1", docker, wanted)).toEqual({
       ...{ from: "28.5.2", to, isInstalled: to === "28.5.2" },
+      engine: { version: to, source: "docker" },
       packages: [`docker-ce=5:${to}-1~debian.13~trixie`, `docker-ce-cli=5:${to}-1~debian.13~trixie`],
     });
+  });
+
+  it("is the newest sound one if apt prefers one with a fault", () => {
+    expect(upgradeOf("node1", { ...docker, candidate: "5:29.8.0-1~debian.13~trixie" })).toMatchObject({ to: "29.7.2" });
   });
 
   it("is shown as apt counts if only the package was made anew", () => {
@@ -61,7 +66,7 @@ describe("the version to upgrade an engine to", () => {
     expect(() => upgradeOf("node1", docker, "30.0")).toThrow("node1: apt has no docker-ce 30.0");
     const newest = { ...docker, installed: versions[0] ?? "" };
     expect(() => upgradeOf("node1", newest, "29.1")).toThrow(
-      "node1 has Docker Engine 29.2.0, which is newer than 29.1.3",
+      "node1 has Docker Engine 29.7.2, which is newer than 29.1.3",
     );
   });
 });

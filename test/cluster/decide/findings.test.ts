@@ -140,7 +140,7 @@ describe("what does not fit", () => {
   it.for<[string, readonly string[]]>([
     ["26.1", []],
     ["26.1.5", []],
-    ["29", ["Docker Engine is 26.1.5, should be 29; belt up upgrades it, if its apt has that version"]],
+    ["29", ["Docker Engine is 26.1.5, should be 29; belt up upgrades it"]],
     [
       "25",
       [

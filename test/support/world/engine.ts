@@ -5,6 +5,7 @@ import { isBeltError } from "../../../src/util/errors.ts";
 import { Secret } from "../../../src/util/secret.ts";
 import { type DaemonReply, type DaemonRequest, FakeDaemon } from "../fake-daemon.ts";
 import { FakeEngine, FakeSwarm } from "../fake-swarm.ts";
+import { reportedBy, withEngine } from "./archives.ts";
 import { isLed } from "./lateness.ts";
 import { servicesIn, updateService } from "./services.ts";
 import { type Around, changeWorld, countLook, handled, readWorld, type World } from "./state.ts";
@@ -86,17 +87,18 @@ function mustBeLed(world: World, { member }: FakeEngine): void {
 }
 
 async function look(engine: FakeEngine, { path, query }: DaemonRequest, world: World): Promise<unknown> {
+  const version = reportedBy(world, engine.name) ?? "26.1.5";
   switch (path) {
     case "/version":
-      return { Version: "26.1.5", ApiVersion: "1.45", Os: "linux", Arch: "amd64" };
+      return { Version: version, ApiVersion: "1.45", Os: "linux", Arch: "amd64" };
     case "/info":
-      return { ID: engine.name, Name: engine.name, ServerVersion: "26.1.5", Swarm: localBody(engine) };
+      return { ID: engine.name, Name: engine.name, ServerVersion: version, Swarm: localBody(engine) };
     case "/nodes":
-      return (await engine.nodes.list()).map(nodeBody);
+      return (await engine.nodes.list()).map((node) => nodeBody(withEngine(world, node)));
     case path.match(/^\/nodes\/[^/]+$/)?.[0]: {
       const node = await engine.nodes.get(path.slice("/nodes/".length));
       if (!node) throw new Refused(404, "node not found");
-      return nodeBody(node);
+      return nodeBody(withEngine(world, node));
     }
     case "/swarm": {
       const { id, version, labels, workerToken, managerToken } = await engine.swarm.inspect();
@@ -107,6 +109,11 @@ async function look(engine: FakeEngine, { path, query }: DaemonRequest, world: W
       return { UnlockKey: "" };
     case "/secrets":
       return (world.secrets ?? []).map((Name) => ({ ID: `id-of-${Name}`, Spec: { Name } }));
+    case "/networks":
+      return [
+        { Name: "ingress", Options: { "com.docker.network.driver.overlay.vxlanid_list": "4096" } },
+        ...(world.encryptedNetworks ?? []).map((Name) => ({ Name, Options: { encrypted: "" } })),
+      ];
     case "/configs":
       return [];
     case "/tasks":

@@ -11,6 +11,7 @@ import {
 } from "../../../src/cluster/hosts/steps/paths.ts";
 import type { Connect, Connection, ExecOptions, ExecResult } from "../../../src/ssh/connection.ts";
 import { BeltError } from "../../../src/util/errors.ts";
+import { archiveScript, engineOn } from "./archives.ts";
 import { worldEngine } from "./engine.ts";
 import { type Around, changeWorld, countLook, engines, handled, readWorld, type WorldMachine } from "./state.ts";
 import { changeMachine, makeCopy, placeCopy, sendCopy } from "./swarm-copies.ts";
@@ -75,7 +76,15 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
   const { machines, nowMs } = readWorld(folder);
   const host = mustHave(machines, name);
   if (host.machine.state.kind === "stopped") throw new BeltError("ssh.closed", `${name} hung up`);
-  const { configured, local, engine = engines[0], outdated = ["linux-image-amd64"], boots = 1 } = host;
+  const own = archiveScript(folder, host, title);
+  if (own) return said(folder, title, own.fields, own.table);
+  const {
+    configured,
+    local,
+    engine = engineOn(readWorld(folder), host),
+    outdated = ["linux-image-amd64"],
+    boots = 1,
+  } = host;
   switch (title) {
     case "inspect the host":
       return said(folder, title, {
@@ -131,12 +140,12 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
     }
     case "install the engine": {
       if (host.isAptBroken) return { code: 1, stdout: "E: Unmet dependencies.", stderr: "" };
-      const next = argv.find((word) => word.startsWith("docker.io="))?.slice("docker.io=".length) ?? engine;
+      const next = argv.find((word) => /^docker(\.io|-ce)=/.test(word))?.replace(/^.*=/, "") ?? engine;
       changeWorld(folder, ({ machines, ledger }) => ({
         machines: { ...machines, [name]: { ...mustHave(machines, name), engine: next, configured: false } },
         ledger: [...ledger, `install ${name}`],
       }));
-      return said(folder, title, { dockerd: `Docker version ${next}`, active: "inactive" });
+      return said(folder, title, { dockerd: `Docker version ${next.replace(/^5:/, "")}`, active: "inactive" });
     }
     case "keep what the engine is": {
       const [rollout = "", label = ""] = argv.slice(3);
@@ -226,6 +235,8 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
     case "try the overlay":
     case "end the claim of the machine":
       return said(folder, title, {});
+    case "measure the Raft snapshot":
+      return said(folder, title, { bytes: String(readWorld(folder).snapshotBytes ?? 0) });
     case "look at the disk":
       return said(folder, title, { freeKiB: "20000000" });
     case "take the swarm's state away":
@@ -301,7 +312,8 @@ function facts(
 ): Readonly<Record<string, string>> {
   return {
     ...{ os: "Linux", kernel: "6.12.0", machine: "x86_64", system: "debian", version: "13", codename: "trixie" },
-    ...{ systemd: "yes", cgroup: "2", freeKiB: "50000000", dockerd: `Docker version ${engine}` },
+    ...{ systemd: "yes", cgroup: "2", freeKiB: "50000000" },
+    ...(engine !== "" && { dockerd: `Docker version ${engine.replace(/^5:/, "")}` }),
     ...{ active: configured ? "active" : "inactive", cloudInit: "none", now: String(Math.floor(nowMs / 1000)) },
     ...{ swarm: inSwarm ? "yes" : "no", unused: inSwarm ? "no" : "yes" },
     address: `eth0 ${address}`,
@@ -309,10 +321,10 @@ function facts(
   };
 }
 
-function said(folder: string, title: string, fields: Readonly<Record<string, string>>): ExecResult {
+function said(folder: string, title: string, fields: Readonly<Record<string, string>>, rest = ""): ExecResult {
   countLook(folder, title);
   const stdout = Object.entries(fields).map(([key, value]) => `belt.${key}=${value}\n`);
-  return { code: 0, stdout: stdout.join(""), stderr: "" };
+  return { code: 0, stdout: stdout.join("") + rest, stderr: "" };
 }
 
 /** A machine that is there. */

@@ -112,6 +112,11 @@ export interface World {
   readonly stopping?: readonly (WorldTask & { readonly untilMs: number })[];
   /** By id. */
   readonly services: Readonly<Record<string, WorldService>>;
+  /** Where engines come from, if not all images have the usual one. Versions are as Docker counts them. */
+  readonly archives?: { readonly image?: string; readonly distro: string; readonly docker: readonly string[] };
+  /** The size of the newest Raft snapshot on each manager. */
+  readonly snapshotBytes?: number;
+  readonly encryptedNetworks?: readonly string[];
   /** The names of the swarm's secrets. */
   readonly secrets?: readonly string[];
   /** Every change that took effect, in order: `create node1`, `join node1`, … */

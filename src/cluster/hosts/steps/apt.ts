@@ -31,7 +31,7 @@ export async function runApt(
  *
  * `install_packages` goes back to an older version only if `$downgrade` is apt's option for that. It removes a package only if that
  * came along with others and a new one takes its place, as Debian's tini-static does with tini, or tini again on the way back. Others
- * that would have to go are reported as `keeps`, and those that were installed on purpose, but would be replaced, as `wanted`.
+ * that would have to go, except those in `$leaving`, are reported as `keeps`, and those that were installed on purpose, but would be replaced, as `wanted`.
  *
  * `refresh` waits a minute for others that refresh apt's lists, such as unattended upgrades: apt itself does not wait for that lock.
  *
@@ -70,11 +70,15 @@ only_replaces() {
   came_along=$(apt-mark showauto)
   refused=
   for package in $(echo "$changes" | sed -n 's/^Remv \\([^ ]*\\) .*/\\1/p'); do
+    case "$leaving " in *" $package "*) continue ;; esac
     if ! echo "$replaced" | grep -qxF "\${package%%:*}" &&
       ! dpkg-query -W -f '\${Replaces}\\n' "$package" | names | grep -qxF "$new_names"; then refused=yes; say keeps "$package"
     elif ! echo "$came_along" | grep -qxF "$package"; then refused=yes; say wanted "$package"; fi
   done
   [ -z "$refused" ]
+}
+there() {
+  case $(dpkg-query -W -f '\${db:Status-Status}' "$1" 2>/dev/null) in ''|not-installed|config-files) return 1 ;; esac
 }
 names() { tr ',' '\\n' | sed 's/^ *//; s/[ :].*//'; }
 begin() {
@@ -106,18 +110,27 @@ fail() {
 
 /**
  * Installs and holds the packages in its arguments (each a name, or name=version). If it was cut off at any point, running it
- * again completes the install. It reports the engine's version and the state of its service.
+ * again completes the install. An engine from the other source, Docker's or the distribution's, is removed for it, but never purged:
+ * that may delete its data. It reports the engine's version and the state of its service.
  */
 export const installScript = `${aptFunctions}
 names=
 for package in "$@"; do names="$names \${package%%=*}"; done
+others= leaving=
+case "$names " in
+  *" docker-ce "*) ! there docker.io || others="docker.io docker-cli" ;;
+  *" docker.io "*) ! there docker-ce || others="docker-ce docker-ce-cli containerd.io" ;;
+esac
+for package in $others; do
+  if there "$package"; then leaving="$leaving $package"; set -- "$@" "$package-"; fi
+done
 [ -e /etc/ssl/certs/ca-certificates.crt ] || set -- "$@" ca-certificates
 read -r apparmor 2>/dev/null </sys/module/apparmor/parameters/enabled || apparmor=N
 [ "$apparmor" != Y ] || command -v apparmor_parser >/dev/null 2>&1 || set -- "$@" apparmor
 begin
-held=$(apt-mark showhold $names)
+held=$(apt-mark showhold $names $leaving)
 give_up() { [ -z "$held" ] || quietly apt-mark hold $held; fail 1; }
-quietly apt-mark unhold $names
+quietly apt-mark unhold $names $leaving
 repair
 if ! install_packages "$@"; then
   grep -qE 'Failed to fetch|Unable to fetch|Hash Sum mismatch' "$log" || give_up

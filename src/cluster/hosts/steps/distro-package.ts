@@ -1,55 +1,46 @@
-import { BeltError } from "../../../util/errors.ts";
-import { pickVersion, readMadison } from "../../decide/engine-versions.ts";
+import { withClient } from "../../decide/engine-choice.ts";
+import { type PackageVersion, pickVersion, readMadison } from "../../decide/engine-versions.ts";
 import { aptFunctions, installFailed, runApt } from "./apt.ts";
+import { field } from "./script.ts";
 import type { StepContext } from "./step.ts";
 import type { SupportedSystem } from "./systems.ts";
 
+/** An engine that apt can install, and the arguments for that. */
+export interface EngineOffer {
+  readonly engine: PackageVersion;
+  readonly packages: readonly string[];
+}
+
 /**
- * Finds the distribution's own engine packages, as arguments for apt. Apt's lists are refreshed only if they lack the engine's
- * package.
+ * Finds the distribution's own engine: of this version if it still has that, else the one that apt prefers. The lists are refreshed
+ * first, because those of an image name versions that have left the archive.
  *
- * @throws BeltError `engine.install` if there is none, or none of the wanted version.
+ * @throws BeltError `engine.install` if there is none.
  */
-export async function findDistroPackages(
+export async function findDistroEngine(
   context: StepContext,
-  system: SupportedSystem,
+  { enginePackage, clientPackage }: SupportedSystem,
+  version: string | undefined,
   signal: AbortSignal,
-): Promise<readonly string[]> {
-  const { name } = context.machine;
-  const result = await runApt(
-    context,
-    {
-      title: "find the distribution's package",
-      text: findScript,
-      args: [system.enginePackage, ...system.companionPackages],
-    },
-    signal,
-  );
-  if (result.code !== 0) throw installFailed(name, `apt does not know ${system.enginePackage}`, result);
+): Promise<EngineOffer> {
+  const script = { title: "find the distribution's package", text: findScript, args: [enginePackage, clientPackage] };
+  const result = await runApt(context, script, signal);
   const found = readMadison(result.output);
-  const candidates = found.filter((candidate) => candidate.package === system.enginePackage);
-  const wanted = context.engineSpec.version;
-  const engine = pickVersion(candidates, wanted);
-  if (engine === undefined)
-    throw notThere(
-      name,
-      wanted ?? "",
-      candidates.map((candidate) => candidate.upstream),
-    );
-  const companions = system.companionPackages.filter((each) => found.some((candidate) => candidate.package === each));
-  return [wanted === undefined ? engine.package : `${engine.package}=${engine.version}`, ...companions];
+  const engines = found.filter((one) => one.package === enginePackage);
+  const preferred = engines.filter((one) => one.version === field(result.fields, "candidate"));
+  const engine =
+    [...preferred, ...engines].find(({ upstream }) => upstream === version) ??
+    preferred[0] ??
+    pickVersion(engines, undefined);
+  if (result.code !== 0 || !engine)
+    throw installFailed(context.machine.name, `apt does not know ${enginePackage}`, result);
+  return { engine, packages: withClient(engine, found, clientPackage) };
 }
 
 const findScript = `${aptFunctions}
-known() { [ -n "$(apt-cache madison "$1" 2>/dev/null | grep Packages)" ]; }
-known "$1" || refresh
-known "$1" || { tail -n 20 "$log"; rm -f "$log"; exit 1; }
+refresh
+[ -n "$(apt-cache madison "$1" 2>/dev/null | grep Packages)" ] || { tail -n 20 "$log"; rm -f "$log"; exit 1; }
 rm -f "$log"
+say candidate "$(LC_ALL=C apt-cache policy "$1" | sed -n 's/^ *Candidate: //p')"
 apt-cache madison "$@" 2>/dev/null
 true`;
-
-function notThere(name: string, wanted: string, available: readonly string[]): BeltError {
-  return new BeltError("engine.install", `${name}: the distribution has no Docker Engine ${wanted}`, {
-    hint: `available: ${available.join(", ")}; "engine.install: docker" installs from Docker's own repository`,
-  });
-}

@@ -1,50 +1,80 @@
 import { BeltError } from "../../../util/errors.ts";
-import { type PackageVersion, pickVersion, readMadison } from "../../decide/engine-versions.ts";
-import { aptFunctions, installFailed, runApt } from "./apt.ts";
+import { pickNearest, withClient } from "../../decide/engine-choice.ts";
+import { type PackageVersion, readMadison } from "../../decide/engine-versions.ts";
+import type { ClusterEngine } from "../../record/journal-state.ts";
+import { type AptHost, aptFunctions, installFailed, runApt } from "./apt.ts";
+import type { EngineOffer } from "./distro-package.ts";
 import { field, type ScriptResult } from "./script.ts";
 import type { StepContext } from "./step.ts";
-import type { SupportedSystem } from "./systems.ts";
+import { systemOf } from "./systems.ts";
 
 /** The key that Docker signs its apt repositories with: https://docs.docker.com/engine/install/debian/. */
 const dockerKeyFingerprint = "9DC858229FC7DD38854AE2D88D81803C0EBFCD88";
 
 /**
- * Sets up Docker's own apt repository, after checking the fingerprint of its key, and finds the engine's packages there, as
- * arguments for apt: the newest version that matches `engine.version`.
+ * Sets up Docker's repository, and finds the engine there that is nearest to the cluster's and matches `engine.version`.
  *
- * @throws BeltError `engine.install`if the key is wrong, the repository cannot be read, or the version is not in it.
+ * @throws BeltError `engine.install` as {@link addDockerRepository}, and if there is no such version.
  */
-export async function findDockerPackages(
+export async function findDockerEngine(
   context: StepContext,
-  system: SupportedSystem,
+  cluster: ClusterEngine | undefined,
   signal: AbortSignal,
-): Promise<readonly string[]> {
-  const { machine, facts, engineSpec } = context;
-  const result = await runApt(
-    context,
-    {
-      title: "set up Docker's repository",
-      text: repositoryScript,
-      args: [system.dockerRepositoryUrl, facts.codename, facts.architecture, dockerKeyFingerprint],
-    },
-    signal,
-  );
-  if (result.code === 3) throw wrongKey(machine.name, result);
-  if (result.code !== 0) throw installFailed(machine.name, "cannot read Docker's repository", result);
-  const found = readMadison(result.output).filter(({ source }) => source.includes(system.dockerRepositoryUrl));
+): Promise<EngineOffer> {
+  const found = await addDockerRepository(context, signal);
   const engines = found.filter((candidate) => candidate.package === "docker-ce");
-  const engine = pickVersion(engines, engineSpec.version);
+  const engine = pickNearest(engines, cluster, context.engineSpec.version);
   if (engine === undefined) throw notThere(context, engines);
-  return [`docker-ce=${engine.version}`, clientFor(engine, found), "containerd.io"];
+  return { engine, packages: [...withClient(engine, found, "docker-ce-cli"), "containerd.io"] };
 }
 
-/** The client has the same version as the engine; only its epoch may differ. */
-function clientFor(engine: PackageVersion, found: readonly PackageVersion[]): string {
-  const revision = (version: string) => version.replace(/^\d+:/, "");
-  const client = found.find(
-    (candidate) => candidate.package === "docker-ce-cli" && revision(candidate.version) === revision(engine.version),
-  );
-  return client === undefined ? "docker-ce-cli" : `docker-ce-cli=${client.version}`;
+/**
+ * Sets up Docker's own apt repository, after checking the fingerprint of its key, and lists its engines and clients.
+ *
+ * @throws BeltError `engine.install` if the key is wrong, or the repository cannot be read.
+ */
+export async function addDockerRepository(
+  context: StepContext,
+  signal: AbortSignal,
+): Promise<readonly PackageVersion[]> {
+  const { machine, facts } = context;
+  const url = systemOf(machine.name, facts).dockerRepositoryUrl;
+  const args = [url, facts.codename, facts.architecture, dockerKeyFingerprint];
+  const result = await runApt(context, { title: "set up Docker's repository", text: repositoryScript, args }, signal);
+  if (result.code === 3) throw wrongKey(machine.name, result);
+  if (result.code !== 0) throw unreadable(machine.name, result);
+  return readMadison(result.output).filter(({ source }) => source.includes(url));
+}
+
+/**
+ * Lists the engines and clients in Docker's repository, and leaves the machine's apt as it is.
+ *
+ * @throws BeltError `engine.install` if the repository cannot be read.
+ */
+export async function listDockerRepository(
+  host: AptHost,
+  url: string,
+  signal: AbortSignal,
+): Promise<readonly PackageVersion[]> {
+  const result = await runApt(host, { title: "look into Docker's repository", text: listScript, args: [url] }, signal);
+  if (result.code !== 0) throw unreadable(host.connection.name, result);
+  return readMadison(result.output);
+}
+
+/** These lists need no key: nothing is installed from them, and they are gone afterwards. */
+const listScript = `${aptFunctions}
+work=$(mktemp -d /run/beltkit-lists.XXXXXX) && chmod 755 "$work" && mkdir -p "$work/lists/partial" || exit 1
+leave() { rm -rf "$work" "$log"; exit "$1"; }
+echo "deb [trusted=yes] $1 $(. /etc/os-release && echo "$VERSION_CODENAME") stable" >"$work/docker.list"
+set -- -o Dir::Etc::SourceList="$work/docker.list" -o Dir::Etc::SourceParts=- -o Dir::State::Lists="$work/lists" \\
+  -o Dir::Cache="$work"
+refresh "$@"
+apt-cache "$@" madison docker-ce docker-ce-cli 2>/dev/null | grep Packages || { tail -n 60 "$log"; leave 1; }
+leave 0`;
+
+function unreadable(name: string, result: ScriptResult): BeltError {
+  const hint = `Let it reach the repository, and run the same command again. "engine.install: distro" does without it, whatever faults the distribution's engine has.`;
+  return installFailed(name, "cannot read Docker's repository", result, hint);
 }
 
 /** Exits with 3 if the key is wrong, and reports its fingerprint. Nothing is installed or trusted then. */
@@ -93,7 +123,7 @@ function wrongKey(name: string, result: ScriptResult): BeltError {
 function notThere(context: StepContext, engines: readonly PackageVersion[]): BeltError {
   const { machine, facts, engineSpec } = context;
   const available = [...new Set(engines.map((engine) => engine.upstream))].slice(0, 12).join(", ");
-  const wanted = engineSpec.version === undefined ? "" : ` ${engineSpec.version}`;
+  const wanted = engineSpec.version === undefined ? " without a known fault" : ` ${engineSpec.version}`;
   return new BeltError(
     "engine.install",
     `${machine.name}: Docker's repository has no engine${wanted} for ${facts.system} ${facts.codename}`,

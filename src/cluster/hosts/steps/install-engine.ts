@@ -1,18 +1,21 @@
-import { assertNever, BeltError } from "../../../util/errors.ts";
-import { matchesVersion } from "../../decide/engine-versions.ts";
-import { findDistroPackages } from "./distro-package.ts";
-import { findDockerPackages } from "./docker-repository.ts";
+import { BeltError } from "../../../util/errors.ts";
+import { engineIn, suitsFromDistro } from "../../decide/engine-choice.ts";
+import { isAtLeast, matchesVersion } from "../../decide/engine-versions.ts";
+import { faultsOf, isSound, mayUseDocker } from "../../decide/known-bad.ts";
+import type { ClusterEngine } from "../../record/journal-state.ts";
+import { type EngineOffer, findDistroEngine } from "./distro-package.ts";
+import { findDockerEngine } from "./docker-repository.ts";
 import { requireFit } from "./fitness.ts";
 import { readHostFacts } from "./host-facts.ts";
 import { installPackages } from "./install-packages.ts";
 import { type LookContext, lookingFirst, type Step, type StepContext, type StepResult } from "./step.ts";
-import { type SupportedSystem, systemOf } from "./systems.ts";
+import { systemOf } from "./systems.ts";
 import { findUpgrade, upgradeEngine } from "./upgrade-engine.ts";
 import { waitReady } from "./wait-ready.ts";
 
 /**
  * Installs Docker Engine according to `engine.version` and `engine.install`, and holds its packages; leaves a suitable engine
- * alone. One of another version than pinned is upgraded if nothing uses it, as after an image with an engine. A new engine is not
+ * alone. One that came with the image is upgraded if it has another version than pinned, or a known fault. A new engine is not
  * started here, so that its first start reads our configuration.
  *
  * @throws BeltError `engine.unfit` for an engine in use of another version than pinned, `engine.install` if apt fails,
@@ -23,7 +26,7 @@ export const installEngine: Step = lookingFirst({
   title: "Docker Engine",
   look: async (context) => {
     const present = presentEngine(context);
-    if (present !== undefined) return { detail: `Docker Engine ${present}`, changes: [] };
+    if (present !== undefined) return { detail: `Docker Engine ${present}`, changes: [], act: keepIfSound };
     const { engineVersion } = context.facts;
     const instead = engineVersion === undefined ? "" : ` ${context.engineSpec.version} instead of ${engineVersion}`;
     const change = `install Docker Engine${instead} and hold its packages`;
@@ -32,11 +35,10 @@ export const installEngine: Step = lookingFirst({
 });
 
 async function obtainEngine(context: StepContext, signal: AbortSignal): Promise<StepResult> {
-  const present = await presentAfterWaiting(context, signal);
-  if (present !== undefined) return { effect: "unchanged", detail: `Docker Engine ${present}` };
+  if ((await presentAfterWaiting(context, signal)) !== undefined) return await keepIfSound(context, signal);
   if (context.facts.engineVersion !== undefined)
     return await upgradeEngine(await findUpgrade(context, context.engineSpec.version, signal)).run(context, signal);
-  const packages = await findPackages(context, signal);
+  const { packages } = await chooseEngine(context, signal);
   await context.beforeChange();
   const installed = await installPackages(context, { packages }, signal);
   return { effect: "changed", detail: `Docker Engine ${installed}` };
@@ -67,26 +69,51 @@ async function presentAfterWaiting(context: StepContext, signal: AbortSignal): P
   return presentEngine(context);
 }
 
-async function findPackages(context: StepContext, signal: AbortSignal): Promise<readonly string[]> {
-  const system = systemOf(context.machine.name, context.facts);
-  return originOf(context)(context, system, signal);
+/**
+ * Upgrades a faulty engine that a new machine got from its image or from cloud-init, unless the cluster has a faulty one anyway. That
+ * of an adopted host stays.
+ */
+async function keepIfSound(context: StepContext, signal: AbortSignal): Promise<StepResult> {
+  const { engineSpec, engineChoice, machine, facts, isNew } = context;
+  const present = facts.engineVersion ?? "";
+  const kept = { effect: "unchanged", detail: `Docker Engine ${present}` } as const;
+  const isOurs = isNew && !machine.given && facts.engineUnused && mayUseDocker(engineSpec);
+  if (!isOurs || isSound(present) || !isSound(engineSpec.version ?? "")) return kept;
+  const cluster = await engineChoice?.known();
+  if (cluster && !isSound(cluster.version)) return kept;
+  const wanted = cluster && isAtLeast(cluster.version, present) ? cluster.version : engineSpec.version;
+  const upgrade = await findUpgrade(context, wanted, signal);
+  if (!cluster) await engineChoice?.settle(upgrade.engine);
+  return await upgradeEngine(upgrade).run(context, signal);
 }
 
-type FindPackages = (context: StepContext, system: SupportedSystem, signal: AbortSignal) => Promise<readonly string[]>;
+/** The cluster's engine, or the nearest sound one. If the cluster has none yet, the first machine that gets this far chooses. */
+async function chooseEngine(context: StepContext, signal: AbortSignal): Promise<EngineOffer> {
+  const { engineChoice, note } = context;
+  const known = await engineChoice?.known();
+  const own = await findEngine(context, known, signal);
+  const cluster = known ?? (await engineChoice?.settle(engineIn(own.engine)));
+  const isOther = !known && cluster && cluster.version !== own.engine.upstream;
+  const offer = isOther ? await findEngine(context, cluster, signal) : own;
+  const { upstream } = offer.engine;
+  if (cluster && cluster.version !== upstream)
+    note(`the archive does not have the cluster's Docker Engine ${cluster.version}: installing ${upstream} instead`);
+  const [fault] = faultsOf(upstream);
+  if (fault && !known) note(`Docker Engine ${upstream} has a known fault: ${fault.what}`);
+  return offer;
+}
 
-/** `auto` uses Docker's repository for a pinned version, and the distribution's package otherwise. */
-function originOf(context: StepContext): FindPackages {
-  const { install, version } = context.engineSpec;
-  switch (install) {
-    case "docker":
-      return findDockerPackages;
-    case "distro":
-      return findDistroPackages;
-    case "auto":
-      return version === undefined ? findDistroPackages : findDockerPackages;
-    case "never":
-      throw new BeltError("internal", `${context.machine.name}: engine.install is never, but an install began`);
-    default:
-      return assertNever(install);
+/** `auto` uses the distribution's package if nothing is pinned and that suits, and Docker's repository otherwise. */
+async function findEngine(
+  context: StepContext,
+  cluster: ClusterEngine | undefined,
+  signal: AbortSignal,
+): Promise<EngineOffer> {
+  const { install, version: pin } = context.engineSpec;
+  if (install === "distro" || (install === "auto" && pin === undefined)) {
+    const system = systemOf(context.machine.name, context.facts);
+    const offer = await findDistroEngine(context, system, cluster?.version, signal);
+    if (install === "distro" || suitsFromDistro(offer.engine, cluster)) return offer;
   }
+  return await findDockerEngine(context, cluster, signal);
 }

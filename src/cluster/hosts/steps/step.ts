@@ -5,6 +5,7 @@ import type { Connection } from "../../../ssh/connection.ts";
 import type { Engine, ManagerAddresses } from "../../../swarm/engine.ts";
 import type { Clock } from "../../../util/clock.ts";
 import type { Effect, Phase } from "../../record/events.ts";
+import type { ClusterEngine } from "../../record/journal-state.ts";
 import type { HostSpec } from "../../spec/host-settings.ts";
 import type { EngineSpec } from "../../spec/types.ts";
 import type { HostFacts } from "./facts.ts";
@@ -46,6 +47,14 @@ export interface LookContext {
   readonly clock: Clock;
 }
 
+/** The engine that all machines of a cluster get. */
+export interface EngineChoice {
+  /** `undefined` if it is yet to be chosen. */
+  known(): Promise<ClusterEngine | undefined>;
+  /** Chooses it, unless another machine was first; resolves with the choice once that is recorded. */
+  settle(engine: ClusterEngine): Promise<ClusterEngine>;
+}
+
 /** What a step needs to change a connected machine. */
 export interface StepContext extends LookContext {
   readonly authority: Authority;
@@ -55,6 +64,8 @@ export interface StepContext extends LookContext {
   readonly factsBefore?: HostFacts | undefined;
   /** Whether this is the first contact with the host: its limitations are reported then, and until it has joined. */
   readonly isNew: boolean;
+  /** Absent if the machine chooses for itself. */
+  readonly engineChoice?: EngineChoice | undefined;
   readonly random: () => number;
   /** Must be called before anything on the machine is changed: it writes the intent to disk. */
   readonly beforeChange: () => Promise<void>;

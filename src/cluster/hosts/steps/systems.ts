@@ -9,9 +9,9 @@ export interface SupportedSystem {
   readonly title: string;
   /** The oldest VERSION_ID; a system without one (Debian testing) counts as the newest. */
   readonly oldest: string;
-  /** The distribution's own packages: the engine, and those that are installed with it if they exist. */
+  /** The distribution's own packages: the engine, and its client, which some releases have inside the engine's. */
   readonly enginePackage: string;
-  readonly companionPackages: readonly string[];
+  readonly clientPackage: string;
   /** The folder of Docker's apt repository for it. */
   readonly dockerRepositoryUrl: string;
 }
@@ -23,7 +23,7 @@ const systems: readonly SupportedSystem[] = [
     title: "Debian",
     oldest: "12",
     enginePackage: "docker.io",
-    companionPackages: ["docker-cli"],
+    clientPackage: "docker-cli",
     dockerRepositoryUrl: "https://download.docker.com/linux/debian",
   },
   {
@@ -31,7 +31,7 @@ const systems: readonly SupportedSystem[] = [
     title: "Ubuntu",
     oldest: "22.04",
     enginePackage: "docker.io",
-    companionPackages: ["docker-cli"],
+    clientPackage: "docker-cli",
     dockerRepositoryUrl: "https://download.docker.com/linux/ubuntu",
   },
 ];

@@ -1,16 +1,20 @@
 import { BeltError } from "../../../util/errors.ts";
-import { type EngineUpgrade, upgradeOf } from "../../decide/engine-upgrade.ts";
+import { type EngineUpgrade, outgrowsDistro, upgradeOf } from "../../decide/engine-upgrade.ts";
 import { readMadison } from "../../decide/engine-versions.ts";
+import { mayUseDocker } from "../../decide/known-bad.ts";
 import { type AptHost, aptFunctions, runApt } from "./apt.ts";
+import { addDockerRepository, listDockerRepository } from "./docker-repository.ts";
 import { installPackages } from "./install-packages.ts";
 import { field, mustRunScript } from "./script.ts";
 import { lookingFirst, type Step, type StepContext } from "./step.ts";
+import { dockerRepositoryOf } from "./systems.ts";
 import { waitReady } from "./wait-ready.ts";
 
 /**
- * Asks apt on a machine, with fresh lists, for the engine to upgrade to. Nothing is installed.
+ * Asks apt on a machine, with fresh lists, for the engine to upgrade to; Docker's repository too, if the distribution has no
+ * suitable one and the cluster file allows it. Nothing is installed.
  *
- * @param wanted such as `29.1`; the version that apt prefers if absent.
+ * @param wanted such as `29.1`; if absent, the version that apt prefers, unless that has a known fault.
  * @throws BeltError `engine.unfit` if the engine is not from a package, `engine.install` if there is no such version.
  */
 export async function findUpgrade(
@@ -29,17 +33,20 @@ export async function findUpgrade(
   const client = field(result.fields, "client") || undefined;
   const candidate = field(result.fields, "candidate");
   const isFormer = field(result.fields, "former") === "yes";
-  return upgradeOf(
-    connection.name,
-    { engine, installed, isFormer, client, candidate, known: readMadison(result.output) },
-    wanted,
-  );
+  const all = readMadison(result.output);
+  const own = all.filter((one) => one.package === engine || one.package === client);
+  const packages = { engine, installed, isFormer, client, candidate, known: own };
+  const url = dockerRepositoryOf(field(result.fields, "system"));
+  if (!url || !mayUseDocker(host.engineSpec) || !outgrowsDistro(packages, wanted))
+    return upgradeOf(connection.name, packages, wanted);
+  if (all.some((one) => one.package === "docker-ce"))
+    return upgradeOf(connection.name, { ...packages, known: all }, wanted);
+  const known = [...(await listDockerRepository(host, url, signal)), ...own];
+  const upgrade = upgradeOf(connection.name, { ...packages, known }, wanted);
+  return { ...upgrade, addsRepository: upgrade.engine.source === "docker" };
 }
 
 const findScript = `${aptFunctions}
-there() {
-  case $(dpkg-query -W -f '\${db:Status-Status}' "$1" 2>/dev/null) in ''|not-installed|config-files) return 1 ;; esac
-}
 for pair in docker-ce:docker-ce-cli docker.io:docker-cli; do
   engine=\${pair%%:*} client=\${pair#*:}
   there "$engine" || continue
@@ -47,11 +54,12 @@ for pair in docker-ce:docker-ce-cli docker.io:docker-cli; do
   rm -f "$log"
   say engine "$engine"
   say installed "$(dpkg-query -W -f '\${Version}' "$engine")"
-  say candidate "$(apt-cache policy "$engine" | sed -n 's/^ *Candidate: //p')"
+  say candidate "$(LC_ALL=C apt-cache policy "$engine" | sed -n 's/^ *Candidate: //p')"
   pid=$(systemctl show -p MainPID docker.service)
   case $(readlink "/proc/\${pid#MainPID=}/exe") in *' (deleted)') say former yes ;; esac
+  say system "$(. /etc/os-release && echo "$ID")"
   if there "$client"; then say client "$client"; fi
-  apt-cache madison "$engine" "$client" 2>/dev/null
+  apt-cache madison docker-ce docker-ce-cli docker.io docker-cli 2>/dev/null
   return 0
 done
 rm -f "$log"`;
@@ -61,7 +69,7 @@ rm -f "$log"`;
  *
  * @throws BeltError `engine.install` if apt fails; the engine that is there then runs on.
  */
-export function upgradeEngine(upgrade: EngineUpgrade): Step {
+export function upgradeEngine(upgrade: Omit<EngineUpgrade, "engine">): Step {
   const detail = `Docker Engine ${upgrade.to}`;
   return lookingFirst({
     phase: "engine",
@@ -75,6 +83,7 @@ export function upgradeEngine(upgrade: EngineUpgrade): Step {
   async function install(context: StepContext, signal: AbortSignal) {
     await waitReady(context, signal);
     await context.beforeChange();
+    if (upgrade.addsRepository) await addDockerRepository(context, signal);
     const power = (verb: "start" | "stop") =>
       mustRunScript(context.connection, { title: `${verb} the engine`, text: `systemctl ${verb} ${units}` }, signal);
     try {

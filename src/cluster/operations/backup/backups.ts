@@ -1,3 +1,4 @@
+import type { Allowing } from "../../decide/known-bad.ts";
 import type { Backup } from "../../record/bundle.ts";
 import type { Outcome } from "../../record/result.ts";
 import { type ClusterContext, requireFresh } from "../../world/context.ts";
@@ -21,7 +22,11 @@ export interface Backups {
    *
    * @throws BeltError `guard.quorum` before anything is done, if a manager may still have the swarm.
    */
-  restore(backup: Backup, options: Watching & { readonly again: string }, signal: AbortSignal): Promise<Outcome>;
+  restore(
+    backup: Backup,
+    options: Watching & Allowing & { readonly again: string },
+    signal: AbortSignal,
+  ): Promise<Outcome>;
 }
 
 /** The backups of an open cluster, loaded at first use. */
@@ -30,10 +35,14 @@ export function backupsOn(context: ClusterContext): Backups {
   return {
     source: async (signal) => (await load()).backupSource(context, signal),
     take: async (options, signal) => (await load()).takeBackup(context, options, signal),
-    restore: (backup, { again, ...watching }, outer) => {
+    restore: (backup, { again, allowBadEngine, ...watching }, outer) => {
       const machines = context.spec.machines.map(({ name }) => name);
       return underLock(context, { command: "restore", machines, signal: outer }, async ({ signal }) =>
-        (await import("./restore-swarm.ts")).restoreSwarm(requireFresh(context), { backup, watching, again }, signal),
+        (await import("./restore-swarm.ts")).restoreSwarm(
+          requireFresh(context),
+          { backup, watching, again, allowBadEngine },
+          signal,
+        ),
       );
     },
   };

@@ -6,8 +6,10 @@ import { compressNames } from "../../../util/ranges.ts";
 import { Secret } from "../../../util/secret.ts";
 import { quoteCommand } from "../../../util/shell.ts";
 import { isRestore } from "../../decide/interrupted.ts";
+import type { Allowing } from "../../decide/known-bad.ts";
 import { cautious } from "../../decide/leniency.ts";
 import { swarmAddresses } from "../../hosts/advertise.ts";
+import { recordRunning } from "../../hosts/cluster-engine.ts";
 import { hasSecondEngine } from "../../hosts/second-engine.ts";
 import { readHostFacts } from "../../hosts/steps/host-facts.ts";
 import { openNodeKey, placeSwarmState, swarmTraces, usualRoot } from "../../hosts/swarm-state.ts";
@@ -27,11 +29,12 @@ import { makeNamed } from "../ad-hoc.ts";
 import { claimMachines } from "../recovery/claim.ts";
 import { type Watching, watchSwarm } from "../recovery/watch-swarm.ts";
 import { applyFile } from "../up.ts";
+import { upgradeSender } from "../upgrade-engine.ts";
 
 type SwarmBackup = Backup["swarm"];
 
 /** The backup, how the end is watched, and the command that goes on after an interruption. */
-interface Restoring {
+interface Restoring extends Allowing {
   readonly backup: Backup;
   readonly watching: Watching;
   readonly again: string;
@@ -47,7 +50,7 @@ interface Restoring {
  */
 export async function restoreSwarm(
   context: ClusterContext,
-  { backup: whole, watching, again }: Restoring,
+  { backup: whole, watching, again, allowBadEngine = false }: Restoring,
   signal: AbortSignal,
 ): Promise<Outcome> {
   await refuseElsewhere(context, whole);
@@ -60,6 +63,7 @@ export async function restoreSwarm(
   const tally = new Tally(context);
   if (!begun?.hasOthers) await context.journal.intend("init", again); // stays open if the restore fails or is killed
   if (!begun) {
+    await recordRunning(context.journal, backup.engineVersion); // the state needs that engine, and so may living workers
     const made = await makeNamed(context, managers, { size: undefined, bare: false, save, tally }, signal);
     if (tally.failures.length > 0) return conclude(context, tally, made, again);
   }
@@ -74,7 +78,9 @@ export async function restoreSwarm(
   const workers = running(machines).filter(({ name }) => !notWorkers.has(name));
   if (!begun?.hasOthers) {
     const machine = begun?.machine ?? choose(present(managers, machines), backup);
-    await tally.phase(machine.name, "join", () => startFrom(context, { machine, workers, backup }, signal));
+    await tally.phase(machine.name, "join", () =>
+      startFrom(context, { machine, workers, backup, allowBadEngine }, signal),
+    );
   }
   await context.journal.closeOpen(isRestore);
   const { engine, address: manager } = await leaderAmong(context, machines, signal);
@@ -83,7 +89,12 @@ export async function restoreSwarm(
   await leadWorkers(context, { machines: workers, tally, swarm }, signal);
   // What failed so far may be put right now.
   const end = new Tally(context, stoppedInstead(context, signal));
-  const members = await applyFile(context, { ...cautious, allowRemove: false, onlyAdds: true, save }, end, signal);
+  const members = await applyFile(
+    context,
+    { ...cautious, allowRemove: false, onlyAdds: true, allowBadEngine, save },
+    end,
+    signal,
+  );
   if (tally.changed) end.changed = true;
   const watch = { ...watching, tally: end, givenUp: new Set<string>(), kept: backup.stored };
   if (end.failures.length === 0) await watchSwarm(context, watch, signal);
@@ -173,7 +184,7 @@ function choose(managers: readonly Machine[], { address, machine: name }: SwarmB
 }
 
 /** What to start a swarm from, and the workers that will look for it. */
-interface Start {
+interface Start extends Allowing {
   readonly machine: Machine;
   readonly workers: readonly Machine[];
   readonly backup: SwarmBackup;
@@ -182,7 +193,7 @@ interface Start {
 /** Starts the swarm from the backup on one manager, at its own address. */
 async function startFrom(
   context: ClusterContext,
-  { machine, workers, backup }: Start,
+  { machine, workers, backup, allowBadEngine }: Start,
   signal: AbortSignal,
 ): Promise<PhaseResult> {
   const session = await reach(context, machine, signal);
@@ -204,6 +215,8 @@ async function startFrom(
       if (autolock) await openNodeKey(connection, { rootFolder, unlockKeys }, signal);
       await engine.swarm.startAlone({ ...addresses, autolock }, signal);
     }
+    const isMoved = backup.address !== addresses.advertiseAddress; // then it sends its snapshot to a second engine
+    if (isMoved && !allowBadEngine) await upgradeSender(context, session, backup.unlockKey, signal);
     await renewAddress(context, { session, rootFolder, addresses, former: backup.address }, signal);
     await claim(context, session, signal);
   };

@@ -1,6 +1,7 @@
 import { membersOf } from "../../../swarm/members.ts";
 import { spareOf } from "../../../swarm/quorum.ts";
 import { nodeName } from "../../decide/findings.ts";
+import type { Allowing } from "../../decide/known-bad.ts";
 import { cautious } from "../../decide/leniency.ts";
 import { isPresent } from "../../decide/pick.ts";
 import { isElsewhere, lostForGood, missingManagers } from "../../decide/repair.ts";
@@ -18,7 +19,7 @@ import { bringUp } from "../bring-up.ts";
 import { verify } from "../verify.ts";
 
 /** A swarm that has too few managers, and the managers that cannot come back now. */
-export interface Incomplete {
+export interface Incomplete extends Allowing {
   readonly tally: Tally;
   readonly givenUp: ReadonlySet<string>;
 }
@@ -36,7 +37,7 @@ export interface Incomplete {
  */
 export async function completeManagers(
   context: ClusterContext,
-  { tally, givenUp }: Incomplete,
+  { tally, givenUp, allowBadEngine = false }: Incomplete,
   signal: AbortSignal,
 ): Promise<void> {
   const observed = await observe(context, true, signal);
@@ -48,12 +49,12 @@ export async function completeManagers(
     const { name } = node;
     return { name, node, bootstrap: true, existed: machines.has(name), ...obtain(name) };
   });
-  const { members } = await bringUp({ context, tally, through: leader }, tasks, signal);
+  const { members } = await bringUp({ context, tally, through: leader, allowBadEngine }, tasks, signal);
   await forgetLost(context, { tally, leader }, signal);
   const now = await machinesByName(context, signal);
   await forgetGhosts(context, { tally, leader, machines: now, leniency: cautious }, signal);
   await verify(context, { members, leader }, tally, signal);
-  await correctAddresses(context, tally, signal);
+  await correctAddresses(context, { tally, allowBadEngine }, signal);
 }
 
 /** Removes the nodes of lost managers that no machine can come back as. */
@@ -74,7 +75,11 @@ async function forgetLost(
 }
 
 /** A manager keeps the address that it had when it joined: the others would look for it there. */
-async function correctAddresses(context: ClusterContext, tally: Tally, signal: AbortSignal): Promise<void> {
+async function correctAddresses(
+  context: ClusterContext,
+  { tally, allowBadEngine }: { readonly tally: Tally; readonly allowBadEngine: boolean },
+  signal: AbortSignal,
+): Promise<void> {
   const observed = await observe(context, true, signal);
   const targets = observed.machines.filter(isPresent).filter(({ node, machine }) => node && isElsewhere(node, machine));
   const members = membersOf(observed.nodes ?? []);
@@ -84,6 +89,7 @@ async function correctAddresses(context: ClusterContext, tally: Tally, signal: A
     const wanted = {
       ...cautious,
       acceptNoSpare: true,
+      allowBadEngine,
       change: { kind },
       names: targets.map(({ name }) => name),
       among,

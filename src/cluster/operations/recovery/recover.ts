@@ -5,6 +5,7 @@ import { BeltError, isBeltError } from "../../../util/errors.ts";
 import { compressNames } from "../../../util/ranges.ts";
 import { quoteCommand } from "../../../util/shell.ts";
 import { isRebuild } from "../../decide/interrupted.ts";
+import type { Allowing } from "../../decide/known-bad.ts";
 import {
   fenceFor,
   isSurvivor,
@@ -37,7 +38,7 @@ import { allCurrent, markRebuilt } from "./mark-rebuilt.ts";
 import { type Watching, watchSwarm } from "./watch-swarm.ts";
 
 /** What the user asked for and agreed to. */
-export interface RecoverOptions extends Watching {
+export interface RecoverOptions extends Watching, Allowing {
   /** Managers that will not come back soon: they are neither started nor waited for. */
   readonly givenUp: readonly string[];
   /** The steps that were shown; absent to accept any. */
@@ -73,7 +74,7 @@ export async function recover(context: ClusterContext, options: RecoverOptions, 
     if (recovery.situation === "off")
       await clearDamaged({ ...work, recovery: (await findRecovery(context, givenUp, signal)).recovery }, signal);
     kept = await keptNow(context, signal);
-    await completeManagers(context, { tally, givenUp }, signal);
+    await completeManagers(context, { tally, givenUp, allowBadEngine: options.allowBadEngine }, signal);
   }
   if (tally.failures.length === 0) await watchSwarm(context, { ...options, tally, givenUp, kept }, signal);
   if (tally.failures.length === 0) {

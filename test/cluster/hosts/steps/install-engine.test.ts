@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { installEngine } from "../../../../src/cluster/hosts/steps/install-engine.ts";
 import { type ScriptedCommand, ScriptedConnection } from "../../../support/scripted-connection.ts";
-import { anyEngine, bareHost, contextOver } from "../../../support/step-context.ts";
+import { anyEngine, bareHost, contextOver, machine } from "../../../support/step-context.ts";
 
 const url = "https://download.docker.com/linux/debian";
 const signal = () => AbortSignal.timeout(60_000);
@@ -49,6 +49,12 @@ describe("an engine that is there", () => {
     });
   });
 
+  it("stays on an adopted host, whatever its faults", async () => {
+    const facts = { ...bareHost, engineVersion: "29.1.3", engineUnused: true };
+    const context = contextOver(new ScriptedConnection([]), { facts, machine: { ...machine, given: { taken: true } } });
+    expect(await installEngine.run(context, signal())).toEqual({ effect: "unchanged", detail: "Docker Engine 29.1.3" });
+  });
+
   it("of another version than pinned is upgraded where nothing uses it", async () => {
     const madison = " docker.io | 28.5.2+dfsg4-1 | http://deb.debian.org/debian sid/main amd64 Packages";
     const fields = ["engine=docker.io", "installed=26.1.5+dfsg1-9", "candidate=26.1.5+dfsg1-9"];
@@ -91,14 +97,14 @@ describe("an engine that is not there", () => {
     const connection = new ScriptedConnection([distroKnows(...names), installed]);
     const context = contextOver(connection);
     expect(await installEngine.run(context, signal())).toEqual({ effect: "changed", detail: "Docker Engine 26.1.5" });
-    expect(packagesOf(connection)).toEqual(names);
+    expect(packagesOf(connection)).toEqual(names.map((name) => `${name}=26.1.5+dfsg1-9`));
     expect(context.facts).toMatchObject({ engineVersion: "26.1.5", engineActive: false });
     expect(connection.commands.every(({ sudo }) => sudo)).toBe(true);
   });
 
   it.each([
     ["a pinned version comes from Docker", { version: "29.1" } as const, "29.1.3"],
-    ["the newest comes from Docker where it is asked for", { install: "docker" } as const, "29.2.0"],
+    ["the newest sound one comes from Docker where it is asked for", { install: "docker" } as const, "28.5.2"],
   ])("%s, engine and client alike", async (_, spec, version) => {
     const connection = new ScriptedConnection([dockerHas("28.5.2", "29.1.3", "29.2.0"), installed]);
     await installEngine.run(contextOver(connection, { engineSpec: { ...anyEngine, ...spec } }), signal());
@@ -107,6 +113,26 @@ describe("an engine that is not there", () => {
       `docker-ce-cli=5:${version}-1~debian.13~trixie`,
       "containerd.io",
     ]);
+  });
+
+  it("is the one that another machine has chosen meanwhile", async () => {
+    const connection = new ScriptedConnection([{ ...dockerHas("29.7.1", "29.7.2"), times: 2 }, installed]);
+    const engineChoice = {
+      known: async () => undefined,
+      settle: async () => ({ version: "29.7.1", source: "docker" }),
+    };
+    const engineSpec = { ...anyEngine, install: "docker" };
+    await installEngine.run(contextOver(connection, { engineSpec, engineChoice }), signal());
+    expect(packagesOf(connection)?.[0]).toBe("docker-ce=5:29.7.1-1~debian.13~trixie");
+  });
+
+  it("is not an outdated package of the distribution, although that has no known fault", async () => {
+    const table = ["29.1.3-0ubuntu3", "24.0.7-0ubuntu4"].map((version) => `docker.io | ${version} | noble Packages\n`);
+    const stdout = `belt.candidate=29.1.3-0ubuntu3\n${table.join("")}`;
+    const distro = { command: "find the distribution's package", answer: { stdout } };
+    const connection = new ScriptedConnection([distro, dockerHas("29.7.2", "29.8.0"), installed]);
+    await installEngine.run(contextOver(connection), signal());
+    expect(packagesOf(connection)?.[0]).toBe("docker-ce=5:29.7.2-1~debian.13~trixie");
   });
 
   it("of a version that Docker does not have is not replaced by another one", async () => {
@@ -144,7 +170,7 @@ describe("an engine that is not there", () => {
     ]);
     await expect(installEngine.run(contextOver(connection), signal())).rejects.toMatchObject({
       code: "engine.install",
-      message: "node1: cannot install docker.io: E: Unmet dependencies.",
+      message: "node1: cannot install docker.io=26.1.5+dfsg1-9: E: Unmet dependencies.",
     });
   });
 
@@ -157,7 +183,7 @@ describe("an engine that is not there", () => {
       { command: "install the engine", answer: { code: 1, stdout } },
     ]);
     await expect(installEngine.run(contextOver(connection), signal())).rejects.toMatchObject({
-      message: `node1: cannot install docker.io: ${unfetched}; ${missed}`,
+      message: `node1: cannot install docker.io=26.1.5+dfsg1-9: ${unfetched}; ${missed}`,
     });
   });
 });
