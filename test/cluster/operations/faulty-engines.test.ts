@@ -57,7 +57,7 @@ async function open(managers: string, start: Partial<World> = {}) {
 /** A cluster as earlier releases made it: with the distribution's faulty engine, and no record of that. */
 async function existing(managers: string) {
   const world = await open(managers, { archives: { ...archives, image: "29.1.3" } });
-  await world.write(", install: never");
+  await world.write(", install: distro");
   await world.must("up --yes");
   await world.write("");
   changeWorld(world.folder, ({ machines }) => ({
