@@ -1,10 +1,10 @@
 import type { Leniency } from "../cluster/decide/leniency.ts";
 import type { Call } from "./verb.ts";
 
-/** The flag that allows tasks to move without their data. */
+/** The flag that allows the loss of local data. */
 export const moveLocalVolumes = {
   flags: "--move-local-volumes",
-  summary: "Allow tasks to move without their local volumes",
+  summary: "Go on even if local data is left behind or destroyed",
 };
 
 /** The flag that allows engines that are known to break swarms. */

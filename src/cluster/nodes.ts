@@ -55,7 +55,7 @@ export interface Nodes {
   judge(names: readonly string[], change: JudgedChange, signal: AbortSignal): Promise<GuardReport>;
   /** The services that would lack replicas without these machines. Changes nothing. */
   shortages(names: readonly string[], signal: AbortSignal): Promise<readonly Shortage[]>;
-  /** The volumes that services use and that exist on one node only. */
+  /** The volumes and bind mounts with data that exists on one machine only. Every machine is asked. */
   localVolumes(signal: AbortSignal): Promise<LocalVolumes>;
   /** The node that commands talk to: the one selected with `belt active`, else the swarm's leader, else the first manager. */
   active(signal: AbortSignal): Promise<string>;

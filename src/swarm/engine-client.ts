@@ -2,6 +2,7 @@ import { EngineCalls, type EngineOptions } from "./api/calls.ts";
 import { infoSchema, versionSchema } from "./api/info.ts";
 import { nodesOf } from "./api/nodes.ts";
 import { servicesOf } from "./api/services.ts";
+import { storageOf } from "./api/storage.ts";
 import { swarmOf } from "./api/swarm.ts";
 import { tasksOf } from "./api/tasks.ts";
 import type { Engine } from "./engine.ts";
@@ -20,6 +21,7 @@ export function openEngine(options: EngineOptions): Engine {
     nodes: nodesOf(calls),
     tasks: tasksOf(calls),
     services: servicesOf(calls),
+    storage: storageOf(calls),
     [Symbol.asyncDispose]: () => calls[Symbol.asyncDispose](),
   };
 }

@@ -77,7 +77,7 @@ export interface SwarmTask {
   readonly isEnding: boolean;
   /** Whether it may not start yet, for example because the task before it has just failed. */
   readonly isHeld: boolean;
-  /** Its mounted volumes that exist only on this node. */
+  /** The volumes of this node that its spec mounts for writing, whether or not they hold data. */
   readonly localVolumes: readonly string[];
   /** The engine's error message for the task; empty if there is none. */
   readonly error: string;
@@ -110,6 +110,50 @@ export interface SwarmService {
   readonly update: "none" | "running" | "paused";
   /** Which of its specs has the note of {@link awaySpec}: its own, or only the one that a rollback would restore. */
   readonly note: "none" | "current" | "previous";
+  /** What the spec mounts in each of its tasks. */
+  readonly mounts?: readonly Mount[];
+  /** The values of its labels `belt.data` and `belt.move`, as written. */
+  readonly dataLabel?: string | undefined;
+  readonly moveLabel?: string | undefined;
+}
+
+/** One mount of a container. */
+export interface Mount {
+  /** `volume`, `bind`, `tmpfs`, … */
+  readonly type: string;
+  /** The volume's name, or the path on the machine. */
+  readonly source: string;
+  /** The path in the container. */
+  readonly target: string;
+  readonly isReadOnly: boolean;
+}
+
+/** One container of an engine. */
+export interface EngineContainer {
+  readonly name: string;
+  readonly isRunning: boolean;
+  readonly labels: Readonly<Record<string, string>>;
+  readonly mounts: readonly Mount[];
+}
+
+/** One volume of an engine. */
+export interface EngineVolume {
+  readonly name: string;
+  readonly driver: string;
+  /** Where it is mounted on the machine; a plug-in may leave this empty. */
+  readonly path: string;
+  /** Whether its driver offers it on all machines. */
+  readonly isShared: boolean;
+  readonly labels: Readonly<Record<string, string>>;
+  /** The options of its driver. */
+  readonly options: Readonly<Record<string, string>>;
+}
+
+/** What one engine keeps on its own machine, in a swarm or not. */
+export interface EngineStorage {
+  /** All of them, also those that have stopped. */
+  containers(signal: AbortSignal): Promise<readonly EngineContainer[]>;
+  volumes(signal: AbortSignal): Promise<readonly EngineVolume[]>;
 }
 
 /** Part of a JSON document as the engine sent it, with keys that beltkit does not know. */
@@ -282,4 +326,5 @@ export interface Engine extends AsyncDisposable {
   readonly nodes: EngineNodes;
   readonly tasks: EngineTasks;
   readonly services: EngineServices;
+  readonly storage: EngineStorage;
 }

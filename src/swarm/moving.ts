@@ -1,5 +1,31 @@
+import { visibleLine } from "../util/visible.ts";
 import type { Resources, SwarmService, SwarmTask } from "./engine.ts";
 import { fits, isOpen, type PlacementNode } from "./placement.ts";
+
+/** The label of a service, a container or a volume whose data may be lost: `disposable`. The default is `keep`. */
+export const dataLabel = "belt.data";
+
+/** The label of a service that must never run a task twice: `stop-first`. The default is `start-first`. */
+export const moveLabel = "belt.move";
+
+/** The data that services keep on nodes, as their machines tell it, by node id. */
+export type TaskData = ReadonlyMap<string, readonly { readonly serviceId: string; readonly name: string }[]>;
+
+/** Replaces what the specs of tasks suggest by what their machines have told. */
+export function withData(work: SwarmWork, data: TaskData): SwarmWork {
+  const tasks = work.tasks.map((task) => {
+    const own = data.get(task.nodeId)?.filter(({ serviceId }) => serviceId === task.serviceId);
+    return own ? { ...task, localVolumes: own.map(({ name }) => name) } : task;
+  });
+  return { ...work, tasks };
+}
+
+/** Why a service's label forbids an extra task for a moment. A mistyped value does so too, and says so. */
+export function whyNeverTwice({ moveLabel: value = "start-first" }: SwarmService): string | undefined {
+  if (value === "start-first") return undefined;
+  if (value === "stop-first") return `it has the label ${moveLabel}=stop-first`;
+  return `its label ${moveLabel} is ${visibleLine(JSON.stringify(value))}, which is taken as "stop-first"`;
+}
 
 /** The state of a swarm, from a manager. */
 export interface SwarmWork {
@@ -53,7 +79,8 @@ function hindranceOf(
   if (!service.isReplicated) return service.isGlobal ? "it runs on every node" : "it is a job";
   if (fitting.length === 0)
     return constraints.length > 0 ? `no other node fits ${constraints.join(", ")}` : "no other node takes tasks";
-  if (volumes.length > 0) return `it keeps data there: ${volumes.join(", ")}`;
+  if (volumes.length > 0 && service.dataLabel !== "disposable") return `it keeps data there: ${volumes.join(", ")}`;
+  if (whyNeverTwice(service)) return whyNeverTwice(service);
   if (service.update === "paused") return "its last update failed and is paused";
   const { nanoCpus, memoryBytes } = service.reserves;
   if (maxPerNode === 0 && hostPorts.length === 0 && nanoCpus === 0 && memoryBytes === 0) return undefined;

@@ -52,8 +52,8 @@ export type ErrorCode =
   /** After the change, the swarm could not lose another manager. Fix: Add managers first, or confirm the change. */
   | "guard.no-spare"
   /**
-   * Tasks use local volumes on a node that would lose its tasks.
-   * Fix: Move the data, or let the tasks start on empty volumes with `--move-local-volumes`.
+   * Data on a machine would be destroyed, or tasks would move away from it; or the machine cannot be asked.
+   * Fix: Move the data, label its service `belt.data=disposable`, or accept the loss with `--move-local-volumes`.
    */
   | "guard.data"
   /**

@@ -298,7 +298,7 @@ describe("belt rebalance", () => {
   it("says so if no task would move", async () => {
     const library = libraryOf(fakeCluster({ nodes: { shifts: async () => [] } }));
     const run = await belt(["rebalance", "--dry-run"], { library });
-    expect(run).toMatchObject({ code: 0, stderr: "Nothing to move: the tasks are spread evenly\n" });
+    expect(run).toMatchObject({ code: 0, stderr: "Nothing to move: the tasks that can move are spread evenly\n" });
   });
 });
 

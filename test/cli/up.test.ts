@@ -382,22 +382,24 @@ describe("belt down", () => {
 
   test("the data that is lost is shown before the question, and hosts that keep running are not called destroyed", async () => {
     const volumes = [
-      { name: "pgdata", service: "db", node: "node1" },
+      { name: "pgdata", service: "db", node: "node1", description: "volume pgdata (service db, 1.0 MiB)" },
       { name: "logs", service: "log", node: "box" },
     ];
     const views = [aView("node1"), aView("box", { provider: "ssh" })];
     const given = setting({
       observe: async () => observed(views),
-      nodes: { localVolumes: async () => ({ kind: "known", volumes }) },
+      nodes: { localVolumes: async () => ({ kind: "known", volumes, unreachable: ["box"] }) },
     });
     const run = await belt(["down"], { ...given, answers: ["shop"] });
-    expect((await belt(["down", "shop", "--yes"], given)).stderr).toContain("  pgdata on node1, used by db\n");
+    expect((await belt(["down", "shop", "--yes"], given)).stderr).toContain(
+      "  node1: volume pgdata (service db, 1.0 MiB)\n",
+    );
     expect(run.stderr).toContain(`1 machine of cluster shop (local) will be destroyed:
   node1
 1 host of cluster shop (local) will be released, not stopped:
   box
-With the data in these volumes:
-  pgdata on node1, used by db
+With this data:
+  node1: volume pgdata (service db, 1.0 MiB)
 `);
     expect(run.stdout).toContain("its machines were removed, and its hosts were released and keep running");
   });
@@ -412,12 +414,12 @@ With the data in these volumes:
     expect(await told(view("mg1"), view("mg2", "n-mg2"))).not.toContain("swarm ends");
   });
 
-  test("nobody is told that there is no data where no manager could be asked, and why none could", async () => {
+  test("nobody is told that there is no data where no machine could be asked, and why none could", async () => {
     const localVolumes = async () => ({ kind: "unknown" as const, why: "the keys of shop are encrypted" });
     const given = setting({ observe: async () => observed([aView("node1")]), nodes: { localVolumes } });
     const { stderr } = await belt(["down", "shop", "--yes"], given);
     expect(stderr).toContain(
-      "It is unknown which volumes hold data: no manager answers (the keys of shop are encrypted).\n",
+      "It is unknown what data they hold: no machine answers (the keys of shop are encrypted).\n",
     );
   });
 

@@ -34,6 +34,9 @@ beforeAll(async () => {
   await startService("port", "--replicas", "4", "--publish", "mode=host,published=8080,target=80");
   await startService("logs", "--mode", "global", "--constraint", "node.role==worker");
   await untilComplete();
+  // On all workers, so that it has data wherever it moves.
+  const data = "/var/lib/docker/volumes/pgdata/_data/rows";
+  await Promise.all(machines.map((machine) => machine.script(`docker volume create pgdata; echo 1 > ${data}`)));
   for (const name of ["one", "db"]) await docker("service", "update", "--detach", "--constraint-rm", there, name);
 });
 afterAll(async () => {
@@ -74,7 +77,9 @@ async function tasksOn(name: string): Promise<string> {
 
 it("evacuates a node: what can run twice keeps all its replicas, the rest goes as announced", async () => {
   const before = await specs();
-  expect(said(await rig.belt("evacuate", "node2"))).toMatch(/^4 [\s\S]*db uses pgdata[\s\S]*--move-local-volumes/);
+  expect(said(await rig.belt("evacuate", "node2"))).toMatch(
+    /^4 [\s\S]*volume pgdata \(service db[\s\S]*--move-local-volumes/,
+  );
   let told = "";
   const { least, samples } = await leastOfEach(machines, Object.keys(movable), async () => {
     const ended = await rig.belt("evacuate", "node2", "--move-local-volumes");
@@ -86,7 +91,7 @@ it("evacuates a node: what can run twice keeps all its replicas, the rest goes a
   const lines = told.split("\n").map((line) => line.trim().split(/ {2,}/).join(" | "));
   expect(lines).toEqual(
     expect.arrayContaining([
-      "db | 1 of 1 | stop before they start elsewhere: it keeps data there: pgdata",
+      "db | 1 of 1 | stop before they start elsewhere: it keeps data there: volume pgdata",
       "logs | 1 of 4 | stop: it runs on every node",
       "one | 1 of 1 | start elsewhere before they stop",
       "port | 1 of 4 | stop before they start elsewhere: port 8080/tcp is taken on the other nodes",

@@ -217,6 +217,8 @@ export class FakeEngine implements Engine {
     },
   } satisfies EngineNodes;
 
+  readonly storage = { containers: async () => [], volumes: async () => [] };
+
   readonly tasks = {
     list: async () => {
       this.#begin("tasks.list");

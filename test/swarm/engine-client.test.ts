@@ -356,7 +356,7 @@ describe("what a node has to do", () => {
           Spec: {
             Name: "web",
             Mode: { Replicated: { Replicas: 3 } },
-            TaskTemplate: { Placement, Resources },
+            TaskTemplate: { Placement, Resources, ContainerSpec: { Labels: { "belt.data": "disposable" } } },
             EndpointSpec: { Ports },
           },
           UpdateStatus: { State: "rollback_paused" },
@@ -369,11 +369,11 @@ describe("what a node has to do", () => {
         ...{ id: "s1", name: "web", isReplicated: true, isGlobal: false, running: 2, desired: 3 },
         ...{ constraints: ["node.labels.disk==ssd"], maxPerNode: 2, spreadOver: ["zone"], hostPorts: ["80/tcp"] },
         reserves: { nanoCpus: 500_000_000, memoryBytes: 0 },
-        ...{ update: "paused", note: "none" },
+        ...{ update: "paused", note: "none", mounts: [], dataLabel: "disposable" },
       },
       {
         ...{ id: "s2", name: "agent", isReplicated: false, isGlobal: true, running: 0, desired: 0 },
-        ...{ constraints: [], maxPerNode: 0, spreadOver: [], hostPorts: [], update: "none", note: "none" },
+        ...{ constraints: [], maxPerNode: 0, spreadOver: [], hostPorts: [], update: "none", note: "none", mounts: [] },
         reserves: { nanoCpus: 0, memoryBytes: 0 },
       },
     ]);

@@ -19,7 +19,7 @@ import type { Verb } from "../verb.ts";
 export const down: Verb = {
   usage: "[cluster]",
   details:
-    "Shows what will be removed, with the volumes that services use there, and asks you to type the cluster's name. --yes skips that only if the cluster is named on the command line.",
+    "Shows what will be removed, with the data in volumes and bind mounts there, and asks you to type the cluster's name. --yes skips that only if the cluster is named on the command line.",
   options: [
     { flags: "--forget", summary: "Forget a cluster whose machines were deleted without belt" },
     { flags: "--trace <file>", summary: "Write a timing trace for chrome://tracing or ui.perfetto.dev" },
@@ -102,11 +102,13 @@ function endsSwarm(hosts: readonly MachineView[]): boolean {
 async function tellVolumes(context: CliContext, { nodes }: Cluster, names: readonly string[]): Promise<void> {
   const found = await nodes.localVolumes(context.signal);
   if (found.kind === "unknown") {
-    say(context, `It is unknown which volumes hold data: no manager answers (${found.why}).`);
+    say(context, `It is unknown what data they hold: no machine answers (${found.why}).`);
     return;
   }
   const lines = found.volumes
     .filter(({ node }) => names.includes(node))
-    .map(({ name, service, node }) => `  ${name} on ${node}, used by ${service}`);
-  if (lines.length > 0) say(context, `With the data in these volumes:\n${[...new Set(lines)].sort().join("\n")}`);
+    .map(({ name, node, description = name }) => `  ${node}: ${description}`);
+  if (lines.length > 0) say(context, `With this data:\n${lines.join("\n")}`);
+  const unreachable = found.unreachable?.filter((name) => names.includes(name)) ?? [];
+  if (unreachable.length > 0) say(context, `Not asked, and may hold data: ${compressNames(unreachable)}`);
 }

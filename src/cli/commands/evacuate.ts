@@ -18,7 +18,7 @@ const defaultTimeout = "5m";
 export const evacuate: Verb = {
   usage: "<range...>",
   details:
-    "Drains nodes, but starts new tasks elsewhere before the old ones stop, so that services keep all their replicas. Lists the services for which that is impossible, such as those with local volumes. If new tasks do not start, no task is stopped. Asks first if no other node takes tasks. The nodes stay drained until belt swarm activate.",
+    "Drains nodes, but starts new tasks elsewhere before the old ones stop, so that services keep all their replicas. Lists the services for which that is impossible, such as those with the label belt.move=stop-first. Refuses to move a task away from its data. If new tasks do not start, no task is stopped. Asks first if no other node takes tasks. The nodes stay drained until belt swarm activate.",
   options: [
     { flags: "--dry-run", summary: "Show what would happen to each service and stop" },
     moveLocalVolumes,

@@ -13,7 +13,7 @@ import type { Verb } from "../verb.ts";
 export const rebalance: Verb = {
   usage: "[service...]",
   details:
-    "Moves tasks from full nodes to emptier ones, for example after machines were added, which Docker does not do by itself. New tasks start before the old ones stop. Constraints, placement preferences and reservations are respected; services with local volumes stay as they are.",
+    "Moves tasks from full nodes to emptier ones, for example after machines were added, which Docker does not do by itself. New tasks start before the old ones stop. Constraints, placement preferences and reservations are respected; services with data on their nodes, or with the label belt.move=stop-first, stay where they are.",
   options: [
     { flags: "--dry-run", summary: "Show which tasks would move and stop" },
     { flags: "--at-once <number>", summary: "How many tasks of a service move at a time (default: 1)" },
@@ -52,7 +52,7 @@ export const rebalance: Verb = {
   },
 };
 
-const even = "the tasks are spread evenly";
+const even = "the tasks that can move are spread evenly";
 
 async function tellShifts(
   context: CliContext,

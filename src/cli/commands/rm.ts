@@ -6,7 +6,7 @@ import type { Verb } from "../verb.ts";
 export const rm: Verb = {
   usage: "<range...>",
   details:
-    "Removes the machines from the cluster file, shows the change, and applies it. Machines in the swarm are drained, demoted if they are managers, and leave the swarm before they are removed. Managers are removed one at a time, the leader last, and only if the quorum does not need them. A machine is not removed while tasks keep data on it.",
+    "Removes the machines from the cluster file, shows the change, and applies it. Machines in the swarm are drained, demoted if they are managers, and leave the swarm before they are removed. Managers are removed one at a time, the leader last, and only if the quorum does not need them. A machine is not removed while it holds data in volumes or bind mounts, or cannot be asked.",
   options: [noFile, moveLocalVolumes, force],
   examples: [
     ["belt rm 'node[3:4]'", "Two machines, after a confirmation"],

@@ -1,5 +1,5 @@
 import type { SwarmService, SwarmTask } from "../../swarm/engine.ts";
-import { roomOn, type SwarmWork } from "../../swarm/moving.ts";
+import { roomOn, type SwarmWork, whyNeverTwice } from "../../swarm/moving.ts";
 import { fits, isOpen, type PlacementNode } from "../../swarm/placement.ts";
 
 /** One task that should run on another node. */
@@ -16,7 +16,7 @@ export interface Shift {
 /**
  * The tasks to move until each service is spread evenly over its placement preferences and over the nodes that may run it, and all
  * tasks are as even as that allows. Every move makes it more even, so the list has an end. Services that cannot run twice for a
- * moment, and those that are being updated, stay as they are.
+ * moment, those with data, and those that are being updated, stay as they are.
  *
  * @param only the ids of the services to move; all by default.
  */
@@ -38,10 +38,12 @@ export function planRebalance(work: SwarmWork, only?: ReadonlySet<string>): read
   return shifts;
 }
 
-function isMovable({ id, isReplicated, update, note }: SwarmService, tasks: readonly SwarmTask[]): boolean {
+function isMovable(service: SwarmService, tasks: readonly SwarmTask[]): boolean {
+  const { id, isReplicated, update, note, dataLabel } = service;
   const own = tasks.filter(({ serviceId, isEnding }) => serviceId === id && !isEnding);
-  const isSettled = own.every(({ state, localVolumes }) => state === "running" && localVolumes.length === 0);
-  return isReplicated && isSettled && update === "none" && note === "none";
+  const isSettled = own.every(({ state }) => state === "running") && update === "none" && note === "none";
+  const isFree = dataLabel === "disposable" || own.every(({ localVolumes }) => localVolumes.length === 0);
+  return isReplicated && isSettled && isFree && !whyNeverTwice(service);
 }
 
 interface Move {

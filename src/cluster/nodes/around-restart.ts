@@ -10,7 +10,6 @@ import { type ClusterContext, emit, type HostKeeper, type LiveCluster, machinesB
 import { observe } from "../world/observe.ts";
 import { onceClear } from "../world/once-clear.ts";
 import { promote, untilCertified } from "./change-nodes.ts";
-import { guardData } from "./data-guard.ts";
 import { untilIdle } from "./drain.ts";
 import { emptyNodes } from "./empty.ts";
 import { risksDamage } from "./engine-guard.ts";
@@ -69,8 +68,6 @@ export async function aside(
     speakerAmong(context, await machinesByName(context, inner), isOnly ? "" : name, inner);
   const manager = await speaker(signal);
   const before = await nodeNow(manager, node, signal);
-  if (!leniency.moveLocalVolumes && context.spec.drain.localVolumes === "keep")
-    await guardData(context, { manager, node: before, returns: true }, signal);
   const at: AtNode = { speaker, node: before, view, allowBadEngine: leniency.allowBadEngine };
   await emptyAside(context, { manager, nodes: [before] }, leniency, signal);
   try {
@@ -106,7 +103,7 @@ export async function emptyAside(
   leniency: Leniency,
   signal: AbortSignal,
 ): Promise<void> {
-  await emptyNodes(context, at, { ...leniency, drained: putAside }, signal);
+  await emptyNodes(context, at, { ...leniency, returns: true, drained: putAside }, signal);
 }
 
 /** Finds a manager that answers now: an earlier one may have been off in the meantime. */

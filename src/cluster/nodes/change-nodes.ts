@@ -21,7 +21,6 @@ import { observe } from "../world/observe.ts";
 import { machinesIn, type Observed } from "../world/observed.ts";
 import { conclude } from "../world/outcome.ts";
 import { type PhaseResult, Tally } from "../world/tally.ts";
-import { guardData } from "./data-guard.ts";
 import { untilIdle } from "./drain.ts";
 import { activated, drainedByHand, emptyNodes } from "./empty.ts";
 import { guardNewManagers } from "./engine-guard.ts";
@@ -152,8 +151,6 @@ async function apply(
       if (node.status === "ready") await untilCertified(context, at.view, signal);
       return { effect: "changed", detail: "is a worker" };
     case "drain":
-      if (!wanted.moveLocalVolumes && context.spec.drain.localVolumes === "keep")
-        await guardData(context, { manager, node }, signal);
       await emptyNodes(context, { manager, nodes: [node] }, { ...wanted, drained: drainedByHand }, signal);
       await untilIdle(context, { manager, node }, signal);
       return { effect: node.availability === "drain" ? "unchanged" : "changed", detail: "is drained" };

@@ -1,137 +1,233 @@
+import type { Machine } from "../../providers/provider.ts";
 import type { Engine, SwarmNode } from "../../swarm/engine.ts";
-import { movingOf } from "../../swarm/moving.ts";
+import { election } from "../../swarm/managers.ts";
+import { dataLabel, movingOf, type SwarmWork, type TaskData } from "../../swarm/moving.ts";
 import { mapBounded } from "../../util/concurrency.ts";
 import { BeltError } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges.ts";
+import { retry } from "../../util/retry.ts";
+import { describeHolding, type Holding, keepsData, titleOf, type User } from "../decide/data.ts";
 import type { Leniency } from "../decide/leniency.ts";
 import { askSwarm } from "../world/ask-swarm.ts";
-import type { ClusterContext, SwarmAsker } from "../world/context.ts";
+import { type LiveCluster, machinesByName, type SwarmAsker } from "../world/context.ts";
+import { nodesByMachine } from "../world/identity.ts";
 import { type MachineView, machinesIn, type Observed } from "../world/observed.ts";
-import { serviceNames } from "./drain.ts";
 import { lookAtWork } from "./evacuate.ts";
+import { dataOn, type FoundData, maxAskedAtOnce } from "./local-volumes.ts";
 
-/** How many nodes a manager is asked about at a time. */
-const maxAtOnce = 8;
+/** How many volumes and bind mounts of one machine a refusal names. */
+const maxNamed = 30;
 
-/**
- * Refuses to move a node's tasks away from volumes that exist only on that node: they would start elsewhere with empty ones.
- *
- * @throws BeltError `guard.data` naming each service and volume.
- */
-export async function guardData(
-  context: Pick<ClusterContext, "deps">,
-  { manager, node, returns = false }: NodeToLeave,
-  signal: AbortSignal,
-): Promise<void> {
-  refuseBound(await boundTo(context, { manager, nodes: [node], returns }, signal));
-}
+type Consent = Pick<Leniency, "moveLocalVolumes">;
+type Manager = Pick<Engine, "nodes" | "services" | "tasks">;
 
-/** A manager, for what runs on its nodes. */
-type Speaker = Pick<Engine, "nodes" | "services" | "tasks">;
-
-/** A node that is about to lose its tasks. */
-interface NodeToLeave {
-  readonly manager: Speaker;
-  readonly node: SwarmNode;
-  /** Whether it comes back: tasks that fit on no other node then wait for it. */
-  readonly returns?: boolean;
+/** What happens to machines once their tasks have left. By default they stay, without tasks. */
+interface Fate {
+  /** Whether they come back: tasks that fit on no other node then wait for them. */
+  readonly returns?: boolean | undefined;
+  /** Whether they leave the cluster. That destroys their disks, unless they are existing hosts, which are only released. */
+  readonly removed?: boolean | undefined;
 }
 
 /** Machines that are about to lose their tasks, and the observed state. */
-export interface Leaving {
+export interface Leaving extends Fate {
   readonly observed: Observed;
   readonly targets: readonly MachineView[];
-  /** Whether they come back: tasks that fit on no other node then wait for them. */
-  readonly returns?: boolean;
 }
 
-/** {@link guardData} for all of these machines, before anything is done to one of them. @throws BeltError `guard.data` */
+/** Refuses to destroy data, or to move tasks away from it, before anything is done to these machines. @throws BeltError `guard.data` */
 export async function guardVolumes(
-  context: SwarmAsker & Pick<ClusterContext, "journal">,
+  context: SwarmAsker,
   leaving: Leaving,
-  leniency: Pick<Leniency, "moveLocalVolumes">,
+  consent: Consent,
   signal: AbortSignal,
 ): Promise<void> {
-  if (!leniency.moveLocalVolumes) refuseBound(await boundVolumes(context, leaving, signal));
+  if (!consent.moveLocalVolumes) refuseBound(await boundVolumes(context, leaving, signal));
 }
 
 /**
- * The local data that keeps these machines from being removed: a sentence for each node that names every service and volume. If
- * no manager answers, nodes may hold data. Empty if the cluster file allows tasks to leave their volumes.
+ * The data that these machines or their tasks would lose: a sentence for each machine that has some, or that cannot be asked. Empty
+ * if the cluster file allows the loss.
  */
 export async function boundVolumes(
-  context: SwarmAsker & Pick<ClusterContext, "journal">,
-  { observed, targets, returns = false }: Leaving,
+  context: SwarmAsker,
+  { observed, targets: all, ...fate }: Leaving,
   signal: AbortSignal,
 ): Promise<readonly string[]> {
-  if (context.spec.drain.localVolumes === "move") return [];
-  if (observed.nodes === undefined) return unknownOf(context, targets);
-  const nodes = targets.flatMap(({ node }) => node ?? []);
-  if (nodes.length === 0) return [];
-  const answer = await askSwarm(context, machinesIn(observed), signal);
-  return answer.kind === "answered"
-    ? await boundTo(context, { manager: answer.by.engine, nodes, returns }, signal)
-    : unknownOf(context, targets);
+  const targets = all.filter(({ machine }) => machine && machine.state.kind !== "removing");
+  if (context.spec.drain.localVolumes === "move" || targets.length === 0) return [];
+  const answer = observed.nodes && (await askSwarm(context, machinesIn(observed), signal));
+  const manager = answer?.kind === "answered" ? answer.by.engine : undefined;
+  const nodes = targets.filter(({ role }) => role !== undefined).map(({ name }) => name);
+  if (!manager && nodes.length > 0 && context.journal.state.swarmId !== undefined)
+    return [
+      `no manager answers, so it is unknown whether tasks keep data on ${compressNames(nodes)}; bring one back first`,
+    ];
+  const work = manager ? await lookAtWork(context, manager, signal) : { services: [], tasks: [], nodes: [] };
+  return sentencesOf(await risksOf(context, { work, targets, ...fate }, signal));
 }
 
 /** Refuses what {@link boundVolumes} found, if it found anything. @throws BeltError `guard.data` */
 export function refuseBound(bound: readonly string[]): void {
   if (bound.length === 0) return;
   throw new BeltError("guard.data", bound.join("; "), {
-    hint: "Move the data first. With --move-local-volumes the tasks start elsewhere, on empty volumes.",
+    hint: `Copy the data elsewhere and delete it there, or bring back a machine that cannot be asked. If a service can do without its data: belt docker service update --label-add ${dataLabel}=disposable SERVICE. To go on without any of it: --move-local-volumes`,
   });
 }
 
-function unknownOf({ journal }: Pick<ClusterContext, "journal">, targets: readonly MachineView[]): readonly string[] {
-  const names = targets.filter(({ machine, role }) => machine && role !== undefined).map(({ name }) => name);
-  if (names.length === 0 || journal.state.swarmId === undefined) return [];
-  return [
-    `no manager answers, so it is unknown whether tasks keep data on ${compressNames(names)}; bring one back first`,
-  ];
-}
-
-interface Bound {
-  readonly manager: Speaker;
+/** Nodes that lose their tasks now, and a manager to ask. */
+interface Draining extends Pick<Fate, "returns"> {
+  readonly manager: Manager;
   readonly nodes: readonly SwarmNode[];
-  readonly returns: boolean;
 }
 
-async function boundTo(
-  context: Pick<ClusterContext, "deps">,
-  { nodes, ...bound }: Bound,
+/**
+ * Refuses to move the tasks of these nodes away from their data, as it is at this moment.
+ *
+ * @returns the data that they leave with consent: such tasks stop before they start elsewhere.
+ * @throws BeltError `guard.data`
+ */
+export async function guardMove(
+  context: LiveCluster,
+  { manager, nodes, returns }: Draining,
+  consent: Consent,
   signal: AbortSignal,
-): Promise<readonly string[]> {
-  const results = await mapBounded(nodes, maxAtOnce, (node) => usesOn(context, { ...bound, node }, signal));
-  return results.flatMap((result) => {
+): Promise<TaskData> {
+  const work = await lookAtWork(context, manager, signal);
+  const isAllowed = allows(context, consent);
+  const risks = await risksOn(context, { work, nodes, returns, measures: !isAllowed }, signal);
+  if (!isAllowed) refuseBound(sentencesOf(risks));
+  return taskDataOf(risks);
+}
+
+/** The data of the tasks on these nodes, without those that cannot be asked. */
+export async function dataOfTasks(
+  context: LiveCluster,
+  { work, nodes }: { readonly work: SwarmWork; readonly nodes: readonly SwarmNode[] },
+  signal: AbortSignal,
+): Promise<TaskData> {
+  return taskDataOf(await risksOn(context, { work, nodes, measures: false }, signal));
+}
+
+/** Refuses to destroy a machine that has got data since it was asked: tasks often write as they stop. @throws BeltError `guard.data` */
+export async function guardDrained(
+  context: SwarmAsker,
+  { manager, view }: { readonly manager: Manager; readonly view: MachineView },
+  consent: Consent,
+  signal: AbortSignal,
+): Promise<void> {
+  if (allows(context, consent) || view.machine?.given || view.machine?.state.kind === "removing") return;
+  const services = await retry(election, context.deps, signal, () => manager.services.list(signal));
+  const work = { services, tasks: [], nodes: [] };
+  refuseBound(sentencesOf(await risksOf(context, { work, targets: [view], removed: true }, signal)));
+}
+
+function allows({ spec }: Pick<SwarmAsker, "spec">, { moveLocalVolumes }: Consent): boolean {
+  return moveLocalVolumes || spec.drain.localVolumes === "move";
+}
+
+/** A machine or a node; one of the swarm may have no machine in the cluster. */
+type Target = Pick<MachineView, "name" | "machine" | "node">;
+
+interface Question extends Fate {
+  readonly work: SwarmWork;
+  readonly targets: readonly Target[];
+  readonly measures?: boolean;
+}
+
+/** The data that is lost with one machine, or that its tasks leave behind. */
+interface Risk extends Target, FoundData {
+  readonly isDestroyed: boolean;
+}
+
+/** {@link risksOf} for nodes. Their machines are only looked for if there are tasks. */
+async function risksOn(
+  context: LiveCluster,
+  { nodes, ...question }: Omit<Question, "targets"> & { readonly nodes: readonly SwarmNode[] },
+  signal: AbortSignal,
+): Promise<readonly Risk[]> {
+  const busy = nodes.filter(({ id }) => question.work.tasks.some(({ nodeId, isEnding }) => nodeId === id && !isEnding));
+  if (busy.length === 0) return [];
+  const machines = [...(await machinesByName(context, signal)).values()];
+  const nodeOf = nodesByMachine(machines, busy, new Map());
+  const targets = busy.map((node) => {
+    const machine = machines.find(({ id }) => nodeOf.get(id)?.id === node.id);
+    return { name: machine?.name ?? node.hostname, machine, node };
+  });
+  return await risksOf(context, { ...question, targets }, signal);
+}
+
+/** Asks all machines at once; not those whose disk stays and whose tasks have nothing to lose. */
+async function risksOf(context: SwarmAsker, question: Question, signal: AbortSignal): Promise<readonly Risk[]> {
+  const { work, targets, removed = false, measures = true } = question;
+  const { services } = work;
+  const { stopped, moved } = servicesLeaving(question);
+  const results = await mapBounded(targets, maxAskedAtOnce, async (target): Promise<Risk> => {
+    const { name, machine, node } = target;
+    const isDestroyed = removed && machine?.given === undefined;
+    const [stopping, moving] = [stopped.get(node?.id ?? ""), moved.get(node?.id ?? "")];
+    // An anonymous volume ends with its task, even if the next one starts on the same node.
+    const leaves = ({ kind }: Holding, { serviceId = "", isRunning }: User) =>
+      kind === "anonymous" ? isRunning && stopping?.has(serviceId) : moving?.has(serviceId);
+    const only = isDestroyed
+      ? undefined
+      : (one: Holding) => one.users.some((user) => keepsData(user) && leaves(one, user));
+    if (!isDestroyed && !stopping) return { ...target, isDestroyed, data: [] };
+    const found = machine
+      ? await dataOn(context, { machine, node, services, only, measures }, signal)
+      : { data: [], unknown: `${name} is no machine of this cluster` };
+    const mayLose = isDestroyed ? !(machine && neverWorked(context, machine, node)) : moving !== undefined;
+    return { ...target, isDestroyed, ...(mayLose ? found : { data: found.data }) };
+  });
+  return results.map((result) => {
     if (result.status === "rejected") throw result.reason;
-    return result.value ?? [];
+    return result.value;
   });
 }
 
-async function usesOn(
-  context: Pick<ClusterContext, "deps">,
-  { manager, node, returns }: NodeToLeave,
-  signal: AbortSignal,
-): Promise<string | undefined> {
-  const tasks = await manager.tasks.list(node.id, signal);
-  const keeping = tasks.filter(({ isEnding, localVolumes }) => !isEnding && localVolumes.length > 0);
-  if (keeping.length === 0) return undefined;
-  const waiting = returns ? await onlyThere(context, { manager, node }, signal) : new Set();
-  const bound = keeping.filter(({ serviceId }) => !waiting.has(serviceId));
-  if (bound.length === 0) return undefined;
-  const names = await serviceNames(manager, signal);
-  const uses = bound.map(
-    (task) => `${names.get(task.serviceId) ?? task.serviceId} uses ${task.localVolumes.join(", ")}`,
-  );
-  return `tasks on ${node.hostname} keep data there: ${[...new Set(uses)].join("; ")}`;
+/** The ids of the services whose tasks stop on each node, and of those among them that do not come back there; by node id. */
+function servicesLeaving({ work, targets, returns, removed }: Question) {
+  const leaving = new Set(targets.flatMap(({ node }) => node?.id ?? []));
+  const endsSwarm = removed && work.nodes.every(({ id }) => leaving.has(id));
+  const [stopped, moved] = [new Map<string, Set<string>>(), new Map<string, Set<string>>()];
+  const add = (to: typeof moved, nodeId: string, id: string) => to.set(nodeId, (to.get(nodeId) ?? new Set()).add(id));
+  // Nodes that return do so one by one, so a task may move to another one of them.
+  for (const some of returns ? [...leaving].map((id) => new Set([id])) : [leaving])
+    for (const { service, moving, fitting } of movingOf(work, some)) {
+      if (service.dataLabel === "disposable") continue;
+      const stays = service.isGlobal || endsSwarm || (returns && fitting.length === 0);
+      for (const { nodeId } of moving) {
+        add(stopped, nodeId, service.id);
+        if (!stays) add(moved, nodeId, service.id);
+      }
+    }
+  return { stopped, moved };
 }
 
-/** The ids of services whose tasks on a node fit on no other one. */
-async function onlyThere(
-  context: Pick<ClusterContext, "deps">,
-  { manager, node }: NodeToLeave,
-  signal: AbortSignal,
-): Promise<ReadonlySet<string>> {
-  const moving = movingOf(await lookAtWork(context, manager, signal), new Set([node.id]));
-  return new Set(moving.filter(({ fitting }) => fitting.length === 0).map(({ service }) => service.id));
+/** Whether a machine failed before it got an engine. */
+function neverWorked({ journal }: SwarmAsker, { name, state }: Machine, node: SwarmNode | undefined): boolean {
+  const hasFailed = state.kind === "creating" || state.kind === "failed" || journal.state.failures.has(name);
+  return hasFailed && !node && !journal.state.bootstrapped.has(name);
+}
+
+function sentencesOf(risks: readonly Risk[]): readonly string[] {
+  return risks.flatMap(({ name, isDestroyed, data, unknown }) => {
+    if (unknown !== undefined) return [`it is unknown whether ${name} holds data: ${unknown}`];
+    if (data.length === 0) return [];
+    const more = data.length > maxNamed ? [`and ${data.length - maxNamed} smaller ones`] : [];
+    const list = [...data.slice(0, maxNamed).map(describeHolding), ...more].join(", ");
+    return [isDestroyed ? `data on ${name} would be destroyed: ${list}` : `tasks on ${name} keep data there: ${list}`];
+  });
+}
+
+function taskDataOf(risks: readonly Risk[]): TaskData {
+  const known = risks.flatMap(({ node, data, unknown }) => (node && unknown === undefined ? [{ node, data }] : []));
+  return new Map(
+    known.map(({ node, data }) => [
+      node.id,
+      data.flatMap((holding) =>
+        holding.users.filter(keepsData).map(({ serviceId = "" }) => ({ serviceId, name: titleOf(holding) })),
+      ),
+    ]),
+  );
 }

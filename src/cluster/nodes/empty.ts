@@ -1,12 +1,14 @@
 import type { NodeUpdate, SwarmNode } from "../../swarm/engine.ts";
 import type { Leniency } from "../decide/leniency.ts";
 import { asideLabel, availabilityLabel } from "../decide/owned-labels.ts";
-import type { ClusterContext } from "../world/context.ts";
+import type { LiveCluster } from "../world/context.ts";
+import { guardMove } from "./data-guard.ts";
 import { changeEach, type Evacuation, evacuate } from "./evacuate.ts";
-import type { Recorder } from "./service-specs.ts";
 
 /** How to drain nodes. */
-interface Emptying extends Pick<Leniency, "force"> {
+interface Emptying extends Pick<Leniency, "force" | "moveLocalVolumes"> {
+  /** Whether the nodes get tasks again after the change. */
+  readonly returns?: boolean;
   /** What drains a node as it is now; nothing if it can stay as it is. */
   readonly drained: (now: SwarmNode) => NodeUpdate | undefined;
 }
@@ -14,17 +16,18 @@ interface Emptying extends Pick<Leniency, "force"> {
 /**
  * Drains nodes before a change, the way the cluster file wants it: evacuated, or at once.
  *
- * @throws BeltError `timeout` if new tasks do not start elsewhere; see {@link evacuate}.
+ * @throws BeltError `guard.data` before anything is done; `timeout` if new tasks do not start elsewhere; see {@link evacuate}.
  */
 export async function emptyNodes(
-  context: Recorder & Pick<ClusterContext, "spec">,
+  context: LiveCluster,
   { manager, nodes }: Pick<Evacuation, "manager" | "nodes">,
-  { force, drained }: Emptying,
+  { force, drained, returns, moveLocalVolumes }: Emptying,
   signal: AbortSignal,
 ): Promise<void> {
+  const data = await guardMove(context, { manager, nodes, returns }, { moveLocalVolumes }, signal);
   const drain = () => changeEach(context, { manager, nodes }, drained, signal);
   if (context.spec.drain.how === "at-once") await drain();
-  else await evacuate(context, { manager, nodes, force, drain }, signal);
+  else await evacuate(context, { manager, nodes, force, data, drain }, signal);
 }
 
 /** Drains a node for good. This counts as requested by the file: a machine that is added to it again becomes active again. */

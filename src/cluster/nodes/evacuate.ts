@@ -1,7 +1,7 @@
 import type { Engine, NodeUpdate, SwarmNode, SwarmService } from "../../swarm/engine.ts";
 import { election } from "../../swarm/managers.ts";
 import { movesOf } from "../../swarm/moves.ts";
-import { isOverdue, type SwarmWork } from "../../swarm/moving.ts";
+import { isOverdue, type SwarmWork, type TaskData, withData } from "../../swarm/moving.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges.ts";
 import { retry } from "../../util/retry.ts";
@@ -32,6 +32,8 @@ export interface Evacuation {
   readonly deadlineMs?: number;
   /** Moves only so many tasks of one service; all that can start elsewhere first by default. */
   readonly only?: { readonly id: string; readonly tasks: number };
+  /** The data of the tasks there. Tasks with data do not start elsewhere first; on nodes that are missing, their specs decide. */
+  readonly data?: TaskData;
   /** Drains them, once nothing is left there that can start elsewhere first. */
   readonly drain: () => Promise<void>;
 }
@@ -122,7 +124,7 @@ async function moveTasks(
   wanted: Evacuation & { readonly deadlineMs: number },
   signal: AbortSignal,
 ): Promise<void> {
-  const { manager, nodes, only, deadlineMs } = wanted;
+  const { manager, nodes, only, deadlineMs, data = new Map() } = wanted;
   const { clock } = context.deps;
   const leaving = new Set(nodes.map(({ id }) => id));
   let isTold = false;
@@ -137,7 +139,7 @@ async function moveTasks(
   };
   for (const end = clock.elapsed() + deadlineMs; ; await clock.sleep(pollMs, signal)) {
     const work = await lookAtWork(context, manager, signal);
-    const moves = movesOf(work, leaving)
+    const moves = movesOf(withData(work, data), leaving)
       .filter(({ how, id }) => how === "starts-first" || sent.has(id))
       .filter(({ id, tasks }) => {
         if (!only) return true;
@@ -183,7 +185,7 @@ export async function lookAtWork(
   context: Pick<Recorder, "deps">,
   manager: Evacuation["manager"],
   signal: AbortSignal,
-): Promise<SwarmWork> {
+): Promise<Omit<SwarmWork, "nodes"> & { readonly nodes: readonly SwarmNode[] }> {
   const look = async () => {
     const [services, tasks, nodes] = await Promise.all([
       manager.services.list(signal),

@@ -47,11 +47,11 @@ export async function leaveInOrder(
 async function emptyWorkers(
   context: LiveCluster,
   workers: readonly PresentView[],
-  { among, force }: Leaving,
+  { among, ...leniency }: Leaving,
   signal: AbortSignal,
 ): Promise<void> {
   const nodes = workers.flatMap(({ node }) => (node && node.status !== "down" ? [node] : []));
   if (nodes.length < 2) return; // one alone is drained as it leaves
   const manager = await speakerAmong(context, among, "", signal);
-  await emptyNodes(context, { manager, nodes }, { force, drained: drainedToLeave }, signal);
+  await emptyNodes(context, { manager, nodes }, { ...leniency, drained: drainedToLeave }, signal);
 }

@@ -12,7 +12,7 @@ import { askOwn } from "../world/identity.ts";
 import { observe } from "../world/observe.ts";
 import type { OwnWord } from "../world/observed.ts";
 import type { PhaseResult } from "../world/tally.ts";
-import { guardData } from "./data-guard.ts";
+import { guardDrained } from "./data-guard.ts";
 import { untilIdle } from "./drain.ts";
 import { drainedToLeave, emptyNodes } from "./empty.ts";
 import { demotionEnds, nodeNow, until, untilItLeads } from "./node-wait.ts";
@@ -22,6 +22,8 @@ import { type Speaker, speakerAmong } from "./speaker.ts";
 /** How to leave, and the machines as they were last listed: a manager among them is asked. */
 export interface Leaving extends Leniency {
   readonly among: ReadonlyMap<string, Machine>;
+  /** Whether the machines are removed afterwards. */
+  readonly removes?: boolean;
 }
 
 /**
@@ -60,16 +62,16 @@ export interface NodeAtHand {
 async function leaveAlive(
   context: LiveCluster,
   at: NodeAtHand,
-  leniency: Leniency,
+  leniency: Leaving,
   signal: AbortSignal,
 ): Promise<PhaseResult> {
   const { manager, node, view } = at;
-  if (!leniency.moveLocalVolumes && context.spec.drain.localVolumes === "keep")
-    await guardData(context, { manager, node }, signal);
   return await context.journal.around("leave", view.name, async () => {
     if (drainedToLeave(node))
       await emptyNodes(context, { manager, nodes: [node] }, { ...leniency, drained: drainedToLeave }, signal);
     if (isOn(view)) await idle(context, { manager, node }, leniency, signal);
+    // Before it leaves: then the engine deletes the containers of its tasks, and with them what is known of their mounts.
+    if (leniency.removes) await guardDrained(context, at, leniency, signal);
     // A manager without a vote needs no demotion.
     if (isManager(node) && isMember(await settled(context, at, signal))) {
       await judgeNow(context, node, leniency, signal); // another one may have failed in the meantime

@@ -1,10 +1,11 @@
+import { withData } from "../../swarm/moving.ts";
 import type { PlacementNode } from "../../swarm/placement.ts";
 import { type Shortage, shortagesOf } from "../../swarm/shortage.ts";
 import { isNodeSpec, type MachineSpec } from "../spec/types.ts";
 import { askSwarm } from "../world/ask-swarm.ts";
-import type { SwarmAsker } from "../world/context.ts";
+import type { LiveCluster } from "../world/context.ts";
 import { machinesIn } from "../world/observed.ts";
-import type { Leaving } from "./data-guard.ts";
+import { dataOfTasks, type Leaving } from "./data-guard.ts";
 
 /** Machines that are about to lose their tasks, and those that join first. */
 export interface LeavingAndComing extends Leaving {
@@ -13,7 +14,7 @@ export interface LeavingAndComing extends Leaving {
 
 /** The services that will lack replicas once these machines have lost their tasks. Empty if no manager answers. */
 export async function serviceShortages(
-  context: SwarmAsker,
+  context: LiveCluster,
   { observed, targets, joining = [] }: LeavingAndComing,
   signal: AbortSignal,
 ): Promise<readonly Shortage[]> {
@@ -24,7 +25,9 @@ export async function serviceShortages(
   const { engine } = answer.by;
   const [services, tasks] = await Promise.all([engine.services.list(signal), engine.tasks.list(undefined, signal)]);
   const nodes = [...answer.nodes, ...joining.flatMap(comingNode)];
-  return shortagesOf({ services, tasks, nodes }, leaving, context.spec.drain.how);
+  const work = { services, tasks, nodes };
+  const data = await dataOfTasks(context, { work, nodes: targets.flatMap(({ node }) => node ?? []) }, signal);
+  return shortagesOf(withData(work, data), leaving, context.spec.drain.how);
 }
 
 /** The future node of a machine of the file. */

@@ -2,6 +2,7 @@ import type { SwarmNode, SwarmService } from "../../swarm/engine.ts";
 import { isBeltError } from "../../util/errors.ts";
 import type { PresentView } from "../decide/pick.ts";
 import { emit, type LiveCluster, reach } from "../world/context.ts";
+import { guardMove } from "./data-guard.ts";
 import { untilIdle } from "./drain.ts";
 import { changeEach, evacuate, unpaused } from "./evacuate.ts";
 import { until, untilItLeads } from "./node-wait.ts";
@@ -28,7 +29,9 @@ export async function spareTasks(
   }
   const letBack = async () =>
     await changeEach(context, { manager: await managerNow(context, signal), nodes: [node] }, unpaused, signal);
-  await evacuate(context, { manager, nodes: [node], force: true, drain: async () => {} }, signal);
+  // The command's guard has decided; this only keeps tasks with data from starting elsewhere first.
+  const data = await guardMove(context, { manager, nodes: [node], returns: true }, { moveLocalVolumes: true }, signal);
+  await evacuate(context, { manager, nodes: [node], data, force: true, drain: async () => {} }, signal);
   try {
     await untilIdle(context, { manager, node, keepsOthers: true }, signal).catch((error: unknown) => {
       if (signal.aborted || !isBeltError(error, "timeout")) throw error;

@@ -1,4 +1,5 @@
 import { type Move, movesOf } from "../../swarm/moves.ts";
+import { type SwarmWork, withData } from "../../swarm/moving.ts";
 import { isOpen } from "../../swarm/placement.ts";
 import { mapBounded } from "../../util/concurrency.ts";
 import { BeltError } from "../../util/errors.ts";
@@ -9,7 +10,7 @@ import { flagsOf, type Leniency } from "../decide/leniency.ts";
 import { type PresentView, pickViews } from "../decide/pick.ts";
 import type { GuardReport } from "../decide/planned.ts";
 import { requireNodes } from "../nodes/change-nodes.ts";
-import { boundVolumes, guardVolumes } from "../nodes/data-guard.ts";
+import { boundVolumes, dataOfTasks, guardMove } from "../nodes/data-guard.ts";
 import { untilIdle } from "../nodes/drain.ts";
 import { drainedByHand } from "../nodes/empty.ts";
 import { changeEach, evacuate, lookAtWork } from "../nodes/evacuate.ts";
@@ -44,11 +45,11 @@ export async function evacuateNamed(
   requireNodes(observed);
   const targets = pickViews(names, observed.machines);
   const nodes = targets.map(nodeOf);
-  await guardVolumes(context, { observed, targets }, options, signal);
   const manager = await speakerAmong(context, machinesIn(observed), "", signal);
+  const data = await guardMove(context, { manager, nodes }, options, signal);
   const tally = new Tally(context);
   const drain = () => changeEach(context, { manager, nodes }, drainedByHand, signal);
-  const moving = evacuate(context, { ...options, manager, nodes, drain }, signal);
+  const moving = evacuate(context, { ...options, manager, nodes, data, drain }, signal);
   await mapBounded(targets, maxAtOnce, (view) =>
     tally.phase(view.name, "node", async () => {
       await moving;
@@ -89,9 +90,13 @@ export async function planEvacuation(
   const observed = await observe(context, true, signal);
   requireNodes(observed);
   const targets = pickViews(names, observed.machines);
-  const leaving = new Set(targets.map((view) => nodeOf(view).id));
-  const bound = await boundVolumes(context, { observed, targets }, signal);
-  return { ...(await movesFrom(context, observed, leaving, signal)), bound };
+  const nodes = targets.map(nodeOf);
+  const work = await workOf(context, observed, signal);
+  const [bound, data] = await Promise.all([
+    boundVolumes(context, { observed, targets }, signal),
+    dataOfTasks(context, { work, nodes }, signal),
+  ]);
+  return { ...movesFrom(withData(work, data), new Set(nodes.map(({ id }) => id))), bound };
 }
 
 /** The guard's verdict on machines that leave the swarm, or are out of it already. Changes nothing. */
@@ -104,18 +109,15 @@ export async function judgeLeaving(
   const report = judgeChange("demote", targets, observed);
   const leaving = new Set(targets.flatMap(({ node }) => node?.id ?? []));
   if (report.verdict === "refused" || leaving.size === 0) return report;
-  const { isOutage } = await movesFrom(context, observed, leaving, signal);
+  const { isOutage } = movesFrom(await workOf(context, observed, signal), leaving);
   return isOutage ? withOutage(report, stopsAll) : report;
 }
 
-async function movesFrom(
-  context: LiveCluster,
-  observed: Observed,
-  leaving: ReadonlySet<string>,
-  signal: AbortSignal,
-): Promise<Omit<EvacuationPlan, "bound">> {
-  const manager = await speakerAmong(context, machinesIn(observed), "", signal);
-  const work = await lookAtWork(context, manager, signal);
+async function workOf(context: LiveCluster, observed: Observed, signal: AbortSignal): Promise<SwarmWork> {
+  return await lookAtWork(context, await speakerAmong(context, machinesIn(observed), "", signal), signal);
+}
+
+function movesFrom(work: SwarmWork, leaving: ReadonlySet<string>): Omit<EvacuationPlan, "bound"> {
   const moves = movesOf(work, leaving);
   return { moves, isOutage: moves.length > 0 && !work.nodes.some((node) => isOpen(node) && !leaving.has(node.id)) };
 }

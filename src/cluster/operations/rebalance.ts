@@ -1,13 +1,15 @@
 import { election } from "../../swarm/managers.ts";
+import { type SwarmWork, type TaskData, whyNeverTwice, withData } from "../../swarm/moving.ts";
 import { BeltError } from "../../util/errors.ts";
 import { nearestName } from "../../util/nearest.ts";
 import { retry } from "../../util/retry.ts";
 import { quoteCommand } from "../../util/shell.ts";
 import { planRebalance, type Shift } from "../decide/rebalance.ts";
+import { dataOfTasks } from "../nodes/data-guard.ts";
 import { changeEach, type Evacuation, endInterrupted, evacuate, lookAtWork, unpaused } from "../nodes/evacuate.ts";
 import { managerNow, speakerAmong } from "../nodes/speaker.ts";
 import type { Outcome } from "../record/result.ts";
-import { type LiveCluster, machinesByName } from "../world/context.ts";
+import { emit, type LiveCluster, machinesByName } from "../world/context.ts";
 import { conclude } from "../world/outcome.ts";
 import { Tally } from "../world/tally.ts";
 
@@ -57,21 +59,23 @@ async function spread(
   { services, atOnce, manager, tally }: RebalanceOptions & Pick<Evacuation, "manager"> & { readonly tally: Tally },
   signal: AbortSignal,
 ): Promise<void> {
-  const planned = await planNow(context, { manager, services }, signal);
-  let next = planned;
-  for (let moved = 0; moved < planned.length && next[0]; ) {
+  const data: KnownData = new Map();
+  const planned = await planNow(context, { manager, services, data }, signal);
+  for (const message of planned.staying) emit(context, { event: "note", message });
+  let next = planned.shifts;
+  for (let moved = 0; moved < planned.shifts.length && next[0]; ) {
     const [{ id, fromId, from, service }] = next;
     const same = next.filter((shift) => shift.id === id && shift.fromId === fromId).slice(0, atOnce);
     const all = await retry(election, context.deps, signal, () => manager.nodes.list(signal));
     const nodes = all.filter(({ id }) => id === fromId);
     await tally.phase(from, "node", async () => {
       const only = { id, tasks: same.length };
-      await evacuate(context, { manager, nodes, only, force: false, drain: async () => {} }, signal);
+      await evacuate(context, { manager, nodes, only, data, force: false, drain: async () => {} }, signal);
       await changeEach(context, { manager, nodes }, unpaused, signal);
       return { effect: "changed", detail: `${same.length} of ${service} moved` };
     });
     moved += same.length;
-    next = await planNow(context, { manager, services }, signal);
+    next = (await planNow(context, { manager, services, data }, signal)).shifts;
   }
 }
 
@@ -82,14 +86,22 @@ export async function shiftsFor(
   signal: AbortSignal,
 ): Promise<readonly Shift[]> {
   const manager = await speakerAmong(context, await machinesByName(context, signal), "", signal);
-  return await planNow(context, { manager, services }, signal);
+  return (await planNow(context, { manager, services, data: new Map() }, signal)).shifts;
 }
 
+/** What nodes have told about their data so far. */
+type KnownData = Map<string, NonNullable<ReturnType<TaskData["get"]>>>;
+
+/** Plans until every node that is to lose a task has been asked for its data; the first of them is asked anew. */
 async function planNow(
   context: LiveCluster,
-  { manager, services: names }: Pick<Evacuation, "manager"> & Pick<RebalanceOptions, "services">,
+  {
+    manager,
+    services: names,
+    data,
+  }: Pick<Evacuation, "manager"> & Pick<RebalanceOptions, "services"> & { readonly data: KnownData },
   signal: AbortSignal,
-): Promise<readonly Shift[]> {
+): Promise<{ readonly shifts: readonly Shift[]; readonly staying: readonly string[] }> {
   const work = await lookAtWork(context, manager, signal);
   const ids = names.map((name) => {
     const service = work.services.find((one) => one.name === name);
@@ -102,5 +114,36 @@ async function planNow(
       hint: near === undefined ? "List the services: belt docker service ls" : `Did you mean ${near}?`,
     });
   });
-  return planRebalance(work, ids.length === 0 ? undefined : new Set(ids));
+  const only = ids.length === 0 ? undefined : new Set(ids);
+  const unasked = { ...work, tasks: work.tasks.map((task) => ({ ...task, localVolumes: [] })) };
+  const fresh = new Set<string>();
+  for (;;) {
+    const shifts = planRebalance(withData(unasked, data), only);
+    const due = new Set(shifts.flatMap(({ fromId }, index) => (index === 0 || !data.has(fromId) ? [fromId] : [])));
+    const nodes = work.nodes.filter(({ id }) => due.has(id) && !fresh.has(id));
+    if (nodes.length === 0) return { shifts, staying: stayingOf(work, data, only) };
+    const told = await dataOfTasks(context, { work, nodes }, signal);
+    for (const { id } of nodes) {
+      const unknown = work.tasks
+        .filter(({ nodeId }) => nodeId === id)
+        .map(({ serviceId }) => ({ serviceId, name: "" }));
+      data.set(id, told.get(id) ?? unknown);
+      fresh.add(id);
+    }
+  }
+}
+
+/** A sentence for each service that is not moved because of its data or its label. */
+function stayingOf(work: SwarmWork, data: TaskData, only: ReadonlySet<string> | undefined): readonly string[] {
+  const services = work.services.filter(({ id, isReplicated }) => isReplicated && (only?.has(id) ?? true));
+  return services.flatMap((service) => {
+    const reasons = work.nodes.flatMap(({ id, hostname }) => {
+      const own = data.get(id)?.filter(({ serviceId }) => serviceId === service.id) ?? [];
+      return own.map(({ name }) =>
+        name === "" ? `${hostname} cannot be asked for its data` : `it keeps data on ${hostname}: ${name}`,
+      );
+    });
+    const why = whyNeverTwice(service) ?? (service.dataLabel === "disposable" ? "" : [...new Set(reasons)].join("; "));
+    return why === "" ? [] : [`${service.name} stays where it is: ${why}`];
+  });
 }

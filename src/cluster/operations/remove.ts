@@ -35,7 +35,7 @@ export async function removeNamed(
   const targets = pickViews(names, observed.machines);
   if (shown) requireShown(shown, targets);
   enforce(judgeChange("remove", targets, observed), leniency.acceptNoSpare);
-  await guardVolumes(context, { observed, targets }, leniency, signal);
+  await guardVolumes(context, { observed, targets, removed: true }, leniency, signal);
   await save();
   const tally = new Tally(context);
   if (file && file.change.before !== file.change.after) tally.changed = true;
@@ -79,7 +79,7 @@ export async function removeViews(
 ): Promise<readonly Machine[]> {
   const left = whole
     ? targets
-    : await leaveInOrder(context, targets, { leniency: { ...leniency, among }, tally }, signal);
+    : await leaveInOrder(context, targets, { leniency: { ...leniency, among, removes: true }, tally }, signal);
   signal.throwIfAborted();
   if (whole && !(await letGo(context, among, tally, signal))) return [];
   const machines = left.map(({ machine }) => (leniency.force ? abandoned(machine) : machine));

@@ -6,6 +6,7 @@ import { flagsOf } from "../decide/leniency.ts";
 import { type PresentView, pickAgain } from "../decide/pick.ts";
 import { rollOrder } from "../decide/roll-order.ts";
 import { spareFor } from "../decide/spare.ts";
+import { guardVolumes } from "../nodes/data-guard.ts";
 import { untilHealthy } from "../nodes/healthy.ts";
 import { leaderAmong, leaderToJoin } from "../nodes/leader.ts";
 import { reconcileRoles } from "../nodes/reconcile-roles.ts";
@@ -65,7 +66,7 @@ export async function replaceInTurn(
   if (work.tally.failures.length === 0) await dismiss();
 }
 
-/** Removes machines from the swarm and from their providers. Failures go to the tally. */
+/** Removes machines from the swarm and from their providers. Failures go to the tally. @throws BeltError `guard.data` */
 export async function removeSeen(
   context: ClusterContext,
   machines: readonly Pick<Machine, "id">[],
@@ -75,6 +76,7 @@ export async function removeSeen(
   const observed = await observe(context, true, signal); // after everything that was brought up
   const whole = context.spec.machines.length === 0; // otherwise the swarm stays, even if all of its machines are replaced
   const targets = pickAgain(machines, observed.machines);
+  await guardVolumes(context, { observed, targets, removed: true }, work.leniency, signal); // the first check may be long ago
   await removeViews(context, { targets, whole, among: machinesIn(observed) }, work, signal);
 }
 

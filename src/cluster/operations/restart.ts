@@ -1,5 +1,6 @@
 import type { SwarmNode } from "../../swarm/engine.ts";
 import { movesOf } from "../../swarm/moves.ts";
+import { withData } from "../../swarm/moving.ts";
 import { mapBounded } from "../../util/concurrency.ts";
 import { compressNames } from "../../util/ranges.ts";
 import { quoteCommand } from "../../util/shell.ts";
@@ -8,7 +9,7 @@ import { cautious, flagsOf, type Leniency } from "../decide/leniency.ts";
 import { areAll, managersInOrder, type PresentView, pickAgain, pickViews } from "../decide/pick.ts";
 import { rollOrder } from "../decide/roll-order.ts";
 import { checkSwarmLock, keepLockBeyond } from "../nodes/check-swarm-lock.ts";
-import { guardVolumes } from "../nodes/data-guard.ts";
+import { guardMove, guardVolumes } from "../nodes/data-guard.ts";
 import { endInterrupted, lookAtWork } from "../nodes/evacuate.ts";
 import { type Certified, noteCertificates } from "../nodes/reach-again.ts";
 import { untilWell } from "../nodes/served.ts";
@@ -66,7 +67,7 @@ export async function restartMachines(
   const left = new Set(inTurn);
   for (const view of inTurn) {
     const now = whole ? view : await judgeAgain(context, view, leniency, signal);
-    const turn = () => restartNode(context, now, { isSpared: spared.includes(view), restart }, signal);
+    const turn = () => restartNode(context, now, { isSpared: spared.includes(view), restart, leniency }, signal);
     const isDone = await tally.phase(view.name, "power", turn).catch(() => signal.throwIfAborted());
     if (!isDone) break;
     left.delete(view);
@@ -98,6 +99,7 @@ async function judgeAgain(
 }
 
 interface Turn {
+  readonly leniency: Pick<Leniency, "moveLocalVolumes">;
   readonly isSpared: boolean;
   readonly restart: (view: PresentView) => Promise<PhaseResult>;
 }
@@ -106,7 +108,7 @@ interface Turn {
 async function restartNode(
   context: LiveCluster,
   view: PresentView,
-  { isSpared, restart }: Turn,
+  { isSpared, restart, leniency }: Turn,
   signal: AbortSignal,
 ): Promise<PhaseResult> {
   const { name, node } = view;
@@ -116,20 +118,23 @@ async function restartNode(
   };
   if (!node || !isSpared) await restarted();
   else {
-    await tellStopping(context, { name, node }, signal);
+    await tellStopping(context, { name, node }, leniency, signal);
     const before = await spareTasks(context, node, restarted, signal);
     await untilWell(context, view, { before, holdMs: 0 }, signal);
   }
   return { effect: "changed", detail: "runs and answers" };
 }
 
-/** Says which services lack tasks until a node is back, and why. */
+/** Says which services lack tasks until a node is back, and why. @throws BeltError `guard.data` for data that is new by now. */
 async function tellStopping(
   context: LiveCluster,
   { name, node }: { readonly name: string; readonly node: SwarmNode },
+  leniency: Turn["leniency"],
   signal: AbortSignal,
 ): Promise<void> {
-  const work = await lookAtWork(context, await managerNow(context, signal), signal);
+  const manager = await managerNow(context, signal);
+  const data = await guardMove(context, { manager, nodes: [node], returns: true }, leniency, signal);
+  const work = withData(await lookAtWork(context, manager, signal), data);
   for (const { service, how, why } of movesOf(work, new Set([node.id])))
     if (how !== "starts-first")
       emit(context, { event: "note", machine: name, message: `${service} stops there until it is back: ${why}` });

@@ -37,7 +37,7 @@ export interface ScalePlan {
   readonly file: EditedFile;
   /** The verdict on removing managers, once the new ones have joined. */
   readonly guard: GuardReport;
-  /** The local data on machines to remove: a sentence for each that names services and volumes. */
+  /** The local data on machines to remove: a sentence for each that has some, or that cannot be asked. */
   readonly bound: readonly string[];
   /** The services that will lack replicas afterwards. */
   readonly shortages: readonly Shortage[];
@@ -87,7 +87,7 @@ export async function planScale(
     replaced,
     file,
     guard,
-    bound: await boundVolumes(context, { observed, targets: leaving }, signal),
+    bound: await boundVolumes(context, { observed, targets: leaving, removed: true }, signal),
     shortages: await serviceShortages(context, { observed, targets: leaving, joining }, signal),
   };
 }

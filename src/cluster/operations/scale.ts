@@ -1,6 +1,5 @@
 import { BeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/shell.ts";
-import type { Choice } from "../decide/choose.ts";
 import { enforce, guardCount, judgeChange } from "../decide/guards.ts";
 import { flagsOf, type Leniency } from "../decide/leniency.ts";
 import { areAll, isPresent } from "../decide/pick.ts";
@@ -49,7 +48,7 @@ export async function scale(
   leniency: Leniency,
   signal: AbortSignal,
 ): Promise<Outcome> {
-  const { coming, going, targets, file, save, writesFile } = scaling;
+  const { coming, targets, file, save, writesFile } = scaling;
   refuseReplacing(scaling);
   const observed = await letPass(context, scaling, leniency, signal);
   const through = await managerFor(context, coming, observed, signal);
@@ -57,7 +56,7 @@ export async function scale(
   const tally = new Tally(context, stoppedInstead(context, signal));
   if (writesFile && file.change.before !== file.change.after) tally.changed = true;
   const made = await grow(context, { coming, observed, through }, { tally, leniency }, signal);
-  const gone = tally.failures.length === 0 ? await shrink(context, going, { tally, leniency }, signal) : [];
+  const gone = tally.failures.length === 0 ? await shrink(context, scaling, { tally, leniency }, signal) : [];
   if (made.length > 0 && tally.failures.length === 0) await spreadAfterJoin(context, tally, signal);
   const failed = tally.failures.length > 0;
   if (!failed) await closeWhatIsDone(context, targets);
@@ -90,7 +89,7 @@ async function letPass(
   requireShown(shown, leaving);
   const joining = context.spec.machines.filter(({ name }) => coming.includes(name));
   enforce(judgeChange("remove", leaving, { ...observed, joining }), leniency.acceptNoSpare);
-  await guardVolumes(context, { observed, targets: leaving }, leniency, signal);
+  await guardVolumes(context, { observed, targets: leaving, removed: true }, leniency, signal);
   if (coming.length === 0) return observed;
   guardCount(context.spec, machinesIn(observed), coming);
   const managers = joining.flatMap(({ name, role }) => (role === "manager" ? [name] : []));
@@ -133,7 +132,7 @@ async function grow(
 /** Removes machines, after nodes whose machines are already gone: a manager among those counts against the majority. */
 async function shrink(
   context: LiveCluster & Pick<ClusterContext, "keys">,
-  going: readonly Choice[],
+  { going, coming }: Pick<ScalePlan, "going" | "coming">,
   { tally, leniency }: Work,
   signal: AbortSignal,
 ): ReturnType<typeof removeViews> {
@@ -148,6 +147,8 @@ async function shrink(
   }
   const targets = leaversIn(observed, going).filter(isPresent);
   if (targets.length === 0) return [];
+  // Again, since the new machines took their time.
+  if (coming.length > 0) await guardVolumes(context, { observed, targets, removed: true }, leniency, signal);
   return await removeViews(
     context,
     { targets, whole: areAll(targets, observed), among: machinesIn(observed) },

@@ -107,6 +107,9 @@ export async function applyFile(
   // Whoever agreed to a plan has seen the requirements with it.
   if (creates && !options.agreed) await refuseUnmakeable(context, missing(context.spec, observed), signal);
   if (going.length > 0) await guardGoing(context, { going, seen: observed }, options, signal);
+  const restarted = new Set(changes.flatMap(({ action, machine }) => (action === "restart-engine" ? [machine] : [])));
+  const targets = observed.machines.filter(({ name, node }) => node && restarted.has(name));
+  await guardVolumes(context, { observed, targets, returns: true }, options, signal);
   // Report a missing key file now, not after an image was built.
   if (creates) await context.authorizedKeys();
   const taken = observed.nodes ? undefined : await takenPools(context, [...existing.values()], signal);
@@ -261,7 +264,7 @@ async function guardGoing(
   // If no manager answered in time, wait for one: machines may hold data.
   const observed = seen.nodes ? seen : await observe(context, true, signal);
   const targets = observed.machines.filter(({ name }) => names.has(name));
-  await guardVolumes(context, { observed, targets }, leniency, signal);
+  await guardVolumes(context, { observed, targets, removed: true }, leniency, signal);
 }
 
 /** Removes machines that are not in the file, then replaces, one at a time, those that do not match it. */

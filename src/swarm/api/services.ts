@@ -2,6 +2,7 @@ import { z } from "zod";
 import { isBeltError } from "../../util/errors.ts";
 import { isNoted } from "../away-spec.ts";
 import type { EngineServices, ServiceSpecs, SwarmService } from "../engine.ts";
+import { dataLabel, moveLabel } from "../moving.ts";
 import type { EngineCalls } from "./calls.ts";
 import { labels, resources, text } from "./values.ts";
 
@@ -24,7 +25,16 @@ const placementSchema = z.object({
   MaxReplicas: z.number().nullish(),
   Preferences: z.array(z.object({ Spread: z.object({ SpreadDescriptor: text }).nullish() })).nullish(),
 });
+const mountSchema = z
+  .object({ Type: text, Source: text, Target: text, ReadOnly: z.boolean().nullish() })
+  .transform(({ Type, Source, Target, ReadOnly }) => ({
+    type: Type || "bind",
+    source: Source,
+    target: Target,
+    isReadOnly: ReadOnly ?? false,
+  }));
 const templateSchema = z.object({
+  ContainerSpec: z.object({ Labels: labels, Mounts: z.array(mountSchema).nullish() }).nullish(),
   Placement: placementSchema.nullish(),
   Resources: z.object({ Reservations: resources.nullish() }).nullish(),
 });
@@ -68,6 +78,10 @@ const serviceSchema = z
       ),
       update: updateOf(rest.UpdateStatus?.State ?? ""),
       note: isNoted(Labels) ? "current" : isNoted(rest.PreviousSpec?.Labels) ? "previous" : "none",
+      mounts: TaskTemplate?.ContainerSpec?.Mounts ?? [],
+      // A stack file's `labels` outside of `deploy` go to the containers.
+      dataLabel: Labels[dataLabel] ?? TaskTemplate?.ContainerSpec?.Labels[dataLabel],
+      moveLabel: Labels[moveLabel] ?? TaskTemplate?.ContainerSpec?.Labels[moveLabel],
     }),
   );
 

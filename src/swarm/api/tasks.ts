@@ -1,7 +1,7 @@
 import { z } from "zod";
 import type { EngineTasks, SwarmTask } from "../engine.ts";
 import type { EngineCalls } from "./calls.ts";
-import { nanosecondsPerMillisecond, text } from "./values.ts";
+import { labels, nanosecondsPerMillisecond, text } from "./values.ts";
 
 /** The swarm's tasks, from a manager. */
 export function tasksOf(calls: EngineCalls): EngineTasks {
@@ -38,7 +38,8 @@ const ended: ReadonlySet<string> = new Set(["complete", "shutdown", "failed", "r
 const mountSchema = z.object({
   Type: z.string(),
   Source: text,
-  VolumeOptions: z.object({ DriverConfig: z.object({ Name: text }).nullish() }).nullish(),
+  ReadOnly: z.boolean().nullish(),
+  VolumeOptions: z.object({ DriverConfig: z.object({ Name: text, Options: labels }).nullish() }).nullish(),
 });
 
 const containerSchema = z.object({ Mounts: z.array(mountSchema).nullish(), StopGracePeriod: z.number().nullish() });
@@ -59,12 +60,15 @@ const taskSchema = z
     Spec: z.object({ ContainerSpec: containerSchema.nullish() }).nullish(),
   })
   .transform((raw): SwarmTask => {
-    const volumes = (raw.Spec?.ContainerSpec?.Mounts ?? []).filter((mount) => mount.Type === "volume");
+    const volumes = (raw.Spec?.ContainerSpec?.Mounts ?? []).filter(
+      ({ Type, ReadOnly }) => Type === "volume" && !ReadOnly,
+    );
     const graceNs = raw.Spec?.ContainerSpec?.StopGracePeriod;
     // A volume without a driver belongs to the engine: a folder on this machine only.
-    const local = volumes.filter(({ VolumeOptions }) =>
-      ["", "local"].includes(VolumeOptions?.DriverConfig?.Name ?? ""),
-    );
+    const local = volumes.filter(({ VolumeOptions }) => {
+      const { Name = "", Options = {} } = VolumeOptions?.DriverConfig ?? {};
+      return ["", "local"].includes(Name) && !/^(nfs|cifs|tmpfs)/.test(Options["type"] ?? "");
+    });
     return {
       nodeId: raw.NodeID,
       serviceId: raw.ServiceID,

@@ -1,32 +1,10 @@
 import { describe, expect, it } from "vitest";
-import { guardData, refuseBound } from "../../../src/cluster/nodes/data-guard.ts";
-import { testDependencies } from "../../support/dependencies.ts";
-import { FakeEngine, FakeSwarm } from "../../support/fake-swarm.ts";
+import { refuseBound } from "../../../src/cluster/nodes/data-guard.ts";
 import { accepting, groupsOf, openInWorld } from "../../support/in-world.ts";
-import { aNode, aTask } from "../../support/world.ts";
 
 const signal = new AbortController().signal;
 
 describe("the guard of data", () => {
-  const deps = testDependencies("/nowhere");
-  const manager = new FakeEngine("m1");
-  const swarm = new FakeSwarm("s1");
-  manager.enter(swarm, "manager");
-
-  it("refuses to move a task away from a volume of its node, naming service and volume", async () => {
-    swarm.tasks = [aTask("db", { localVolumes: ["pgdata"] })];
-    await expect(guardData({ deps }, { manager, node: aNode("w1") }, signal)).rejects.toMatchObject({
-      code: "guard.data",
-      message: "tasks on w1 keep data there: service db uses pgdata",
-      hint: expect.stringContaining("--move-local-volumes"),
-    });
-  });
-
-  it("lets tasks go that keep nothing on their node", async () => {
-    swarm.tasks = [aTask("web"), aTask("gone", { isEnding: true, localVolumes: ["old"] })];
-    await expect(guardData({ deps }, { manager, node: aNode("w1") }, signal)).resolves.toBeUndefined();
-  });
-
   it("has nothing against nothing, and says all that it found at once", () => {
     expect(() => refuseBound([])).not.toThrow();
     expect(() => refuseBound(["a keeps data", "b keeps data"])).toThrow("a keeps data; b keeps data");
@@ -52,7 +30,8 @@ describe("before anything is done, the guard of data", () => {
     });
     await expect(removing).rejects.toMatchObject({
       code: "guard.data",
-      message: "tasks on node1 keep data there: db uses pgdata; tasks on node2 keep data there: cache uses keys",
+      message:
+        "data on node1 would be destroyed: volume pgdata (service db, 1.0 MiB); data on node2 would be destroyed: volume keys (service cache, 1.0 MiB)",
     });
     expect([all.news(), await all.file()]).toEqual([[], before]);
   });
@@ -63,7 +42,7 @@ describe("before anything is done, the guard of data", () => {
     all.change(() => ({ tasks: data }));
     const bound = () =>
       all.with(async (cluster) => (await cluster.nodes.planEvacuation(["node1", "node3"], signal)).bound);
-    expect(await bound()).toEqual(["tasks on node1 keep data there: db uses pgdata"]);
+    expect(await bound()).toEqual(["tasks on node1 keep data there: volume pgdata (service db, 1.0 MiB)"]);
     await all.describe(`${groupsOf("mg1", "node[1:3]")}drain: { localVolumes: move }\n`);
     expect(await bound()).toEqual([]);
   });
@@ -76,7 +55,7 @@ describe("before anything is done, the guard of data", () => {
     await all.describe(groupsOf("mg1", "node2"));
     await expect(all.up(true)).rejects.toMatchObject({
       code: "guard.data",
-      message: expect.stringContaining("db uses pgdata"),
+      message: expect.stringContaining("volume pgdata (service db"),
     });
     await all.describe(groupsOf("mg1", "node[1:2]").replace('[1:2]"', '[1:2]", size: 2gb'));
     await expect(all.up(true)).rejects.toMatchObject({

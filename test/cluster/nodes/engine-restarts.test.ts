@@ -52,7 +52,9 @@ describe("a change of engine.daemon in the file", () => {
       ],
     }));
     world.news();
-    expect((await world.up()).kind).toBe("done");
+    await expect(world.up()).rejects.toMatchObject({ code: "guard.data" });
+    const consent = { ...accepting, allowRemove: false, moveLocalVolumes: true };
+    expect((await world.with((cluster) => cluster.up(consent, signal))).kind).toBe("done");
     const news = world.news();
     const restart = news.indexOf("restart node1");
     expect(news.slice(0, restart)).toEqual(expect.arrayContaining(["pause node1", "update service web"]));

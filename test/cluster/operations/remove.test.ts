@@ -76,7 +76,10 @@ describe("removing machines", () => {
       ),
     }));
     all.news();
-    expect(await remove(all, "node2", "mg3")).toMatchObject({ kind: "done" });
+    await expect(remove(all, "node2", "mg3")).rejects.toMatchObject({ code: "guard.data" });
+    const consent = { ...accepting, moveLocalVolumes: true };
+    const removed = await all.with((cluster) => cluster.machines.remove(["node2", "mg3"], consent, signal));
+    expect(removed).toMatchObject({ kind: "done" });
     expect(all.news()).toEqual(
       ["drain node2", "leave node2", "drain mg3", "demote mg3", "leave mg3"].concat("remove node2", "remove mg3"),
     );

@@ -41,7 +41,7 @@ it("replaces machines one after another beside a spare one, which takes their ta
   expect((await world.up()).kind).toBe("unchanged");
 });
 
-it("replaces machines that were off, too", async () => {
+it("replaces machines that were off, too, with consent", async () => {
   const groups = groupsOf("mg[1:3]", "node[1:2]");
   await using world = await openInWorld(groups, { hasPower: true });
   await world.up();
@@ -49,6 +49,8 @@ it("replaces machines that were off, too", async () => {
     await powerIn(world.folder).stop(mustHave(world.world().machines, name).machine, new AbortController().signal);
   await world.wait(60_000);
   await world.describe(grown(groups));
+  await expect(world.up(true)).rejects.toThrow("it is unknown whether mg1 holds data: mg1 is stopped");
+  await world.describe(`${grown(groups)}drain: { localVolumes: move }\n`);
   expect((await world.up(true)).kind).toBe("done");
   expect(new Set(Object.values(sizes(world)))).toEqual(new Set(["2gb"]));
   expect((await world.up()).kind).toBe("unchanged");

@@ -89,7 +89,7 @@ describe("a plan to scale", () => {
     all.change(() => ({ tasks: [{ on: "node1", service: "db", volumes: ["pgdata"] }] }));
     const plan = await planned(all, "managers=2", "workers=0");
     expect(plan.guard).toMatchObject({ verdict: "ask", reasons: [expect.stringContaining("1 now, 0 with")] });
-    expect(plan.bound).toEqual(["tasks on node1 keep data there: db uses pgdata"]);
+    expect(plan.bound).toEqual(["data on node1 would be destroyed: volume pgdata (service db, 1.0 MiB)"]);
   });
 
   it("tells which services will be short, with what comes before in mind", async () => {

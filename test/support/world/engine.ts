@@ -9,6 +9,7 @@ import { reportedBy, withEngine } from "./archives.ts";
 import { isLed } from "./lateness.ts";
 import { servicesIn, updateService } from "./services.ts";
 import { type Around, changeWorld, countLook, handled, readWorld, type World } from "./state.ts";
+import { containersOn, volumesOn } from "./storage.ts";
 import { awoken } from "./swarm-copies.ts";
 
 /** The Engine API of one machine of a world, over HTTP: what it changes is in the world and in its ledger before it answers. */
@@ -114,6 +115,10 @@ async function look(engine: FakeEngine, { path, query }: DaemonRequest, world: W
         { Name: "ingress", Options: { "com.docker.network.driver.overlay.vxlanid_list": "4096" } },
         ...(world.encryptedNetworks ?? []).map((Name) => ({ Name, Options: { encrypted: "" } })),
       ];
+    case "/containers/json":
+      return containersOn(world, engine.name);
+    case "/volumes":
+      return { Volumes: volumesOn(world, engine.name) };
     case "/configs":
       return [];
     case "/tasks":

@@ -14,6 +14,7 @@ import { BeltError } from "../../../src/util/errors.ts";
 import { archiveScript, engineOn } from "./archives.ts";
 import { worldEngine } from "./engine.ts";
 import { type Around, changeWorld, countLook, engines, handled, readWorld, type WorldMachine } from "./state.ts";
+import { filesOn } from "./storage.ts";
 import { changeMachine, makeCopy, placeCopy, sendCopy } from "./swarm-copies.ts";
 import { appliedOn, certificatesOn, receive, withCertificateRead } from "./uploads.ts";
 
@@ -237,6 +238,10 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
       return said(folder, title, {});
     case "measure the Raft snapshot":
       return said(folder, title, { bytes: String(readWorld(folder).snapshotBytes ?? 0) });
+    case "look for data":
+      return said(folder, title, filesOn(readWorld(folder), name, String(stdin)));
+    case "look for an engine's data":
+      return said(folder, title, host.volumes || host.containers ? { found: "yes" } : {});
     case "look at the disk":
       return said(folder, title, { freeKiB: "20000000" });
     case "take the swarm's state away":

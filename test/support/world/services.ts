@@ -12,9 +12,11 @@ interface Told {
   readonly ServiceStatus: { readonly RunningTasks: number; readonly DesiredTasks: number };
 }
 
-/** One service for each that has tasks, with as many replicas. */
+/** One service for each that has tasks, with as many replicas, and those whose spec says that they have none. */
 export function servicesIn({ tasks, services }: Pick<World, "tasks" | "services">): readonly Told[] {
-  return [...Map.groupBy(tasks, ({ service }) => service)].map(([name, some]) => {
+  const idle = Object.values(services).filter(({ spec }) => Object(spec["Mode"]).Replicated?.Replicas === 0);
+  const none = idle.map(({ spec }): [string, WorldTask[]] => [String(spec["Name"]), []]);
+  return [...Map.groupBy(tasks, ({ service }) => service), ...none].map(([name, some]) => {
     const ID = `id-${name}`;
     const { version, spec, previous } = services[ID] ?? { version: 1, spec: specOf(name, some) };
     const ServiceStatus = { RunningTasks: some.filter((task) => !task.isBroken).length, DesiredTasks: some.length };
@@ -25,7 +27,12 @@ export function servicesIn({ tasks, services }: Pick<World, "tasks" | "services"
 function specOf(name: string, tasks: readonly WorldTask[]): WorldService["spec"] {
   const Constraints = tasks.flatMap(({ constraints = [] }) => constraints);
   const Placement = { Constraints, MaxReplicas: tasks[0]?.maxPerNode ?? 0 };
-  return { Name: name, Labels: {}, Mode: { Replicated: { Replicas: tasks.length } }, TaskTemplate: { Placement } };
+  return {
+    Name: name,
+    Labels: tasks[0]?.labels ?? {},
+    Mode: { Replicated: { Replicas: tasks.length } },
+    TaskTemplate: { Placement },
+  };
 }
 
 /** Replaces a service's spec; its tasks leave nodes that no longer fit at once. `false` if it has another version by now. */

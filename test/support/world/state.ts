@@ -46,6 +46,11 @@ export interface WorldMachine {
   readonly hasCopy?: boolean;
   /** The state of a swarm that was put on it, and when that was copied. */
   readonly restored?: { readonly at: string; readonly copy: SwarmCopy };
+  /** What its engine lists beside the containers and volumes of its tasks, in the words of the API. */
+  readonly containers?: readonly object[];
+  readonly volumes?: readonly object[];
+  /** Its paths that exist. One without a size has no file; one of size `slow` is too large to measure. */
+  readonly paths?: Readonly<Record<string, { readonly type?: string; readonly kiB?: number | "slow" }>>;
   readonly local: LocalSwarm | undefined;
   /** The swarm that its engine is in. */
   readonly swarmId: string | undefined;
@@ -81,7 +86,7 @@ export interface WorldTask {
   /** The host name of its node. */
   readonly on: string;
   readonly service: string;
-  /** The volumes of its node that it mounts. */
+  /** The volumes of its node that it mounts; each has 1 MiB. */
   readonly volumes?: readonly string[];
   readonly stops?: boolean;
   /** How long its container takes to stop once it runs elsewhere; 0 by default. */
@@ -91,6 +96,7 @@ export interface WorldTask {
   /** Its service's, as the next one. */
   readonly constraints?: readonly string[];
   readonly maxPerNode?: number;
+  readonly labels?: Readonly<Record<string, string>>;
 }
 
 /** A service whose spec was changed; all others are as their tasks say. */

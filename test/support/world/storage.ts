@@ -1,0 +1,40 @@
+import type { World } from "./state.ts";
+
+/** Where the engine keeps a volume. */
+export const volumePath = (name: string): string => `/var/lib/docker/volumes/${name}/_data`;
+
+/** A machine's containers, as its engine lists them. */
+export function containersOn({ tasks, machines }: World, name: string): readonly object[] {
+  const ofTasks = tasks
+    .filter(({ on }) => on === name)
+    .map(({ service, volumes = [] }, index) => ({
+      Id: `${service}-${index}`,
+      State: "running",
+      Labels: { "com.docker.swarm.service.id": `id-${service}`, "com.docker.swarm.service.name": service },
+      Mounts: volumes.map((Name) => ({ Type: "volume", Name, Destination: "/data", RW: true })),
+    }));
+  return [...ofTasks, ...(machines[name]?.containers ?? [])];
+}
+
+/** A machine's volumes, as its engine lists them. */
+export function volumesOn(world: World, name: string): readonly object[] {
+  const ofTasks = mounted(world, name).map((Name) => ({ Name, Driver: "local", Mountpoint: volumePath(Name) }));
+  return [...ofTasks, ...(world.machines[name]?.volumes ?? [])];
+}
+
+/** What the script that looks for data reports. */
+export function filesOn(world: World, name: string, script: string): Record<string, string> {
+  const asked = /^set -- (.*)$/m.exec(script)?.[1]?.split(" ") ?? [];
+  const ofTasks = Object.fromEntries(mounted(world, name).map((one) => [volumePath(one), { kiB: 1024 }]));
+  const paths: World["machines"][string]["paths"] = { ...ofTasks, ...world.machines[name]?.paths };
+  const fields = asked.flatMap((path, index) => {
+    const { type = "ext4", kiB } = paths[path] ?? { type: "missing" };
+    const content = kiB === undefined ? ["empty", "yes"] : ["kiB", kiB === "slow" ? "" : String(kiB)];
+    return [["type", type], content].map(([key, value]) => [`${key}${index + 1}`, value]);
+  });
+  return Object.fromEntries(fields);
+}
+
+function mounted({ tasks }: World, name: string): readonly string[] {
+  return [...new Set(tasks.flatMap(({ on, volumes = [] }) => (on === name ? volumes : [])))];
+}
