@@ -28,7 +28,7 @@ beforeAll(async () => {
   ])
     expect((await rig.belt("--host", "mg1,node[1:2]", "docker", "import", ...words)).code).toBe(0);
   for (const machine of [mg1, node1, node2])
-    await machine.script("mkdir -p /srv/db /srv/zero /srv/empty/below /srv/late");
+    await machine.script("mkdir -p /srv/db /srv/zero /srv/conf /srv/empty/below /srv/late");
 });
 afterAll(async () => {
   await rig[Symbol.asyncDispose]();
@@ -55,7 +55,7 @@ async function removeServices(): Promise<void> {
 }
 
 it("names every kind of data on a machine, and nothing else; no command parts a task from it", async () => {
-  await node1.run("mkdir", "-p", odd, "/srv/behind", "/srv/conf");
+  await node1.run("mkdir", "-p", odd, "/srv/behind");
   await node1.script("echo 1 > /srv/conf/file");
   await start("named", "node1", volume("source=pgdata"));
   await start("bound", "node1", bind("/srv/db"));

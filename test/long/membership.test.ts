@@ -7,6 +7,8 @@ import { type Ended, endingOf, failuresOf, openRig, type Rig } from "../support/
 import { until } from "../support/sshd.ts";
 import { temporaryFolder } from "../support/temporary.ts";
 
+const rows = "/var/lib/docker/volumes/pgdata/_data/rows";
+
 let rig: Rig;
 beforeAll(async () => {
   const groups = `groups:
@@ -74,12 +76,15 @@ it("keeps a node with data: neither drain nor removal moves a task away from its
       (await rig.belt("docker", "service", "ps", "db", "--format", "{{.CurrentState}}")).stdout.includes("Running"),
     () => "the service does not run",
   );
+  const node1 = await rig.machine("node1");
+  await node1.script(`echo 1 > ${rows}`);
   const drained = await rig.belt("swarm", "drain", "node1");
-  expect(said(drained)).toMatch(/db uses pgdata[\s\S]*--move-local-volumes/);
+  expect(said(drained)).toMatch(/volume pgdata \(service db[\s\S]*--move-local-volumes/);
   expect((await rig.belt("rm", "node1", "--yes")).code).not.toBe(0);
   expect(await nodes()).toContain("node1 worker Active");
   expect(endingOf(await rig.up())).toBe("unchanged"); // what was refused has not touched the file either
   expect((await rig.belt("docker", "service", "rm", "db")).code).toBe(0);
+  await node1.run("rm", rows);
   expect((await rig.belt("swarm", "drain", "node1")).code).toBe(0);
   expect(endingOf(await rig.up())).toBe("unchanged"); // who was drained by hand stays drained
   expect(await nodes()).toContain("node1 worker Drain");
@@ -181,12 +186,13 @@ it("removes no worker with a task on a local volume, names service and volume, a
     async () => (await runningReplicas([machine], "db")) === 1,
     () => "the service does not run",
   );
+  await machine.script(`echo 1 > ${rows}`);
   for (const words of [
     ["rm", name, "--yes"],
     ["scale", "workers=0", "--yes"],
   ]) {
     const refused = await rig.belt(...words);
-    expect(said(refused)).toMatch(/^4 [\s\S]*db uses pgdata[\s\S]*--move-local-volumes/);
+    expect(said(refused)).toMatch(/^4 [\s\S]*volume pgdata \(service db[\s\S]*--move-local-volumes/);
   }
   expect(endingOf(await rig.up())).toBe("unchanged");
   expect(endingOf(await rig.belt("rm", name, "--yes", "--json", "--move-local-volumes"))).toBe("done");

@@ -1,4 +1,3 @@
-import type { Machine } from "../../providers/provider.ts";
 import type { Engine, SwarmNode } from "../../swarm/engine.ts";
 import { election } from "../../swarm/managers.ts";
 import { dataLabel, movingOf, type SwarmWork, type TaskData } from "../../swarm/moving.ts";
@@ -8,6 +7,7 @@ import { compressNames } from "../../util/ranges.ts";
 import { retry } from "../../util/retry.ts";
 import { describeHolding, type Holding, keepsData, titleOf, type User } from "../decide/data.ts";
 import type { Leniency } from "../decide/leniency.ts";
+import { sawMade } from "../record/meet-machine.ts";
 import { askSwarm } from "../world/ask-swarm.ts";
 import { type LiveCluster, machinesByName, type SwarmAsker } from "../world/context.ts";
 import { nodesByMachine } from "../world/identity.ts";
@@ -70,9 +70,18 @@ export async function boundVolumes(
 /** Refuses what {@link boundVolumes} found, if it found anything. @throws BeltError `guard.data` */
 export function refuseBound(bound: readonly string[]): void {
   if (bound.length === 0) return;
-  throw new BeltError("guard.data", bound.join("; "), {
-    hint: `Copy the data elsewhere and delete it there, or bring back a machine that cannot be asked. If a service can do without its data: belt docker service update --label-add ${dataLabel}=disposable SERVICE. To go on without any of it: --move-local-volumes`,
-  });
+  const unknown = bound.filter((sentence) => /^(no manager answers, so )?it is unknown /.test(sentence));
+  const waysOut = [
+    ...(unknown.length > 0 ? ["Start or repair what does not answer, so that it can be asked."] : []),
+    ...(unknown.length < bound.length
+      ? [
+          "Copy the data elsewhere, then delete it there.",
+          `If a service can do without its data: belt docker service update --label-add ${dataLabel}=disposable SERVICE.`,
+        ]
+      : []),
+    "To go on and accept the loss: --move-local-volumes",
+  ];
+  throw new BeltError("guard.data", bound.join("; "), { hint: waysOut.join(" ") });
 }
 
 /** Nodes that lose their tasks now, and a manager to ask. */
@@ -176,7 +185,7 @@ async function risksOf(context: SwarmAsker, question: Question, signal: AbortSig
     const found = machine
       ? await dataOn(context, { machine, node, services, only, measures }, signal)
       : { data: [], unknown: `${name} is no machine of this cluster` };
-    const mayLose = isDestroyed ? !(machine && neverWorked(context, machine, node)) : moving !== undefined;
+    const mayLose = isDestroyed ? !neverAnswered(context, target) : moving !== undefined;
     return { ...target, isDestroyed, ...(mayLose ? found : { data: found.data }) };
   });
   return results.map((result) => {
@@ -204,10 +213,10 @@ function servicesLeaving({ work, targets, returns, removed }: Question) {
   return { stopped, moved };
 }
 
-/** Whether a machine failed before it got an engine. */
-function neverWorked({ journal }: SwarmAsker, { name, state }: Machine, node: SwarmNode | undefined): boolean {
-  const hasFailed = state.kind === "creating" || state.kind === "failed" || journal.state.failures.has(name);
-  return hasFailed && !node && !journal.state.bootstrapped.has(name);
+/** Whether a machine was created here and failed before it ever answered: then nothing can be on it. */
+function neverAnswered({ journal: { state } }: SwarmAsker, { name, machine, node }: Target): boolean {
+  const hasFailed = state.failures.has(name) || machine?.state.kind === "creating" || machine?.state.kind === "failed";
+  return hasFailed && !node && sawMade(state, name) && !state.met.has(name);
 }
 
 function sentencesOf(risks: readonly Risk[]): readonly string[] {

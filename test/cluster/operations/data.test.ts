@@ -154,6 +154,8 @@ it.for(Object.keys(commands))("%s: kinds of mount × states of service and machi
   for (const one of cases) {
     const { machine, kind, owner } = one;
     if (needsMachine(command, machine) || (command === "rm" && machine === "gone")) continue;
+    // All commands share one judgement: for the others, each kind runs once, and each owner has the three plain kinds.
+    if (command !== "rm" && owner !== "task" && !Object.keys(kinds).slice(0, 3).includes(kind)) continue;
     await using all = await openInWorld(groups, { hasPower: true, resizeRestarts: true });
     await all.up();
     const title = `${kind} of ${owner}, machine ${machine}`;
@@ -176,7 +178,7 @@ it.for(Object.keys(commands))("%s: kinds of mount × states of service and machi
       expect(result, title).toMatchObject({ code: "guard.data", message: expect.stringMatching(refusal) });
       expect(news, title).toEqual([]);
     } else {
-      expect(result, title).toMatchObject({ kind: "done" });
+      expect(result, title).toMatchObject({ failures: [] });
     }
   }
 });
