@@ -110,6 +110,12 @@ it("names every kind of data on a machine, and nothing else; no command parts a 
   await removeServices();
 });
 
+it("gives up measuring after a while, and still counts the data", async () => {
+  await node1.script("printf '#!/bin/sh\\nexec sleep 7777\\n' > /usr/local/bin/du; chmod +x /usr/local/bin/du");
+  expect(said(await rig.belt("rm", "node1", "--yes"))).toMatch(/^4 .*volume orphan \(not in use, size unknown\)/);
+  await node1.run("rm", "/usr/local/bin/du");
+});
+
 it("never runs a service twice that says so", async () => {
   const slow = 'trap "/bin/busybox sleep 3; exit" TERM; /bin/busybox sleep 7777 & wait';
   await start("single", "node2", ["--label", "belt.move=stop-first", "--stop-grace-period", "9s"], slow);

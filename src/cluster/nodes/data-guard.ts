@@ -118,17 +118,18 @@ export async function dataOfTasks(
   return taskDataOf(await risksOn(context, { work, nodes, measures: false }, signal));
 }
 
-/** Refuses to destroy a machine that has got data since it was asked: tasks often write as they stop. @throws BeltError `guard.data` */
+/** Refuses to destroy machines that have got data since they were asked: tasks often write as they stop. @throws BeltError `guard.data` */
 export async function guardDrained(
   context: SwarmAsker,
-  { manager, view }: { readonly manager: Manager; readonly view: MachineView },
+  { manager, views }: { readonly manager: Manager; readonly views: readonly MachineView[] },
   consent: Consent,
   signal: AbortSignal,
 ): Promise<void> {
-  if (allows(context, consent) || view.machine?.given || view.machine?.state.kind === "removing") return;
+  const targets = views.filter(({ machine }) => machine && !machine.given && machine.state.kind !== "removing");
+  if (allows(context, consent) || targets.length === 0) return;
   const services = await retry(election, context.deps, signal, () => manager.services.list(signal));
   const work = { services, tasks: [], nodes: [] };
-  refuseBound(sentencesOf(await risksOf(context, { work, targets: [view], removed: true }, signal)));
+  refuseBound(sentencesOf(await risksOf(context, { work, targets, removed: true }, signal)));
 }
 
 function allows({ spec }: Pick<SwarmAsker, "spec">, { moveLocalVolumes }: Consent): boolean {

@@ -71,7 +71,7 @@ async function leaveAlive(
       await emptyNodes(context, { manager, nodes: [node] }, { ...leniency, drained: drainedToLeave }, signal);
     if (isOn(view)) await idle(context, { manager, node }, leniency, signal);
     // Before it leaves: then the engine deletes the containers of its tasks, and with them what is known of their mounts.
-    if (leniency.removes) await guardDrained(context, at, leniency, signal);
+    if (leniency.removes) await guardDrained(context, { manager, views: [view] }, leniency, signal);
     // A manager without a vote needs no demotion.
     if (isManager(node) && isMember(await settled(context, at, signal))) {
       await judgeNow(context, node, leniency, signal); // another one may have failed in the meantime

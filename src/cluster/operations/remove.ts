@@ -7,10 +7,11 @@ import { areAll, isPresent, type PresentView, pickViews } from "../decide/pick.t
 import { requireShown, type Shown } from "../decide/shown.ts";
 import type { FirewallKeeper } from "../hosts/host-firewall.ts";
 import { releaseAddresses } from "../machines/reserved-addresses.ts";
-import { guardVolumes } from "../nodes/data-guard.ts";
+import { guardDrained, guardVolumes } from "../nodes/data-guard.ts";
 import type { Leaving } from "../nodes/leave.ts";
 import { leaveInOrder } from "../nodes/leave-in-order.ts";
 import { letGo } from "../nodes/let-go.ts";
+import { managerNow } from "../nodes/speaker.ts";
 import type { Outcome, Saving } from "../record/result.ts";
 import { type ClusterContext, type LiveCluster, machinesByName } from "../world/context.ts";
 import { observe } from "../world/observe.ts";
@@ -81,6 +82,10 @@ export async function removeViews(
     ? targets
     : await leaveInOrder(context, targets, { leniency: { ...leniency, among, removes: true }, tally }, signal);
   signal.throwIfAborted();
+  // Nodes were asked again after their drains; the other machines have waited for those.
+  const views = left.filter(({ node }) => !node);
+  if (!whole && views.length > 0 && targets.some(({ node }) => node))
+    await guardDrained(context, { manager: await managerNow(context, signal), views }, leniency, signal);
   if (whole && !(await letGo(context, among, tally, signal))) return [];
   const machines = left.map(({ machine }) => (leniency.force ? abandoned(machine) : machine));
   await removeMachines(context, machines, tally, signal);

@@ -47,9 +47,10 @@ export async function restartMachines(
   const isAtOnce = atOnce || context.spec.drain.how === "at-once";
   enforce(judgeChange("restart", targets, { ...observed, together: isAtOnce }), leniency.acceptNoSpare);
   const whole = areAll(targets, observed);
-  const running = whole ? [] : targets.filter(({ node }) => node?.status === "ready");
-  if (running.length > 0) await guardVolumes(context, { observed, targets: running, returns: true }, leniency, signal);
-  const spared = isAtOnce ? [] : running;
+  const running = targets.filter(({ node }) => node?.status === "ready");
+  // Also if all restart: the managers then give the tasks to whichever nodes are back first.
+  await guardVolumes(context, { observed, targets: running, returns: true }, leniency, signal);
+  const spared = isAtOnce || whole ? [] : running;
   // A node that is off since an interrupted restart would stay paused.
   const { nodes: seen } = observed;
   if (seen) await endInterrupted(context, { manager: await managerNow(context, signal), seen }, signal);

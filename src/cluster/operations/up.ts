@@ -107,9 +107,7 @@ export async function applyFile(
   // Whoever agreed to a plan has seen the requirements with it.
   if (creates && !options.agreed) await refuseUnmakeable(context, missing(context.spec, observed), signal);
   if (going.length > 0) await guardGoing(context, { going, seen: observed }, options, signal);
-  const restarted = new Set(changes.flatMap(({ action, machine }) => (action === "restart-engine" ? [machine] : [])));
-  const targets = observed.machines.filter(({ name, node }) => node && restarted.has(name));
-  await guardVolumes(context, { observed, targets, returns: true }, options, signal);
+  await guardStaying(context, { changes, observed }, options, signal);
   // Report a missing key file now, not after an image was built.
   if (creates) await context.authorizedKeys();
   const taken = observed.nodes ? undefined : await takenPools(context, [...existing.values()], signal);
@@ -265,6 +263,24 @@ async function guardGoing(
   const observed = seen.nodes ? seen : await observe(context, true, signal);
   const targets = observed.machines.filter(({ name }) => names.has(name));
   await guardVolumes(context, { observed, targets, removed: true }, leniency, signal);
+}
+
+/** The same for the nodes that stay, but lose their tasks to an engine's restart or to a drain. @throws BeltError `guard.data` */
+async function guardStaying(
+  context: LiveCluster,
+  { changes, observed }: Pick<Looked, "changes" | "observed">,
+  options: UpOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  // The confirmed plan also has the restarts that only an inspection finds.
+  const agreed = (options.agreed?.actions ?? []).map(({ action, name }) => ({ action, machine: name }));
+  const restarted = [...changes, ...agreed].filter(({ action }) => action === "restart-engine");
+  const drained = changes.filter(({ action, risk }) => action === "availability" && risk === "moves-work");
+  for (const some of [restarted, drained]) {
+    const names = new Set(some.map(({ machine }) => machine));
+    const targets = observed.machines.filter(({ name, node }) => node && names.has(name));
+    await guardVolumes(context, { observed, targets, returns: some === restarted }, options, signal);
+  }
 }
 
 /** Removes machines that are not in the file, then replaces, one at a time, those that do not match it. */

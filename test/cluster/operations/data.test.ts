@@ -70,6 +70,9 @@ const commands: Record<string, (all: InWorld) => Promise<unknown>> = {
   "up, removing": (all) => upWith(all, groupsOf("mg1", "node2")),
   "up, replacing": (all) => upWith(all, groups.replace('[1:2]"', '[1:2]", size: 2gb')),
   "up, restarting engines": (all) => upWith(all, groups, ", daemon: { debug: true }"),
+  "up, draining": (all) => upWith(all, groups.replace('[1:2]"', '[1:2]", availability: drain')),
+  "restart of all": (all) =>
+    all.with((cluster) => cluster.machines.restart(["mg1", "node1", "node2"], accepting, signal)),
   evacuate: (all) => all.with((cluster) => cluster.nodes.evacuate(["node1"], evacuating, signal)),
   restart: (all) => all.with((cluster) => cluster.machines.restart(["node1"], accepting, signal)),
   resize: (all) => all.with((cluster) => cluster.machines.resize(["node1"], { ...accepting, size: "2gb" }, signal)),
@@ -206,6 +209,29 @@ describe("the data guard", () => {
     );
     expect(await commands.rm(all)).toMatchObject({ failures: [{ machine: "node1", error: { code: "guard.data" } }] });
     expect(all.news().at(-1)).toBe("drain node1");
+  });
+
+  it("keeps a machine outside the swarm that gets data while a node is drained", async () => {
+    await using all = await open(`${groups}  boxes: { role: bare, machines: box1 }\n`);
+    const { volumes, paths } = kinds["a named volume"];
+    all.watch(() => {
+      if (all.world().ledger.includes("drain node1"))
+        all.change(({ machines }) => ({ machines: { ...machines, box1: { ...machines.box1, volumes, paths } } }));
+    });
+    const removing = all.with((cluster) => cluster.machines.remove(["node1", "box1"], accepting, signal));
+    await expect(removing).rejects.toThrow("data on box1 would be destroyed: volume pgdata");
+    expect(all.news()).not.toContain("remove box1");
+  });
+
+  it("releases an existing host with data, unless a task would leave that", async () => {
+    await using all = await open();
+    changeNode1(all, ({ machine }) => ({ machine: { ...machine, given: { taken: true } } }));
+    const target = { group: "workers", to: { names: ["node2"] } };
+    const bound = () => all.with(async (cluster) => (await cluster.planScale([target], signal)).bound);
+    arrange(all, kinds["a bind mount"], "container");
+    expect(await bound()).toEqual([]);
+    arrange(all, kinds["a bind mount"], "task");
+    expect(await bound()).toEqual(["tasks on node1 keep data there: bind mount /srv/db (service db, 2.0 MiB)"]);
   });
 
   it("lets a global service stop, since its data stays, but does not destroy that", async () => {
