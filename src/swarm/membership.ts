@@ -79,3 +79,11 @@ function halfWay(local: LocalSwarm): { cause: "joining" | "failed" | "locked"; r
   const at = local.managers.length === 0 ? "its managers" : local.managers.join(", ");
   return { cause: "joining", reason: `its engine is still trying to reach ${at}` };
 }
+
+/** How engines say that their own certificate has expired. "Not valid before" is a wrong clock instead. */
+export const expiredPattern = /swarm certificates have expired|certificate \(.*\) not valid after/i;
+
+/** Whether an engine could not start as a node because its certificate had expired. */
+export function hasExpired({ state, error }: LocalSwarm): boolean {
+  return state === "error" && expiredPattern.test(error);
+}

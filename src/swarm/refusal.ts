@@ -1,4 +1,6 @@
 import { BeltError, type ErrorCode } from "../util/errors.ts";
+import { expiredPattern } from "./membership.ts";
+import { leavingHint } from "./trouble.ts";
 
 /** An engine's refusal of a call. */
 export interface EngineAnswer {
@@ -111,15 +113,14 @@ const cases: readonly Known[] = [
     hint: (machine) => `Unlock it: belt swarm unlock ${machine}`,
   },
   {
-    pattern: /swarm certificates have expired/i,
+    pattern: expiredPattern,
     code: "swarm.half-joined",
-    hint: (machine) =>
-      `Remove it from the swarm, then join it again: belt ssh ${machine} -- docker swarm leave --force`,
+    hint: () => "Its swarm certificate has expired. To renew it: belt recover",
   },
   {
     pattern: /already part of a swarm/i,
     code: "swarm.foreign",
-    hint: (machine) => `If it may leave its current swarm: belt ssh ${machine} -- docker swarm leave`,
+    hint: leavingHint,
   },
   {
     pattern: /^This node is not part of a swarm\.?$/i,

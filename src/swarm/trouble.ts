@@ -4,7 +4,7 @@ import type { Membership } from "./membership.ts";
 /** The error for a machine that is in another swarm than the expected one. */
 export function foreign(machine: string, reason: string): BeltError {
   return new BeltError("swarm.foreign", `${machine} is not in this cluster's swarm: ${reason}`, {
-    hint: `belt does not change it. If it may leave that swarm: belt ssh ${machine} -- docker swarm leave --force`,
+    hint: `belt does not change it. ${leavingHint(machine)}`,
   });
 }
 
@@ -26,7 +26,19 @@ export function halfJoined(
     return new BeltError("swarm.half-joined", `${machine} cannot use its swarm state: ${found.reason}`, {
       hint: "Recover the manager: belt recover",
     });
-  return new BeltError("swarm.half-joined", `${machine} has an incomplete swarm membership: ${found.reason}`, {
-    hint: `If it has no data to keep: belt ssh ${machine} -- docker swarm leave --force`,
-  });
+  // Only managers that answer can tell that a node was dropped, and they have the swarm's state.
+  const hint =
+    found.cause === "dropped"
+      ? `To let it join anew: belt ssh ${machine} -- docker swarm leave --force`
+      : `If it is a manager of this cluster: belt recover. Otherwise, on ${machine}, ${settingAside}`;
+  return new BeltError("swarm.half-joined", `${machine} has an incomplete swarm membership: ${found.reason}`, { hint });
 }
+
+/** Without `--force`, an engine refuses to leave as a manager, whose state may be the last copy of its swarm's. */
+export function leavingHint(machine: string): string {
+  return `If it may leave that swarm, and is a worker there or was demoted: belt ssh ${machine} -- docker swarm leave`;
+}
+
+/** The way out for an engine that cannot tell whether it is a manager: leaving would delete its state. */
+export const settingAside =
+  "stop the engine, rename the folder swarm in its data-root, which may be the last copy of a swarm's state, and start it again";

@@ -19,9 +19,9 @@ export const capabilities: Readonly<Record<string, readonly string[]>> = {
   hosts: ["test/integration/{given-half-way,host-firewall,moved-hosts,odd-hosts,ssh-provider}.test.ts"],
   kills: ["test/sweeps/*.test.ts", "test/long/kill-sweep.test.ts"],
   local: ["test/integration/local-provider.test.ts", "test/hostile/{neighbours,other-users}.test.ts"],
-  membership: ["test/long/{identity,membership}.test.ts"],
+  membership: ["test/long/{identity,membership,rejoin}.test.ts"],
   operators: ["test/e2e/export.test.ts", "test/integration/access.test.ts"],
   packages: ["test/e2e/{binary,oldest-node}.test.ts", "test/long/package-installs.test.ts"],
-  recovery: ["test/long/{autolock,full-manager,recover}.test.ts"],
+  recovery: ["test/long/{autolock,engine-state,expired,full-manager,recover,unlock-key}.test.ts"],
   rollout: ["test/long/{engine-sources,old-engine,rolls,undo,upgrade,upgrade-hosts}.test.ts"],
 };

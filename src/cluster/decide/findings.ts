@@ -10,6 +10,7 @@ import { driftOf, isOfSize } from "./drift.ts";
 import { bareVersion, isAtLeast, matchesVersion } from "./engine-versions.ts";
 import { closingThem, exposuresOf } from "./exposure.ts";
 import { badEngineFindings } from "./known-bad.ts";
+import { mayHoldLastState } from "./last-state.ts";
 import { availabilityToSet } from "./owned-labels.ts";
 import type { Finding } from "./planned.ts";
 import { swarmFindings } from "./swarm-settings.ts";
@@ -114,6 +115,8 @@ function findingOf(
   const { maskedUnits } = machine.given ?? {};
   if (maskedUnits && wanted && wanted.role !== "bare") return unmasking(name, maskedUnits);
   const inNone = observed.nodes !== undefined && !node;
+  if (!wanted && mayHoldLastState(view, observed))
+    return { kind: "unnamed", name, what: "not in the cluster file", fix: "add it to the file: it may have the swarm" };
   if (!wanted)
     return inNone
       ? { kind: "orphan", name, what: "neither in the swarm nor in the cluster file", fix: `belt rm ${name}` }

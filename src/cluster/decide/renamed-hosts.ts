@@ -1,6 +1,7 @@
 import { BeltError } from "../../util/errors.ts";
 import type { ClusterSpec } from "../spec/types.ts";
 import type { Observed } from "../world/observed.ts";
+import { mayHoldLastState } from "./last-state.ts";
 import { missing } from "./plan.ts";
 
 /**
@@ -14,7 +15,9 @@ export function renamedHost(spec: ClusterSpec, observed: Observed): BeltError | 
     const before = unnamed.find(({ machine }) => host !== undefined && machine?.given?.way.address === host.address);
     if (before)
       return new BeltError("provider.refused", `${name} (${host?.address}) is already ${before.name} in this cluster`, {
-        hint: `To rename it, release it first: belt rm ${before.name}, then belt up`,
+        hint: mayHoldLastState(before, observed)
+          ? `Call it ${before.name} again: it may hold the last copy of the swarm's state.`
+          : `To rename it, release it first: belt rm ${before.name}, then belt up`,
       });
   }
   return undefined;

@@ -18,7 +18,7 @@ import { demote, type NodeAtHand } from "./leave.ts";
 import { nodeNow, until, untilItLeads } from "./node-wait.ts";
 import { type Certified, noteCertificate, type Returning, reachAgain } from "./reach-again.ts";
 import { type Speaker, speakerAmong } from "./speaker.ts";
-import { unlockAgain } from "./unlock.ts";
+import { holdUnlockKey, unlockAgain } from "./unlock.ts";
 
 /** A change to a machine, and its options. */
 export interface AsideWork {
@@ -51,6 +51,7 @@ export async function aside(
   signal: AbortSignal,
 ): Promise<void> {
   const { name, node } = view;
+  await holdUnlockKey(context, view, signal);
   if (!node) return void (await offAndOn(context, view, work, signal));
   const observed = await observe(context, true, signal);
   const managers = (observed.nodes ?? []).filter(isMember);

@@ -14,7 +14,7 @@ import { type Pause, type Paused, whoPauses } from "./pauses.ts";
 import { requireServed, servicesBefore, untilWell } from "./served.ts";
 import { spareTasks, untilBack } from "./spare-tasks.ts";
 import { managerNow } from "./speaker.ts";
-import { unlockAgain } from "./unlock.ts";
+import { holdUnlockKey, unlockAgain } from "./unlock.ts";
 
 /** How long to wait until the quorum allows a restart, and how often to check. */
 const quorumMs = { deadline: 60_000, poll: 2_000 };
@@ -102,6 +102,7 @@ export class EngineRestarts {
         await endInterrupted(this.#context, { manager: await managerNow(this.#context, signal) }, signal);
       this.#hasBegun = true;
       const view = await this.#judged(machine, signal);
+      await holdUnlockKey(this.#context, view ?? { machine }, signal);
       try {
         const restart = async () => {
           if (!view) return await work();

@@ -1,7 +1,12 @@
-import type { Engine, LocalSwarm } from "../../swarm/engine.ts";
-import { BeltError, isBeltError } from "../../util/errors.ts";
+import type { Machine } from "../../providers/provider.ts";
+import type { Engine, LocalSwarm, SwarmNode } from "../../swarm/engine.ts";
+import { unlockedNodeKey } from "../../swarm/node-key.ts";
+import { withDeadline } from "../../util/deadline.ts";
+import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import type { Secret } from "../../util/secret.ts";
-import type { ClusterContext } from "../world/context.ts";
+import { readNodeKey } from "../hosts/node-credentials.ts";
+import { usualRoot } from "../hosts/swarm-state.ts";
+import { answerDeadlineMs, type ClusterContext, type EngineAsker, reach } from "../world/context.ts";
 
 type KeyHolder = Pick<ClusterContext, "unlockKeys">;
 
@@ -40,4 +45,41 @@ export async function rememberUnlockKey(
   const key = await engine.swarm.unlockKey(signal);
   if (key) await unlockKeys.keep(key);
   return key;
+}
+
+/**
+ * Makes sure that a manager can be unlocked after it stops; whatever stops or restarts an engine calls this first. Autolock may have
+ * been turned on, or its key rotated, without beltkit, so the swarm is asked. If it has no leader, the manager's own key tells. An
+ * engine that does not answer, or is locked already, has nothing to lose by a restart.
+ *
+ * @throws BeltError `swarm.locked` if it would wait for a key that cannot be had.
+ */
+export async function holdUnlockKey(
+  context: KeyHolder & EngineAsker & Pick<ClusterContext, "spec">,
+  { machine, node }: { readonly machine: Machine; readonly node?: SwarmNode | undefined },
+  signal: AbortSignal,
+): Promise<void> {
+  const { name } = machine;
+  const { role } = node ?? context.spec.machines.find((one) => one.name === name) ?? { role: "manager" };
+  if (machine.state.kind !== "running" || role !== "manager") return;
+  const soon = <T>(ask: (inner: AbortSignal) => Promise<T>): Promise<T> =>
+    withDeadline({ ms: answerDeadlineMs, what: `${name} did not answer` }, context.deps.clock, signal, ask);
+  const session = await reach(context, machine, signal).catch(() => signal.throwIfAborted());
+  if (!session) return;
+  const { connection, engine } = session;
+  const info = await soon((inner) => engine.info(inner)).catch(() => signal.throwIfAborted());
+  if (!info?.swarm.isManager) return;
+  try {
+    await soon((inner) => rememberUnlockKey(context, engine, inner));
+  } catch (cause) {
+    signal.throwIfAborted();
+    const key = await readNodeKey(connection, info.rootFolder ?? usualRoot, signal);
+    await unlockedNodeKey(key, await context.unlockKeys.read()).catch(() => {
+      const message = `${name} would wait for an unlock key that is not known here, and cannot be fetched`;
+      throw new BeltError("swarm.locked", `${message}: ${messageOf(cause)}`, {
+        hint: `${name} was not stopped. Bring back the majority of the managers, then run the same command again.`,
+        cause,
+      });
+    });
+  }
 }

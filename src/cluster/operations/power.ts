@@ -6,7 +6,7 @@ import { enforce, judgeChange } from "../decide/guards.ts";
 import { type PresentView, pickViews } from "../decide/pick.ts";
 import { keepLockBeyond } from "../nodes/check-swarm-lock.ts";
 import { type Certified, noteCertificates, type Returning, reachAgain } from "../nodes/reach-again.ts";
-import { unlockAgain } from "../nodes/unlock.ts";
+import { holdUnlockKey, unlockAgain } from "../nodes/unlock.ts";
 import type { Outcome } from "../record/result.ts";
 import type { ClusterContext, HostKeeper, LiveCluster } from "../world/context.ts";
 import { observe } from "../world/observe.ts";
@@ -69,7 +69,7 @@ export async function requirePower(
 export async function applyPower(
   context: Returning & Pick<ClusterContext, "unlockKeys">,
   action: PowerAction,
-  { machine }: Pick<PresentView, "machine">,
+  { machine, node }: Pick<PresentView, "machine"> & Partial<Pick<PresentView, "node">>,
   signal: AbortSignal,
 ): Promise<PhaseResult & { readonly certified?: Certified | undefined }> {
   const { power } = (await context.fleet.open(machine.provider)).provider;
@@ -79,6 +79,7 @@ export async function applyPower(
     return { effect: "unchanged", detail: "is already running" };
   if (action === "stop" && stopped) return { effect: "unchanged", detail: "is already stopped" };
   const verb = action === "restart" && stopped ? "start" : action;
+  await holdUnlockKey(context, { machine, node }, signal);
   await context.journal.around("power", machine.name, async () => {
     await context.sessions.drop(machine); // only now: the lock in the swarm may have been taken over this connection
     await power[verb](machine, signal);

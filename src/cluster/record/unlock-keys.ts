@@ -1,4 +1,5 @@
 import path from "node:path";
+import { Mutex } from "../../util/concurrency.ts";
 import { Secret } from "../../util/secret.ts";
 import type { ClusterFolder } from "./home.ts";
 import type { Vault } from "./vault.ts";
@@ -10,6 +11,7 @@ import type { Vault } from "./vault.ts";
 export class UnlockKeys {
   readonly #file: string;
   readonly #vault: Vault;
+  readonly #writing = new Mutex();
 
   constructor({ keys }: Pick<ClusterFolder, "keys">, vault: Vault) {
     this.#file = path.join(keys, "unlock-key");
@@ -24,8 +26,10 @@ export class UnlockKeys {
 
   /** Remembers the swarm's present key. */
   async keep(key: Secret): Promise<void> {
-    const known = (await this.read()).map((one) => one.reveal());
-    if (known[0] === key.reveal()) return;
-    await this.#vault.write(this.#file, [key.reveal(), ...known.slice(0, 1), ""].join("\n"));
+    await this.#writing.run(async () => {
+      const known = (await this.read()).map((one) => one.reveal());
+      if (known[0] === key.reveal()) return;
+      await this.#vault.write(this.#file, [key.reveal(), ...known.slice(0, 1), ""].join("\n"));
+    });
   }
 }

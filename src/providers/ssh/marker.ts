@@ -40,7 +40,7 @@ export function foreignMarker(
     ? `is already ${marker.machine} in this cluster`
     : `already belongs to the cluster ${marker.clusterName}, as ${marker.machine}`;
   const hint = isOurs
-    ? `If the cluster file has both names, remove one. If you renamed the host, release it first: belt rm ${marker.machine}`
+    ? `If the cluster file has both names, remove one. If you renamed the host, and it is not the only manager, release it first: belt rm ${marker.machine}`
     : `Release it there first: belt release ${marker.machine} --cluster ${marker.clusterName}. If that cluster is yours and its .belt was lost: belt refresh --id ${marker.clusterId}. If it no longer exists, remove ${markerFile} on the host.`;
   return new BeltError("provider.refused", `${name} (${address}) ${whose}`, { hint });
 }

@@ -1,6 +1,7 @@
 import type { Machine } from "../../../providers/provider.ts";
 import type { LocalSwarm, SwarmNode } from "../../../swarm/engine.ts";
 import { membershipOf } from "../../../swarm/membership.ts";
+import { settingAside } from "../../../swarm/trouble.ts";
 import { isBeltError } from "../../../util/errors.ts";
 import type { Finding } from "../../decide/planned.ts";
 import type { SwarmSpec } from "../../spec/types.ts";
@@ -39,9 +40,7 @@ export async function joinObstacles(
   return [
     ...withoutAddress(machine, facts, swarm),
     ...(isUnseen ? [{ kind: "problem", name, what: `${name} ${unseen.what}`, fix: unseen.fix } as const] : []),
-    ...(elsewhere === undefined
-      ? []
-      : [{ kind: "problem", name, what: `${name} is in another swarm: ${elsewhere}`, fix: leaving } as const]),
+    ...(local && elsewhere !== undefined ? [inOtherSwarm(name, local, elsewhere)] : []),
   ];
 }
 
@@ -50,8 +49,18 @@ const unseen = {
   fix: "start the engine there: sudo systemctl start docker",
 };
 
-const leaving =
-  "if it may leave that swarm, type there: sudo docker swarm leave --force; belt adopt --swarm takes up a whole swarm";
+/** Only a worker is told to leave: any other may hold the last copy of its swarm's state. */
+function inOtherSwarm(name: string, { state, isManager }: LocalSwarm, reason: string): Finding {
+  const problem = (what: string, fix: string): Finding => ({ kind: "problem", name, what: `${name} ${what}`, fix });
+  if (state === "locked") return problem("is a locked manager", "unlock it there: sudo docker swarm unlock");
+  const what = `is in another swarm: ${reason}`;
+  if (state !== "active") return problem(what, `if it may leave that swarm, ${settingAside}`);
+  const leaving = isManager ? "demote it on another manager, then type there" : "type there";
+  return problem(
+    what,
+    `if it may leave that swarm, ${leaving}: sudo docker swarm leave; belt adopt --swarm takes up a whole swarm`,
+  );
+}
 
 function withoutAddress(machine: Machine, facts: HostFacts, { addresses }: SwarmToJoin): readonly Finding[] {
   try {
