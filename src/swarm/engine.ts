@@ -31,6 +31,12 @@ export interface EngineInfo {
   readonly rootFolder?: string;
   /** Such as `overlay2`. */
   readonly storageDriver?: string;
+  /** Whether it keeps images in containerd. */
+  readonly hasSnapshotter?: boolean;
+  /** Whether it runs with `userns-remap`. */
+  readonly remapsUsers?: boolean;
+  /** Where containerd keeps its containers; engines tell from 27 on. */
+  readonly containerdNamespace?: string;
   /** Whether it runs with live-restore, which swarm mode does not support. */
   readonly liveRestore?: boolean;
 }

@@ -57,7 +57,7 @@ export async function planFor(
   const seen = {
     ...{ ...observed, shared, requirements, advice, ...(hosts && { filtered: hosts.filtered }) },
     settings: withRestarts(settings, [
-      ...engines,
+      ...engines.restarts,
       ...(hosts?.restarting ?? []).map((name) => [name, "daemon"] as const),
     ]),
   };
@@ -71,6 +71,7 @@ export async function planFor(
     findings: [
       ...findingsOf(spec, seen),
       ...warnings,
+      ...engines.problems,
       ...(hosts?.findings ?? []),
       ...alike,
       ...evenManagers(context, observed),

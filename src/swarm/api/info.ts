@@ -59,6 +59,9 @@ export const infoSchema = z
     ContainersRunning: z.number().nullish(),
     DockerRootDir: z.string().nullish(),
     Driver: z.string().nullish(),
+    DriverStatus: z.array(z.array(z.string())).nullish(),
+    SecurityOptions: z.array(z.string()).nullish(),
+    Containerd: z.object({ Namespaces: z.object({ Containers: text }).nullish() }).nullish(),
     LiveRestoreEnabled: z.boolean().nullish(),
     Swarm: localSwarmSchema,
   })
@@ -71,6 +74,9 @@ export const infoSchema = z
       containersRunning: raw.ContainersRunning ?? 0,
       ...(raw.DockerRootDir ? { rootFolder: raw.DockerRootDir } : {}),
       ...(raw.Driver ? { storageDriver: raw.Driver } : {}),
+      ...(raw.DriverStatus?.flat().includes("io.containerd.snapshotter.v1") ? { hasSnapshotter: true } : {}),
+      ...(raw.SecurityOptions?.includes("name=userns") ? { remapsUsers: true } : {}),
+      ...(raw.Containerd?.Namespaces?.Containers ? { containerdNamespace: raw.Containerd.Namespaces.Containers } : {}),
       ...(raw.LiveRestoreEnabled ? { liveRestore: true } : {}),
     }),
   );

@@ -57,6 +57,16 @@ export function applicationFor(context: Configured, fields: Fields): Application
   };
 }
 
+/** The keys of daemon.json as they are, and as an application leaves them. */
+export function keysAround(
+  context: Configured,
+  fields: Fields,
+  { daemonJson }: Application,
+): { readonly current: DaemonKeys; readonly merged: DaemonKeys } {
+  const current = keysIn(context, fields, "daemonJson");
+  return { current, merged: daemonJson === undefined ? current : parseKeys(daemonJson) };
+}
+
 /** The listen address of an engine that only the machine itself may reach. */
 export const loopbackAddress = "127.0.0.1";
 

@@ -1,8 +1,9 @@
 import { BeltError, isBeltError } from "../../../util/errors.ts";
 import { retry } from "../../../util/retry.ts";
 import type { Effect } from "../../record/events.ts";
-import { applicationFor, tlsAddress } from "./configuration.ts";
+import { applicationFor, keysAround, tlsAddress } from "./configuration.ts";
 import { type LastWords, lastWords, readLastWords } from "./engine-log.ts";
+import { requireSameStorage } from "./engine-storage.ts";
 import {
   type Application,
   applicationFailures,
@@ -25,8 +26,8 @@ const reading: Script = { title: "read the engine's configuration", text: config
  *
  * Engines in a swarm are restarted one at a time.
  *
- * @throws BeltError `guard.*` if the swarm cannot afford the restart, `engine.unfit` for conflicting settings,
- *   `engine.unreachable` if the engine does not start.
+ * @throws BeltError `guard.*` if the swarm cannot afford the restart, `engine.unfit` for conflicting settings and for those
+ *   that would hide a node's state, `engine.unreachable` if the engine does not start.
  */
 export const configureEngine: Step = lookingFirst({
   phase: "configure",
@@ -35,6 +36,7 @@ export const configureEngine: Step = lookingFirst({
   look: async (context, signal) => {
     const fields = await mustRunScript(context.connection, reading, signal);
     const application = applicationFor(context, fields);
+    if (application?.restart) await requireSameStorage(context, keysAround(context, fields, application), signal);
     const detail = detailOf(context);
     if (application !== undefined)
       return {

@@ -90,6 +90,9 @@ export function conflictsIn(current: DaemonKeys, owned: DaemonKeys, spec: Engine
     ...(both["firewall-backend"] === "nftables"
       ? [conflict("firewall-backend", "firewall-backend is nftables, which swarm mode does not support")]
       : []),
+    ...["cluster-store", "cluster-advertise"]
+      .filter((key) => both[key])
+      .map((key) => conflict(key, `${key} is set, which swarm mode does not support`)),
     ...(spec.proxy && ("proxies" in spec.daemon || isTheirs("proxies", current, owned))
       ? [conflict("proxies", "proxies is set, which overrides engine.proxy")]
       : []),
