@@ -39,7 +39,7 @@ export function noteOf(now: Aside & Pick<SwarmNode, "role">): string {
  * The availability to set on a node, if any: only if the file asks for another one than last time, or if an interrupted command
  * put the node aside. A node that was drained by hand since then stays drained.
  */
-export function availabilityToSet(wanted: MachineSpec, node: SwarmNode): Availability | undefined {
+export function availabilityToSet(wanted: MachineSpec, node: Aside): Availability | undefined {
   const before = beforeAside(node)?.availability;
   if (before !== undefined) return before === "active" ? wanted.availability : before;
   const lastAsked = node.labels[availabilityLabel];
@@ -79,4 +79,21 @@ export function labelsFor(
 export function keysToDrop(wanted: MachineSpec, node: SwarmNode): readonly string[] {
   const owned = (node.labels[ownedKeysLabel] ?? "").split(",").filter((key) => key !== "");
   return owned.filter((key) => !Object.hasOwn(wanted.labels, key) && Object.hasOwn(node.labels, key));
+}
+
+/** The label with the ids that a node's machine had in the swarm before, the latest first: constraints may still name them. */
+const formerIdsLabel = "belt.former-ids";
+const maxFormerIds = 8;
+
+/** The ids that a node's machine had before. */
+export function formerIdsOf({ labels }: Pick<SwarmNode, "labels">): readonly string[] {
+  return labels[formerIdsLabel]?.split(",") ?? [];
+}
+
+/** The labels that a new node takes over from the one before it: those that were set by hand, and its ids. */
+export function inheritedLabels(former: Pick<SwarmNode, "id" | "labels">): Readonly<Record<string, string>> {
+  const ofFile = new Set(former.labels[ownedKeysLabel]?.split(","));
+  const byHand = Object.entries(former.labels).filter(([key]) => !key.startsWith("belt.") && !ofFile.has(key));
+  const ids = [former.id, ...formerIdsOf(former)].slice(0, maxFormerIds);
+  return { ...Object.fromEntries(byHand), [formerIdsLabel]: ids.join(",") };
 }

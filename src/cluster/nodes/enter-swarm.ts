@@ -10,7 +10,7 @@ import type { ExpectedNode } from "../../swarm/verify.ts";
 import type { Mutex } from "../../util/concurrency.ts";
 import { retry } from "../../util/retry.ts";
 import type { NetworksByMachine } from "../decide/address-pools.ts";
-import { asideLabel, availabilityToSet, keysToDrop, labelsFor } from "../decide/owned-labels.ts";
+import { asideLabel, availabilityToSet, inheritedLabels, keysToDrop, labelsFor } from "../decide/owned-labels.ts";
 import { advertiseAddress, swarmAddresses } from "../hosts/advertise.ts";
 import { requireRoom } from "../hosts/disk-risks.ts";
 import type { HostFacts } from "../hosts/steps/facts.ts";
@@ -19,6 +19,7 @@ import type { ClusterContext, SwarmChanger } from "../world/context.ts";
 import type { Session } from "../world/sessions.ts";
 import type { PhaseResult, Tally } from "../world/tally.ts";
 import type { Formation, Leader } from "./formation.ts";
+import { predecessorOf } from "./former-node.ts";
 import { canLead, until } from "./node-wait.ts";
 import { restoreSpecs } from "./service-specs.ts";
 import { choosePools } from "./swarm-pools.ts";
@@ -240,19 +241,24 @@ async function label(entry: Entry, leader: Leader, nodeId: string, signal: Abort
   const { nodes, present } = await untilListed(entry, leader, nodeId, signal);
   const { id: machineId, privateAddress, publicAddress } = session.machine;
   const former = formerNodes(nodes, { machineId, nodeId, addresses: [privateAddress, publicAddress] });
-  for (const { id } of former)
-    await context.journal.around("leave", node.name, () => leader.engine.nodes.remove(id, true, signal));
-  const availability = present && availabilityToSet(node, present);
+  const before = present && predecessorOf(context, { node: present, machine: session.machine }, nodes);
+  const availability = before
+    ? (availabilityToSet(node, before) ?? before.availability)
+    : present && availabilityToSet(node, present);
   // On an active node, tasks that an interrupted command was moving would stop.
   if (availability === "active" && present?.availability !== "active")
     await restoreSpecs(context, { manager: leader.engine }, signal);
   const { zone } = session.machine;
-  const labels = labelsFor(node, present, { zone, settings: entry.settings });
+  const inherited = before && { ...inheritedLabels(before), ...present?.labels };
+  const labels = { ...inherited, ...labelsFor(node, present, { zone, settings: entry.settings }) };
   const ownedLabelKeys = present ? [...keysToDrop(node, present), asideLabel] : [];
   const settings = { machineId, labels, ownedLabelKeys, availability };
   const apply = () => applyNodeSettings(leader.engine, nodeId, settings, signal);
   const isSo = present !== undefined && hasNodeSettings(present, settings);
   const effect = isSo ? "unchanged" : await context.journal.around("update", node.name, apply);
+  // Only now: until the new node has their labels, they are the only copy.
+  for (const { id } of former)
+    await context.journal.around("update", node.name, () => leader.engine.nodes.remove(id, true, signal));
   return { effect: former.length > 0 ? "changed" : effect, detail: node.availability };
 }
 

@@ -15,6 +15,7 @@ import type { Observed, OwnWord } from "../world/observed.ts";
 import type { PhaseResult, Tally } from "../world/tally.ts";
 import { changeInTurn } from "./change-nodes.ts";
 import type { Leader } from "./formation.ts";
+import { rememberOrphan } from "./former-node.ts";
 import { forgetNode } from "./leave.ts";
 
 /** The state after all wanted machines have been brought up. */
@@ -123,6 +124,7 @@ async function forget(
     enforce(judgeNode("demote", node, await observedFrom(context, machines, now)), true); // already dead: no spare manager is lost
   }
   return await context.journal.around("leave", name, async () => {
+    await rememberOrphan(context, node, observed);
     await forgetNode(context, { manager: engine, node, name }, signal);
     return { effect: "changed", detail: "its machine is gone; the node was removed" };
   });

@@ -3,6 +3,7 @@ import type { Engine } from "../../swarm/engine.ts";
 import { mayPass } from "../../swarm/managers.ts";
 import { askSwarm, readingDeadlineMs } from "../world/ask-swarm.ts";
 import { type LiveCluster, machinesByName, type SwarmChanger } from "../world/context.ts";
+import { rememberNode } from "./former-node.ts";
 import { noManager } from "./leader.ts";
 
 /** The managers of a swarm: one of them is asked, and another one once that does not answer. */
@@ -10,7 +11,8 @@ export type Speaker = Pick<Engine, "name" | "nodes" | "services" | "tasks">;
 
 /**
  * The managers among these machines, but not `except` (a name, or nothing): a manager cannot act on the swarm it is leaving. A call
- * that fails is not repeated, but the next one goes to a manager that answers then.
+ * that fails is not repeated, but the next one goes to a manager that answers then. A node that is removed is remembered for the
+ * next node of that machine.
  *
  * @throws BeltError `swarm.no-leader` if none answers, now or at a later call.
  */
@@ -49,7 +51,12 @@ export async function speakerAmong(
       list: (inner) => ask(inner, ({ nodes }) => nodes.list(inner)),
       get: (id, inner) => ask(inner, ({ nodes }) => nodes.get(id, inner)),
       update: (node, change, inner) => ask(inner, ({ nodes }) => nodes.update(node, change, inner)),
-      remove: (id, force, inner) => ask(inner, ({ nodes }) => nodes.remove(id, force, inner)),
+      remove: (id, force, inner) =>
+        ask(inner, async ({ nodes }) => {
+          const node = await nodes.get(id, inner);
+          if (node) await rememberNode(context, except || node.hostname, node);
+          await nodes.remove(id, force, inner);
+        }),
     },
     services: {
       list: (inner) => ask(inner, ({ services }) => services.list(inner)),

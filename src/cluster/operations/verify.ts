@@ -1,11 +1,13 @@
 import type { SwarmNode } from "../../swarm/engine.ts";
 import { machineOf } from "../../swarm/identity.ts";
+import { throughElection } from "../../swarm/managers.ts";
 import { isAlive, isManager, isMember, membersOf } from "../../swarm/members.ts";
 import { spareOf } from "../../swarm/quorum.ts";
 import { type ExpectedNode, verifySwarm } from "../../swarm/verify.ts";
 import { BeltError } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges.ts";
 import type { Leader } from "../nodes/formation.ts";
+import { type StalePin, stalePins } from "../nodes/former-node.ts";
 import { type ClusterContext, emit } from "../world/context.ts";
 import type { PhaseResult, Tally } from "../world/tally.ts";
 
@@ -14,7 +16,7 @@ const verifyDeadlineMs = 90_000;
 
 /**
  * Verifies with a manager every node that was brought up, by its id, and reports all nodes of the swarm. Nodes that are not
- * confirmed count as failed.
+ * confirmed count as failed, and so do those with a service that waits for their former id.
  */
 export async function verify(
   context: Pick<ClusterContext, "deps" | "spec">,
@@ -26,9 +28,10 @@ export async function verify(
   const limits = { deadlineMs: verifyDeadlineMs, clock: context.deps.clock };
   let nodes: readonly SwarmNode[] = [];
   let dead: readonly SwarmNode[] = [];
+  let pins: readonly StalePin[] = [];
+  const names = new Map(members.map(({ nodeId, name }) => [nodeId, name]));
   const confirm = async (): Promise<PhaseResult> => {
     nodes = await verifySwarm(leader.engine, members, limits, signal);
-    const names = new Map(members.map(({ nodeId, name }) => [nodeId, name]));
     emit(context, {
       event: "verified",
       nodes: nodes.map((node) => ({
@@ -39,6 +42,8 @@ export async function verify(
       })),
     });
     dead = deadVoters(context, nodes, names);
+    const ours = nodes.filter(({ id }) => names.has(id));
+    pins = await throughElection(limits.clock, signal, () => stalePins(leader.engine, ours, signal));
     return { effect: "unchanged", detail: compressNames(members.map(({ name }) => name)) };
   };
   // Failures are in the tally, so the command ends as partly done.
@@ -46,6 +51,11 @@ export async function verify(
     tally.phase(name, "verify", work).catch(() => signal.throwIfAborted());
   await phase(leader.name, confirm);
   for (const node of dead) await phase(node.hostname, () => Promise.reject(deadVoter(node, nodes)));
+  for (const { nodeId, isStuck, error } of pins) {
+    const machine = names.get(nodeId) ?? nodeId;
+    if (isStuck) await phase(machine, () => Promise.reject(error));
+    else emit(context, { event: "note", machine, message: `${error.message}. ${error.hint}` });
+  }
 }
 
 /** Dead managers of the cluster, which count against the majority until they are removed. */

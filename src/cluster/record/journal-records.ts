@@ -88,6 +88,14 @@ const recordSchema = z.discriminatedUnion("kind", [
     flags: z.array(z.string()),
     former: z.record(z.string(), z.string()).optional(),
   }),
+  z.object({
+    kind: z.literal("former-node"),
+    at,
+    machine: z.string(),
+    id: z.string(),
+    labels: z.record(z.string(), z.string()),
+    availability: z.enum(["active", "pause", "drain"]),
+  }),
   z.object({ kind: z.literal("paused"), at, by: z.string() }),
   z.object({ kind: z.literal("met"), at, machine: z.string() }),
   z.object({ kind: z.literal("swarm"), at, swarmId: z.string() }),
@@ -118,6 +126,7 @@ const recordSchema = z.discriminatedUnion("kind", [
  * provider's machines are made from unless the file names another, as the provider's `image` option names it, and the provider's
  * own id of it once a machine has shown it. `defaults` has the values that a provider's options had when the file first left them
  * out; the last one counts. `engine` has the version of Docker Engine that new machines get; the last one counts.
+ * `former-node` has a machine's node as it was just before its removal.
  */
 export type JournalRecord = z.infer<typeof recordSchema>;
 

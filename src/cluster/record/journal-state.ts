@@ -38,6 +38,9 @@ export interface LastFailure {
   readonly code: string;
 }
 
+/** A node that a machine had before, with what its next node takes over. */
+export type FormerNode = Pick<Extract<JournalRecord, { kind: "former-node" }>, "id" | "labels" | "availability">;
+
 /** The state that results from the journal's records. */
 export interface JournalState {
   readonly clusterId: string | undefined;
@@ -76,6 +79,8 @@ export interface JournalState {
   readonly failures: ReadonlyMap<string, LastFailure>;
   /** What did not work again after a machine was changed, by its name. */
   readonly lacking: ReadonlyMap<string, Lacking>;
+  /** The removed nodes of machines that the cluster file has named ever since, and that have no labelled node again, by name. */
+  readonly formerNodes: ReadonlyMap<string, FormerNode>;
   /** The highest fencing number of a command that wrote here. */
   readonly fence: number;
 }
@@ -132,6 +137,7 @@ export class JournalFold {
   readonly #left = new Set<string>();
   readonly #failures = new Map<string, LastFailure>();
   readonly #lacking = new Map<string, Lacking>();
+  readonly #formerNodes = new Map<string, FormerNode>();
   readonly #images = new Map<string, KeptImage>();
   readonly #defaults = new Map<string, Readonly<Record<string, unknown>>>();
   readonly #outdated = new Set<string>();
@@ -144,6 +150,12 @@ export class JournalFold {
   add(record: JournalRecord): void {
     this.#header = { ...this.#header, ...headerIn(record, this.#header) };
     switch (record.kind) {
+      case "spec":
+        for (const name of this.#formerNodes.keys()) if (!this.#isNamed(name)) this.#formerNodes.delete(name);
+        break;
+      case "former-node":
+        if (this.#isNamed(record.machine)) this.#formerNodes.set(record.machine, record);
+        break;
       case "rebuilt":
         this.#rebuilt = record;
         this.#outdated.clear();
@@ -195,9 +207,16 @@ export class JournalFold {
       left: this.#left,
       failures: this.#failures,
       lacking: this.#lacking,
+      formerNodes: this.#formerNodes,
       images: this.#images,
       defaults: this.#defaults,
     };
+  }
+
+  /** Whether the last applied spec has a machine. */
+  #isNamed(name: string): boolean {
+    const machines: unknown = Reflect.get(Object(this.#header.spec), "machines");
+    return Array.isArray(machines) && machines.some((one) => one?.name === name);
   }
 
   /** A success clears earlier failures of the same machine. */
@@ -214,6 +233,7 @@ export class JournalFold {
     if (operation === "init" || isOther) this.#outdated.clear();
     if (renewing.has(operation)) this.#outdated.delete(on);
     if (operation === "join" || operation === "init" || operation === "update") this.#left.delete(on);
+    if (operation === "update") this.#formerNodes.delete(on);
     if (operation === "remove")
       for (const names of [this.#made, this.#bootstrapped, this.#met, this.#left, this.#lacking]) names.delete(on);
     this.#failures.delete(on);

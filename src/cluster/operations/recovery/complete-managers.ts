@@ -9,6 +9,7 @@ import { obtainMachines } from "../../machines/obtain.ts";
 import type { Task } from "../../machines/task.ts";
 import { changeInTurn } from "../../nodes/change-nodes.ts";
 import type { Leader } from "../../nodes/formation.ts";
+import { rememberOrphan } from "../../nodes/former-node.ts";
 import { leaderAmong } from "../../nodes/leader.ts";
 import { forgetGhosts } from "../../nodes/reconcile-roles.ts";
 import { type ClusterContext, machinesByName } from "../../world/context.ts";
@@ -67,6 +68,7 @@ async function forgetLost(
   for (const node of lostForGood(observed)) {
     const name = nodeName(node, observed);
     const forget = async (): Promise<PhaseResult> => {
+      await rememberOrphan(context, node, observed);
       await leader.engine.nodes.remove(node.id, true, signal);
       return { effect: "changed", detail: "its old node was removed" };
     };
