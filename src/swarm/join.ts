@@ -22,6 +22,8 @@ export interface SwarmJoin {
    * certainly in no other swarm.
    */
   readonly repair: boolean;
+  /** Whether it is a worker of this swarm whose certificate has expired; asked of one that the managers do not hear from. */
+  readonly isExpiredWorker?: () => Promise<boolean>;
   /** Whether `belt recover` brings the machine back if its swarm state is damaged. */
   readonly canRecover?: boolean;
   /** What the engine has just reported about itself; it is asked unless given. */
@@ -47,7 +49,11 @@ export interface JoinResult {
  * `swarm.unreachable`, `swarm.join` (the attempt failed); `swarm.no-leader` (no manager answers).
  */
 export async function joinSwarm(join: SwarmJoin, signal: AbortSignal): Promise<JoinResult> {
-  const found = await currentMembership(join, signal);
+  const { found, isHeard } = await currentMembership(join, signal);
+  if (found.kind !== "none" && !isHeard && (await join.isExpiredWorker?.())) {
+    await join.engine.swarm.leave(true, signal);
+    return { nodeId: await enter(join, signal), effect: "changed" };
+  }
   switch (found.kind) {
     case "member":
       return { nodeId: found.nodeId, effect: "unchanged" };
@@ -60,12 +66,16 @@ export async function joinSwarm(join: SwarmJoin, signal: AbortSignal): Promise<J
   }
 }
 
-async function currentMembership(join: SwarmJoin, signal: AbortSignal): Promise<Membership> {
+async function currentMembership(
+  join: SwarmJoin,
+  signal: AbortSignal,
+): Promise<{ readonly found: Membership; readonly isHeard: boolean }> {
   const swarm = join.local ?? (await join.engine.info(signal)).swarm;
-  if (swarm.state === "inactive") return { kind: "none" }; // the usual case; no need to ask the managers
+  if (swarm.state === "inactive") return { found: { kind: "none" }, isHeard: false }; // the usual case; no need to ask the managers
   const ask = () => askManagers(join.managers, signal, (manager) => manager.nodes.list(signal));
   const nodes = await throughElection(join.clock, signal, ask);
-  return membershipOf(swarm, { swarmId: join.swarmId, nodes, managers: join.request.managers });
+  const found = membershipOf(swarm, { swarmId: join.swarmId, nodes, managers: join.request.managers });
+  return { found, isHeard: nodes.some(({ id, status }) => id === swarm.nodeId && status === "ready") };
 }
 
 /** Completes the join of a machine that is half in the swarm. */

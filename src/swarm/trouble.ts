@@ -1,5 +1,5 @@
 import { BeltError } from "../util/errors.ts";
-import type { Membership } from "./membership.ts";
+import { expiredPattern, type Membership } from "./membership.ts";
 
 /** The error for a machine that is in another swarm than the expected one. */
 export function foreign(machine: string, reason: string): BeltError {
@@ -21,6 +21,10 @@ export function halfJoined(
   if (found.cause === "locked")
     return new BeltError("swarm.locked", `${machine} is a locked manager: ${found.reason}`, {
       hint: `belt swarm unlock ${machine}`,
+    });
+  if (expiredPattern.test(found.reason))
+    return new BeltError("swarm.half-joined", `the swarm certificate of ${machine} has expired`, {
+      hint: `If it is a manager of this cluster: belt recover. Otherwise, on ${machine}, ${settingAside}`,
     });
   if (found.cause === "failed" && canRecover)
     return new BeltError("swarm.half-joined", `${machine} cannot use its swarm state: ${found.reason}`, {

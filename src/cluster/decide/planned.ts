@@ -191,4 +191,6 @@ export type SwarmHealth =
       readonly moved: readonly string[];
       /** Those that did not answer in time, and may only be slow; absent if there are none. */
       readonly late?: readonly string[];
+      /** Those whose swarm certificates have expired; absent if there are none. */
+      readonly expired?: readonly string[];
     };

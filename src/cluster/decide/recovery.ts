@@ -29,6 +29,8 @@ export interface ManagerSight {
   readonly swarm: LocalSwarm | undefined;
   /** Why its engine does not start, if that is because of its swarm state. */
   readonly damage?: string | undefined;
+  /** Whether it has the swarm's state, but cannot start with it because its certificate has expired. */
+  readonly isExpired?: boolean;
   /** Absent if it could not be read; zeros if there is none. */
   readonly log?: RaftPosition | undefined;
   /** Whether it only has the swarm from before it was rebuilt, and the manager with the current one still exists. */
@@ -110,24 +112,37 @@ export function recoverQuorum({ managers, givenUp, wanted, goesBack = false }: E
       steps: [...mayReturn.map(powerStep), ...locked.map(unlockStep), ...joining.map(joinStep)],
     };
   }
-  const [best] = alive.filter(({ name }) => !givenUp.has(name)).toSorted(byLog);
-  if (!best && alive.length > 0) throw allGivenUp(alive);
+  // A manager with a valid certificate has run more recently than any without.
+  const sources =
+    alive.length > 0 ? alive : missing.filter((one) => one.isExpired && !hasLostLog(one) && !one.isOutdated);
+  const [best] = sources.filter(({ name }) => !givenUp.has(name)).toSorted(byLog);
+  if (!best && sources.length > 0) throw allGivenUp(sources);
   if (!best) throw nothingLeft(missing);
   const uncertain = missing.filter((one) => !givenUp.has(one.name) && fenceFor(one) === "trust");
   if (uncertain.length > 0) throw notCertain(uncertain, givenUp);
   const joining = wanted.filter((name) => name !== best.name && !givenUp.has(name));
   const absent = wanted.filter((name) => givenUp.has(name));
+  const renewal = best.isExpired ? "gets a new certificate, " : "";
   return {
     situation: "rebuild",
     lost,
     steps: [
-      ...missing.map((one) => fenceStep(one)),
-      { action: "lead", name: best.name, how: "becomes the only manager, and keeps everything that it knows" },
+      ...missing.filter((one) => one !== best).map((one) => fenceStep(one)),
+      {
+        action: "lead",
+        name: best.name,
+        how: `${renewal}becomes the only manager, and keeps everything that it knows`,
+      },
       ...missing.filter(({ machine, isStranger }) => !machine && !isStranger).map(({ name }) => forgetStep(name)),
       ...joining.map(joinStep),
     ],
     unsaved: ["changes to the swarm that only lost managers had seen, if there were any in their last moments"],
-    others: absent.length === 0 ? [] : [laterWords(absent)],
+    others: [
+      ...(best.isExpired
+        ? ["Workers whose certificates have expired too join again, with their labels and new node ids."]
+        : []),
+      ...(absent.length === 0 ? [] : [laterWords(absent)]),
+    ],
     seconds: about.lead + about.join * Math.min(joining.length, 3) + about.verify,
   };
 }
@@ -178,17 +193,18 @@ export function hasLostLog({ log }: ManagerSight): boolean {
   return log?.index === 0;
 }
 
-/** Whether a manager waits for the unlock key. */
-export function isLocked({ swarm }: ManagerSight): boolean {
-  return swarm?.state === "locked";
+/** Whether a manager only waits for the unlock key. */
+export function isLocked({ swarm, isExpired }: ManagerSight): boolean {
+  return swarm?.state === "locked" && !isExpired;
 }
 
 /**
  * How a lost manager is kept from acting for the swarm. `none`: it cannot. `clear`: its swarm state is set aside. `trust`: only the
  * user can say that it is off.
  */
-export function fenceFor({ machine, isStranger, hasPower, answers, swarm, damage }: ManagerSight): Fence {
+export function fenceFor({ machine, isStranger, hasPower, answers, swarm, damage, isExpired }: ManagerSight): Fence {
   if (isStranger) return "trust";
+  if (isExpired) return "clear";
   if (!machine || machine.state.kind === "stopped" || swarm?.state === "inactive") return "none";
   if (swarm || damage) return "clear";
   return hasPower ? "switch-off" : answers ? "clear" : "trust";
@@ -200,11 +216,22 @@ function byLog({ log: left }: ManagerSight, { log: right }: ManagerSight): numbe
   return (right?.term ?? 0) - (left?.term ?? 0) || (right?.index ?? 0) - (left?.index ?? 0);
 }
 
-function lossOf({ name, machine, isStranger, answers, swarm, damage, log, isOutdated }: ManagerSight): string {
+function lossOf({
+  name,
+  machine,
+  isStranger,
+  answers,
+  swarm,
+  damage,
+  log,
+  isOutdated,
+  isExpired,
+}: ManagerSight): string {
   if (isStranger) return `a manager at ${name}, which beltkit did not create, does not answer`;
   if (!machine) return `${name} no longer exists`;
   if (isOutdated) return `${name} has only the swarm from before it was rebuilt`;
   if (log?.index === 0) return `${name} has lost its Raft log`;
+  if (isExpired) return `the swarm certificate of ${name} has expired`;
   if (machine.state.kind === "stopped") return `${name} is off`;
   if (machine.state.kind === "failed") return `${name} has failed: ${machine.state.reason}`;
   if (swarm)

@@ -31,6 +31,10 @@ export function swarmHealth(observed: Observed): SwarmHealth {
         return { kind: "silent", why: `no leader yet on ${compressNames(trouble.machines)}`, ...away };
       return { kind: "quorum-lost", managers: { count, answering }, ...away };
     }
+    case "expired": {
+      const why = `the swarm certificate of ${compressNames(trouble.machines)} has expired`;
+      return { kind: "silent", why, ...away, expired: trouble.machines };
+    }
     case "outdated":
       return { kind: "silent", why: observed.swarmError ?? "", ...away };
     case "slow":
@@ -67,6 +71,7 @@ export function healthLine(health: SwarmHealth): string | undefined {
     case "locked":
       return `swarm: locked: ${compressNames(health.machines)} waits for the unlock key: belt swarm unlock`;
     case "silent":
+      if (health.expired) return `swarm: ${health.why}: belt recover`;
       return `swarm: no manager answers (${health.why})${movedWords(health.moved) ?? lateWords(health.late) ?? "; if that stays so: belt recover"}`;
   }
 }

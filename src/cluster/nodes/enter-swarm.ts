@@ -18,6 +18,7 @@ import type { NodeSpec } from "../spec/types.ts";
 import type { ClusterContext, SwarmChanger } from "../world/context.ts";
 import type { Session } from "../world/sessions.ts";
 import type { PhaseResult, Tally } from "../world/tally.ts";
+import { expiredAs } from "./expired.ts";
 import type { Formation, Leader } from "./formation.ts";
 import { predecessorOf } from "./former-node.ts";
 import { canLead, until } from "./node-wait.ts";
@@ -226,6 +227,7 @@ async function join(entry: Entry, leader: Leader, signal: AbortSignal, before?: 
         },
         swarmId: state.swarmId,
         canRecover: entry.canRecover,
+        isExpiredWorker: async () => (await expiredAs(context, session.machine, signal)) === "worker",
         repair: begun || !entry.existed || wasTakenOut(entry),
         clock: context.deps.clock,
       },

@@ -1,6 +1,7 @@
 import type { Machine } from "../../providers/provider.ts";
 import type { LocalSwarm, SwarmNode, SwarmObject } from "../../swarm/engine.ts";
 import { rebuiltLabel } from "../../swarm/identity.ts";
+import { hasExpired } from "../../swarm/membership.ts";
 import { withDeadline } from "../../util/deadline.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { naturalCompare } from "../../util/natural-compare.ts";
@@ -121,6 +122,8 @@ async function askOne(
     asSwarm.catch(() => {});
     const { swarm: local } = await info;
     heard.set(machine.name, local);
+    if (hasExpired(local))
+      throw new BeltError("swarm.no-leader", `the swarm certificate of ${machine.name} has expired`);
     if (local.state !== "active" || !local.isManager)
       throw new BeltError("swarm.no-leader", `${machine.name} is not a swarm manager`);
     try {
@@ -152,6 +155,8 @@ function troubleOf({ heard, leaderless, outdated, rebuilt }: Asking): SwarmTroub
   const count = Math.max(0, ...[...heard.values()].map((swarm) => swarm.managers.length));
   if (leaderless.size > 0) return { kind: "no-quorum", machines: managers, managers: Math.max(count, managers.length) };
   if (managers.length > 0) return { kind: "slow" };
+  const expired = names(hasExpired).toSorted(naturalCompare);
+  if (expired.length > 0) return { kind: "expired", machines: expired };
   return heard.size > 0 && count === 0 ? { kind: "absent" } : { kind: "silent" };
 }
 

@@ -79,6 +79,8 @@ export type SwarmTrouble =
   | { readonly kind: "silent" }
   | { readonly kind: "slow" }
   | { readonly kind: "locked"; readonly machines: readonly string[] }
+  /** Managers cannot start because their certificates have expired. */
+  | { readonly kind: "expired"; readonly machines: readonly string[] }
   /** Only managers with the swarm from before it was rebuilt answer. */
   | { readonly kind: "outdated"; readonly machines: readonly string[]; readonly current: string }
   /** `managers` is the number of managers known to those that answer. */

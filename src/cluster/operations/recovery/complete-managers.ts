@@ -1,5 +1,6 @@
 import { membersOf } from "../../../swarm/members.ts";
 import { spareOf } from "../../../swarm/quorum.ts";
+import { mapBounded } from "../../../util/concurrency.ts";
 import { nodeName } from "../../decide/findings.ts";
 import type { Allowing } from "../../decide/known-bad.ts";
 import { cautious } from "../../decide/leniency.ts";
@@ -8,13 +9,15 @@ import { isElsewhere, lostForGood, missingManagers } from "../../decide/repair.t
 import { obtainMachines } from "../../machines/obtain.ts";
 import type { Task } from "../../machines/task.ts";
 import { changeInTurn } from "../../nodes/change-nodes.ts";
+import { expiredAs } from "../../nodes/expired.ts";
 import type { Leader } from "../../nodes/formation.ts";
 import { rememberOrphan } from "../../nodes/former-node.ts";
 import { leaderAmong } from "../../nodes/leader.ts";
 import { forgetGhosts } from "../../nodes/reconcile-roles.ts";
+import { isNodeSpec, type NodeSpec } from "../../spec/types.ts";
 import { type ClusterContext, machinesByName } from "../../world/context.ts";
 import { observe } from "../../world/observe.ts";
-import { machinesIn } from "../../world/observed.ts";
+import { machinesIn, type Observed } from "../../world/observed.ts";
 import type { PhaseResult, Tally } from "../../world/tally.ts";
 import { bringUp } from "../bring-up.ts";
 import { verify } from "../verify.ts";
@@ -28,7 +31,8 @@ export interface Incomplete extends Allowing {
 /**
  * Gives a swarm all managers of the file again, after one of them was started alone or some were lost: removes the nodes whose
  * machines are gone, then starts or creates the managers that are missing, and joins them one at a time. A manager that advertises
- * an address which its machine does not have is demoted and promoted again, once others can spare it. Failures go to the tally.
+ * an address which its machine does not have is demoted and promoted again, once others can spare it. Workers whose
+ * certificates have expired join again. Failures go to the tally.
  *
  * The nodes of lost managers whose machines still exist stay in the list. When such a machine is switched on, the leader tells it
  * that it was removed, and it becomes a manager again by itself. Without its node in the list nobody would tell it: two of them
@@ -44,7 +48,10 @@ export async function completeManagers(
   const observed = await observe(context, true, signal);
   const machines = machinesIn(observed);
   const leader = await leaderAmong(context, machines, signal);
-  const wanted = missingManagers(context.spec, observed, givenUp);
+  const wanted = [
+    ...missingManagers(context.spec, observed, givenUp),
+    ...(await expiredWorkers(context, observed, signal)),
+  ];
   const obtain = await obtainMachines(context, wanted, machines, signal);
   const tasks = wanted.map((node): Task => {
     const { name } = node;
@@ -56,6 +63,28 @@ export async function completeManagers(
   await forgetGhosts(context, { tally, leader, machines: now, leniency: cautious }, signal);
   await verify(context, { members, leader }, tally, signal);
   await correctAddresses(context, { tally, allowBadEngine }, signal);
+}
+
+/** How many workers are asked at a time. */
+const atOnce = 32;
+
+/** The workers that cannot return by themselves. Those that are ready, or do not answer, are left alone. */
+async function expiredWorkers(
+  context: ClusterContext,
+  { machines }: Observed,
+  signal: AbortSignal,
+): Promise<readonly NodeSpec[]> {
+  const away = machines
+    .filter(isPresent)
+    .filter(
+      ({ role, machine, node }) => role === "worker" && machine.state.kind === "running" && node?.status !== "ready",
+    );
+  const expired = new Set<string>();
+  await mapBounded(away, atOnce, async ({ name, machine }) => {
+    if (await expiredAs(context, machine, signal)) expired.add(name);
+  });
+  signal.throwIfAborted();
+  return context.spec.machines.filter(isNodeSpec).filter(({ name }) => expired.has(name));
 }
 
 /** Removes the nodes of lost managers that no machine can come back as. */

@@ -112,6 +112,7 @@ function repairOf(
 function damageOf(sight: ManagerSight): string | undefined {
   const { swarm } = sight;
   if (hasLostLog(sight)) return "has lost its Raft log";
+  if (sight.isExpired) return "has an expired swarm certificate";
   if (sight.damage) return `cannot use its swarm state: ${sight.damage}`;
   if (swarm?.state === "error") return `cannot use its swarm state: ${swarm.error}`;
   return hasStopped(sight) ? "runs, but its engine does not" : undefined;

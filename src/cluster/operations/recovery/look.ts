@@ -6,6 +6,7 @@ import { isBeltError, messageOf } from "../../../util/errors.ts";
 import { isSurvivor, type ManagerSight } from "../../decide/recovery.ts";
 import { readRaftPosition } from "../../hosts/raft-position.ts";
 import { readLastWords } from "../../hosts/steps/engine-log.ts";
+import { expiredAs } from "../../nodes/expired.ts";
 import { answerDeadlineMs, type LiveCluster, reach } from "../../world/context.ts";
 
 /** How long a machine may take to answer before it counts as hanging, and may be restarted: some are only busy. */
@@ -24,7 +25,8 @@ export async function lookAtManagers(
   const named = context.spec.machines.filter(({ role }) => role === "manager").map(({ name }) => name);
   const sights = await lookAtAll(context, machines, named, signal);
   const listed = new Set(sights.flatMap(({ swarm }) => (swarm?.isManager ? swarm.managers.map(hostIn) : [])));
-  if (listed.size === 0) return sights;
+  if (listed.size === 0)
+    return sights.some(({ isExpired }) => isExpired) ? await withLogs(context, sights, signal) : sights;
   const at = [...machines.values()].filter((machine) => addressesOf(machine).some((address) => listed.has(address)));
   const others = at.map(({ name }) => name).filter((name) => !named.includes(name));
   const known = [...sights, ...(await lookAtAll(context, machines, others, signal))];
@@ -71,7 +73,12 @@ async function lookAt(
     });
   if (!(await within((inner) => context.sessions.connect(machine, silentMs, inner)))) return { ...sight, refusal };
   const info = await within(async (inner) => (await reach(context, machine, inner, silentMs)).engine.info(inner));
-  if (info) return { ...sight, answers: true, swarm: info.swarm };
+  if (info) {
+    // Its disk is asked: a locked engine does not know yet, and one that an interrupted recovery restarted is in no swarm.
+    const isExpired =
+      !info.swarm.isManager && (await within((inner) => expiredAs(context, machine, inner))) === "manager";
+    return { ...sight, answers: true, swarm: info.swarm, isExpired };
+  }
   const last = await within(async (inner) =>
     readLastWords(await context.sessions.connect(machine, silentMs, inner), inner),
   );
@@ -86,7 +93,7 @@ async function withLogs(
 ): Promise<readonly ManagerSight[]> {
   return await Promise.all(
     managers.map(async (one) => {
-      if (!one.machine || !isSurvivor(one)) return one;
+      if (!one.machine || !(isSurvivor(one) || one.isExpired)) return one;
       const connection = await context.sessions.connect(one.machine, answerDeadlineMs, signal);
       return { ...one, log: await readRaftPosition(connection, signal) };
     }),

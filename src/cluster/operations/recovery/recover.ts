@@ -16,9 +16,11 @@ import {
 } from "../../decide/recovery.ts";
 import { wantedManagers } from "../../decide/repair.ts";
 import { swarmAddresses } from "../../hosts/advertise.ts";
+import { restartOutsideSwarm } from "../../hosts/node-credentials.ts";
 import { readHostFacts } from "../../hosts/steps/host-facts.ts";
 import { openNodeKey, restartEngine, usualRoot } from "../../hosts/swarm-state.ts";
 import { takeSwarmAway } from "../../hosts/take-swarm-away.ts";
+import { expiredAs } from "../../nodes/expired.ts";
 import { canLead, until } from "../../nodes/node-wait.ts";
 import type { Operation } from "../../record/journal-records.ts";
 import type { Outcome } from "../../record/result.ts";
@@ -167,7 +169,7 @@ async function startAgain(work: Work, signal: AbortSignal): Promise<void> {
   const lead = recovery.steps.find(({ action }) => action === "lead");
   const best = managers.find(({ name }) => name === lead?.name)?.machine;
   if (!best) throw new BeltError("internal", "there is no manager to start from");
-  const lost = managers.filter((one) => !isSurvivor(one));
+  const lost = managers.filter((one) => !isSurvivor(one) && one.name !== best.name);
   for (const { machine } of lost.filter((one) => fenceFor(one) === "clear"))
     if (machine) await tally.phase(machine.name, "leave", () => takeAway(context, machine, "keep", signal));
   const silent = lost.filter(({ swarm, damage }) => !swarm && !damage);
@@ -223,11 +225,21 @@ async function startAlone(context: ClusterContext, machine: Machine, signal: Abo
   const addresses = swarmAddresses(context.spec.swarm, machine, facts);
   const unlockKeys = await context.unlockKeys.read();
   const { rootFolder = usualRoot, swarm } = await engine.info(signal);
+  const isExpired = async (inner: AbortSignal) => (await expiredAs(context, machine, inner)) !== undefined;
+  const renews = !swarm.isManager && (await isExpired(signal));
   await context.journal.around("init", machine.name, async () => {
     const isLocked = unlockKeys.length > 0 && (await openNodeKey(connection, { rootFolder, unlockKeys }, signal));
+    if (renews) await restartOutsideSwarm(connection, signal);
     // A locked engine cannot start the swarm alone, and being unlocked would not end without other managers.
-    if (swarm.state === "locked") await restartEngine(connection, signal);
+    else if (swarm.state === "locked") await restartEngine(connection, signal);
     await engine.swarm.startAlone({ ...addresses, autolock: context.spec.swarm.autolock ?? isLocked }, signal);
+    if (renews)
+      await until(
+        context,
+        `${machine.name} got no new certificate`,
+        signal,
+        async (inner) => !(await isExpired(inner)),
+      );
   });
   return { effect: "changed", detail: "is the only manager now" };
 }
@@ -249,6 +261,7 @@ async function clearDamaged(work: Work, signal: AbortSignal): Promise<void> {
  * @throws BeltError `swarm.locked` if no unlock key fits.
  */
 async function canStart(context: ClusterContext, machine: Machine, signal: AbortSignal): Promise<boolean> {
+  if (await expiredAs(context, machine, signal)) return false;
   try {
     await restartEngine(await context.sessions.connect(machine, answerDeadlineMs, signal), signal);
     await unlockManager(context, machine, signal);

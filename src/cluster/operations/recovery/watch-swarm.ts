@@ -141,6 +141,8 @@ interface Look {
 async function look(context: LiveCluster, givenUp: ReadonlySet<string>, signal: AbortSignal): Promise<Look> {
   try {
     const observed = await observe(context, true, signal);
+    if (observed.trouble?.kind === "expired")
+      throw new BeltError("swarm.half-joined", observed.swarmError ?? "", { hint: "To renew it: belt recover" });
     const { engine } = await leaderAmong(context, machinesIn(observed), signal);
     const services = await engine.services.list(signal);
     const short = services.filter(({ running, desired }) => running < desired);
