@@ -33,7 +33,7 @@ it.each([
   const started = async () => (await rig.machine("mg1")).run("systemctl", "show", "-p", "MainPID", "docker");
   const before = await started();
   await describe(setting);
-  const { stdout } = await rig.belt("plan");
+  const stdout = await typed(rig, "belt plan");
   expect.soft(stdout).toMatch(new RegExp(`PROBLEM.*mg1.*${setting.replace(/^features: . |:.*/g, "")}`, "s"));
   expect(failuresOf(await rig.up()).toSorted()).toEqual(["mg1 configure engine.unfit", "node1 configure engine.unfit"]);
   expect(await started()).toBe(before);

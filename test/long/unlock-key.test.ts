@@ -51,3 +51,15 @@ it("fetches a key that was set or rotated by hand before each kind of restart", 
   await rig.describe(`engine: { daemon: { debug: true } }\n${groups}`);
   await survives(["up"]);
 });
+
+it("does not stop a manager whose key cannot be had", async () => {
+  await using rig = await openRig("keyless", 'groups:\n  managers: { role: manager, machines: "mg[1:2]" }\n');
+  expect(endingOf(await rig.up())).toBe("done");
+  await docker(rig, "swarm", "update", "--autolock");
+  const key = "/var/lib/docker/swarm/certificates/swarm-node.key";
+  await expect.poll(async () => (await rig.machine("mg1")).run("head", "-n1", key)).toContain("ENCRYPTED");
+  await (await rig.machine("mg2")).kill();
+  const { code, stderr } = await rig.belt("stop", "mg[1:2]", "--yes");
+  expect([code === 0, stderr]).toEqual([false, expect.stringContaining("an unlock key that is not known here")]);
+  expect(await docker(rig, ...state)).toBe("active");
+});

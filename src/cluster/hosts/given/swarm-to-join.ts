@@ -52,7 +52,7 @@ const unseen = {
 /** Only a worker is told to leave: any other may hold the last copy of its swarm's state. */
 function inOtherSwarm(name: string, { state, isManager }: LocalSwarm, reason: string): Finding {
   const problem = (what: string, fix: string): Finding => ({ kind: "problem", name, what: `${name} ${what}`, fix });
-  if (state === "locked") return problem("is a locked manager", "unlock it there: sudo docker swarm unlock");
+  if (state === "locked") return problem(`is a manager: ${reason}`, "unlock it there: sudo docker swarm unlock");
   const what = `is in another swarm: ${reason}`;
   if (state !== "active") return problem(what, `if it may leave that swarm, ${settingAside}`);
   const leaving = isManager ? "demote it on another manager, then type there" : "type there";
