@@ -22,19 +22,19 @@ afterAll(async () => {
 });
 
 it.each([
-  `data-root: ${folder}`,
-  `graph: ${folder}`,
-  "storage-driver: vfs",
-  "userns-remap: default",
-  "features: { containerd-snapshotter: true }",
-  "containerd-namespace: other",
-  "live-restore: true",
-])("refuses %s on nodes, in plan and up", async (setting) => {
+  [`data-root: ${folder}`, "data-root"],
+  [`graph: ${folder}`, "data-root"],
+  ["storage-driver: vfs", "storage-driver"],
+  ["userns-remap: default", "userns-remap"],
+  ["features: { containerd-snapshotter: true }", "containerd-snapshotter"],
+  ["containerd-namespace: other", "containerd-namespace"],
+  ["cluster-store: etcd", "cluster-store"],
+])("refuses %s on nodes, in plan and up", async (setting, named) => {
   const started = async () => (await rig.machine("mg1")).run("systemctl", "show", "-p", "MainPID", "docker");
   const before = await started();
   await describe(setting);
   const stdout = await typed(rig, "belt plan");
-  expect.soft(stdout).toMatch(new RegExp(`PROBLEM.*mg1.*${setting.replace(/^features: . |:.*/g, "")}`, "s"));
+  expect.soft(stdout).toMatch(new RegExp(`PROBLEM.*mg1.*${named}`));
   expect(failuresOf(await rig.up()).toSorted()).toEqual(["mg1 configure engine.unfit", "node1 configure engine.unfit"]);
   expect(await started()).toBe(before);
 });

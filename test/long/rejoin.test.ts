@@ -48,14 +48,14 @@ it("keeps them, and the availability, if up is killed while it labels the node",
   expect((await docker(rig, "node", "ls", "-q")).split("\n")).toHaveLength(2);
 });
 
-it.each([
-  ["swarm leave node1", "ssd active"],
-  ["rm node1 --no-file", "ssd active"],
-])("keeps them after belt %s, which removes the old node", async (command, expected) => {
-  expect((await rig.belt(...command.split(" "), "--yes")).code).toBe(0);
-  expect(endingOf(await rig.up())).toBe("done");
-  expect(await settings()).toBe(expected);
-});
+it.each(["swarm leave node1", "rm node1 --no-file"])(
+  "keeps them after belt %s, which removes the old node",
+  async (command) => {
+    expect((await rig.belt(...command.split(" "), "--yes")).code).toBe(0);
+    expect(endingOf(await rig.up())).toBe("done");
+    expect(await settings()).toBe("ssd pause");
+  },
+);
 
 it("does not give them to a later machine of a name that had left the cluster file", async () => {
   expect((await rig.belt("rm", "node1", "--yes")).code).toBe(0);

@@ -1,5 +1,5 @@
 import type { Machine } from "../../providers/provider.ts";
-import type { Engine } from "../../swarm/engine.ts";
+import type { Engine, SwarmNode } from "../../swarm/engine.ts";
 import { mayPass } from "../../swarm/managers.ts";
 import { askSwarm, readingDeadlineMs } from "../world/ask-swarm.ts";
 import { type LiveCluster, machinesByName, type SwarmChanger } from "../world/context.ts";
@@ -24,10 +24,12 @@ export async function speakerAmong(
 ): Promise<Speaker> {
   const machines = new Map(among);
   machines.delete(except);
+  let firstSeen: readonly SwarmNode[] | undefined; // before the caller drained any
   const find = async (inner: AbortSignal, deadlineMs?: number): Promise<Engine> => {
     const answer = await askSwarm(context, machines, inner, deadlineMs);
     if (answer.kind === "none") throw noManager(answer.why, except);
     await context.lock.meet(answer.by.engine, inner, answer.swarm);
+    firstSeen ??= answer.nodes;
     return answer.by.engine;
   };
   let last = await find(signal);
@@ -51,12 +53,11 @@ export async function speakerAmong(
       list: (inner) => ask(inner, ({ nodes }) => nodes.list(inner)),
       get: (id, inner) => ask(inner, ({ nodes }) => nodes.get(id, inner)),
       update: (node, change, inner) => ask(inner, ({ nodes }) => nodes.update(node, change, inner)),
-      remove: (id, force, inner) =>
-        ask(inner, async ({ nodes }) => {
-          const node = await nodes.get(id, inner);
-          if (node) await rememberNode(context, except || node.hostname, node);
-          await nodes.remove(id, force, inner);
-        }),
+      remove: async (id, force, inner) => {
+        const node = firstSeen?.find((one) => one.id === id);
+        if (node) await rememberNode(context, except || node.hostname, node);
+        await ask(inner, ({ nodes }) => nodes.remove(id, force, inner));
+      },
     },
     services: {
       list: (inner) => ask(inner, ({ services }) => services.list(inner)),
