@@ -59,6 +59,7 @@ it("does not stop a manager whose key cannot be had", async () => {
   const key = "/var/lib/docker/swarm/certificates/swarm-node.key";
   await expect.poll(async () => (await rig.machine("mg1")).run("head", "-n1", key)).toContain("ENCRYPTED");
   await (await rig.machine("mg2")).kill();
+  await expect.poll(() => docker(rig, "node", "ls").catch(String)).toContain("does not have a leader");
   const { code, stderr } = await rig.belt("stop", "mg[1:2]", "--yes");
   expect([code === 0, stderr]).toEqual([false, expect.stringContaining("an unlock key that is not known here")]);
   expect(await docker(rig, ...state)).toBe("active");

@@ -50,7 +50,7 @@ export async function rememberUnlockKey(
 /**
  * Makes sure that a manager can be unlocked after it stops; whatever stops or restarts an engine calls this first. Autolock may have
  * been turned on, or its key rotated, without beltkit, so the swarm is asked. If it has no leader, the manager's own key tells. An
- * engine that does not answer, or is locked already, has nothing to lose by a restart.
+ * engine that cannot be reached, or is locked already, has nothing to lose by a restart.
  *
  * @throws BeltError `swarm.locked` if it would wait for a key that cannot be had.
  */
@@ -67,17 +67,20 @@ export async function holdUnlockKey(
   const session = await reach(context, machine, signal).catch(() => signal.throwIfAborted());
   if (!session) return;
   const { connection, engine } = session;
-  const info = await soon((inner) => engine.info(inner)).catch(() => signal.throwIfAborted());
-  if (!info?.swarm.isManager) return;
+  let root = usualRoot;
   try {
+    const { swarm, rootFolder = root } = await soon((inner) => engine.info(inner));
+    if (!swarm.isManager) return;
+    root = rootFolder;
     await soon((inner) => rememberUnlockKey(context, engine, inner));
   } catch (cause) {
     signal.throwIfAborted();
-    const key = await readNodeKey(connection, info.rootFolder ?? usualRoot, signal);
+    if (isBeltError(cause, "engine.unreachable", "ssh.closed", "ssh.unreachable")) return;
+    const key = await readNodeKey(connection, root, signal);
     await unlockedNodeKey(key, await context.unlockKeys.read()).catch(() => {
       const message = `${name} would wait for an unlock key that is not known here, and cannot be fetched`;
       throw new BeltError("swarm.locked", `${message}: ${messageOf(cause)}`, {
-        hint: `${name} was not stopped. Bring back the majority of the managers, then run the same command again.`,
+        hint: `${name} was not stopped. Once most managers answer, fetch the key with belt swarm unlock-key, then run the same command again.`,
         cause,
       });
     });
