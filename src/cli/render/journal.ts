@@ -50,6 +50,8 @@ function lineOf(record: JournalRecord, outcomes: ReadonlyMap<number, OutcomeReco
       return line(`  to be upgraded one after another: ${compressNames(record.machines)}`);
     case "paused":
       return line(`  paused, as ${record.by} asked`);
+    case "former-node":
+      return line(`  the labels of node ${record.id} are kept for the next node of ${record.machine}`);
     case "recovered":
       return line(`  ${record.machine} is up again`);
     case "intent":
