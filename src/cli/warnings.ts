@@ -17,16 +17,17 @@ const lookMs = 3000;
  * disks takes some seconds.
  */
 export async function warningsOf(
-  cluster: Pick<Cluster, "spec" | "source" | "warnings">,
+  cluster: Pick<Cluster, "spec" | "source" | "warnings" | "backups">,
   observed: Observed,
   { io, signal }: Pick<CliContext, "io" | "signal">,
   measures = false,
 ): Promise<readonly string[]> {
-  const [risks, overdue] = await Promise.all([
+  const [risks, strays, overdue] = await Promise.all([
     cluster.warnings(observed, { measures }, signal),
+    cluster.backups.strayManagers(observed, signal),
     overdueBackup(cluster, io, signal),
   ]);
-  return [...risks, ...(overdue === undefined ? [] : [overdue])];
+  return [...risks, ...strays.map(({ what, fix }) => `${what}. ${fix}`), ...(overdue === undefined ? [] : [overdue])];
 }
 
 /** What is wrong if the cluster file says how often backups are made, and the newest is older; `undefined` if nothing is. */

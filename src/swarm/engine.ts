@@ -91,6 +91,13 @@ export interface SwarmTask {
   readonly stopGraceMs: number | undefined;
 }
 
+/** A task that ended with an error. */
+export interface FailedTask extends Pick<SwarmTask, "nodeId" | "serviceId" | "slot" | "error"> {
+  readonly id: string;
+  /** Whether its node did not even try to start it, for example without its image. */
+  readonly isRejected: boolean;
+}
+
 /** One service, with its numbers of tasks from a manager. */
 export interface SwarmService {
   readonly id: string;
@@ -271,6 +278,8 @@ export interface EngineSwarm {
   stored(signal: AbortSignal): Promise<readonly StoredObject[]>;
   /** The names of the overlay networks that encrypt their traffic. */
   encryptedNetworks(signal: AbortSignal): Promise<readonly string[]>;
+  /** The networks that belong to the swarm. */
+  networks(signal: AbortSignal): Promise<readonly { readonly id: string; readonly name: string }[]>;
   /** What a restarted manager is unlocked with; `undefined` if the swarm has no autolock. */
   unlockKey(signal: AbortSignal): Promise<Secret | undefined>;
   /** Replaces the unlock key. A manager that is off needs the former one when it starts. */
@@ -301,6 +310,8 @@ export interface EngineTasks {
   countByNode(signal: AbortSignal): Promise<ReadonlyMap<string, number>>;
   /** How many wait for a suitable node. */
   countPending(signal: AbortSignal): Promise<number>;
+  /** Those that failed or were rejected, as far as the swarm remembers them. */
+  failed(signal: AbortSignal): Promise<readonly FailedTask[]>;
   /** The latest error of a service's tasks, also of those that ended; empty if there is none. */
   lastError(serviceId: string, signal: AbortSignal): Promise<string>;
 }

@@ -1,6 +1,7 @@
 import { createPrivateKey } from "node:crypto";
 import type { secretbox as Secretbox } from "@noble/ciphers/salsa.js";
 import { BeltError } from "../util/errors.ts";
+import { bytesAt } from "../util/protobuf.ts";
 import type { Secret } from "../util/secret.ts";
 
 /** What an unlock key starts with; the rest is the key in base64. */
@@ -51,19 +52,21 @@ function openWith(unlockKey: Secret, pem: string, secretbox: typeof Secretbox): 
   }
 }
 
-/** Reads an encrypted record of SwarmKit, a message of Protocol Buffers: field 2 has the data, field 3 the nonce. */
-function readRecord(bytes: Buffer): { readonly data: Buffer; readonly nonce: Buffer } {
-  const fields = new Map<number, Buffer>();
-  for (let at = 0; at < bytes.length; ) {
-    const tag = bytes.readUInt8(at);
-    const value = bytes.readUInt8(at + 1);
-    const isBytes = (tag & 7) === 2; // all values are shorter than 128 bytes
-    if (isBytes) fields.set(tag >> 3, bytes.subarray(at + 2, at + 2 + value));
-    at += isBytes ? 2 + value : 2;
+/** Decrypts a record of a manager's Raft files with its node's key, which is not locked; `undefined` if that does not fit. */
+export async function openRaftRecord(pem: string, record: Buffer): Promise<Buffer | undefined> {
+  const { secretbox } = await import("@noble/ciphers/salsa.js");
+  const key = readRecord(Buffer.from(/^raft-dek: (\S+)$/m.exec(pem)?.[1] ?? "", "base64")).data;
+  const { data, nonce } = readRecord(record);
+  try {
+    return Buffer.from(secretbox(key, nonce).open(data));
+  } catch {
+    return undefined;
   }
-  const [data, nonce] = [fields.get(2), fields.get(3)];
-  if (!data || !nonce) throw new Error("not an encrypted record");
-  return { data, nonce };
+}
+
+/** Reads an encrypted record of SwarmKit. */
+function readRecord(bytes: Buffer): { readonly data: Buffer; readonly nonce: Buffer } {
+  return { data: bytesAt(bytes, 2), nonce: bytesAt(bytes, 3) };
 }
 
 /** The same record without encryption. */

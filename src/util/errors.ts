@@ -235,6 +235,11 @@ export type ErrorCode =
    * again.
    */
   | "swarm.half-joined"
+  /**
+   * The swarm's state on a manager or in a backup does not load, or differs from the leader's.
+   * Fix: Demote and promote that manager, which gives it the state anew. Of a backup, use another one.
+   */
+  | "swarm.damaged"
   /** The machine has left the swarm, or never joined. Fix: Run `belt up`. */
   | "swarm.not-in"
   /**

@@ -221,7 +221,15 @@ export function fakeCluster(given: ClusterChange = {}): Cluster {
     file: { edit: async () => unedited, write: unscripted("write"), ...file },
     state: { ...fakeState, ...state },
     access: { ...fakeAccess, ...access },
-    backups: { source: unscripted("source"), take: unscripted("take"), restore: unscripted("restore"), ...backups },
+    backups: {
+      source: unscripted("source"),
+      take: unscripted("take"),
+      prove: unscripted("prove"),
+      restore: unscripted("restore"),
+      damagedManagers: async () => [],
+      strayManagers: async () => [],
+      ...backups,
+    },
     keys: { ...fakeKeys, ...keys },
   };
 }

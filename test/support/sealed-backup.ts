@@ -19,3 +19,16 @@ export function aBackup(change: Partial<Backup["swarm"]> = {}): Backup {
     },
   };
 }
+
+/** A place for backups in memory. */
+export function memoryPlace() {
+  const files = new Map<string, string>();
+  return {
+    files,
+    name: "memory",
+    list: async () => [],
+    read: async (name: string) => files.get(name) ?? "",
+    write: async (name: string, text: string) => void files.set(name, text),
+    remove: async (name: string) => void files.delete(name),
+  };
+}

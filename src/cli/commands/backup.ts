@@ -1,5 +1,7 @@
+import type { BackupProof } from "../../cluster/operations/backup/prove-backup.ts";
 import type { BackupReaders } from "../../cluster/operations/backup/take-backup.ts";
 import type { Cluster } from "../../cluster/types.ts";
+import { countsText } from "../../swarm/inventory.ts";
 import { bytesText } from "../../util/bytes-text.ts";
 import { BeltError } from "../../util/errors.ts";
 import { type NamedPlace, placeNamed, placeOf } from "../backup-place.ts";
@@ -15,7 +17,7 @@ import type { Call, Verb } from "../verb.ts";
 export const backup: Verb = {
   usage: "",
   details:
-    "Writes one encrypted file with everything that is needed if all managers are lost: the state of the swarm with its services, secrets and configs, the cluster file, and all keys. The state is copied from a manager that is not the leader, whose engine is paused for about a second; containers keep running. If the swarm has only one manager, belt asks first. The backup is then read again and opened. Data in volumes is not included.",
+    "Writes one encrypted file with everything that is needed if all managers are lost: the state of the swarm with its services, secrets and configs, the cluster file, and all keys. The state is copied from a manager that is not the leader, whose engine is paused for about a second; containers keep running. If the swarm has only one manager, belt asks first. A throwaway engine on that machine then loads the copy; if it does not find what the leader holds, another manager is tried. Data in volumes is not included.",
   options: [
     {
       flags: "--to <place>",
@@ -29,6 +31,10 @@ export const backup: Verb = {
       excludes: ["--passphrase-file"],
     },
     passphraseFile,
+    {
+      flags: "--skip-proof",
+      summary: "Store the copy without loading it in an engine, as on a disk that is nearly full",
+    },
     { flags: "--force", summary: "Overwrite an existing file" },
   ],
   examples: [
@@ -48,16 +54,23 @@ export const backup: Verb = {
     if (report.verdict === "ask" && !(await agreeToPause(context, view.name, report.reasons)))
       return exitCodes.declined;
     const options = { place: target.place, name: target.file, readers, acceptPause: report.verdict === "ask" };
-    const taken = await cluster.backups.take(options, context.signal);
+    const taken = await cluster.backups.take({ ...options, skipProof: call.flag("--skip-proof") }, context.signal);
+    for (const { what, fix } of taken.skipped ?? []) say(context, `Warning: ${what}. ${fix}`);
     if (context.globals.json) printJson(context, { cluster: cluster.name, ...taken });
     else
       printText(
         context,
-        `Backed up ${cluster.name} from ${taken.machine} to ${taken.path} (${bytesText(taken.size)})\n`,
+        `Backed up ${cluster.name} from ${taken.machine} to ${taken.path} (${bytesText(taken.size)})\n${taken.proof ? proofText(taken.proof) : ""}`,
       );
     return exitCodes.done;
   },
 };
+
+/** What an engine found in a backup, as a line. */
+export function proofText({ machine, counts, durationMs, lacks }: BackupProof): string {
+  const but = lacks === undefined ? "" : `; it lacks ${lacks}, which was made last`;
+  return `An engine on ${machine} opened it in ${(durationMs / 1000).toFixed(1)} s: ${countsText(counts)}${but}\n`;
+}
 
 async function refuseExisting({ place, file }: NamedPlace, signal: AbortSignal): Promise<void> {
   if (file === undefined || !(await place.list(signal)).some(({ name }) => name === file)) return;

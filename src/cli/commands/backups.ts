@@ -1,18 +1,21 @@
 import { parseKeep, superfluous } from "../../cluster/decide/keep-backups.ts";
+import type { Backups } from "../../cluster/operations/backup/backups.ts";
 import { type BackupKey, openBackup } from "../../cluster/operations/backup/open-backup.ts";
 import { backupsIn, type StoredBackup } from "../../cluster/record/backup-place.ts";
+import type { Backup } from "../../cluster/record/bundle.ts";
 import { bytesText } from "../../util/bytes-text.ts";
-import { BeltError } from "../../util/errors.ts";
+import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { Secret } from "../../util/secret.ts";
 import { type NamedPlace, placeNamed, placeOf } from "../backup-place.ts";
 import type { CliContext } from "../context.ts";
 import { exitCodes } from "../exit-code.ts";
-import { openCluster } from "../open-cluster.ts";
+import { openCluster, quiet } from "../open-cluster.ts";
 import { printJson, printTable, printText } from "../output.ts";
 import { passphraseFile, readPassphrase } from "../passphrase.ts";
 import { confirm } from "../prompt.ts";
 import { count } from "../units.ts";
 import type { Call, OptionSpec, Verb } from "../verb.ts";
+import { proofText } from "./backup.ts";
 
 /** The option with what opens backups that were encrypted for recipients. */
 export const identityFile: OptionSpec = {
@@ -45,7 +48,8 @@ export const backupLs: Verb = {
 /** Opens a backup and checks it. */
 export const backupVerify: Verb = {
   usage: "[file]",
-  details: "Checks the newest backup of the cluster, unless a file is named.",
+  details:
+    "Checks the newest backup of the cluster, unless a file is named. If a manager of its cluster answers, a throwaway engine there loads the state of the swarm and counts what it holds. Otherwise only the file is checked, and belt says so.",
   options: [passphraseFile, identityFile],
   examples: [
     ["belt backup verify", "The newest backup of this cluster"],
@@ -55,17 +59,37 @@ export const backupVerify: Verb = {
   run: async (call, context) => {
     const { place, file } = await fileToOpen(context, call.words[0]);
     const sealed = await place.read(file, context.signal);
-    const { name, swarm, made } = await openBackup(sealed, await backupKey(context, call));
+    const backup = await openBackup(sealed, await backupKey(context, call));
+    const { name, swarm, made } = backup;
     const { at, machine, engineVersion } = swarm;
-    if (context.globals.json) printJson(context, { file, cluster: name, at, machine, engineVersion, machines: made });
-    else
+    const proof = await prove(context, backup);
+    const isTried = "counts" in proof;
+    if (context.globals.json) {
+      const checked = isTried ? { checked: "engine", proof } : { checked: "file", ...proof };
+      printJson(context, { file, cluster: name, at, machine, engineVersion, machines: made, ...checked });
+    } else {
+      const more = isTried
+        ? proofText(proof)
+        : `Only the file was checked; no engine has opened it: ${proof.untried}\n`;
       printText(
         context,
-        `${file} is whole: cluster ${name} with ${count(made.length, "machine")}, copied from ${machine} (engine ${engineVersion}) at ${at}\n`,
+        `${file} is whole: cluster ${name} with ${count(made.length, "machine")}, copied from ${machine} (engine ${engineVersion}) at ${at}\n${more}`,
       );
+    }
     return exitCodes.done;
   },
 };
+
+/** Tries a backup on the machines of its own cluster, if that is here. @throws BeltError `swarm.damaged` */
+async function prove(context: CliContext, backup: Backup): ReturnType<Backups["prove"]> {
+  try {
+    await using cluster = await context.library.open(backup.name, quiet);
+    return await cluster.backups.prove(backup, context.signal);
+  } catch (error) {
+    if (context.signal.aborted || isBeltError(error, "swarm.damaged")) throw error;
+    return { untried: messageOf(error) };
+  }
+}
 
 /** Removes old backups. */
 export const backupPrune: Verb = {

@@ -14,7 +14,7 @@ import { explainedTerm } from "../wrap.ts";
 export const doctor: Verb = {
   usage: "",
   details:
-    "Also tells what endangers the managers of the cluster in use. Changes nothing; each manager writes 80 KiB to a file that is removed again, to measure its disk. Exits with 1 if there is a problem, and with 0 if there are only warnings or unknowns. What only local machines need is no problem if all clusters are on other providers.",
+    "Also tells what endangers the managers of the cluster in use. Changes nothing; each manager writes 80 KiB to a file that is removed again, to measure its disk. A manager with another snapshot than the leader's has its state loaded in a throwaway engine and compared. Exits with 1 if there is a problem, and with 0 if there are only warnings or unknowns. What only local machines need is no problem if all clusters are on other providers.",
   options: [],
   examples: [
     ["belt doctor", "Each finding with the next command"],
@@ -36,7 +36,12 @@ async function checkCluster(context: CliContext): Promise<readonly Finding[]> {
     await using cluster = await openCluster(context);
     const observed = await cluster.observe({ swarm: true }, context.signal);
     const warnings = await warningsOf(cluster, observed, context, true);
-    return warnings.map((what) => ({ kind: "warning", name: `cluster ${cluster.name}`, what }));
+    const damages = await cluster.backups.damagedManagers(observed, context.signal);
+    const name = `cluster ${cluster.name}`;
+    return [
+      ...warnings.map((what) => ({ kind: "warning", name, what }) as const),
+      ...damages.map(({ what, fix }) => ({ kind: "problem", name, what, fix }) as const),
+    ];
   } catch (error) {
     context.signal.throwIfAborted();
     if (isBeltError(error, "usage.no-cluster")) return [];

@@ -1,10 +1,12 @@
 import path from "node:path";
 import { openBackup } from "../../cluster/operations/backup/open-backup.ts";
+import { removePath } from "../../util/files.ts";
+import { compressNames, parseRanges } from "../../util/ranges.ts";
 import { quoteCommand } from "../../util/shell.ts";
 import type { CliContext } from "../context.ts";
 import { exitCodes } from "../exit-code.ts";
 import { allowBadEngine } from "../leniency.ts";
-import { notesTo } from "../open-cluster.ts";
+import { notesTo, quiet } from "../open-cluster.ts";
 import { say } from "../output.ts";
 import { passphraseFile } from "../passphrase.ts";
 import { perform } from "../perform.ts";
@@ -26,6 +28,11 @@ export const restore: Verb = {
       summary: "Restore a copy onto the machines of this cluster file, which may name another provider",
       excludes: ["--as"],
     },
+    {
+      flags: "--lost <range>",
+      summary: "Managers that are switched off for good: go on without them (repeatable)",
+      repeatable: true,
+    },
     passphraseFile,
     identityFile,
     ...watchingOptions,
@@ -34,11 +41,13 @@ export const restore: Verb = {
   examples: [
     ["belt restore shop-20261217T060000Z.age", "The cluster shop, from this backup"],
     ["belt restore /srv/backups", "From the newest backup in a folder"],
+    ["belt restore /srv/backups --lost mg1", "Without a manager that is dead, but cannot be removed"],
     ["belt restore /srv/backups --as drill", "A copy to try the backup; remove it with: belt down drill"],
     ["belt restore /srv/backups --onto moved.yml", "A copy on other machines, such as hosts of your own"],
   ],
   json: "lines",
   run: async (call, context) => {
+    const lost = parseRanges(call.list("--lost"));
     const { place, file } = await fileToOpen(context, firstWord(call));
     const backup = await openBackup(await place.read(file, context.signal), await backupKey(context, call));
     const copy = await copyFor(context, call);
@@ -46,23 +55,42 @@ export const restore: Verb = {
     say(context, `${file}: cluster ${backup.name}, copied from ${backup.swarm.machine} at ${backup.swarm.at}`);
     const question = { text: `Restore it as ${name}?`, what: `restoring ${name}`, flag: "--yes" };
     if (!(await confirm(context, question))) return exitCodes.declined;
+    const isNewCopy = copy.as !== undefined && !(await context.library.clusterNames()).includes(name);
     await context.library.clusterOfBackup({ backup, ...copy });
     const { target = { kind: "cluster", name } as const } = copy;
-    return await perform(context, {
-      run: async (emit) => {
-        await using cluster = await context.library.openDescribed({ target, sets: [], unset: [] }, emit);
-        const again = quoteCommand(["belt", "restore", `${place.name}/${file}`, ...copy.words]);
-        const options = { ...watchingOf(call, context, emit), allowBadEngine: call.flag("--allow-bad-engine"), again };
-        const outcome = await cluster.backups.restore(backup, options, context.signal);
-        const done = `Cluster ${name} is restored`;
-        return {
-          outcome,
-          words: { done, unchanged: done, detailed: true, next: `belt status --cluster ${name}` },
-        };
-      },
-    });
+    let code: number | undefined;
+    try {
+      code = await perform(context, {
+        run: async (emit) => {
+          await using cluster = await context.library.openDescribed({ target, sets: [], unset: [] }, emit);
+          const without = lost.length > 0 ? ["--lost", compressNames(lost)] : [];
+          const again = quoteCommand(["belt", "restore", `${place.name}/${file}`, ...copy.words, ...without]);
+          const options = {
+            ...watchingOf(call, context, emit),
+            allowBadEngine: call.flag("--allow-bad-engine"),
+            again,
+            lost,
+          };
+          const { failing = [], ...outcome } = await cluster.backups.restore(backup, options, context.signal);
+          const but = failing.length > 0 ? `, but the tasks of ${failing.join(", ")} keep failing` : "";
+          const done = `Cluster ${name} is restored${but}`;
+          return { outcome, words: { done, unchanged: done, detailed: true, next: `belt status --cluster ${name}` } };
+        },
+      });
+      return code;
+    } finally {
+      // It stays if that fails: the restore's own error matters more.
+      if (isNewCopy && code !== exitCodes.done) await dropIfEmpty(context, name).catch(() => {});
+    }
   },
 };
+
+/** Forgets a copy that this command has made, unless it has machines by now. */
+async function dropIfEmpty({ library, signal }: CliContext, name: string): Promise<void> {
+  await using cluster = await library.open(name, quiet);
+  const { failures } = await cluster.down({ shown: new Map(), forget: true }, signal); // refused if there is a machine
+  if (failures.length === 0) await removePath(cluster.folder);
+}
 
 /** A copy of the cluster in a backup, with machines of its own. */
 interface Copy {

@@ -1,5 +1,6 @@
 import { gunzipSync } from "node:zlib";
 import type { Connection } from "../../ssh/connection.ts";
+import { fieldsOf } from "../../util/protobuf.ts";
 import type { RaftPosition } from "../decide/recovery.ts";
 import { findRoot } from "./swarm-state.ts";
 
@@ -39,42 +40,10 @@ export function lastPosition(file: Buffer): RaftPosition | undefined {
     const padding = file.readUInt8(at + 7) & 0x07;
     if (length === 0 || at + 8 + length > file.length) break;
     const record = fieldsOf(file.subarray(at + 8, at + 8 + length));
-    const entry = record.numbers.get(1) === entryType ? fieldsOf(record.bytes.get(3) ?? Buffer.alloc(0)) : undefined;
+    const entry =
+      record.numbers.get(1) === entryType ? fieldsOf(record.bytes.get(3)?.[0] ?? Buffer.alloc(0)) : undefined;
     if (entry) last = { term: entry.numbers.get(2) ?? 0, index: entry.numbers.get(3) ?? 0 };
     at += 8 + length + padding;
   }
   return last;
-}
-
-interface Fields {
-  readonly numbers: ReadonlyMap<number, number>;
-  readonly bytes: ReadonlyMap<number, Buffer>;
-}
-
-/** The fields of a protocol buffer that are numbers or bytes; no others occur in these records. */
-function fieldsOf(message: Buffer): Fields {
-  const numbers = new Map<number, number>();
-  const bytes = new Map<number, Buffer>();
-  let at = 0;
-  const next = (): number => {
-    let value = 0;
-    for (let scale = 1; at < message.length; scale *= 128) {
-      const byte = message.readUInt8(at);
-      at += 1;
-      value += (byte & 0x7f) * scale;
-      if (byte < 0x80) break;
-    }
-    return value;
-  };
-  while (at < message.length) {
-    const key = next();
-    const value = next();
-    const field = Math.floor(key / 8);
-    if (key % 8 === 0) numbers.set(field, value);
-    else {
-      bytes.set(field, message.subarray(at, at + value));
-      at += value;
-    }
-  }
-  return { numbers, bytes };
 }

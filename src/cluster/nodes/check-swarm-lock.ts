@@ -3,6 +3,7 @@ import { withDeadline } from "../../util/deadline.ts";
 import { askSwarm, type SwarmAnswer } from "../world/ask-swarm.ts";
 import type { SwarmChanger } from "../world/context.ts";
 import { type MachineView, machinesIn, type Observed } from "../world/observed.ts";
+import { guardElection } from "./manager-state.ts";
 
 /** How long a command waits for a manager before it continues without one: nobody can change a swarm that does not answer. */
 const deadlineMs = 5000;
@@ -29,13 +30,19 @@ export async function checkSwarmLock(
   return answer;
 }
 
-/** Gives the lock in the swarm a manager that stays on, to renew and release it. If none does, the swarm is off, and keeps no lock. */
+/**
+ * Hands over what machines do for the swarm, before they are switched off. The leader needs followers that are fit to lead, and the
+ * lock in the swarm a manager that stays on, to renew and release it. If none does, the swarm is off, and keeps no lock.
+ *
+ * @throws BeltError `swarm.damaged`
+ */
 export async function keepLockBeyond(
   context: SwarmChanger,
   targets: readonly MachineView[],
   observed: Observed,
   signal: AbortSignal,
 ): Promise<void> {
+  await guardElection(context, targets, async () => observed.machines, signal);
   if (!targets.some(({ name }) => name === observed.by)) return;
   const staying = new Map(machinesIn(observed));
   for (const { name } of targets) staying.delete(name);

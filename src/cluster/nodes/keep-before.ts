@@ -4,18 +4,24 @@ import type { PresentView } from "../decide/pick.ts";
 import { findUndoable } from "../decide/undoable.ts";
 import { keepEngine } from "../hosts/steps/kept-engine.ts";
 import { answerDeadlineMs, type LiveCluster } from "../world/context.ts";
+import { observe } from "../world/observe.ts";
 import { changeEach } from "./evacuate.ts";
+import { guardElection } from "./manager-state.ts";
 import { managerNow } from "./speaker.ts";
 
 /**
  * Keeps on a machine what its engine is before it is changed, for `belt rollout undo`. What was kept in an earlier rollout stays if
  * that was neither finished nor undone: this one may begin with engines that it has broken.
+ *
+ * @throws BeltError `swarm.damaged` if the engine leads, and its restart could let a damaged manager take over.
  */
 export async function keepBefore(
-  { journal, sessions }: Pick<LiveCluster, "journal" | "sessions">,
+  context: LiveCluster,
   { machine, node }: PresentView,
   signal: AbortSignal,
 ): Promise<void> {
+  const { journal, sessions } = context;
+  await guardElection(context, [{ node }], async () => (await observe(context, true, signal)).machines, signal);
   const rollout = findUndoable(journal.records)?.startedAt;
   if (rollout === undefined) return;
   const connection = await sessions.connect(machine, answerDeadlineMs, signal);

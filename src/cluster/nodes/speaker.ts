@@ -3,8 +3,10 @@ import type { Engine, SwarmNode } from "../../swarm/engine.ts";
 import { mayPass } from "../../swarm/managers.ts";
 import { askSwarm, readingDeadlineMs } from "../world/ask-swarm.ts";
 import { type LiveCluster, machinesByName, type SwarmChanger } from "../world/context.ts";
+import { nodesByMachine } from "../world/identity.ts";
 import { rememberNode } from "./former-node.ts";
 import { noManager } from "./leader.ts";
+import { guardElection } from "./manager-state.ts";
 
 /** The managers of a swarm: one of them is asked, and another one once that does not answer. */
 export type Speaker = Pick<Engine, "name" | "nodes" | "services" | "tasks">;
@@ -12,7 +14,7 @@ export type Speaker = Pick<Engine, "name" | "nodes" | "services" | "tasks">;
 /**
  * The managers among these machines, but not `except` (a name, or nothing): a manager cannot act on the swarm it is leaving. A call
  * that fails is not repeated, but the next one goes to a manager that answers then. A node that is removed is remembered for the
- * next node of that machine.
+ * next node of that machine. The leader is demoted only if every follower is fit to lead.
  *
  * @throws BeltError `swarm.no-leader` if none answers, now or at a later call.
  */
@@ -45,6 +47,10 @@ export async function speakerAmong(
       throw error;
     }
   };
+  const managers = async (inner: AbortSignal) => {
+    const own = nodesByMachine([...among.values()], await ask(inner, ({ nodes }) => nodes.list(inner)), new Map());
+    return [...among.values()].map((machine) => ({ machine, node: own.get(machine.id) }));
+  };
   return {
     get name() {
       return last.name;
@@ -52,7 +58,10 @@ export async function speakerAmong(
     nodes: {
       list: (inner) => ask(inner, ({ nodes }) => nodes.list(inner)),
       get: (id, inner) => ask(inner, ({ nodes }) => nodes.get(id, inner)),
-      update: (node, change, inner) => ask(inner, ({ nodes }) => nodes.update(node, change, inner)),
+      update: async (node, change, inner) => {
+        if (change.role === "worker") await guardElection(context, [{ node }], () => managers(inner), inner);
+        await ask(inner, ({ nodes }) => nodes.update(node, change, inner));
+      },
       remove: async (id, force, inner) => {
         const node = firstSeen?.find((one) => one.id === id);
         if (node) await rememberNode(context, except || node.hostname, node);
@@ -68,6 +77,7 @@ export async function speakerAmong(
       list: (nodeId, inner) => ask(inner, ({ tasks }) => tasks.list(nodeId, inner)),
       countByNode: (inner) => ask(inner, ({ tasks }) => tasks.countByNode(inner)),
       countPending: (inner) => ask(inner, ({ tasks }) => tasks.countPending(inner)),
+      failed: (inner) => ask(inner, ({ tasks }) => tasks.failed(inner)),
       lastError: (id, inner) => ask(inner, ({ tasks }) => tasks.lastError(id, inner)),
     },
   };

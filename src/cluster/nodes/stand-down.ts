@@ -3,8 +3,8 @@ import { movedManagers } from "../decide/moved-managers.ts";
 import type { LiveCluster } from "../world/context.ts";
 import { machinesIn, type Observed } from "../world/observed.ts";
 import type { Tally } from "../world/tally.ts";
-import { leaderAmong } from "./leader.ts";
 import { makeWorker } from "./leave.ts";
+import { speakerAmong } from "./speaker.ts";
 
 /**
  * Demotes managers whose hosts moved: Raft keeps the address that a manager joined with. Once their engines know the present one, they
@@ -20,7 +20,7 @@ export async function standDown(
 ): Promise<void> {
   const moved = movedManagers(observed);
   if (moved.length === 0) return;
-  const { engine: manager } = await leaderAmong(context, machinesIn(observed), signal);
+  const manager = await speakerAmong(context, machinesIn(observed), "", signal);
   for (const { name, node } of moved)
     if (isMember(node))
       await tally.phase(name, "node", async () => {

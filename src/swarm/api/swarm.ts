@@ -50,6 +50,18 @@ export function swarmOf(calls: EngineCalls): EngineSwarm {
     },
     configure: (change, signal) => update("", (spec) => withLive(spec, change), signal),
     rotateTokens: (signal) => update("&rotateWorkerToken=true&rotateManagerToken=true", (spec) => spec, signal),
+    ...listsOf(calls),
+    unlockKey: async (signal) => {
+      const { UnlockKey } = await calls.get("/swarm/unlockkey", unlockKeySchema, signal);
+      return UnlockKey ? new Secret(UnlockKey) : undefined;
+    },
+    rotateUnlockKey: (signal) => update("&rotateManagerUnlockKey=true", (spec) => spec, signal),
+    unlock: async (key, signal) => await calls.post("/swarm/unlock", { UnlockKey: key.reveal() }, signal),
+  };
+}
+
+function listsOf(calls: EngineCalls): Pick<EngineSwarm, "stored" | "encryptedNetworks" | "networks"> {
+  return {
     stored: async (signal) => {
       const [secrets, configs] = await Promise.all([
         calls.list("/secrets", storedSchema, signal),
@@ -66,12 +78,10 @@ export function swarmOf(calls: EngineCalls): EngineSwarm {
         /^(|1|t|true)$/i.test(Options?.["encrypted"] ?? "no") ? [Name] : [],
       );
     },
-    unlockKey: async (signal) => {
-      const { UnlockKey } = await calls.get("/swarm/unlockkey", unlockKeySchema, signal);
-      return UnlockKey ? new Secret(UnlockKey) : undefined;
-    },
-    rotateUnlockKey: (signal) => update("&rotateManagerUnlockKey=true", (spec) => spec, signal),
-    unlock: async (key, signal) => await calls.post("/swarm/unlock", { UnlockKey: key.reveal() }, signal),
+    networks: async (signal) =>
+      (
+        await calls.list(`/networks?filters=${encodeURIComponent('{"scope":["swarm"]}')}`, ownNetworkSchema, signal)
+      ).flat(),
   };
 }
 
@@ -81,6 +91,11 @@ const networkSchema = z.object({ Name: z.string(), Options: z.record(z.string(),
 const storedSchema = z
   .object({ ID: z.string(), Spec: z.object({ Name: z.string() }) })
   .transform(({ ID, Spec }) => ({ id: ID, name: Spec.Name }));
+
+/** An item of `GET /networks`. One with `Containers` is only what this engine has kept of a network that the swarm has removed. */
+const ownNetworkSchema = z
+  .object({ Id: z.string(), Name: z.string(), Containers: z.object({}).nullish() })
+  .transform(({ Id, Name, Containers }) => (Containers ? [] : [{ id: Id, name: Name }]));
 
 const nanosecondsPerHour = 3_600_000_000_000;
 

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import type { EngineTasks, SwarmTask } from "../engine.ts";
+import type { EngineTasks, FailedTask, SwarmTask } from "../engine.ts";
 import type { EngineCalls } from "./calls.ts";
 import { labels, nanosecondsPerMillisecond, text } from "./values.ts";
 
@@ -18,6 +18,7 @@ export function tasksOf(calls: EngineCalls): EngineTasks {
       return new Map([...nodes].map(([nodeId, some]) => [nodeId, some.length]));
     },
     countPending: async (signal) => (await list(wanted, signal)).filter(isPending).length,
+    failed: async (signal) => (await calls.list("/tasks", failedSchema, signal)).flat(),
     lastError: async (serviceId, signal) => {
       const query = encodeURIComponent(JSON.stringify({ service: [serviceId] }));
       const statuses = await calls.list(`/tasks?filters=${query}`, statusSchema, signal);
@@ -43,6 +44,22 @@ const mountSchema = z.object({
 });
 
 const containerSchema = z.object({ Mounts: z.array(mountSchema).nullish(), StopGracePeriod: z.number().nullish() });
+
+/** An item of `GET /tasks` if it failed, else nothing. */
+const failedSchema = z
+  .object({
+    ID: text,
+    ServiceID: text,
+    NodeID: text,
+    Slot: z.number().nullish(),
+    Status: z.object({ State: text, Err: text }),
+  })
+  .transform(({ ID, ServiceID, NodeID, Slot, Status: { State, Err } }): readonly FailedTask[] => {
+    if (State !== "failed" && State !== "rejected") return [];
+    return [
+      { id: ID, serviceId: ServiceID, nodeId: NodeID, slot: Slot ?? 0, error: Err, isRejected: State === "rejected" },
+    ];
+  });
 
 /** The status in an item of `GET /tasks`. */
 const statusSchema = z

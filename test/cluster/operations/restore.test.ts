@@ -1,12 +1,18 @@
 import path from "node:path";
 import { expect, it } from "vitest";
+import { openBackup } from "../../../src/cluster/operations/backup/open-backup.ts";
 import { clusterFolder } from "../../../src/cluster/record/home.ts";
 import { openJournal } from "../../../src/cluster/record/journal.ts";
 import { systemClock } from "../../../src/util/clock.ts";
+import { Secret } from "../../../src/util/secret.ts";
+import { cheapPassphrases } from "../../support/cheap-passphrases.ts";
 import { accepting, groupsOf, openInWorld } from "../../support/in-world.ts";
 import { memoryStore } from "../../support/memory-store.ts";
-import { aBackup } from "../../support/sealed-backup.ts";
+import { aBackup, memoryPlace } from "../../support/sealed-backup.ts";
 import { mustHave } from "../../support/world/host.ts";
+import { changeMachine } from "../../support/world/swarm-copies.ts";
+
+cheapPassphrases();
 
 const signal = new AbortController().signal;
 const again = "belt restore /srv/backups/sweep-20260101T000000Z.age";
@@ -63,7 +69,7 @@ it("refuses to start a second swarm while a manager may have the first, and touc
   });
   await expect(restore()).rejects.toMatchObject({
     code: "guard.quorum",
-    hint: expect.stringMatching(/^Switch it on\. If it is lost, replace it in the cluster file/),
+    hint: expect.stringMatching(/^Switch it on\. If it is lost, .* --lost mg3$/),
   });
   expect(all.news()).toEqual([]);
 });
@@ -95,4 +101,24 @@ it("refuses a cluster whose file has its managers elsewhere now: the former ones
     message: "the managers in the backup are at elsewhere, where the cluster file has none now",
   });
   expect(all.news()).toEqual([]);
+});
+
+it("gives up only managers that do not answer, also those that the file no longer names", async () => {
+  await using all = await openInWorld(groupsOf("mg1", "node1"), { hasPower: true });
+  await all.up();
+  const [place, passphrase] = [memoryPlace(), new Secret("hunter2 hunter2")];
+  await all.with((cluster) => cluster.backups.take({ place, readers: { passphrase }, acceptPause: true }, signal));
+  const backup = await openBackup([...place.files.values()].join(""), { passphrase });
+  const restore = (...lost: string[]) =>
+    all.with((cluster) => cluster.backups.restore(backup, { ...watching, lost }, signal));
+  await expect(restore("node1")).rejects.toMatchObject({ code: "usage.invalid" });
+  await expect(restore("mg1")).rejects.toMatchObject({ message: expect.stringContaining("no manager to restore") });
+  // Neither another name in the file nor the option hides a manager that lives.
+  await all.describe(groupsOf("mg2", "node1"));
+  for (const lost of [[], ["mg1"]])
+    await expect(restore(...lost)).rejects.toMatchObject({
+      message: expect.stringContaining("mg1 still has the swarm"),
+    });
+  changeMachine(all.folder, "mg1", () => ({ isSilent: true }));
+  await expect(restore()).rejects.toMatchObject({ hint: expect.stringMatching(/--lost mg1$/) });
 });

@@ -8,6 +8,7 @@ import { Secret } from "../../../src/util/secret.ts";
 import { cheapPassphrases } from "../../support/cheap-passphrases.ts";
 import { groupsOf, openInWorld } from "../../support/in-world.ts";
 import { memoryStore } from "../../support/memory-store.ts";
+import { memoryPlace } from "../../support/sealed-backup.ts";
 
 cheapPassphrases();
 
@@ -19,17 +20,10 @@ it("has the machines that exist, also one that the journal does not know", async
   await world.up();
   const { journal } = clusterFolder({ path: path.join(world.folder, ".belt") }, "sweep");
   await (await openJournal(store.journal(journal), systemClock)).around("remove", "node2", async () => {});
-  const files = new Map<string, string>();
-  const place = {
-    name: "memory",
-    list: async () => [],
-    read: async (name: string) => files.get(name) ?? "",
-    write: async (name: string, text: string) => void files.set(name, text),
-    remove: async (name: string) => void files.delete(name),
-  };
+  const place = memoryPlace();
   const passphrase = new Secret("hunter2 hunter2");
   const options = { place, readers: { passphrase }, acceptPause: true };
   await world.with((cluster) => cluster.backups.take(options, signal));
-  const [sealed = ""] = files.values();
+  const [sealed = ""] = place.files.values();
   expect((await openBackup(sealed, { passphrase })).made).toEqual(["mg1", "node1", "node2"]);
 });

@@ -31,6 +31,20 @@ export function worldEngine(folder: string, name: string, around: Around): FakeD
   return daemon;
 }
 
+/** An engine that was given the swarm state of this machine. */
+export function throwawayEngine(folder: string, name: string): FakeDaemon {
+  const daemon = new FakeDaemon();
+  daemon.handler = async (request) => {
+    const world = readWorld(folder);
+    const own = world.machines[name]?.ownState ?? {};
+    if (request.method === "POST")
+      return "fault" in own ? { status: 500, body: { message: own.fault } } : { body: '"id"' };
+    const call = { ...request, path: request.path.replace(/^\/v[\d.]+/, "") };
+    return { body: await look(restore(world, name).engine, call, { ...world, ...own }) };
+  };
+  return daemon;
+}
+
 /** What an engine refuses with a status of its own. */
 class Refused extends Error {
   readonly status: number;
@@ -112,8 +126,8 @@ async function look(engine: FakeEngine, { path, query }: DaemonRequest, world: W
       return (world.secrets ?? []).map((Name) => ({ ID: `id-of-${Name}`, Spec: { Name } }));
     case "/networks":
       return [
-        { Name: "ingress", Options: { "com.docker.network.driver.overlay.vxlanid_list": "4096" } },
-        ...(world.encryptedNetworks ?? []).map((Name) => ({ Name, Options: { encrypted: "" } })),
+        { Id: "id-ingress", Name: "ingress", Options: { "com.docker.network.driver.overlay.vxlanid_list": "4096" } },
+        ...(world.encryptedNetworks ?? []).map((Name) => ({ Id: `id-${Name}`, Name, Options: { encrypted: "" } })),
       ];
     case "/containers/json":
       return containersOn(world, engine.name);

@@ -12,7 +12,7 @@ import {
 import type { Connect, Connection, ExecOptions, ExecResult } from "../../../src/ssh/connection.ts";
 import { BeltError } from "../../../src/util/errors.ts";
 import { archiveScript, engineOn } from "./archives.ts";
-import { worldEngine } from "./engine.ts";
+import { throwawayEngine, worldEngine } from "./engine.ts";
 import { type Around, changeWorld, countLook, engines, handled, readWorld, type WorldMachine } from "./state.ts";
 import { filesOn } from "./storage.ts";
 import { changeMachine, makeCopy, placeCopy, sendCopy } from "./swarm-copies.ts";
@@ -40,7 +40,8 @@ export function worldConnect(folder: string, around: Around = { now: Date.now })
         },
         writeFile: (_, content) =>
           handled(folder, around, `write on ${name}`, () => void receive(folder, name, content)),
-        openSocket: () => {
+        openSocket: (socket) => {
+          if (socket.includes("beltkit-proof")) return throwawayEngine(folder, name).dial();
           if (hostAt(folder, target.address)?.isEngineOff)
             throw new BeltError("ssh.unreachable", `cannot open /var/run/docker.sock on ${name}`, { retryable: true });
           return daemon.dial();
@@ -72,6 +73,7 @@ function run(folder: string, name: string, argv: readonly string[], options: Exe
 function runOne(folder: string, name: string, argv: readonly string[], options: ExecOptions): ExecResult {
   const { stdin } = options;
   if (argv.includes("belt-backup")) return sendCopy(folder, name, options);
+  if (argv.includes("belt-load") || argv.includes("belt-throwaway")) return { code: 0, stdout: "", stderr: "" };
   if (argv.includes("belt-write")) return receive(folder, name, stdin);
   const title = /^# beltkit: (.*)$/m.exec(typeof stdin === "string" ? stdin : "")?.[1] ?? "";
   const { machines, nowMs } = readWorld(folder);
@@ -124,6 +126,14 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
       });
     case "copy the state of the swarm":
       return makeCopy(folder, name);
+    case "start a throwaway engine":
+      if (host.isDiskFull) return { code: 1, stdout: "it needs 300 MiB of its disk, and 12 are free", stderr: "" };
+      return said(folder, title, {});
+    case "wait for a second engine":
+    case "ask for a snapshot":
+      return said(folder, title, {});
+    case "look at the swarm's snapshot":
+      return said(folder, title, host.ownState ? { snapshot: "2-64.snap 1000" } : {});
     case "look for a second engine": // here, machines get the addresses that the lost ones had: nothing needs one
       return said(folder, title, {});
     case "put the state of the swarm in its place":

@@ -42,6 +42,10 @@ export interface WorldMachine {
   };
   /** The last file that was sent to it, in base64. */
   readonly upload?: string;
+  /** What an engine makes of its own swarm state, unless that is the leader's: why it does not load, or the secrets that it finds. */
+  readonly ownState?: { readonly fault: string } | { readonly secrets: readonly string[] } | undefined;
+  /** Whether its disk has no room for a throwaway engine. */
+  readonly isDiskFull?: boolean;
   /** Whether a copy of its swarm's state lies beside that. */
   readonly hasCopy?: boolean;
   /** The state of a swarm that was put on it, and when that was copied. */

@@ -1,13 +1,14 @@
 import type { Machine } from "../../../providers/provider.ts";
 import { despiteConflicts } from "../../../swarm/conflict.ts";
 import { clusterLabel } from "../../../swarm/identity.ts";
-import { BeltError } from "../../../util/errors.ts";
+import { BeltError, isBeltError } from "../../../util/errors.ts";
 import { compressNames } from "../../../util/ranges.ts";
 import { Secret } from "../../../util/secret.ts";
 import { quoteCommand } from "../../../util/shell.ts";
 import { isRestore } from "../../decide/interrupted.ts";
 import type { Allowing } from "../../decide/known-bad.ts";
 import { cautious } from "../../decide/leniency.ts";
+import { requireManagers } from "../../decide/recovery.ts";
 import { swarmAddresses } from "../../hosts/advertise.ts";
 import { recordRunning } from "../../hosts/cluster-engine.ts";
 import { hasSecondEngine } from "../../hosts/second-engine.ts";
@@ -19,7 +20,7 @@ import { renewAddress } from "../../nodes/renew-address.ts";
 import type { Backup } from "../../record/bundle.ts";
 import type { Outcome } from "../../record/result.ts";
 import { type ClusterSpec, isNodeSpec } from "../../spec/types.ts";
-import { bootDeadlineMs, type ClusterContext, machinesByName, reach } from "../../world/context.ts";
+import { answerDeadlineMs, bootDeadlineMs, type ClusterContext, machinesByName, reach } from "../../world/context.ts";
 import { parseText } from "../../world/load-spec.ts";
 import { conclude } from "../../world/outcome.ts";
 import type { Session } from "../../world/sessions.ts";
@@ -27,17 +28,30 @@ import { stoppedInstead } from "../../world/stopped-instead.ts";
 import { type PhaseResult, Tally } from "../../world/tally.ts";
 import { makeNamed } from "../ad-hoc.ts";
 import { claimMachines } from "../recovery/claim.ts";
+import { markRebuilt } from "../recovery/mark-rebuilt.ts";
 import { type Watching, watchSwarm } from "../recovery/watch-swarm.ts";
 import { applyFile } from "../up.ts";
 import { upgradeSender } from "../upgrade-engine.ts";
+import { tellFailing } from "./after-restore.ts";
 
 type SwarmBackup = Backup["swarm"];
+
+/** A restore does not edit the cluster file. */
+const save = async (): Promise<void> => {};
 
 /** The backup, how the end is watched, and the command that goes on after an interruption. */
 interface Restoring extends Allowing {
   readonly backup: Backup;
   readonly watching: Watching;
   readonly again: string;
+  /** Managers that are off for good, as the user says: they are neither waited for nor brought up. */
+  readonly lost: readonly string[];
+}
+
+/** How a restore ended. */
+export interface RestoreOutcome extends Outcome {
+  /** The services whose tasks keep failing since. */
+  readonly failing?: readonly string[];
 }
 
 /**
@@ -49,17 +63,26 @@ interface Restoring extends Allowing {
  *   restores it.
  */
 export async function restoreSwarm(
-  context: ClusterContext,
-  { backup: whole, watching, again, allowBadEngine = false }: Restoring,
+  cluster: ClusterContext,
+  restoring: Restoring,
   signal: AbortSignal,
-): Promise<Outcome> {
-  await refuseElsewhere(context, whole);
+): Promise<RestoreOutcome> {
+  const { backup: whole, again, lost, allowBadEngine = false } = restoring;
+  const holders = [...managersOf(cluster.spec), ...(await formerManagers(cluster, whole))];
+  const givenUp = new Set(lost);
+  requireManagers(givenUp, holders);
+  const context = {
+    ...cluster,
+    spec: { ...cluster.spec, machines: cluster.spec.machines.filter(({ name }) => !givenUp.has(name)) },
+  };
   const { swarm: backup } = whole;
-  const managers = context.spec.machines.filter(({ role }) => role === "manager").map(({ name }) => name);
+  const managers = managersOf(context.spec);
+  if (managers.length === 0) throw noManagerLeft();
+  const running = (all: ReadonlyMap<string, Machine>) =>
+    [...all.values()].filter(({ name, state }) => state.kind === "running" && !givenUp.has(name));
   const there = await machinesByName(context, signal);
   await using _ = await claimMachines(context, running(there), signal);
-  const begun = await findBegun(context, present(managers, there), backup, signal);
-  const save = async (): Promise<void> => {};
+  const begun = await findBegun(context, { managers: present(holders, there), givenUp, again }, backup, signal);
   const tally = new Tally(context);
   if (!begun?.hasOthers) await context.journal.intend("init", again); // stays open if the restore fails or is killed
   if (!begun) {
@@ -74,7 +97,7 @@ export async function restoreSwarm(
     signal,
   );
   const outside = context.spec.machines.filter((one) => !isNodeSpec(one)).map(({ name }) => name);
-  const notWorkers = new Set([...managers, ...outside]);
+  const notWorkers = new Set([...holders, ...outside]);
   const workers = running(machines).filter(({ name }) => !notWorkers.has(name));
   if (!begun?.hasOthers) {
     const machine = begun?.machine ?? choose(present(managers, machines), backup);
@@ -83,7 +106,22 @@ export async function restoreSwarm(
     );
   }
   await context.journal.closeOpen(isRestore);
-  const { engine, address: manager } = await leaderAmong(context, machines, signal);
+  return await bringUpRest(context, { machines, workers, tally }, restoring, signal);
+}
+
+/** Leads the workers to the restored swarm, brings up the rest of the cluster, and watches it. */
+async function bringUpRest(
+  context: ClusterContext,
+  {
+    machines,
+    workers,
+    tally,
+  }: { readonly machines: ReadonlyMap<string, Machine>; readonly workers: readonly Machine[]; readonly tally: Tally },
+  { backup, watching, again, lost, allowBadEngine = false }: Restoring,
+  signal: AbortSignal,
+): Promise<RestoreOutcome> {
+  const { engine, address: manager, name: first } = await leaderAmong(context, machines, signal);
+  const earlier = await engine.tasks.failed(signal);
   const { id: swarmId } = await engine.swarm.inspect(signal);
   const swarm = { manager, swarmId, nodes: await engine.nodes.list(signal) };
   await leadWorkers(context, { machines: workers, tally, swarm }, signal);
@@ -96,23 +134,27 @@ export async function restoreSwarm(
     signal,
   );
   if (tally.changed) end.changed = true;
-  const watch = { ...watching, tally: end, givenUp: new Set<string>(), kept: backup.stored };
+  const [machine] = present([first], machines);
+  const mayReturn = lost.filter((name) => machines.has(name));
+  if (machine && mayReturn.length > 0) await markRebuilt(context, { machine, lost: mayReturn }, signal);
+  const watch = { ...watching, tally: end, givenUp: new Set(lost), kept: backup.swarm.stored };
   if (end.failures.length === 0) await watchSwarm(context, watch, signal);
-  return conclude(context, end, members, again);
+  const failing = end.failures.length === 0 ? await tellFailing(context, { earlier, tally: end }, signal) : [];
+  return { ...conclude(context, end, members, again), failing };
 }
 
 /**
- * Refuses a cluster whose file has other providers for its managers than the backup: nobody would look whether the former ones live.
+ * The managers of the backup's cluster file that the present one does not name: they may still have the swarm.
  *
- * @throws BeltError `guard.quorum`
+ * @throws BeltError `guard.quorum` if the file has other providers for its managers: nobody would look whether the former ones live.
  */
-async function refuseElsewhere({ id, spec, folder, deps }: ClusterContext, backup: Backup): Promise<void> {
-  if (id !== backup.id) return; // a copy is beside whatever lives
+async function formerManagers({ id, spec, folder, deps }: ClusterContext, backup: Backup): Promise<readonly string[]> {
+  if (id !== backup.id) return []; // a copy is beside whatever lives
   const text = { file: "the backup", text: backup.clusterFile, folder: folder.path, onlyChecked: true };
-  const former = managersAt(await parseText(text, [], { ...deps, emit: () => {} }));
+  const former = await parseText(text, [], { ...deps, emit: () => {} });
   const now = managersAt(spec);
-  const left = [...former].filter((provider) => !now.has(provider));
-  if (left.length === 0) return;
+  const left = [...managersAt(former)].filter((provider) => !now.has(provider));
+  if (left.length === 0) return managersOf(former).filter((name) => spec.machines.every((one) => one.name !== name));
   const message = `the managers in the backup are at ${left.join(", ")}, where the cluster file has none now`;
   throw new BeltError("guard.quorum", message, {
     hint: "To restore a copy onto other machines, give the file another name: and run belt restore BACKUP --onto FILE",
@@ -123,8 +165,8 @@ function managersAt({ machines }: ClusterSpec): ReadonlySet<string> {
   return new Set(machines.filter(({ role }) => role === "manager").map(({ provider }) => provider));
 }
 
-function running(machines: ReadonlyMap<string, Machine>): readonly Machine[] {
-  return [...machines.values()].filter(({ state }) => state.kind === "running");
+function managersOf({ machines }: ClusterSpec): readonly string[] {
+  return machines.filter(({ role }) => role === "manager").map(({ name }) => name);
 }
 
 function present(names: readonly string[], machines: ReadonlyMap<string, Machine>): readonly Machine[] {
@@ -137,26 +179,41 @@ interface Begun {
   readonly hasOthers: boolean;
 }
 
+/** The machines that may have the swarm. */
+interface Holders {
+  readonly managers: readonly Machine[];
+  readonly givenUp: ReadonlySet<string>;
+  readonly again: string;
+}
+
 /**
- * Looks for what an interrupted restore of this backup has done.
+ * Looks for what an interrupted restore of this backup has done. A manager that was given up is asked, too, if it answers.
  *
  * @throws BeltError `guard.quorum` if a manager may have the swarm that was not restored: there would be two.
  */
 async function findBegun(
   context: ClusterContext,
-  managers: readonly Machine[],
+  { managers, givenUp, again }: Holders,
   { at }: SwarmBackup,
   signal: AbortSignal,
 ): Promise<Begun | undefined> {
-  const off = managers.filter(({ state }) => state.kind !== "running");
-  if (off.length > 0) throw mayHaveSwarm(off);
-  const looked = await Promise.all(
-    managers.map(async (machine) => {
-      const connection = await context.sessions.connect(machine, bootDeadlineMs, signal);
-      return { machine, ...(await swarmTraces(connection, signal)) };
-    }),
-  );
-  const ours = looked.find(({ restoredFrom }) => restoredFrom === at);
+  const off = managers.filter(({ name, state }) => state.kind !== "running" && !givenUp.has(name));
+  if (off.length > 0) throw mayHaveSwarm(off, again);
+  const look = async (machine: Machine) => {
+    const isLost = givenUp.has(machine.name);
+    try {
+      const connection = await context.sessions.connect(machine, isLost ? answerDeadlineMs : bootDeadlineMs, signal);
+      return [{ machine, ...(await swarmTraces(connection, signal)) }];
+    } catch (error) {
+      if (!isBeltError(error, "timeout", "ssh.unreachable", "ssh.closed", "ssh.deadline")) throw error;
+      if (isLost) return [];
+      throw mayHaveSwarm([machine], again);
+    }
+  };
+  const looked = (await Promise.all(managers.filter(({ state }) => state.kind === "running").map(look))).flat();
+  const back = looked.filter(({ machine, isIn }) => isIn && givenUp.has(machine.name));
+  // Such a one is not among those that joined the restored swarm.
+  const ours = back.length > 0 ? undefined : looked.find(({ restoredFrom }) => restoredFrom === at);
   const others = looked.filter((one) => one !== ours && one.isIn).map(({ machine }) => machine.name);
   if (ours) return { machine: ours.machine, hasOthers: others.length > 0 };
   if (others.length === 0) return undefined;
@@ -166,13 +223,20 @@ async function findBegun(
   });
 }
 
-function mayHaveSwarm(off: readonly Machine[]): BeltError {
+function mayHaveSwarm(off: readonly Machine[], again: string): BeltError {
   const names = compressNames(off.map(({ name }) => name));
-  // An adopted host has no provider that could start or remove it.
-  const hint = off.some(({ given }) => given)
-    ? "Switch it on. If it is lost, replace it in the cluster file by a host with another name, and keep it off until its disk is wiped."
-    : `Start it: ${quoteCommand(["belt", "start", names])}. If it is lost, remove it at its provider first.`;
-  return new BeltError("guard.quorum", `${names} is off and may still have the swarm`, { hint });
+  // An adopted host has no provider that could start it.
+  const canStart = off.every(({ given, state }) => !given && state.kind !== "running");
+  const start = canStart ? `Start it: ${quoteCommand(["belt", "start", names])}.` : "Switch it on.";
+  return new BeltError("guard.quorum", `${names} is off and may still have the swarm`, {
+    hint: `${start} If it is lost, make sure that it stays off, and then: ${again} ${quoteCommand(["--lost", names])}`,
+  });
+}
+
+function noManagerLeft(): BeltError {
+  return new BeltError("usage.invalid", "the cluster file has no manager to restore the swarm on", {
+    hint: "Add one that is not lost to the file, under a new name.",
+  });
 }
 
 /** The machine with the address of the backup's manager, else the one with its name, else the first. */
@@ -180,7 +244,7 @@ function choose(managers: readonly Machine[], { address, machine: name }: SwarmB
   const at = managers.find((one) => one.privateAddress === address || one.publicAddress === address);
   const chosen = at ?? managers.find((one) => one.name === name) ?? managers[0];
   if (chosen) return chosen;
-  throw new BeltError("usage.invalid", "the cluster file has no manager to restore the swarm on");
+  throw noManagerLeft();
 }
 
 /** What to start a swarm from, and the workers that will look for it. */

@@ -1,10 +1,13 @@
+import { countsOf } from "../../../swarm/inventory.ts";
 import { isAlive, isMember } from "../../../swarm/members.ts";
-import { BeltError } from "../../../util/errors.ts";
+import { BeltError, isBeltError } from "../../../util/errors.ts";
 import type { Secret } from "../../../util/secret.ts";
 import { enforce, judgeNode } from "../../decide/guards.ts";
 import { isPresent, managersInOrder, type PresentView } from "../../decide/pick.ts";
 import type { GuardReport } from "../../decide/planned.ts";
+import { loadState } from "../../hosts/load-state.ts";
 import { readSwarmState, usualRoot } from "../../hosts/swarm-state.ts";
+import { compareState, type Damage, damageError, flushLogs } from "../../nodes/manager-state.ts";
 import { type BackupPlace, backupName } from "../../record/backup-place.ts";
 import type { Backup } from "../../record/bundle.ts";
 import { newIdentity, seal, sealFor } from "../../record/seal.ts";
@@ -13,6 +16,7 @@ import { observe } from "../../world/observe.ts";
 import { machinesIn, type Observed } from "../../world/observed.ts";
 import { bundleOf } from "../export-cluster.ts";
 import { type BackupKey, openBackup } from "./open-backup.ts";
+import type { BackupProof } from "./prove-backup.ts";
 
 /** Who can open a backup: whoever knows the passphrase, or the owners of these age recipients (`age1…`). */
 export type BackupReaders = { readonly passphrase: Secret } | { readonly recipients: readonly string[] };
@@ -24,6 +28,8 @@ export interface BackupOptions {
   readonly readers: BackupReaders;
   /** Whether the swarm may be unable to make changes for a moment, because too few other managers answer. */
   readonly acceptPause: boolean;
+  /** Whether to store the state without loading it in an engine first. */
+  readonly skipProof?: boolean;
 }
 
 /** The manager that the next backup is copied from, and what the quorum guard says about pausing its engine. */
@@ -39,6 +45,10 @@ export interface TakenBackup {
   readonly machine: string;
   /** In bytes. */
   readonly size: number;
+  /** Absent with `skipProof`. */
+  readonly proof?: BackupProof;
+  /** The managers that were tried first, and why they were of no use. */
+  readonly skipped?: readonly Damage[];
 }
 
 /**
@@ -47,13 +57,17 @@ export interface TakenBackup {
  * @throws BeltError `swarm.no-leader` if no manager answers.
  */
 export async function backupSource(context: ClusterContext, signal: AbortSignal): Promise<BackupSource> {
-  return sourceIn(await observe(context, true, signal));
+  return sourcesIn(await observe(context, true, signal))[0];
 }
 
-function sourceIn(observed: Observed): BackupSource {
-  const managers = managersInOrder(observed.machines.filter(isPresent));
-  const view = managers.find(({ machine, node }) => machine.state.kind === "running" && node && isAlive(node));
-  if (view?.node) return { view, report: judgeNode("pause-engine", view.node, observed) };
+/** The managers that answer, the leader last. */
+function sourcesIn(observed: Observed): readonly [BackupSource, ...BackupSource[]] {
+  const [first, ...others] = managersInOrder(observed.machines.filter(isPresent)).flatMap((view) =>
+    view.machine.state.kind === "running" && view.node && isAlive(view.node)
+      ? [{ view, report: judgeNode("pause-engine", view.node, observed) }]
+      : [],
+  );
+  if (first) return [first, ...others];
   const why = observed.swarmError ?? "the swarm's managers are no machines of this cluster";
   throw new BeltError("swarm.no-leader", `there is no manager to back up: ${why}`, {
     hint: "See what is wrong: belt status",
@@ -61,27 +75,25 @@ function sourceIn(observed: Observed): BackupSource {
 }
 
 /**
- * Makes a backup of the cluster: its file, its keys, and the state of its swarm, encrypted. It counts only after it was read back
- * and opened.
+ * Makes a backup of the cluster: its file, its keys, and the state of its swarm, encrypted. It is stored only after an engine has
+ * found in it what the leader holds, and counts only after it was read back.
  *
- * @throws BeltError `guard.quorum`, `guard.no-spare`, `state.no-authority`, `disk.*`
+ * @throws BeltError `swarm.damaged`, `guard.quorum`, `guard.no-spare`, `state.no-authority`, `disk.*`
  */
 export async function takeBackup(
   context: ClusterContext,
-  { place, name: given, readers, acceptPause }: BackupOptions,
+  options: BackupOptions,
   signal: AbortSignal,
 ): Promise<TakenBackup> {
+  const { place, name: given, readers } = options;
   const bundle = await bundleOf(context, true);
   const observed = await observe(context, true, signal);
-  const { view, report } = sourceIn(observed);
-  enforce(report, acceptPause);
-  const at = context.deps.clock.now();
-  const swarm = await copySwarm(context, view, at, signal);
+  const { swarm, ...found } = await soundCopy(context, sourcesIn(observed), options, signal);
   // The journal may lack a machine whose creation was interrupted.
   const made = [...machinesIn(observed).keys()];
   const text = JSON.stringify({ ...bundle, made, version: 3, swarm } satisfies Backup);
   const { sealed, key } = await sealWith(readers, text);
-  const name = given ?? backupName(context.spec.name, at);
+  const name = given ?? backupName(context.spec.name, Date.parse(swarm.at));
   await place.write(name, sealed, signal);
   try {
     await openBackup(await place.read(name, signal), key);
@@ -89,32 +101,90 @@ export async function takeBackup(
     await place.remove(name, signal);
     throw error;
   }
-  return { path: `${place.name}/${name}`, machine: view.name, size: Buffer.byteLength(sealed) };
+  return { path: `${place.name}/${name}`, machine: swarm.machine, size: Buffer.byteLength(sealed), ...found };
+}
+
+type Copy = Pick<TakenBackup, "proof"> & { readonly swarm: Backup["swarm"] };
+
+/** Copies one manager after the other, until a copy is proven. */
+async function soundCopy(
+  context: ClusterContext,
+  sources: readonly BackupSource[],
+  { acceptPause, skipProof = false }: BackupOptions,
+  signal: AbortSignal,
+): Promise<Copy & Pick<TakenBackup, "skipped">> {
+  const skipped: Damage[] = [];
+  const errors: unknown[] = [];
+  for (const { view, report } of sources) {
+    enforce(report, acceptPause);
+    try {
+      const copy = await copySwarm(context, view, skipProof, signal);
+      if ("swarm" in copy) return { ...copy, skipped };
+      skipped.push(copy);
+    } catch (error) {
+      if (signal.aborted || !isBeltError(error)) throw error;
+      errors.push(error);
+      const what = `${view.name} could not be backed up (${error.message})`;
+      skipped.push({ name: view.name, what, fix: error.hint ?? "See what is wrong: belt status" });
+    }
+  }
+  throw errors.length === skipped.length ? errors[0] : damageError("no backup was made", skipped);
 }
 
 async function copySwarm(
   context: ClusterContext,
   { machine, node }: PresentView,
-  at: number,
+  skipProof: boolean,
   signal: AbortSignal,
-): Promise<Backup["swarm"]> {
+): Promise<Copy | Damage> {
+  const { clock } = context.deps;
   const { connection, engine } = await reach(context, machine, signal);
   const { rootFolder = usualRoot, version, swarm } = await engine.info(signal);
   if (!swarm.isManager || !node || !isMember(node))
     throw new BeltError("swarm.no-leader", `${machine.name} is no longer a manager`, { retryable: true });
   const unlockKey = await engine.swarm.unlockKey(signal);
-  const before = await engine.swarm.stored(signal);
-  const archive = await readSwarmState(connection, rootFolder, signal);
-  const after = new Set((await engine.swarm.stored(signal)).map(({ id }) => id));
-  return {
-    at: new Date(at).toISOString(),
+  const at = new Date(clock.now()).toISOString();
+  const read = async (): Promise<Uint8Array> => {
+    await flushLogs(engine, signal);
+    return await readSwarmState(connection, rootFolder, signal);
+  };
+  const described = (archive: Uint8Array): Backup["swarm"] => ({
+    at,
     machine: machine.name,
     nodeId: swarm.nodeId,
     address: node.manager.address.replace(/:\d+$/, ""),
     engineVersion: version,
     ...(unlockKey === undefined ? {} : { unlockKey: unlockKey.reveal() }),
-    stored: before.filter(({ id }) => after.has(id)), // nobody knows whether what came or went meanwhile is in it
     archive: Buffer.from(archive).toString("base64"),
+  });
+  if (skipProof) return { swarm: described(await read()) };
+  const from = clock.elapsed();
+  let readMs = 0;
+  const load = async () => {
+    const readFrom = clock.elapsed();
+    const archive = await read();
+    readMs = clock.elapsed() - readFrom;
+    const loading = { archive, unlockKeys: unlockKey ? [unlockKey] : [], clock };
+    const loaded = await loadState(connection, loading, signal).catch((error: unknown) => {
+      if (!isBeltError(error, "ssh.command-failed")) throw error;
+      const hint = "To store a backup that no engine has opened: belt backup --skip-proof";
+      throw new BeltError(error.code, error.message, { hint, cause: error });
+    });
+    return { ...loaded, archive };
+  };
+  const compared = await compareState(
+    { name: machine.name, isLeader: node.manager.leader, swarm: engine, load },
+    signal,
+  );
+  if ("damage" in compared) return compared.damage;
+  const { archive, items } = compared.sound;
+  const stored = items.flatMap(({ kind, id, name }) =>
+    kind === "secret" || kind === "config" ? [{ kind, id, name }] : [],
+  );
+  const durationMs = Math.round(clock.elapsed() - from - readMs);
+  return {
+    swarm: { ...described(archive), stored },
+    proof: { machine: machine.name, counts: countsOf(items), durationMs },
   };
 }
 
