@@ -43,7 +43,7 @@ beforeAll(async () => {
 afterAll(() => rig[Symbol.asyncDispose]());
 
 it("leaves no cluster behind if a copy is refused before it has a machine", async () => {
-  const file = `version: 1\nname: moved\nprovider: local\nlimits: { maxMachines: 2 }\n${groups.replace("machines: mg1", "machines: mg1, size: 9999gb")}`;
+  const file = `version: 1\nname: moved\nprovider: local\n${groups.replace("machines: mg1", "machines: mg1, image: no-such-image")}`;
   await writeFile(path.join(folder, "moved.yml"), file);
   const refused = await rig.belt("restore", backups, "--onto", "moved.yml", "--yes");
   expect([refused.code, refused.stderr]).toEqual([

@@ -65,7 +65,6 @@ it("has the very last change, as an engine finds that leaves nothing behind", as
   expect(await traces("node1")).toBe(before);
   const verified = await rig.belt("backup", "verify", backups, "--json");
   expect(JSON.parse(verified.stdout)).toMatchObject({ checked: "engine", proof: { machine: "mg1", counts } });
-  console.log(made.proof, verified.stdout);
   await mkdir(path.join(space.path, ".belt"));
   const elsewhere = await startBelt(space.path, ["backup", "verify", backups]).ended;
   expect([elsewhere.code, elsewhere.stdout]).toEqual([0, expect.stringContaining("Only the file was checked")]);
@@ -121,7 +120,6 @@ it("names a damaged manager, copies another, and never lets it lead until the fi
     expect.stringContaining("from mg1"),
     expect.stringContaining("state on node1 does not load"),
   ]);
-  console.log(made.stdout);
   const refused = await rig.belt("swarm", "demote", "mg1", "--yes");
   expect(refused.stdout + refused.stderr).toContain("not fit to lead: the swarm's state on node1");
   expect((await rig.belt("docker", "node", "ls")).stdout).toMatch(/mg1 .* Leader/);

@@ -107,7 +107,7 @@ export async function withDamage(
 ): Promise<readonly ManagerSight[]> {
   const there = managers
     .filter(isSurvivor)
-    .flatMap(({ machine, log }) => (machine && log ? [{ machine, index: log.index }] : []));
+    .flatMap(({ machine, log }) => (machine ? [{ machine, index: log?.index ?? Number.NaN }] : []));
   if (there.length < 2) return managers;
   const [first = none, ...others] = await Promise.all(there.map(({ machine }) => snapshotOn(context, machine, signal)));
   if (others.every((other) => isAlike(first, other))) return managers;

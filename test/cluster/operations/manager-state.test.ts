@@ -112,3 +112,14 @@ it("a damaged follower can be demoted", async () => {
   const change = { ...accepting, change: { kind: "demote" } } as const;
   expect((await world.with((cluster) => cluster.nodes.change(["mg3"], change, signal))).kind).toBe("done");
 });
+
+it("recover does not start from a survivor whose state does not load", async () => {
+  await using world = await openInWorld(groupsOf("mg[1:5]", "node1"), { hasPower: true });
+  await world.up();
+  changeMachine(world.folder, "mg4", () => fault);
+  world.change(({ machines: { mg4, mg5, node1 } }) => ({ machines: { mg4, mg5, node1 } }));
+  await world.wait(60_000);
+  const { steps, lost } = await world.with((cluster) => cluster.planRecovery([], signal));
+  expect(steps.find(({ action }) => action === "lead").name).toBe("mg5");
+  expect(lost).toContain("mg4 cannot use its swarm state: it does not load (irreparable WAL error)");
+});

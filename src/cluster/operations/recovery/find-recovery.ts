@@ -15,6 +15,7 @@ import {
 } from "../../decide/recovery.ts";
 import { repairSwarm, wantedManagers } from "../../decide/repair.ts";
 import { refuseUnseen } from "../../decide/unseen.ts";
+import { withDamage } from "../../nodes/manager-state.ts";
 import { readingDeadlineMs } from "../../world/ask-swarm.ts";
 import type { LiveCluster } from "../../world/context.ts";
 import { observe } from "../../world/observe.ts";
@@ -71,9 +72,13 @@ export async function findRecovery(
     // An engine that has just started does not know yet that it is a manager.
     const isStarting = managers.some(({ swarm }) => swarm?.state === "pending" && !swarm.isManager);
     if (alive.length * 2 <= votes.length && !(isStarting && clock.elapsed() < end))
-      return { managers, recovery: recoverQuorum({ managers, givenUp, wanted: ofFile }) };
+      return fromSound(await withDamage(context, managers, signal), givenUp, ofFile);
     if (clock.elapsed() >= end) throw cutOff(alive);
   }
+}
+
+function fromSound(managers: readonly ManagerSight[], givenUp: ReadonlySet<string>, wanted: readonly string[]): Found {
+  return { managers, recovery: recoverQuorum({ managers, givenUp, wanted }) };
 }
 
 /** What the managers that are wanted say of themselves. */
