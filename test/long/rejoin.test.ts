@@ -1,7 +1,10 @@
+import { writeFile } from "node:fs/promises";
+import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { endingOf, failuresOf, managersAndWorkers, openRig, type Rig, starts } from "../support/rig.ts";
 import { createIdle, docker, loadIdleImage, nodeOf, untilRunning } from "../support/swarm-content.ts";
-import { typed } from "../support/typed.ts";
+import { temporaryFolder } from "../support/temporary.ts";
+import { briefly, typed } from "../support/typed.ts";
 
 let rig: Rig;
 
@@ -56,6 +59,16 @@ it.each(["swarm leave node1", "rm node1 --no-file"])(
     expect(await settings()).toBe("ssd pause");
   },
 );
+
+it("gives them to a worker that a restore creates", async () => {
+  await using space = await temporaryFolder();
+  await writeFile(path.join(space.path, "passphrase"), "correct horse battery\n");
+  const passphrase = ["--passphrase-file", path.join(space.path, "passphrase"), "--yes"];
+  expect((await rig.belt("backup", "--to", space.path, ...passphrase)).code).toBe(0);
+  expect((await rig.belt("rm", "mg1", "node1", "--no-file", "--yes")).code).toBe(0);
+  expect((await rig.belt("restore", space.path, ...passphrase, ...briefly)).code).toBe(0);
+  expect(await settings()).toBe("ssd pause");
+});
 
 it("does not give them to a later machine of a name that had left the cluster file", async () => {
   expect((await rig.belt("rm", "node1", "--yes")).code).toBe(0);
