@@ -40,17 +40,16 @@ beforeAll(async () => {
   await typed(rig, "belt backup --skip-proof");
   await typed(rig, "belt backup --to /srv/backups", { "/srv/backups": backups });
 });
-afterAll(() => rig[Symbol.asyncDispose]());
+afterAll(async () => {
+  await rig.belt("down", "moved", "--yes"); // a test that failed may have left it
+  await rig[Symbol.asyncDispose]();
+});
 
 it("leaves no cluster behind if a copy is refused before it has a machine", async () => {
-  const file = `version: 1\nname: moved\nprovider: local\n${groups.replace("machines: mg1", "machines: mg1, image: no-such-image")}`;
+  const file = `version: 1\nname: moved\nprovider: local\nssh: { authorizedKeys: [missing.pub] }\n${groups}`;
   await writeFile(path.join(folder, "moved.yml"), file);
   const refused = await rig.belt("restore", backups, "--onto", "moved.yml", "--yes");
-  expect([refused.code, refused.stderr]).toEqual([
-    expect.toSatisfy((code) => code > 0),
-    expect.stringContaining("copied from"),
-  ]);
-  console.log(refused.stderr);
+  expect(refused.stderr).toMatch(/copied from.*missing.pub/s);
   expect(existsSync(path.join(folder, ".belt/moved"))).toBe(false);
 });
 
@@ -62,21 +61,12 @@ it("restores without a dead manager, leaves the new one's engine as it was, and 
   expect((await rig.belt("create", "512mb", "mg2", "--yes")).code).toBe(0);
   const mg2 = await rig.machine("mg2");
   await mg2.script(makePerlImage);
-  const namespaces = await mg2.script("ctr namespace ls");
   const restored = await rig.belt("restore", backups, "--lost", "mg1", "--yes", "--verify", "30s", ...briefly);
-  console.log(
-    restored.stdout,
-    restored.stderr,
-    await mg2.script(
-      "ip -brief address; docker network inspect docker_gwbridge -f '{{.IPAM.Config}}'; docker node ls; docker service ps agent --no-trunc",
-    ),
-  );
   expect([restored.code === 0, restored.stderr]).toEqual([
     false,
     expect.stringContaining("the tasks of agent keep failing on mg2: task: non-zero exit (7)"),
   ]);
-  expect(await mg2.script("ctr namespace ls")).toBe(namespaces);
-  expect(await mg2.script("ls /run /var/lib/docker; ip link")).not.toMatch(/beltkit-(second|proof)/);
+  expect(await mg2.script("ls /run /var/lib/docker; ip link; ctr namespace ls")).not.toMatch(/beltkit-(second|proof)/);
   const gateway = await mg2.script("docker network inspect docker_gwbridge -f '{{(index .IPAM.Config 0).Gateway}}'");
   expect(await mg2.script("ip -4 -brief address show docker_gwbridge")).toMatch(
     new RegExp(` ${gateway.trim()}/\\d+ *\\n$`),

@@ -40,7 +40,9 @@ async function checkCluster(context: CliContext): Promise<readonly Finding[]> {
     const name = `cluster ${cluster.name}`;
     return [
       ...warnings.map((what) => ({ kind: "warning", name, what }) as const),
-      ...damages.map(({ what, fix }) => ({ kind: "problem", name, what, fix }) as const),
+      ...damages.map(
+        ({ what, fix, isUnknown }) => ({ kind: isUnknown ? "unknown" : "problem", name, what, fix }) as const,
+      ),
     ];
   } catch (error) {
     context.signal.throwIfAborted();

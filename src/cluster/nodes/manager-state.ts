@@ -18,6 +18,8 @@ export interface Damage {
   /** A sentence without its full stop. */
   readonly what: string;
   readonly fix: string;
+  /** Whether it could not be checked at all. */
+  readonly isUnknown?: boolean;
 }
 
 /** One manager to compare with the leader. */
@@ -172,7 +174,7 @@ async function examine(context: EngineAsker, machine: Machine, signal: AbortSign
   } catch (error) {
     signal.throwIfAborted();
     const what = `the swarm's state on ${name} cannot be checked (${messageOf(error)})`;
-    return [{ name, what, fix: `Repair that, or make it a worker: belt swarm demote ${name}` }];
+    return [{ name, what, fix: `Repair that, or make it a worker: belt swarm demote ${name}`, isUnknown: true }];
   }
 }
 
