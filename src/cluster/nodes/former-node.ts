@@ -30,7 +30,8 @@ export async function rememberOrphan(context: Recording, node: SwarmNode, { mach
 
 /**
  * The node that a new one takes the place of: one of the same machine, or of a lost machine of its name, that is still listed; else
- * the one that was last removed. None once the new node has its labels, which it gets in one update.
+ * the one that was last removed. None once the new node is linked to its machine, which happens in the update that gives it the labels.
+ * A restored node may have been another machine's: it then has the labels of both.
  */
 export function predecessorOf(
   { journal }: Recording,
@@ -38,7 +39,7 @@ export function predecessorOf(
   nodes: readonly SwarmNode[],
 ): FormerNode | undefined {
   const { id, name, given, privateAddress, publicAddress } = machine;
-  if (machineOf(node) !== undefined || given?.node === node.id) return undefined;
+  if (machineOf(node) === id || given?.node === node.id) return undefined;
   const listed = nodes.filter((other) => {
     if (other.id === node.id) return false;
     const isDead = other.status !== "ready" || [privateAddress, publicAddress].includes(other.address);

@@ -11,6 +11,7 @@ import { rollOrder } from "../decide/roll-order.ts";
 import { checkSwarmLock, keepLockBeyond } from "../nodes/check-swarm-lock.ts";
 import { guardMove, guardVolumes } from "../nodes/data-guard.ts";
 import { endInterrupted, lookAtWork } from "../nodes/evacuate.ts";
+import { guardElection } from "../nodes/manager-state.ts";
 import { type Certified, noteCertificates } from "../nodes/reach-again.ts";
 import { untilWell } from "../nodes/served.ts";
 import { spareTasks, untilBack } from "../nodes/spare-tasks.ts";
@@ -50,6 +51,7 @@ export async function restartMachines(
   const running = targets.filter(({ node }) => node?.status === "ready");
   // Also if all restart: the managers then give the tasks to whichever nodes are back first.
   await guardVolumes(context, { observed, targets: running, returns: true }, leniency, signal);
+  if (whole) await guardElection(context, targets, async () => observed.machines, signal);
   const spared = isAtOnce || whole ? [] : running;
   // A node that is off since an interrupted restart would stay paused.
   const { nodes: seen } = observed;

@@ -85,6 +85,12 @@ const leaderGoes: Record<string, (cluster: Cluster) => Promise<Outcome>> = {
   rm: (cluster) => cluster.machines.remove(["mg1"], accepting, signal),
   stop: (cluster) => cluster.machines.power(["mg1"], { ...accepting, action: "stop" }, signal),
   restart: (cluster) => cluster.machines.restart(["mg1"], accepting, signal),
+  "restart of all": (cluster) =>
+    cluster.machines.restart(
+      cluster.spec.machines.map(({ name }) => name),
+      accepting,
+      signal,
+    ),
   resize: (cluster) => cluster.machines.resize(["mg1"], { ...accepting, size: "2gb" }, signal),
   upgrade: (cluster) => cluster.machines.upgrade(["mg1"], { ...accepting, what: "engine", holdMs: 0 }, signal),
 };
