@@ -28,7 +28,7 @@ pack() {
     if [ -L "$file" ] || [ -f "$file" ]; then cp -a --parents "$file" "$name"; fi
   done
   for part in preinst postinst prerm postrm; do
-    if [ -e "/var/lib/dpkg/info/$1.$part" ]; then cp "/var/lib/dpkg/info/$1.$part" "$name/DEBIAN"; fi
+    if [ -e "/var/lib/dpkg/info/$1.$part" ]; then cp "/var/lib/dpkg/info/$1.$part" "$name/DEBIAN/$part"; fi
   done
   printf "Package: $name\\nVersion: $version\\nArchitecture: all\\nMaintainer: test\\nDescription: test\\n$relations\\n" >"$name/DEBIAN/control"
   for program in usr/sbin/dockerd usr/bin/docker; do
@@ -44,10 +44,10 @@ pack() {
   printf 'Filename: ./%s\\nSize: %s\\nSHA256: %s\\n\\n' "$name.deb" "$(stat -c %s "$name.deb")" "$(sha256sum <"$name.deb" | cut -c -64)" >>Packages
 }
 mkdir -p ${folder}/distro ${folder}/linux/debian && cd ${folder}/distro
-pack docker.io ${distro}-1 ${distro} 'Depends: containerd (>= 1), runc (>= 1), iptables, tini' docker.io
+pack docker.io ${distro}-1 ${distro} 'Depends: adduser, containerd (>= 1), runc (>= 1), iptables, tini' docker.io
 pack docker-cli ${distro}-1 ${distro} 'Conflicts: docker-ce-cli' docker-cli
 cd ../linux/debian
-pack docker-ce 5:${docker}-1 ${docker} 'Depends: containerd.io, docker-ce-cli, iptables, tini\\nConflicts: docker.io' docker.io
+pack docker-ce 5:${docker}-1 ${docker} 'Depends: adduser, containerd.io, docker-ce-cli, iptables, tini\\nConflicts: docker.io' docker.io
 pack docker-ce-cli 5:${docker}-1 ${docker} 'Conflicts: docker-engine' docker-cli
 pack containerd.io 2.0.0-1 ${docker} 'Depends: libseccomp2\\nProvides: containerd, runc\\nConflicts: containerd, runc\\nReplaces: containerd, runc' containerd runc
 list=stable/binary-$(dpkg --print-architecture)/Packages
