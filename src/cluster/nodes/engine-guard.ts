@@ -1,3 +1,4 @@
+import { gunzipSync } from "node:zlib";
 import type { Engine, SwarmNode } from "../../swarm/engine.ts";
 import { throughElection } from "../../swarm/managers.ts";
 import { isMember } from "../../swarm/members.ts";
@@ -21,14 +22,21 @@ newest=$(ls "\${1:-/var/lib/docker}"/swarm/raft/snap-v3-encrypted/*.snap 2>/dev/
 [ -z "$newest" ] || say bytes "$(stat -c %s "$newest")"`;
 
 /** The size of a manager's newest Raft snapshot in bytes, if a faulty engine would damage it. */
-export async function largeSnapshotOn(
-  { connection, engine }: Session,
-  signal: AbortSignal,
-): Promise<number | undefined> {
+async function largeSnapshotOn({ connection, engine }: Session, signal: AbortSignal): Promise<number | undefined> {
   const { rootFolder = "" } = await engine.info(signal);
   const script = { title: "measure the Raft snapshot", text: snapshotScript, args: [rootFolder] };
   const bytes = Number(field(await mustRunScript(connection, script, signal), "bytes"));
   return bytes > largestWholeBytes ? bytes : undefined;
+}
+
+/** The same question for a copy of a manager's state: a compressed tar, whose headers begin at multiples of 512 bytes. */
+export function hasLargeSnapshot(archive: Buffer): boolean {
+  const tar = gunzipSync(archive);
+  for (let at = 0; at < tar.length; at += 512) {
+    const isSnapshot = /^swarm\/raft\/[\w/-]+\.snap\0/.test(tar.toString("latin1", at, at + 100));
+    if (isSnapshot && Number.parseInt(tar.toString("latin1", at + 124, at + 136), 8) > largestWholeBytes) return true;
+  }
+  return false;
 }
 
 /** The leader's snapshot in words, unless it is known to be small. */

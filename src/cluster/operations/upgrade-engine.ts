@@ -1,6 +1,5 @@
 import type { Machine } from "../../providers/provider.ts";
 import { BeltError } from "../../util/errors.ts";
-import { Secret } from "../../util/secret.ts";
 import { quoteCommand } from "../../util/shell.ts";
 import type { EngineUpgrade } from "../decide/engine-upgrade.ts";
 import { matchesVersion } from "../decide/engine-versions.ts";
@@ -12,7 +11,7 @@ import { runSteps } from "../hosts/run-steps.ts";
 import { settingsDigests } from "../hosts/settings-drift.ts";
 import { upgradeSteps } from "../hosts/steps/index.ts";
 import { findUpgrade } from "../hosts/steps/upgrade-engine.ts";
-import { largeSnapshotOn } from "../nodes/engine-guard.ts";
+import { hasLargeSnapshot } from "../nodes/engine-guard.ts";
 import { keepBefore, noteSettings } from "../nodes/keep-before.ts";
 import { answerDeadlineMs, type ClusterContext, emit, reach } from "../world/context.ts";
 import type { Session } from "../world/sessions.ts";
@@ -73,21 +72,21 @@ async function install(
 }
 
 /**
- * Gives a manager that was just restored a sound engine, if its own would damage its snapshot by sending it. The cluster file is not
- * asked: the manager cannot take its new address otherwise.
+ * Gives a machine a sound engine before this state is restored there, if its own would damage the snapshot by sending it. The cluster
+ * file is not asked: the manager cannot take its new address otherwise.
  *
- * @throws BeltError `engine.install`, `engine.unfit`; the restored state is as it was then.
+ * @throws BeltError `engine.install`, `engine.unfit`
  */
 export async function upgradeSender(
   context: ClusterContext,
   session: Session,
-  unlockKey: string | undefined,
+  archive: Buffer,
   signal: AbortSignal,
 ): Promise<void> {
   const { connection, engine, machine } = session;
   const { version } = await engine.info(signal);
   const fault = faultOf(version, "snapshots");
-  if (!fault || (await largeSnapshotOn(session, signal)) === undefined) return;
+  if (!fault || !hasLargeSnapshot(archive)) return;
   const engineSpec = { ...context.spec.engine, install: "auto", version: undefined } as const;
   const upgrade = await findUpgrade({ connection, engineSpec }, undefined, signal);
   if (faultOf(upgrade.to, "snapshots"))
@@ -96,6 +95,4 @@ export async function upgradeSender(
   emit(context, { event: "note", machine: machine.name, message });
   const host = { session, operation: "bootstrap", isNew: false, isNode: true } as const;
   await runSteps({ ...context, spec: { ...context.spec, engine: engineSpec } }, host, upgradeSteps(upgrade), signal);
-  const isLocked = (await engine.info(signal)).swarm.state === "locked";
-  if (isLocked && unlockKey !== undefined) await engine.swarm.unlock(new Secret(unlockKey), signal);
 }

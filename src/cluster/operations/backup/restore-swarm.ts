@@ -272,6 +272,8 @@ async function startFrom(
     if (!(await hasSecondEngine(connection, rootFolder, signal)) && !(await leads(session, signal))) {
       if ((await engine.info(signal)).swarm.state === "inactive") {
         const archive = Buffer.from(backup.archive, "base64");
+        const isMoved = backup.address !== addresses.advertiseAddress; // then it sends its snapshot to a second engine
+        if (isMoved && !allowBadEngine) await upgradeSender(context, session, archive, signal);
         await placeSwarmState(connection, { rootFolder, archive, at: backup.at }, signal);
       }
       const unlockKeys = backup.unlockKey === undefined ? [] : [new Secret(backup.unlockKey)];
@@ -279,8 +281,6 @@ async function startFrom(
       if (autolock) await openNodeKey(connection, { rootFolder, unlockKeys }, signal);
       await engine.swarm.startAlone({ ...addresses, autolock }, signal);
     }
-    const isMoved = backup.address !== addresses.advertiseAddress; // then it sends its snapshot to a second engine
-    if (isMoved && !allowBadEngine) await upgradeSender(context, session, backup.unlockKey, signal);
     await renewAddress(context, { session, rootFolder, addresses, former: backup.address }, signal);
     await claim(context, session, signal);
   };
