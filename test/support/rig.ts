@@ -145,6 +145,9 @@ interface Given {
   readonly tested?: Program;
 }
 
+/** A proxy that does not exist: for a pinned engine, belt would read Docker's repository from this host. */
+const offline = { https_proxy: "http://127.0.0.1:1", no_proxy: "localhost,127.0.0.1" };
+
 /** Starts belt as a user would, with no terminal. */
 export function startBelt(cwd: string, words: readonly string[], given: Given = {}): Running {
   const from = performance.now();
@@ -152,7 +155,8 @@ export function startBelt(cwd: string, words: readonly string[], given: Given = 
   const { input = "", env, tested = program } = given;
   const [command, ...first] = tested;
   const child = spawn(command, [...first, ...words], {
-    ...{ cwd, env: { ...own, ...env } },
+    cwd,
+    env: { ...own, ...offline, ...env },
     stdio: ["pipe", "pipe", "pipe"],
   });
   child.stdin.on("error", () => {}); // belt may end without reading it

@@ -34,7 +34,10 @@ export async function findDistroEngine(
     pickVersion(engines, undefined);
   if (result.code !== 0 || !engine)
     throw installFailed(context.machine.name, `apt does not know ${enginePackage}`, result);
-  return { engine, packages: withClient(engine, found, clientPackage) };
+  const packages = withClient(engine, found, clientPackage);
+  // An engine from backports may have no client of its own version.
+  const lacksClient = packages.length === 1 && found.some((one) => one.package === clientPackage);
+  return { engine, packages: lacksClient ? [...packages, clientPackage] : packages };
 }
 
 const findScript = `${aptFunctions}
