@@ -74,7 +74,7 @@ export interface Machines {
   ): Promise<UpgradePlan>;
   power(
     names: readonly string[],
-    options: Pick<PowerChange, "action"> & Partial<Pick<Leniency, "acceptNoSpare">>,
+    options: Pick<PowerChange, "action"> & Partial<Pick<Leniency, "acceptNoSpare" | "moveLocalVolumes">>,
     signal: AbortSignal,
   ): Promise<Outcome>;
   /** One at a time: tasks start elsewhere first where they can. @throws BeltError `guard.*` before anything is done. */

@@ -58,6 +58,8 @@ it("moves data-root in the ways that the refusal names, and then refuses to drop
   await typed(rig, "belt ssh NAME -- sudo systemctl stop docker.socket docker.service", places);
   expect(failuresOf(await rig.up())).toContain("mg1 configure engine.unfit"); // nothing is copied yet
   await typed(rig, "belt ssh NAME -- sudo cp -aT /var/lib/docker /srv/docker", places);
+  await typed(rig, "belt bootstrap NAME", places);
+  expect(await reported("mg1", "{{.DockerRootDir}}")).toBe(folder);
   expect(endingOf(await rig.up())).toBe("done");
   expect(await reported("mg1", "{{.DockerRootDir}} {{.Swarm.NodeID}}")).toBe(`${folder} ${ids[0]}`);
   for (const kind of ["secret", "volume"]) expect(await docker(rig, kind, "ls", "--format={{.Name}}")).toBe("kept");

@@ -17,6 +17,7 @@ export const stop = powerVerb({
   ...{ action: "stop", doing: "Stopping", done: "Stopped", state: "stopped" },
   details:
     "Shuts the machines down with their tasks. To start those elsewhere first, run belt evacuate before. Asks before it stops a whole cluster.",
+  options: [moveLocalVolumes],
 });
 
 /** Reboots machines. */
@@ -64,9 +65,9 @@ function powerVerb({ action, doing, done, state, options = [], ...more }: PowerW
           next: "belt status",
         }),
         run: async ({ machines }, names, { accepted }) => {
-          if (action !== "restart") return await machines.power(names, { ...accepted, action }, context.signal);
-          const how = { ...agreed(call), ...accepted, atOnce: isAtOnce(call) };
-          return await machines.restart(names, how, context.signal);
+          const how = { ...agreed(call), ...accepted };
+          if (action !== "restart") return await machines.power(names, { ...how, action }, context.signal);
+          return await machines.restart(names, { ...how, atOnce: isAtOnce(call) }, context.signal);
         },
       }),
   };

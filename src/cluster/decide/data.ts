@@ -130,7 +130,7 @@ function isSystem(path: string, rootFolder: string): boolean {
 /** What it is, in words: `volume pgdata`. */
 export function titleOf({ kind, name, users: [user] }: Holding): string {
   if (kind !== "anonymous") return visibleLine(`${kind === "bind" ? "bind mount" : "volume"} ${name}`);
-  return visibleLine(`anonymous volume ${name.slice(0, 12)}${user ? ` at ${user.mount.target}` : ""}`);
+  return visibleLine(`anonymous volume ${user ? `${name.slice(0, 12)} at ${user.mount.target}` : name}`);
 }
 
 /** The same with its users and its size: `volume pgdata (service db, 1.5 GiB)`. */

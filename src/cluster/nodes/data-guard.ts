@@ -67,15 +67,41 @@ export async function boundVolumes(
   return sentencesOf(await risksOf(context, { work, targets, ...fate }, signal));
 }
 
+/**
+ * Refuses to power machines off if that is known to part tasks from their data. What does not answer may be stopped: that is how
+ * a broken machine is fenced.
+ *
+ * @throws BeltError `guard.data`
+ */
+export async function guardStop(
+  context: SwarmAsker,
+  { observed, targets }: Leaving,
+  signal: AbortSignal,
+): Promise<void> {
+  const ready = targets.filter(({ node }) => node?.status === "ready");
+  const bound = await boundVolumes(context, { observed, targets: ready, returns: true }, signal);
+  refuseBound(bound.filter((sentence) => !isUnknown(sentence)));
+}
+
+function isUnknown(sentence: string): boolean {
+  return /^(no manager answers, so )?it is unknown /.test(sentence);
+}
+
 /** Refuses what {@link boundVolumes} found, if it found anything. @throws BeltError `guard.data` */
 export function refuseBound(bound: readonly string[]): void {
   if (bound.length === 0) return;
-  const unknown = bound.filter((sentence) => /^(no manager answers, so )?it is unknown /.test(sentence));
+  const unknown = bound.filter(isUnknown);
+  const isMove = bound.some((sentence) => sentence.startsWith("tasks on "));
   const waysOut = [
     ...(unknown.length > 0 ? ["Start or repair what does not answer, so that it can be asked."] : []),
+    ...(isMove
+      ? [
+          "If the machine comes back, a task with a constraint on its node waits for it, and keeps named volumes and bind mounts.",
+        ]
+      : []),
     ...(unknown.length < bound.length
       ? [
-          "Copy the data elsewhere, then delete it there.",
+          "To move the data, copy it elsewhere, then delete it there.",
           `If a service can do without its data: belt docker service update --label-add ${dataLabel}=disposable SERVICE.`,
         ]
       : []),

@@ -21,6 +21,7 @@ import { takenPools } from "../nodes/swarm-pools.ts";
 import type { ClusterSpec, MachineSpec } from "../spec/types.ts";
 import type { ClusterContext } from "../world/context.ts";
 import { machinesIn, type Observed, type SettingsPart } from "../world/observed.ts";
+import { secondSwarm } from "./recovery/mark-rebuilt.ts";
 
 /** Everything that `belt plan` shows: changes to machines and shared resources, mismatches, and the price. */
 export async function planFor(
@@ -48,8 +49,8 @@ export async function planFor(
     nodes ? undefined : takenPools(context, machines, signal),
     namesakes(context, signal),
   ]);
-  const stops = [taken, strandedManagers(spec, observed)].flatMap((error) =>
-    error ? [{ provider: "swarm", problem: { message: error.message, hint: error.hint ?? "" } }] : [],
+  const stops = [taken, strandedManagers(spec, observed), await secondSwarm(context, observed, signal)].flatMap(
+    (error) => (error ? [{ provider: "swarm", problem: { message: error.message, hint: error.hint ?? "" } }] : []),
   );
   const { plugin } = await context.fleet.open(spec.provider);
   const unseen = whollyUnseen(spec, context.journal.state, { listed: machines.length, plugin }) ?? [];

@@ -5,6 +5,7 @@ import { quoteCommand } from "../../util/shell.ts";
 import { enforce, judgeChange } from "../decide/guards.ts";
 import { type PresentView, pickViews } from "../decide/pick.ts";
 import { keepLockBeyond } from "../nodes/check-swarm-lock.ts";
+import { guardStop } from "../nodes/data-guard.ts";
 import { type Certified, noteCertificates, type Returning, reachAgain } from "../nodes/reach-again.ts";
 import { holdUnlockKey, unlockAgain } from "../nodes/unlock.ts";
 import type { Outcome } from "../record/result.ts";
@@ -24,12 +25,14 @@ export interface PowerChange {
   readonly action: "start" | "stop";
   readonly names: readonly string[];
   readonly acceptNoSpare: boolean;
+  /** Whether to stop machines although tasks would leave their data. */
+  readonly moveLocalVolumes?: boolean;
 }
 
 /** Starts or stops machines. Those that are already in the wanted state are left alone. @throws BeltError `guard.*` */
 export async function changePower(
   context: LiveCluster & HostKeeper,
-  { action, names, acceptNoSpare }: PowerChange,
+  { action, names, acceptNoSpare, moveLocalVolumes = false }: PowerChange,
   signal: AbortSignal,
 ): Promise<Outcome> {
   const observed = await observe(context, action === "stop", signal);
@@ -37,6 +40,7 @@ export async function changePower(
   await requirePower(context, action, targets);
   if (action === "stop") {
     enforce(judgeChange(action, targets, observed), acceptNoSpare);
+    if (!moveLocalVolumes) await guardStop(context, { observed, targets }, signal);
     await keepLockBeyond(context, targets, observed, signal);
   }
   const tally = new Tally(context);

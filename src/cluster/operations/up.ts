@@ -39,7 +39,7 @@ import { Tally } from "../world/tally.ts";
 import { bringAbout, type Work } from "./bring-about.ts";
 import type { EditedFile } from "./file-edit.ts";
 import { spreadAfterJoin } from "./rebalance.ts";
-import { allCurrent } from "./recovery/mark-rebuilt.ts";
+import { allCurrent, secondSwarm } from "./recovery/mark-rebuilt.ts";
 import { removeSeen, replaceInTurn } from "./replace.ts";
 import { tellExposed } from "./tell-exposed.ts";
 import { upgradeIn } from "./upgrade.ts";
@@ -112,7 +112,7 @@ export async function applyFile(
   if (creates) await context.authorizedKeys();
   const taken = observed.nodes ? undefined : await takenPools(context, [...existing.values()], signal);
   if (taken) throw taken;
-  const stranded = strandedManagers(context.spec, observed);
+  const stranded = strandedManagers(context.spec, observed) ?? (await secondSwarm(context, observed, signal));
   if (stranded) throw stranded;
   // An upgrade comes first, and may remove the fault; a restore goes on with its workers. Each manager is guarded again in its turn.
   const isUpgrading = [...(observed.settings?.values() ?? [])].some((parts) => parts.includes("version"));

@@ -23,6 +23,8 @@ export interface ClusterEngine {
 
 /** A swarm that was rebuilt from one manager, while machines with the swarm from before remain. */
 export interface Rebuilt {
+  /** Whether it came from a backup: the outdated managers then never find it. */
+  readonly restored?: true | undefined;
   /** The manager that it was rebuilt from. */
   readonly machine: string;
   /** The value of the swarm's label `belt.rebuilt`: a time in ISO 8601. Another operator may have rebuilt it later. */

@@ -75,6 +75,7 @@ const commands: Record<string, (all: InWorld) => Promise<unknown>> = {
     all.with((cluster) => cluster.machines.restart(["mg1", "node1", "node2"], accepting, signal)),
   evacuate: (all) => all.with((cluster) => cluster.nodes.evacuate(["node1"], evacuating, signal)),
   restart: (all) => all.with((cluster) => cluster.machines.restart(["node1"], accepting, signal)),
+  stop: (all) => all.with((cluster) => cluster.machines.power(["node1"], { ...accepting, action: "stop" }, signal)),
   resize: (all) => all.with((cluster) => cluster.machines.resize(["node1"], { ...accepting, size: "2gb" }, signal)),
   upgrade: (all) =>
     all.with((cluster) => cluster.machines.upgrade(["node1"], { ...accepting, what: "engine", holdMs: 0 }, signal)),
@@ -143,7 +144,7 @@ function expected(command: string, { machine, kind, owner }: (typeof cases)[numb
   const isOrphan = owner === "nobody" || (owner === "service at 0" && named.startsWith("anonymous"));
   const who = isOrphan ? "" : `${owner.includes("container") ? "container" : "service"} db, `;
   const use = owner === "task" || owner === "container" ? "" : "not in use, ";
-  return new RegExp(`${named}( at /d)? \\(${who}${use}${size}\\)`);
+  return new RegExp(`${named}( at /d|\\w{52})? \\(${who}${use}${size}\\)`);
 }
 
 /** Commands that need the machine itself, or that leave one alone that is off. */

@@ -86,13 +86,13 @@ export async function requireSameStorage(
   const ssh = (...words: readonly string[]) => quoteCommand(["belt", "ssh", machine.name, "--", "sudo", ...words]);
   const way =
     changed.join() === "data-root"
-      ? `move its data: ${ssh("systemctl", "stop", "docker.socket", "docker.service")}, then ${ssh("cp", "-aT", from, to)}`
-      : `let it start empty, with another manager if it is the only one: belt swarm leave ${machine.name}`;
+      ? `move its data, without the anonymous volumes of tasks, which end with them: ${ssh("systemctl", "stop", "docker.socket", "docker.service")}, then ${ssh("cp", "-aT", from, to)}, then belt bootstrap ${machine.name}`
+      : `let it start empty, with another manager if it is the only one: belt swarm leave ${machine.name}, then belt up`;
   throw new BeltError(
     "engine.unfit",
     `${machine.name} is a swarm node, and would lose its state by changing ${changes}`,
     {
-      hint: `Keep the setting as it was in engine.daemon. Or, one node at a time, ${way}, then belt up`,
+      hint: `Keep the setting as it was in engine.daemon. Or, one node at a time, ${way}`,
     },
   );
 }

@@ -1,15 +1,11 @@
 import type { FailedTask } from "../../../swarm/engine.ts";
-import { rebuiltLabel } from "../../../swarm/identity.ts";
 import { isAlive } from "../../../swarm/members.ts";
-import { withDeadline } from "../../../util/deadline.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { nodeName } from "../../decide/findings.ts";
 import { leaderAmong } from "../../nodes/leader.ts";
-import type { Damage } from "../../nodes/manager-state.ts";
-import { readingDeadlineMs } from "../../world/ask-swarm.ts";
-import { emit, type LiveCluster, reach } from "../../world/context.ts";
+import { emit, type LiveCluster } from "../../world/context.ts";
 import { observe } from "../../world/observe.ts";
-import { machinesIn, type Observed } from "../../world/observed.ts";
+import { machinesIn } from "../../world/observed.ts";
 import type { Tally } from "../../world/tally.ts";
 
 /**
@@ -54,29 +50,4 @@ export async function tellFailing(
     }
   }
   return [...failing];
-}
-
-/** The managers that were given up, and lead the swarm from before it was rebuilt. Those that do not answer are left out. */
-export async function strayManagers(
-  context: LiveCluster,
-  { machines, nodes }: Observed,
-  signal: AbortSignal,
-): Promise<readonly Damage[]> {
-  const { rebuilt } = context.journal.state;
-  if (!rebuilt || !nodes) return []; // without the present swarm, theirs may be the only one
-  const asked = await Promise.allSettled(
-    machines.map(async ({ name, machine }): Promise<readonly Damage[]> => {
-      if (machine?.state.kind !== "running" || !rebuilt.outdated.has(name)) return [];
-      const deadline = { ms: readingDeadlineMs, what: `${name} did not answer` };
-      const { labels } = await withDeadline(deadline, context.deps.clock, signal, async (inner) =>
-        (await reach(context, machine, inner)).engine.swarm.inspect(inner),
-      );
-      if ((labels[rebuiltLabel] ?? "") >= rebuilt.mark) return [];
-      const what = `${name} was given up, but is back and runs the swarm from before, with copies of its services`;
-      const fix = `It may hold changes that the present swarm lacks. Once you have those: belt ssh ${name} -- docker swarm leave --force`;
-      return [{ name, what, fix }];
-    }),
-  );
-  signal.throwIfAborted();
-  return asked.flatMap((one) => (one.status === "fulfilled" ? one.value : []));
 }

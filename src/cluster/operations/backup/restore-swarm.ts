@@ -20,7 +20,14 @@ import { renewAddress } from "../../nodes/renew-address.ts";
 import type { Backup } from "../../record/bundle.ts";
 import type { Outcome } from "../../record/result.ts";
 import { type ClusterSpec, isNodeSpec } from "../../spec/types.ts";
-import { answerDeadlineMs, bootDeadlineMs, type ClusterContext, machinesByName, reach } from "../../world/context.ts";
+import {
+  answerDeadlineMs,
+  bootDeadlineMs,
+  type ClusterContext,
+  emit,
+  machinesByName,
+  reach,
+} from "../../world/context.ts";
 import { parseText } from "../../world/load-spec.ts";
 import { conclude } from "../../world/outcome.ts";
 import type { Session } from "../../world/sessions.ts";
@@ -136,7 +143,11 @@ async function bringUpRest(
   if (tally.changed) end.changed = true;
   const [machine] = present([first], machines);
   const mayReturn = lost.filter((name) => machines.has(name));
-  if (machine && mayReturn.length > 0) await markRebuilt(context, { machine, lost: mayReturn }, signal);
+  if (machine && mayReturn.length > 0) {
+    await markRebuilt(context, { machine, lost: mayReturn, restored: true }, signal);
+    const message = `keep ${compressNames(mayReturn)} off until it is removed or wiped: it would run the swarm from before`;
+    emit(context, { event: "note", message });
+  }
   const watch = { ...watching, tally: end, givenUp: new Set(lost), kept: backup.swarm.stored };
   if (end.failures.length === 0) await watchSwarm(context, watch, signal);
   const failing = end.failures.length === 0 ? await tellFailing(context, { earlier, tally: end }, signal) : [];
