@@ -76,6 +76,7 @@ it("restores without a dead manager, leaves the new one's engine as it was, and 
 });
 
 it("names the dead manager when it returns with the former swarm", async () => {
+  await rig.describe(`${groups}  others: { role: manager, machines: mg2, size: 512mb }\n`);
   const up = async () => (await rig.belt("up", "--yes")).stderr;
   expect((await rig.belt("plan")).stdout).toContain("mg1 was given up by a restore");
   expect(await up()).toContain("mg1 was given up by a restore");

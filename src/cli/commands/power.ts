@@ -65,7 +65,7 @@ function powerVerb({ action, doing, done, state, options = [], ...more }: PowerW
           next: "belt status",
         }),
         run: async ({ machines }, names, { accepted }) => {
-          const how = { ...agreed(call), ...accepted };
+          const how = { ...(action === "start" ? {} : agreed(call)), ...accepted };
           if (action !== "restart") return await machines.power(names, { ...how, action }, context.signal);
           return await machines.restart(names, { ...how, atOnce: isAtOnce(call) }, context.signal);
         },

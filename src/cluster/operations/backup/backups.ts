@@ -58,7 +58,7 @@ export function backupsOn(context: ClusterContext): Backups {
       (await import("../../nodes/manager-state.ts")).damagedFollowers(context, machines, signal),
     strayManagers: async (observed, signal) =>
       context.journal.state.rebuilt
-        ? (await import("./after-restore.ts")).strayManagers(context, observed, signal)
+        ? (await import("../recovery/mark-rebuilt.ts")).strayManagers(context, observed, signal)
         : [],
     restore: (backup, { again, allowBadEngine, lost = [], ...watching }, outer) => {
       const machines = context.spec.machines.map(({ name }) => name);
