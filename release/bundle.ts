@@ -43,25 +43,25 @@ const ownFiles: Plugin = {
 /** What is always loaded together, by the name of the file that it goes into, with all that it imports. The first that can have a module has it. */
 const together = {
   /** What the program has loaded before it knows the command, except its first file: old versions of Node.js can read that. */
-  start: ["cli/main.ts", "cli/dependencies.ts"],
+  start: ["cli/main.ts", "cli/host/dependencies.ts"],
   /** What every command about a cluster loads after that. */
   cluster: [
-    "cli/parse.ts",
-    "cluster/open-target.ts",
-    "cluster/plugins/plugin-source.ts",
-    "cluster/record/folder-store.ts",
-    "cluster/record/foreign-home.ts",
+    "cli/arguments/parse.ts",
+    "api/open-target.ts",
+    "core/plugins/plugin-source.ts",
+    "state/folder-store.ts",
+    "state/home/foreign.ts",
     "providers/local/layout.ts",
     "providers/parse-options.ts",
     "providers/registry.ts",
-    "util/processes.ts",
-    "util/read-page.ts",
+    "util/process/processes.ts",
+    "util/net/read-page.ts",
   ],
   /** What talks to machines. */
-  machines: ["ssh/connect.ts", "swarm/engine-client.ts"],
-  plan: ["cli/commands/plan.ts", "cluster/operations/plan-for.ts"],
-  status: ["cli/commands/status.ts", "cluster/hosts/firewall-faults.ts", "cluster/hosts/disk-risks.ts"],
-  up: ["cli/commands/up.ts", "cluster/operations/up.ts"],
+  machines: ["ssh/connect.ts", "swarm/api/client.ts"],
+  plan: ["cli/commands/cluster/plan.ts", "ops/apply/plan-for.ts"],
+  status: ["cli/commands/cluster/status.ts", "core/hosts/firewall/faults.ts", "core/hosts/disk-risks.ts"],
+  up: ["cli/commands/cluster/up.ts", "ops/apply/up.ts"],
 } as const;
 
 /** How many of the parts that are loaded when needed must share a module for it to go into the common file. */

@@ -28,7 +28,7 @@ async function start(): Promise<void> {
   } catch {} // then each start compiles
   // Each schema is used a few times: to compile it first, as zod does by default, takes longer. Schemas ask when they are made.
   Object.assign(globalThis, { __zod_globalConfig: { jitless: true } });
-  const { realIo } = await import("./cli/dependencies.ts");
+  const { realIo } = await import("./cli/host/dependencies.ts");
   const { main } = await import("./cli/main.ts");
   const io = realIo(umask);
   process.exitCode = await main(process.argv.slice(2), io);

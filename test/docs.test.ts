@@ -1,8 +1,8 @@
 import { existsSync, globSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { describe, expect, it } from "vitest";
-import { plan } from "../src/cli/commands/plan.ts";
-import { parseText } from "../src/cluster/world/load-spec.ts";
+import { plan } from "../src/cli/commands/cluster/plan.ts";
+import { parseText } from "../src/core/load-spec.ts";
 import { testDependencies } from "./support/dependencies.ts";
 import { blocksOf } from "./support/page-blocks.ts";
 import { comparable, patternOf } from "./support/shown-lines.ts";
@@ -105,7 +105,7 @@ it.each(clusterFiles)("$page: its cluster file is valid", async ({ page, text })
 
 it("docs/plan.md and the help of plan explain every class of finding that a plan has", () => {
   const [, union = ""] =
-    /interface Finding \{\n {2}readonly kind:([^;]*);/.exec(textOf("src/cluster/decide/planned.ts")) ?? [];
+    /interface Finding \{\n {2}readonly kind:([^;]*);/.exec(textOf("src/core/plan/planned.ts")) ?? [];
   const kinds = [...union.matchAll(/"(\w+)"/g)].map(([, kind = ""]) => kind);
   const ofChecks = ["ok", "unknown"];
   expect(kinds.length).toBeGreaterThan(10);
@@ -140,7 +140,7 @@ describe("the links and files that pages name", () => {
         ([, file = ""]) => file,
       );
       const isThere = (file: string): boolean =>
-        [".", "src", "src/cluster"].some((folder) => existsSync(path.join(root, folder, file)));
+        [".", "src"].some((folder) => existsSync(path.join(root, folder, file)));
       expect(named.filter((file) => !isThere(file))).toEqual([]);
     },
   );

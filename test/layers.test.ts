@@ -1,8 +1,10 @@
 import { readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { expect, test } from "vitest";
-import { picture, pictureIn } from "./support/draw-rooms.ts";
+import { picture, pictureIn } from "./support/draw-layers.ts";
 import { importsOf, withoutTexts } from "./support/imports.ts";
+
+const base = ["providers", "swarm", "ssh", "pki", "util"];
 
 /** Each folder of `src/` with the folders it may import from; a folder may always import from itself. */
 const LAYERS: Readonly<Record<string, readonly string[]>> = {
@@ -12,50 +14,43 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   swarm: ["ssh", "pki", "util"],
   providers: ["ssh", "pki", "util"],
   conformance: ["providers", "ssh", "util"],
-  cluster: ["providers", "swarm", "ssh", "pki", "util"],
-  cli: ["cluster", "providers", "swarm", "ssh", "pki", "util"],
-  compat: ["cluster", "providers", "swarm", "ssh"],
-  "": ["cli", "compat", "cluster", "providers", "swarm", "ssh", "pki", "util"],
+  config: base,
+  state: ["config", ...base],
+  core: ["state", "config", ...base],
+  ops: ["core", "state", "config", ...base],
+  api: ["ops", "core", "state", "config", ...base],
+  cli: ["api", "ops", "core", "state", "config", ...base],
+  compat: ["api", "ops", "core", "state", "config", "providers", "swarm", "ssh"],
+  "": ["cli", "compat", "api", "ops", "core", "state", "config", ...base],
 };
 
-/** The rooms of `src/cluster/`, each with those below it: it may import from them, and from none above or beside it. The last is the folder itself. */
-const ROOMS: Readonly<Record<string, readonly string[]>> = {
-  spec: [],
-  record: ["spec"],
-  plugins: ["record", "spec"],
-  world: ["plugins", "record", "spec"],
-  decide: ["world", "record", "spec"],
-  hosts: ["decide", "world", "record", "spec"],
-  checks: ["hosts", "decide", "world", "record", "spec"],
-  machines: ["hosts", "decide", "world", "plugins", "record", "spec"],
-  nodes: ["hosts", "decide", "world", "record", "spec"],
-  operations: ["nodes", "machines", "checks", "hosts", "decide", "world", "plugins", "record", "spec"],
-  "": ["operations", "nodes", "machines", "checks", "hosts", "decide", "world", "plugins", "record", "spec"],
-};
+/** The folders of `src/ops/`. Each may import from those before it. */
+const order = ["doctor", "drain", "membership", "rollout", "access", "apply", "recovery", "backup"];
+const CAPABILITIES = Object.fromEntries(order.map((name, index) => [name, order.slice(0, index)]));
 
 /** Packages that one folder only may import. */
 const HOMES: Readonly<Record<string, string>> = {
   ssh2: "ssh/",
   "node-forge": "pki/",
-  yaml: "cluster/spec/",
+  yaml: "config/",
   commander: "cli/",
   listr2: "cli/",
-  "digitalocean-js": "providers/digitalocean/client.ts",
-  "@azure/arm-compute": "providers/azure/sdk.ts",
-  "@azure/arm-network": "providers/azure/sdk.ts",
-  "@azure/arm-resources": "providers/azure/sdk.ts",
-  "@azure/identity": "providers/azure/sdk.ts",
+  "digitalocean-js": "providers/digitalocean/api/client.ts",
+  "@azure/arm-compute": "providers/azure/api/sdk.ts",
+  "@azure/arm-network": "providers/azure/api/sdk.ts",
+  "@azure/arm-resources": "providers/azure/api/sdk.ts",
+  "@azure/identity": "providers/azure/api/sdk.ts",
   "@aws-sdk/client-ec2": "providers/aws/",
   "@noble/ciphers": "swarm/node-key.ts",
-  "@aws-sdk/client-s3": "cluster/record/bucket-place.ts",
-  "@smithy/core": "cluster/record/bucket-place.ts",
+  "@aws-sdk/client-s3": "ops/backup/bucket.ts",
+  "@smithy/core": "ops/backup/bucket.ts",
 };
 
 /** Modules and globals by which the outside world comes in. */
 const OUTSIDE_MODULES = /^(?:node:)?(?:fs|child_process|process|console|timers)(?:\/|$)/;
 const OUTSIDE_GLOBALS =
   /(?<![\w.$'"])(?:(?:process|console)(?=\s*(?:\??\.|\[))|(?:set|clear)(?:Timeout|Interval|Immediate)\b(?!\([^()]*\)(?:: [^{;]*)? \{)|Math\.random\b|AbortSignal\.timeout\b|globalThis\b|crypto\.(?:randomUUID|getRandomValues)\b)/;
-const MAY_TOUCH_OUTSIDE = /^(?:bin\.ts$|cli\/dependencies\.ts$|util\/)/;
+const MAY_TOUCH_OUTSIDE = /^(?:bin\.ts$|cli\/host\/dependencies\.ts$|util\/)/;
 
 /** What is wrong with one source file; `file` is its path in `src/`. */
 function faultsOf(file: string, source: string): readonly string[] {
@@ -68,7 +63,7 @@ function faultsOf(file: string, source: string): readonly string[] {
 function importFaults(file: string, target: string): readonly string[] {
   if (target.startsWith(".")) {
     const to = path.join(path.dirname(file), target);
-    const faults = [arrowFault(LAYERS, file, to), arrowFault(ROOMS, roomed(file), roomed(to))];
+    const faults = [arrowFault(LAYERS, file, to), arrowFault(CAPABILITIES, inOps(file), inOps(to))];
     return faults.flatMap((fault) => (fault === undefined ? [] : [`${file} imports ${target}: ${fault}`]));
   }
   const name = target.startsWith("@") ? target.split("/", 2).join("/") : (target.split("/", 1)[0] ?? "");
@@ -83,9 +78,9 @@ function arrowFault(below: typeof LAYERS, file: string | undefined, target: stri
   return from === to || below[from]?.includes(to) ? undefined : `${from || "the top"} must not know ${to || "the top"}`;
 }
 
-/** The path of a file below `cluster/`. */
-function roomed(file: string): string | undefined {
-  return file.startsWith("cluster/") ? file.slice("cluster/".length) : undefined;
+/** The path of a file below `ops/`. */
+function inOps(file: string): string | undefined {
+  return file.startsWith("ops/") ? file.slice("ops/".length) : undefined;
 }
 
 function layerOf(file: string): string {
@@ -118,8 +113,8 @@ const files = readdirSync(src, { recursive: true, encoding: "utf8" }).filter((fi
 
 test("the layers are those that are there", () => {
   expect([...new Set(files.map(layerOf))].sort()).toEqual(Object.keys(LAYERS).sort());
-  expect([...new Set(files.flatMap((file) => roomed(file) ?? []).map(layerOf))].sort()).toEqual(
-    Object.keys(ROOMS).sort(),
+  expect([...new Set(files.flatMap((file) => inOps(file) ?? []).map(layerOf))].sort()).toEqual(
+    Object.keys(CAPABILITIES).sort(),
   );
 });
 
@@ -128,7 +123,7 @@ const decidesPurely = (source: string): boolean =>
   !/\b(?:async|await|Promise|ClusterContext)\b/.test(withoutTexts(source));
 
 test("what decides is pure", () => {
-  const deciding = files.filter((file) => file.startsWith("cluster/decide/"));
+  const deciding = files.filter((file) => /^core\/plan\/|^ops\/\w+\/(?:plan|order|rebalance-plan)\.ts$/.test(file));
   expect(deciding.length).toBeGreaterThan(10);
   expect(deciding.filter((file) => !decidesPurely(readFileSync(path.join(src, file), "utf8")))).toEqual([]);
   expect(decidesPurely("export async function plan() {}")).toBe(false);
@@ -138,8 +133,8 @@ test("what decides is pure", () => {
 /** A function that takes the whole context does not say what it uses. */
 const takesTheWhole = (source: string): boolean => /:\s*ClusterContext\b(?!\s*\[)/.test(withoutTexts(source));
 
-test("below the operations, functions take what they use, not the whole context", () => {
-  const below = files.filter((file) => ROOMS["operations"]?.includes(layerOf(roomed(file) ?? "")));
+test("in the core, functions take what they use, not the whole context", () => {
+  const below = files.filter((file) => /^(?:config|state|core)\/(?!run\/)/.test(file));
   expect(below.length).toBeGreaterThan(100);
   expect(below.filter((file) => takesTheWhole(readFileSync(path.join(src, file), "utf8")))).toEqual([]);
 });
@@ -159,7 +154,7 @@ test("arrows point down, packages stay at home, and the outside world comes in t
   expect(files.flatMap((file) => faultsOf(file, readFileSync(path.join(src, file), "utf8")))).toEqual([]);
 });
 
-test("the picture in ARCHITECTURE.md is that of the imports: npm run rooms", () => {
+test("the picture in ARCHITECTURE.md is that of the imports: npm run layers", () => {
   expect(pictureIn(readFileSync(path.join(src, "../ARCHITECTURE.md"), "utf8"))).toBe(picture());
 });
 
@@ -188,44 +183,44 @@ test.each([
 
 test.each([
   ["ssh/a.ts", 'import { x } from "../pki/b.ts";'],
-  ["ssh/a.ts", 'import type { X } from "../cluster/types.ts";'],
+  ["ssh/a.ts", 'import type { X } from "../api/types.ts";'],
   ["providers/local/a.ts", 'export { x } from "../../swarm/b.ts";'],
   ["swarm/a.ts", 'type X = import("../providers/provider.ts").Machine;'],
   ["util/a.ts", 'const x = await import("../cli/b.ts");'],
   ["cli/a.ts", 'import "../bin.ts";'],
-  ["cluster/a.ts", 'import { Client } from "ssh2";'],
-  ["cluster/spec/a.ts", 'import type { Journal } from "../record/journal.ts";'],
-  ["cluster/nodes/a.ts", 'import { bake } from "../machines/bake.ts";'],
-  ["cluster/operations/a.ts", 'const { openNamed } = await import("../open-cluster.ts");'],
+  ["core/a.ts", 'import { Client } from "ssh2";'],
+  ["config/a.ts", 'import type { Journal } from "../state/journal/journal.ts";'],
+  ["ops/drain/a.ts", 'import { roll } from "../rollout/roll.ts";'],
+  ["ops/apply/a.ts", 'const { openNamed } = await import("../../api/open-cluster.ts");'],
   ["ssh/a.ts", 'import forge from "node-forge/lib/asn1";'],
-  ["cluster/a.ts", "import { parse } from 'yaml';"],
+  ["core/a.ts", "import { parse } from 'yaml';"],
   ["index.ts", 'import { Command } from "commander";'],
-  ["cluster/a.ts", 'await import("listr2");'],
-  ["cluster/a.ts", 'import {\n  readFile,\n} from "node:fs/promises";'],
+  ["core/a.ts", 'await import("listr2");'],
+  ["core/a.ts", 'import {\n  readFile,\n} from "node:fs/promises";'],
   ["swarm/a.ts", 'import { spawn } from "child_process";'],
   ["swarm/a.ts", 'import * as timers from "node:timers/promises";'],
   ["cli/commands/a.ts", "console.log(1);"],
-  ["cluster/a.ts", "const home = process.env;"],
-  ["cluster/a.ts", "const x = process\n  .env;"],
-  ["cluster/a.ts", "setTimeout(() => {}, 5); // why"],
-  ["cluster/a.ts", "const x = { y: Math.random() };"],
-  ["cluster/a.ts", "fetch(url, { signal: AbortSignal.timeout(5) });"],
-  ["cluster/a.ts", 'const text = "a"; process.exit(1);'],
-  ["cluster/a.ts", `const text = \`home \${process.env}\`;`],
+  ["core/a.ts", "const home = process.env;"],
+  ["core/a.ts", "const x = process\n  .env;"],
+  ["core/a.ts", "setTimeout(() => {}, 5); // why"],
+  ["core/a.ts", "const x = { y: Math.random() };"],
+  ["core/a.ts", "fetch(url, { signal: AbortSignal.timeout(5) });"],
+  ["core/a.ts", 'const text = "a"; process.exit(1);'],
+  ["core/a.ts", `const text = \`home \${process.env}\`;`],
 ])("the check sees what is wrong in %s: %s", (file, source) => {
   expect(faultsOf(file, source)).toHaveLength(1);
 });
 
 test.each([
-  ["cluster/a.ts", 'import { x } from "../ssh/b.ts"; import { y } from "./spec/c.ts"; import z from "zod";'],
-  ["cluster/spec/a.ts", 'import { parse } from "yaml";'],
-  ["cluster/hosts/steps/a.ts", 'import { a } from "../../decide/b.ts"; import { b } from "../firewall/c.ts";'],
+  ["core/a.ts", 'import { x } from "../ssh/b.ts"; import { y } from "./plan/c.ts"; import z from "zod";'],
+  ["config/a.ts", 'import { parse } from "yaml";'],
+  ["ops/rollout/a.ts", 'import { a } from "../drain/b.ts"; import { b } from "../../core/c.ts";'],
   ["util/a.ts", 'import { open } from "node:fs/promises"; process.exit(1);'],
-  ["cli/dependencies.ts", "console.log(process.argv);"],
+  ["cli/host/dependencies.ts", "console.log(process.argv);"],
   ["ssh/a.ts", "class Socket {\n  setTimeout(ms: number): this {\n    return this;\n  }\n}"],
-  ["cluster/a.ts", "await provider.console?.read(machine); x.process.y; clock.setTimeout(5); readonly(console);"],
-  ["cluster/a.ts", '// process.env\n/* console.log() */ const a = "process.env", b = `Math.random()`;'],
-  ["index.ts", 'export { up } from "./cluster/up.ts";'],
+  ["core/a.ts", "await provider.console?.read(machine); x.process.y; clock.setTimeout(5); readonly(console);"],
+  ["core/a.ts", '// process.env\n/* console.log() */ const a = "process.env", b = `Math.random()`;'],
+  ["index.ts", 'export { up } from "./api/up.ts";'],
 ])("and leaves alone what is right in %s: %s", (file, source) => {
   expect(faultsOf(file, source)).toEqual([]);
 });

@@ -2,8 +2,8 @@ import { readFileSync } from "node:fs";
 import path from "node:path";
 import { parse, stringify } from "yaml";
 import { z } from "zod";
-import type { JsonSchema } from "../../src/cluster/spec/json-schema.ts";
-import { fullSchema } from "../../src/cluster/world/load-spec.ts";
+import type { JsonSchema } from "../../src/config/schema/json-schema.ts";
+import { fullSchema } from "../../src/core/load-spec.ts";
 import { providers } from "../../src/providers/registry.ts";
 import { anchorOf, code, table } from "./markdown.ts";
 

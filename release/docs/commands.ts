@@ -1,7 +1,7 @@
+import { globalOptions, logOptions, trustFolderOption, trustOption } from "../../src/cli/arguments/globals.ts";
+import type { OptionSpec, Verb } from "../../src/cli/command.ts";
 import { exitMeanings } from "../../src/cli/exit-code.ts";
-import { globalOptions, logOptions, trustFolderOption, trustOption } from "../../src/cli/globals.ts";
 import { type Entry, headings, program } from "../../src/cli/program.ts";
-import type { OptionSpec, Verb } from "../../src/cli/verb.ts";
 import { jsonSamples } from "./json-samples.ts";
 import { anchorOf, code, table } from "./markdown.ts";
 

@@ -1,10 +1,10 @@
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import type { Library } from "../../src/cli/library.ts";
-import type { HostReport } from "../../src/cluster/hosts/given/look.ts";
-import { newIdentity, sealFor } from "../../src/cluster/record/seal.ts";
-import type { SeenLock } from "../../src/cluster/record/store.ts";
+import type { HostReport } from "../../src/core/hosts/adopt/look.ts";
 import type { ImageInfo } from "../../src/providers/image-info.ts";
+import { newIdentity, sealFor } from "../../src/state/seal.ts";
+import type { SeenLock } from "../../src/state/store.ts";
 import { anOutcome, aView, belt, fakeCluster, libraryOf, noChanges, observed } from "../../test/cli/fakes.ts";
 import { logOf, sampleEvents } from "../../test/cli/report/sample-log.ts";
 import { aBackup } from "../../test/support/sealed-backup.ts";

@@ -1,7 +1,13 @@
+import {
+  globalOptions,
+  hostOption,
+  logOptions,
+  trustFolderOption,
+  trustOption,
+} from "../../src/cli/arguments/globals.ts";
+import type { OptionSpec } from "../../src/cli/command.ts";
 import { exitMeanings } from "../../src/cli/exit-code.ts";
-import { globalOptions, hostOption, logOptions, trustFolderOption, trustOption } from "../../src/cli/globals.ts";
 import { headings } from "../../src/cli/program.ts";
-import type { OptionSpec } from "../../src/cli/verb.ts";
 import { allCommands, type Described, explained, synopsis } from "./commands.ts";
 
 /** The manual page belt(1), from the same tables as the page about the commands. */

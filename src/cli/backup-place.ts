@@ -1,7 +1,7 @@
 import path from "node:path";
-import { type BackupPlace, folderPlace } from "../cluster/record/backup-place.ts";
-import { bucketPlace } from "../cluster/record/bucket-place.ts";
-import type { Cluster } from "../cluster/types.ts";
+import type { Cluster } from "../api/types.ts";
+import { bucketPlace } from "../ops/backup/bucket.ts";
+import { type BackupPlace, folderPlace } from "../ops/backup/store.ts";
 import type { Io } from "./context.ts";
 
 /** A place for backups, and one file in it if the words named that. */

@@ -1,11 +1,11 @@
 import type { Readable } from "node:stream";
 import type { TerminalStreams } from "../ssh/connection.ts";
-import type { Clock } from "../util/clock.ts";
-import type { LogBounds, LogFile } from "../util/log-folder.ts";
-import type { Held } from "./interrupts.ts";
+import type { Clock } from "../util/async/clock.ts";
+import type { LogBounds, LogFile } from "../util/fs/log-folder.ts";
+import type { Held } from "./host/interrupts.ts";
 import type { Library } from "./library.ts";
 import type { Level } from "./log/levels.ts";
-import type { Paint } from "./paint.ts";
+import type { Paint } from "./render/paint.ts";
 
 /** The program's environment. All access to the process, the terminal and the host goes through here. */
 export interface Io {

@@ -1,4 +1,4 @@
-import type { Outcome } from "../cluster/record/result.ts";
+import type { Outcome } from "../state/result.ts";
 import { BeltError } from "../util/errors.ts";
 
 /** The exit codes, as documented. */

@@ -1,4 +1,4 @@
-import { quoteWord } from "../util/shell.ts";
+import { quoteWord } from "../util/process/shell.ts";
 
 /** The first words of commands that act on a cluster without naming it. Importing the program table would load all commands. */
 export const aboutCluster: readonly string[] =

@@ -1,16 +1,16 @@
-import type { Target } from "../cluster/aim.ts";
-import type { KnownNames, NewCluster } from "../cluster/clusters.ts";
-import type { Finding } from "../cluster/decide/planned.ts";
-import type { Managers } from "../cluster/hosts/given/hosts-file.ts";
-import type { HostReport } from "../cluster/hosts/given/look.ts";
-import type { Images } from "../cluster/machines/images.ts";
-import type { Restored } from "../cluster/operations/backup/cluster-of-backup.ts";
-import type { ListedProvider } from "../cluster/operations/list-providers.ts";
-import type { Dependencies } from "../cluster/record/dependencies.ts";
-import type { Emit } from "../cluster/record/events.ts";
-import type { TrustFolder } from "../cluster/record/foreign-home.ts";
-import type { Trust } from "../cluster/record/offered-provider.ts";
-import type { Cluster } from "../cluster/types.ts";
+import type { KnownNames, NewCluster } from "../api/clusters.ts";
+import type { ListedProvider } from "../api/list-providers.ts";
+import type { Target } from "../api/target.ts";
+import type { Cluster } from "../api/types.ts";
+import type { Managers } from "../core/hosts/adopt/hosts-file.ts";
+import type { HostReport } from "../core/hosts/adopt/look.ts";
+import type { Images } from "../core/machines/images.ts";
+import type { Finding } from "../core/plan/planned.ts";
+import type { Restored } from "../ops/backup/cluster-of-backup.ts";
+import type { Dependencies } from "../state/dependencies.ts";
+import type { Emit } from "../state/events.ts";
+import type { TrustFolder } from "../state/home/foreign.ts";
+import type { Trust } from "../state/offered-provider.ts";
 import type { Secret } from "../util/secret.ts";
 
 /** The cluster layer as the commands use it. The real one is in `real-library.ts`. */

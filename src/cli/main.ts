@@ -1,15 +1,15 @@
 import { BeltError } from "../util/errors.ts";
-import { nearest } from "../util/nearest.ts";
-import { quoteCommand } from "../util/shell.ts";
-import { visible } from "../util/visible.ts";
+import { quoteCommand } from "../util/process/shell.ts";
+import { nearest } from "../util/text/nearest.ts";
+import { visible } from "../util/text/visible.ts";
+import { type Leading, splitLeading } from "./arguments/globals.ts";
+import { familyHelp, mainHelp } from "./arguments/main-help.ts";
+import { leavesLog, type Verb } from "./command.ts";
 import type { CliContext, Io } from "./context.ts";
 import { exitCodeOf, exitCodes } from "./exit-code.ts";
-import { type Leading, splitLeading } from "./globals.ts";
-import { familyHelp, mainHelp } from "./main-help.ts";
-import { colorWanted, painter } from "./paint.ts";
 import { type Entry, findCommand, membersOf, topWords } from "./program.ts";
-import { errorJson, renderError } from "./render-error.ts";
-import { leavesLog, type Verb } from "./verb.ts";
+import { errorJson, renderError } from "./render/error.ts";
+import { colorWanted, painter } from "./render/paint.ts";
 
 /** Runs one command line (without `node` and the script) and resolves with the exit code. It never rejects. */
 export async function main(argv: readonly string[], io: Io): Promise<number> {
@@ -40,7 +40,7 @@ const completion: Entry = {
   name: "__complete",
   heading: "Help and upkeep",
   summary: "Candidates for completion",
-  load: async () => (await import("./commands/complete.ts")).complete,
+  load: async () => (await import("./commands/tools/complete.ts")).complete,
 };
 
 async function dispatch(argv: readonly string[], io: Io, failing: Failing): Promise<number> {
@@ -75,7 +75,7 @@ async function runCommand(
 ): Promise<number> {
   const verb = await entry.load();
   failing.json = verb.json;
-  const { parseCall, helpOf } = await import("./parse.ts");
+  const { parseCall, helpOf } = await import("./arguments/parse.ts");
   // Docker gets all words after it, except a lone --help: its own help is `belt docker help`.
   const [first = "", ...more] = leading.words;
   const ownHelp = verb.rest === "everything" && more.length === 0 && ["--help", "-h"].includes(first);
@@ -103,7 +103,7 @@ async function printFailure(io: Io, json: Verb["json"], error: unknown): Promise
     write(`${JSON.stringify({ version: 1, error: errorJson(error) }, undefined, 2)}\n`);
     return;
   }
-  const { jsonLines } = await import("./render/json-lines.ts");
+  const { jsonLines } = await import("./render/progress/json-lines.ts");
   await jsonLines(write, io.clock).close({ kind: "threw", error });
 }
 
@@ -127,9 +127,9 @@ function contextOf(
   },
 ): CliContext {
   const trusting = io.library.trusting(
-    async (provider) => (await import("./trust.ts")).agreedToProvider(context, provider),
-    async (home) => (await import("./trust-folder.ts")).agreedToFolder(context, home),
-    async (cluster) => (await import("./passphrase.ts")).passphraseOfKeys(context, cluster),
+    async (provider) => (await import("./prompts/trust.ts")).agreedToProvider(context, provider),
+    async (home) => (await import("./prompts/trust-folder.ts")).agreedToFolder(context, home),
+    async (cluster) => (await import("./prompts/passphrase.ts")).passphraseOfKeys(context, cluster),
     typed,
   );
   const context: CliContext = {

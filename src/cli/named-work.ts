@@ -1,22 +1,22 @@
-import type { JudgedChange } from "../cluster/decide/guards.ts";
-import type { Leniency } from "../cluster/decide/leniency.ts";
-import type { GuardReport } from "../cluster/decide/planned.ts";
-import type { Outcome } from "../cluster/record/result.ts";
-import type { Cluster } from "../cluster/types.ts";
-import type { MachineView } from "../cluster/world/observed.ts";
-import { type Announcement, announcement } from "./announcement.ts";
+import type { Cluster } from "../api/types.ts";
+import type { MachineView } from "../core/observe/observed.ts";
+import type { JudgedChange } from "../core/plan/guards.ts";
+import type { GuardReport } from "../core/plan/planned.ts";
+import type { Leniency } from "../core/run/overrides.ts";
+import type { Outcome } from "../state/result.ts";
+import { selectMachines } from "./arguments/select-machines.ts";
+import { count } from "./arguments/units.ts";
+import { type Announcement, announcement } from "./commands/machines/announcement.ts";
 import type { CliContext } from "./context.ts";
-import { followManager } from "./docker-context.ts";
+import { followManager } from "./docker/context.ts";
 import { exitCodes } from "./exit-code.ts";
 import { clusterName } from "./open-cluster.ts";
 import { say } from "./output.ts";
 import { perform } from "./perform.ts";
-import { confirm } from "./prompt.ts";
+import { confirm } from "./prompts/prompt.ts";
 import { guardLines } from "./render/guard.ts";
+import { shortageLines } from "./render/shortages.ts";
 import type { SummaryWords } from "./render/summary.ts";
-import { selectMachines } from "./select-machines.ts";
-import { shortageLines } from "./shortage-lines.ts";
-import { count } from "./units.ts";
 
 /** Work on existing machines that the user named. */
 export interface NamedWork {

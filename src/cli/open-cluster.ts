@@ -1,11 +1,11 @@
-import { refuseTwoClusters } from "../cluster/aim.ts";
-import type { Emit } from "../cluster/record/events.ts";
-import type { Cluster } from "../cluster/types.ts";
-import { aimAt } from "./aim.ts";
+import { refuseTwoClusters } from "../api/target.ts";
+import type { Cluster } from "../api/types.ts";
+import type { Emit } from "../state/events.ts";
+import { aimAt } from "./arguments/target.ts";
+import type { Call } from "./command.ts";
 import type { CliContext } from "./context.ts";
 import { say } from "./output.ts";
-import { waitingText } from "./render/waiting.ts";
-import type { Call } from "./verb.ts";
+import { waitingText } from "./render/progress/waiting.ts";
 
 /** Ignores events: for read-only commands. */
 export const quiet: Emit = () => {};

@@ -1,8 +1,8 @@
-import { visible } from "../util/visible.ts";
+import { visible } from "../util/text/visible.ts";
 import type { CliContext } from "./context.ts";
-import { ownStyles } from "./paint.ts";
-import { table } from "./table.ts";
-import { wrapText } from "./wrap.ts";
+import { ownStyles } from "./render/paint.ts";
+import { table } from "./render/table.ts";
+import { wrapText } from "./render/wrap.ts";
 
 /** Text without control sequences except belt's own styles: output may quote hosts, clouds and other people's files. */
 function shown(text: string): string {

@@ -1,10 +1,10 @@
-import type { Emit } from "../cluster/record/events.ts";
-import type { Outcome } from "../cluster/record/result.ts";
+import type { Emit } from "../state/events.ts";
+import type { Outcome } from "../state/result.ts";
 import type { CliContext } from "./context.ts";
 import { exitCodeOfOutcome, exitCodes } from "./exit-code.ts";
 import { forCluster } from "./for-cluster.ts";
-import { openProgress } from "./progress.ts";
-import type { Ending } from "./render/renderer.ts";
+import { openProgress } from "./render/progress/progress.ts";
+import type { Ending } from "./render/progress/renderer.ts";
 import { renderFailures, renderSummary, type SummaryWords } from "./render/summary.ts";
 
 /** The work of a command that changes something. */

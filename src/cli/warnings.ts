@@ -1,7 +1,7 @@
-import { backupsIn } from "../cluster/record/backup-place.ts";
-import type { Cluster } from "../cluster/types.ts";
-import type { Observed } from "../cluster/world/observed.ts";
-import { withDeadline } from "../util/deadline.ts";
+import type { Cluster } from "../api/types.ts";
+import type { Observed } from "../core/observe/observed.ts";
+import { backupsIn } from "../ops/backup/store.ts";
+import { withDeadline } from "../util/async/deadline.ts";
 import { messageOf } from "../util/errors.ts";
 import { placeOf } from "./backup-place.ts";
 import type { CliContext, Io } from "./context.ts";

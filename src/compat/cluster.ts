@@ -1,19 +1,19 @@
-import type { GuardedChange } from "../cluster/decide/guards.ts";
-import type { Leniency } from "../cluster/decide/leniency.ts";
-import type { GuardReport, NodeChange } from "../cluster/decide/planned.ts";
-import type { Machines as CurrentMachines } from "../cluster/machines.ts";
-import { type OpenOptions, openCluster as openCurrent } from "../cluster/open.ts";
-import type { DownOptions } from "../cluster/operations/down.ts";
-import type { EditedFile, FileEdit } from "../cluster/operations/file-edit.ts";
-import type { LockState } from "../cluster/operations/lock-state.ts";
-import type { Resizing } from "../cluster/operations/resize.ts";
-import type { JournalRecord } from "../cluster/record/journal-records.ts";
-import type { Outcome } from "../cluster/record/result.ts";
-import type { Role } from "../cluster/spec/types.ts";
-import type { Cluster as CurrentCluster } from "../cluster/types.ts";
-import type { MachineView } from "../cluster/world/observed.ts";
+import type { Machines as CurrentMachines } from "../api/machines.ts";
+import { type OpenOptions, openCluster as openCurrent } from "../api/open.ts";
+import type { Cluster as CurrentCluster } from "../api/types.ts";
+import type { Role } from "../config/types.ts";
+import type { MachineView } from "../core/observe/observed.ts";
+import type { GuardedChange } from "../core/plan/guards.ts";
+import type { GuardReport, NodeChange } from "../core/plan/planned.ts";
+import type { EditedFile, FileEdit } from "../core/run/file-edit.ts";
+import type { LockState } from "../core/run/lock-state.ts";
+import type { Leniency } from "../core/run/overrides.ts";
+import type { DownOptions } from "../ops/apply/down.ts";
+import type { Resizing } from "../ops/rollout/resize.ts";
 import type { ImageStore } from "../providers/provider.ts";
 import type { Connection } from "../ssh/connection.ts";
+import type { JournalRecord } from "../state/journal/records.ts";
+import type { Outcome } from "../state/result.ts";
 import { type Engine, withEngineAliases } from "./engine.ts";
 
 /** Operations on individual machines. */

@@ -8,7 +8,7 @@ import type {
   Provider,
   ProviderSpec,
 } from "../providers/provider.ts";
-import { systemClock } from "../util/clock.ts";
+import { systemClock } from "../util/async/clock.ts";
 import { randomHex } from "../util/random.ts";
 import type { ProviderSubject } from "./subject.ts";
 

@@ -1,5 +1,5 @@
-import { systemClock } from "../util/clock.ts";
-import { withDeadline } from "../util/deadline.ts";
+import { systemClock } from "../util/async/clock.ts";
+import { withDeadline } from "../util/async/deadline.ts";
 import { Bench } from "./bench.ts";
 import { abilityCases } from "./cases/abilities.ts";
 import { clusterCases } from "./cases/clusters.ts";

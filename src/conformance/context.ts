@@ -1,8 +1,8 @@
 import type { ProviderContext } from "../providers/provider.ts";
-import { systemClock } from "../util/clock.ts";
-import { runProcess } from "../util/processes.ts";
+import { systemClock } from "../util/async/clock.ts";
+import { runProcess } from "../util/process/processes.ts";
+import { surroundings } from "../util/process/surroundings.ts";
 import { jitter } from "../util/random.ts";
-import { surroundings } from "../util/surroundings.ts";
 
 /** How a test changes the provider's context. */
 export interface ContextOptions {

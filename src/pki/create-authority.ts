@@ -1,5 +1,5 @@
 import { createPrivateKey, createPublicKey, generateKeyPairSync, type KeyObject, X509Certificate } from "node:crypto";
-import type { Clock } from "../util/clock.ts";
+import type { Clock } from "../util/async/clock.ts";
 import { BeltError } from "../util/errors.ts";
 import { Secret } from "../util/secret.ts";
 import { type Authority, type Credential, withoutKey } from "./authority.ts";

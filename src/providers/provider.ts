@@ -297,10 +297,10 @@ export interface ProviderCluster {
 export interface ProviderContext {
   /** Absent if the provider is opened without a cluster. */
   readonly cluster?: ProviderCluster;
-  readonly clock: import("../util/clock.ts").Clock;
+  readonly clock: import("../util/async/clock.ts").Clock;
   readonly random: () => number;
   readonly env: Readonly<Record<string, string | undefined>>;
-  readonly run: import("../util/processes.ts").RunProcess;
+  readonly run: import("../util/process/processes.ts").RunProcess;
   /** Shows the user one line while the provider works; absent if nothing displays it. */
   readonly note?: (message: string) => void;
   /** The numeric user id of this process, and the operating system's name as `process.platform` gives it. */

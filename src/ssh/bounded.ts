@@ -1,4 +1,4 @@
-import { type Deadline, withDeadline } from "../util/deadline.ts";
+import { type Deadline, withDeadline } from "../util/async/deadline.ts";
 import type { Link } from "./link.ts";
 
 /** The longest delay of a Node.js timer; anything longer means no deadline. */

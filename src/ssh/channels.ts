@@ -1,5 +1,5 @@
 import type { ClientChannel } from "ssh2";
-import { withDeadline } from "../util/deadline.ts";
+import { withDeadline } from "../util/async/deadline.ts";
 import { BeltError, messageOf } from "../util/errors.ts";
 import { abandon, type Link } from "./link.ts";
 import { afterQuiet } from "./waiting.ts";

@@ -1,4 +1,4 @@
-import type { Clock } from "../util/clock.ts";
+import type { Clock } from "../util/async/clock.ts";
 import { BeltError, isBeltError } from "../util/errors.ts";
 import type { Connect, Connection, Target } from "./connection.ts";
 import { handshakeLate } from "./failures.ts";

@@ -1,7 +1,7 @@
 import ssh2, { type ParsedKey } from "ssh2";
-import type { Clock } from "../util/clock.ts";
+import type { Clock } from "../util/async/clock.ts";
 import { BeltError, messageOf } from "../util/errors.ts";
-import { runProcess } from "../util/processes.ts";
+import { runProcess } from "../util/process/processes.ts";
 import { checkSudo } from "./check-sudo.ts";
 import type { Connect, Connection, Target } from "./connection.ts";
 import { dial } from "./dial.ts";

@@ -1,5 +1,5 @@
 import { connect as connectTcp, type Socket } from "node:net";
-import type { Duplex } from "node:stream";
+import type { Duplex, Writable } from "node:stream";
 import ssh2, {
   type Algorithms,
   type Client,
@@ -7,13 +7,12 @@ import ssh2, {
   type PublicKeyAuthMethod,
   type ServerHostKeyAlgorithm,
 } from "ssh2";
-import type { Clock } from "../util/clock.ts";
-import { withDeadline } from "../util/deadline.ts";
+import type { Clock } from "../util/async/clock.ts";
+import { withDeadline } from "../util/async/deadline.ts";
 import { isBeltError } from "../util/errors.ts";
-import type { RunProcess } from "../util/processes.ts";
+import type { RunProcess } from "../util/process/processes.ts";
 import type { Target } from "./connection.ts";
 import { dialFailed, handshakeFailed, handshakeLate, hostKeyRefused, hostKeyUnknown } from "./failures.ts";
-import { gatherWrites } from "./gather-writes.ts";
 import { Handshake } from "./handshake.ts";
 import { Link } from "./link.ts";
 import { isDirect, openCarrier } from "./openssh/carrier.ts";
@@ -189,4 +188,19 @@ function ready(client: Client, handshake: Handshake, start: () => void): Promise
     client.once("close", () => reject(new Error("the connection was closed")));
     start();
   });
+}
+
+/**
+ * Makes a stream send writes that directly follow each other as one. ssh2 writes the length, the content and the tag of a packet one
+ * by one, and without Nagle's algorithm each would be a system call and a TCP segment.
+ */
+export function gatherWrites(stream: Writable): void {
+  const { write } = stream;
+  stream.write = (...given: unknown[]): boolean => {
+    if (stream.writableCorked === 0) {
+      stream.cork();
+      queueMicrotask(() => stream.uncork());
+    }
+    return Reflect.apply(write, stream, given);
+  };
 }

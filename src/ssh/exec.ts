@@ -1,9 +1,9 @@
 import { constants } from "node:os";
 import { Readable } from "node:stream";
 import type { ClientChannel } from "ssh2";
-import { BoundedBytes } from "../util/bounded-bytes.ts";
 import { BeltError } from "../util/errors.ts";
-import { quoteCommand } from "../util/shell.ts";
+import { quoteCommand } from "../util/process/shell.ts";
+import { BoundedBytes } from "../util/text/bounded-bytes.ts";
 import { bounded } from "./bounded.ts";
 import { exitOf, openSession } from "./channels.ts";
 import type { ExecOptions, ExecResult } from "./connection.ts";

@@ -1,4 +1,4 @@
-import { mapBounded } from "../util/concurrency.ts";
+import { mapBounded } from "../util/async/concurrency.ts";
 import type { Connection, ExecOptions } from "./connection.ts";
 import { LineSplitter } from "./lines.ts";
 

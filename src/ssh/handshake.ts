@@ -1,5 +1,5 @@
 import type { Duplex } from "node:stream";
-import type { Clock } from "../util/clock.ts";
+import type { Clock } from "../util/async/clock.ts";
 import type { Target } from "./connection.ts";
 import { notSsh, oldSsh, sentTooMuch } from "./failures.ts";
 import { LineSplitter } from "./lines.ts";

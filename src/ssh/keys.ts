@@ -1,8 +1,8 @@
 import { generateKeyPairSync, randomBytes } from "node:crypto";
 import path from "node:path";
 import { BeltError } from "../util/errors.ts";
-import { kindOf } from "../util/file-contents.ts";
-import { readTextIfThere } from "../util/files.ts";
+import { kindOf } from "../util/fs/file-contents.ts";
+import { readTextIfThere } from "../util/fs/files.ts";
 import { Secret } from "../util/secret.ts";
 import { parsePublicKey, publicKeyLine } from "./public-key.ts";
 

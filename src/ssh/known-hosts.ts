@@ -1,6 +1,6 @@
+import { Gathering } from "../util/async/batching.ts";
 import { BeltError } from "../util/errors.ts";
-import { readTextIfThere, writeFileAtomic } from "../util/files.ts";
-import { Gathering } from "../util/gathering.ts";
+import { readTextIfThere, writeFileAtomic } from "../util/fs/files.ts";
 import { parsePublicKey, publicKeyLine } from "./public-key.ts";
 
 /**

@@ -1,8 +1,8 @@
 import type { Duplex } from "node:stream";
 import type { Client, ClientChannel } from "ssh2";
-import type { Clock } from "../util/clock.ts";
+import type { Clock } from "../util/async/clock.ts";
+import { Semaphore } from "../util/async/semaphore.ts";
 import { isBeltError } from "../util/errors.ts";
-import { Semaphore } from "../util/semaphore.ts";
 import type { Target } from "./connection.ts";
 import { connectionClosed, doesNotWait } from "./failures.ts";
 import { KeptStreams } from "./kept-streams.ts";

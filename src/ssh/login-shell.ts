@@ -1,5 +1,5 @@
 import { BeltError } from "../util/errors.ts";
-import { quoteCommand } from "../util/shell.ts";
+import { quoteCommand } from "../util/process/shell.ts";
 
 /** Printed on both output streams right before a command begins. No start-up file prints these bytes. */
 export const beginMark = "\x1ebelt\x1e";

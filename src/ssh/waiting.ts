@@ -1,4 +1,4 @@
-import type { Clock } from "../util/clock.ts";
+import type { Clock } from "../util/async/clock.ts";
 
 /** A machine that belt is waiting for, what for, and how long at most. */
 export interface Waiting {

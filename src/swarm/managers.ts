@@ -1,6 +1,6 @@
-import type { Clock } from "../util/clock.ts";
+import type { Clock } from "../util/async/clock.ts";
+import { type RetryPolicy, retry } from "../util/async/retry.ts";
 import { BeltError, type ErrorCode, isBeltError, messageOf } from "../util/errors.ts";
-import { type RetryPolicy, retry } from "../util/retry.ts";
 
 /** Errors that mean this manager cannot answer now, but another one may. */
 const silent: readonly ErrorCode[] = [

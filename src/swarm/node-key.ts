@@ -1,8 +1,8 @@
 import { createPrivateKey } from "node:crypto";
 import type { secretbox as Secretbox } from "@noble/ciphers/salsa.js";
 import { BeltError } from "../util/errors.ts";
-import { bytesAt } from "../util/protobuf.ts";
 import type { Secret } from "../util/secret.ts";
+import { bytesAt } from "../util/text/protobuf.ts";
 
 /** What an unlock key starts with; the rest is the key in base64. */
 const mark = "SWMKEY-1-";

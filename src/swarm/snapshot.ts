@@ -1,4 +1,4 @@
-import { bytesAt, fieldsOf } from "../util/protobuf.ts";
+import { bytesAt, fieldsOf } from "../util/text/protobuf.ts";
 import type { SwarmItem } from "./inventory.ts";
 import { openRaftRecord } from "./node-key.ts";
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import type { Access } from "../../src/cluster/operations/access/access.ts";
-import type { WantedAccess } from "../../src/cluster/operations/access/operators.ts";
+import type { Access } from "../../src/ops/access/access.ts";
+import type { WantedAccess } from "../../src/ops/access/operators.ts";
 import { anOutcome, belt, fakeCluster, libraryOf, type Setting } from "./fakes.ts";
 
 const anna = {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
+import { aimAround } from "../../src/api/target.ts";
 import type { Description } from "../../src/cli/library.ts";
-import { aimAround } from "../../src/cluster/aim.ts";
 import { BeltError } from "../../src/util/errors.ts";
 import { belt } from "./fakes.ts";
 

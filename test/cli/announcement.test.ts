@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import type { Emit } from "../../src/cluster/record/events.ts";
-import type { Move } from "../../src/swarm/moves.ts";
+import type { Emit } from "../../src/state/events.ts";
+import type { Move } from "../../src/swarm/tasks/moves.ts";
 import { BeltError } from "../../src/util/errors.ts";
 import { anOutcome, belt, type ClusterChange, fakeCluster, libraryOf } from "./fakes.ts";
 

@@ -1,9 +1,9 @@
 import { readdir, readFile, stat, symlink, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { expect, it } from "vitest";
-import type { BackupOptions, BackupSource } from "../../src/cluster/operations/backup/take-backup.ts";
-import { backupName, folderPlace } from "../../src/cluster/record/backup-place.ts";
-import { seal } from "../../src/cluster/record/seal.ts";
+import { backupName, folderPlace } from "../../src/ops/backup/store.ts";
+import type { BackupOptions, BackupSource } from "../../src/ops/backup/take-backup.ts";
+import { seal } from "../../src/state/seal.ts";
 import { Secret } from "../../src/util/secret.ts";
 import { cheapPassphrases } from "../support/cheap-passphrases.ts";
 import { FakeClock } from "../support/clock.ts";

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { checkHost } from "../../src/cluster/checks/check-host.ts";
-import type { Finding } from "../../src/cluster/decide/planned.ts";
-import type { HostView } from "../../src/util/this-host.ts";
+import type { Finding } from "../../src/core/plan/planned.ts";
+import { checkHost } from "../../src/ops/doctor/check-host.ts";
+import type { HostView } from "../../src/util/process/this-host.ts";
 import { belt, fakeCluster, type Run } from "./fakes.ts";
 
 /** A host that has everything. */

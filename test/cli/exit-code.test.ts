@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { exitCodeOf, exitCodeOfOutcome } from "../../src/cli/exit-code.ts";
-import type { Outcome } from "../../src/cluster/record/result.ts";
+import type { Outcome } from "../../src/state/result.ts";
 import { BeltError, type ErrorCode } from "../../src/util/errors.ts";
 import { anOutcome } from "./fakes.ts";
 

@@ -1,14 +1,14 @@
 import { duplexPair, Readable, Writable } from "node:stream";
+import type { Cluster } from "../../src/api/types.ts";
 import type { Host, Io } from "../../src/cli/context.ts";
-import { createInterrupts, type Interrupts } from "../../src/cli/interrupts.ts";
+import { createInterrupts, type Interrupts } from "../../src/cli/host/interrupts.ts";
 import type { Library } from "../../src/cli/library.ts";
 import { main } from "../../src/cli/main.ts";
-import type { Disturbances, Plan } from "../../src/cluster/decide/planned.ts";
-import type { Emit } from "../../src/cluster/record/events.ts";
-import type { Outcome } from "../../src/cluster/record/result.ts";
-import type { Cluster } from "../../src/cluster/types.ts";
-import type { MachineView, Observed } from "../../src/cluster/world/observed.ts";
-import type { Clock } from "../../src/util/clock.ts";
+import type { MachineView, Observed } from "../../src/core/observe/observed.ts";
+import type { Disturbances, Plan } from "../../src/core/plan/planned.ts";
+import type { Emit } from "../../src/state/events.ts";
+import type { Outcome } from "../../src/state/result.ts";
+import type { Clock } from "../../src/util/async/clock.ts";
 import { FakeClock } from "../support/clock.ts";
 import { aMachine, aMachineSpec, aSpec } from "../support/world.ts";
 

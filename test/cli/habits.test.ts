@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { contextWords } from "../../src/cli/docker-context.ts";
+import { contextWords } from "../../src/cli/docker/context.ts";
 import { aMachine } from "../support/world.ts";
 import { aView, belt, fakeCluster, libraryOf, observed, type Setting } from "./fakes.ts";
 

@@ -1,9 +1,9 @@
 import { readdir, readFile } from "node:fs/promises";
 import path from "node:path";
 import { describe, expect, it } from "vitest";
+import { splitLeading } from "../../src/cli/arguments/globals.ts";
+import { parseCall } from "../../src/cli/arguments/parse.ts";
 import { aboutCluster, forCluster } from "../../src/cli/for-cluster.ts";
-import { splitLeading } from "../../src/cli/globals.ts";
-import { parseCall } from "../../src/cli/parse.ts";
 import { findCommand, topWords } from "../../src/cli/program.ts";
 import { BeltError } from "../../src/util/errors.ts";
 import { belt } from "./fakes.ts";

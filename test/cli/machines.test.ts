@@ -1,9 +1,9 @@
 import { describe, expect, test, vi } from "vitest";
-import type { Change } from "../../src/cluster/decide/planned.ts";
-import type { UnfinishedRollout } from "../../src/cluster/decide/rollout.ts";
-import type { GroupRole } from "../../src/cluster/spec/types.ts";
-import type { Cluster } from "../../src/cluster/types.ts";
-import type { MachineView, Observed } from "../../src/cluster/world/observed.ts";
+import type { Cluster } from "../../src/api/types.ts";
+import type { GroupRole } from "../../src/config/types.ts";
+import type { MachineView, Observed } from "../../src/core/observe/observed.ts";
+import type { Change } from "../../src/core/plan/planned.ts";
+import type { UnfinishedRollout } from "../../src/state/journal/rollouts.ts";
 import { BeltError } from "../../src/util/errors.ts";
 import { FakeClock } from "../support/clock.ts";
 import { aMachine, aMachineSpec, aManagerNode, aNode, aSpec } from "../support/world.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { createInterrupts } from "../../src/cli/interrupts.ts";
-import type { Emit } from "../../src/cluster/record/events.ts";
+import { createInterrupts } from "../../src/cli/host/interrupts.ts";
+import type { Emit } from "../../src/state/events.ts";
 import { BeltError } from "../../src/util/errors.ts";
 import { anOutcome, belt, fakeCluster, libraryOf } from "./fakes.ts";
 

@@ -4,7 +4,7 @@ import { mkdir, writeFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import path from "node:path";
 import { expect, it } from "vitest";
-import { ownProxy } from "../../src/util/own-proxy.ts";
+import { ownProxy } from "../../src/util/net/own-proxy.ts";
 import { temporaryFolder } from "../support/temporary.ts";
 
 const belt = path.resolve(import.meta.dirname, "../../src/bin.ts");

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import type { Change, Plan } from "../../src/cluster/decide/planned.ts";
-import type { UpOptions } from "../../src/cluster/operations/up.ts";
-import { readPlan } from "../../src/cluster/plan-document.ts";
-import type { Cluster } from "../../src/cluster/types.ts";
+import { readPlan } from "../../src/api/plan-document.ts";
+import type { Cluster } from "../../src/api/types.ts";
+import type { Change, Plan } from "../../src/core/plan/planned.ts";
+import type { UpOptions } from "../../src/ops/apply/up.ts";
 import { anOutcome, belt, fakeCluster, libraryOf, type Setting } from "./fakes.ts";
 
 const removal: Change = {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
+import type { ListedProvider } from "../../src/api/list-providers.ts";
 import type { Library } from "../../src/cli/library.ts";
-import type { ListedProvider } from "../../src/cluster/operations/list-providers.ts";
-import type { Trust, UntrustedProvider } from "../../src/cluster/record/offered-provider.ts";
+import type { Trust, UntrustedProvider } from "../../src/state/offered-provider.ts";
 import { BeltError } from "../../src/util/errors.ts";
 import { belt, fakeLibrary } from "./fakes.ts";
 

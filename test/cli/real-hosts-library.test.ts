@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
+import { hostsLibrary } from "../../src/cli/host/real-hosts-library.ts";
 import type { HostsFrom } from "../../src/cli/library.ts";
-import { hostsLibrary } from "../../src/cli/real-hosts-library.ts";
 import { testDependencies } from "../support/dependencies.ts";
 
 const { hostsFile } = hostsLibrary(

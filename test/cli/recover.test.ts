@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
-import { createInterrupts } from "../../src/cli/interrupts.ts";
-import type { Recovery } from "../../src/cluster/decide/recovery.ts";
-import type { RecoverOptions } from "../../src/cluster/operations/recovery/recover.ts";
-import type { Outcome } from "../../src/cluster/record/result.ts";
+import { createInterrupts } from "../../src/cli/host/interrupts.ts";
+import type { Recovery } from "../../src/ops/recovery/plan.ts";
+import type { RecoverOptions } from "../../src/ops/recovery/recover.ts";
+import type { Outcome } from "../../src/state/result.ts";
 import { belt, fakeCluster, libraryOf, type Run } from "./fakes.ts";
 
 const rebuild: Recovery = {

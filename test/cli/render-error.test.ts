@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { renderError } from "../../src/cli/render-error.ts";
-import { specInvalid } from "../../src/cluster/spec/problems.ts";
+import { renderError } from "../../src/cli/render/error.ts";
+import { specInvalid } from "../../src/config/read/problems.ts";
 import { BeltError } from "../../src/util/errors.ts";
 
 const width = 80;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import type { RolloutStatus } from "../../src/cluster/operations/rollout.ts";
-import type { JournalRecord } from "../../src/cluster/record/journal-records.ts";
+import type { RolloutStatus } from "../../src/ops/rollout/status.ts";
+import type { JournalRecord } from "../../src/state/journal/records.ts";
 import { anOutcome, belt, type ClusterChange, fakeCluster, libraryOf } from "./fakes.ts";
 
 const at = "2026-12-17T06:30:00.000Z";

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import type { GuardReport } from "../../src/cluster/decide/planned.ts";
-import type { EvacuationPlan } from "../../src/cluster/operations/evacuate.ts";
-import type { ScalePlan } from "../../src/cluster/operations/scale-plan.ts";
-import type { Cluster } from "../../src/cluster/types.ts";
+import type { Cluster } from "../../src/api/types.ts";
+import type { GuardReport } from "../../src/core/plan/planned.ts";
+import type { ScalePlan } from "../../src/ops/apply/scale-plan.ts";
+import type { EvacuationPlan } from "../../src/ops/drain/evacuate.ts";
 import { aMachineSpec, aSpec } from "../support/world.ts";
 import { anOutcome, belt, fakeCluster, libraryOf, type Setting } from "./fakes.ts";
 

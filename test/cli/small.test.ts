@@ -1,13 +1,13 @@
 import { describe, expect, test, vi } from "vitest";
-import { createInterrupts } from "../../src/cli/interrupts.ts";
-import { lineDiff } from "../../src/cli/line-diff.ts";
-import { colorWanted, painter } from "../../src/cli/paint.ts";
-import { renderError } from "../../src/cli/render-error.ts";
-import { shellLines, shellOf } from "../../src/cli/shell-env.ts";
-import { table } from "../../src/cli/table.ts";
-import { durationText, parseDuration } from "../../src/cli/units.ts";
-import { bytesText } from "../../src/util/bytes-text.ts";
+import { durationText, parseDuration } from "../../src/cli/arguments/units.ts";
+import { shellLines, shellOf } from "../../src/cli/docker/shell-env.ts";
+import { createInterrupts } from "../../src/cli/host/interrupts.ts";
+import { renderError } from "../../src/cli/render/error.ts";
+import { lineDiff } from "../../src/cli/render/line-diff.ts";
+import { colorWanted, painter } from "../../src/cli/render/paint.ts";
+import { table } from "../../src/cli/render/table.ts";
 import { BeltError } from "../../src/util/errors.ts";
+import { bytesText } from "../../src/util/text/bytes-text.ts";
 import { belt, fakeCluster, libraryOf } from "./fakes.ts";
 
 describe("interrupts", () => {

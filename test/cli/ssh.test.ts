@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { createInterrupts } from "../../src/cli/interrupts.ts";
+import { createInterrupts } from "../../src/cli/host/interrupts.ts";
 import type { Connection, ExecOptions, ExecResult, TerminalStreams } from "../../src/ssh/connection.ts";
 import { BeltError } from "../../src/util/errors.ts";
 import { ScriptedConnection } from "../support/scripted-connection.ts";

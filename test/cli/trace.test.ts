@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { z } from "zod";
-import { traceText } from "../../src/cli/trace.ts";
-import type { BeltEvent } from "../../src/cluster/record/events.ts";
+import { traceText } from "../../src/cli/report/trace.ts";
+import type { BeltEvent } from "../../src/state/events.ts";
 
 const schema = z.object({
   displayTimeUnit: z.literal("ms"),

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
 import type { Description } from "../../src/cli/library.ts";
-import type { Change, Finding } from "../../src/cluster/decide/planned.ts";
-import type { BeltEvent, Emit } from "../../src/cluster/record/events.ts";
-import type { MachineView } from "../../src/cluster/world/observed.ts";
+import type { MachineView } from "../../src/core/observe/observed.ts";
+import type { Change, Finding } from "../../src/core/plan/planned.ts";
+import type { BeltEvent, Emit } from "../../src/state/events.ts";
 import { BeltError } from "../../src/util/errors.ts";
 import { aGivenHost, aMachine } from "../support/world.ts";
 import {

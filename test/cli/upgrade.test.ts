@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import type { UpgradePlan } from "../../src/cluster/operations/upgrade.ts";
-import type { JournalRecord } from "../../src/cluster/record/journal-records.ts";
+import type { UpgradePlan } from "../../src/ops/rollout/upgrade.ts";
+import type { JournalRecord } from "../../src/state/journal/records.ts";
 import { JumpingClock } from "../support/jumping-clock.ts";
 import { aMachine } from "../support/world.ts";
 import { anOutcome, aView, belt, fakeCluster, libraryOf, observed } from "./fakes.ts";

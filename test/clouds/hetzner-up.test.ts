@@ -1,7 +1,7 @@
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import { expect, test } from "vitest";
-import { readTemplate } from "../../src/cluster/spec/templates.ts";
+import { readTemplate } from "../../src/config/templates.ts";
 import { openProgramRig } from "../support/clouds/hetzner/program-rig.ts";
 
 test("the template hetzner-ha is planned with its price, and its machines are made once and removed", async () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { mapBounded } from "../../src/util/concurrency.ts";
+import { mapBounded } from "../../src/util/async/concurrency.ts";
 import { type DigitalOceanRig, dropletRequest, openDigitalOceanRig } from "../support/clouds/digitalocean/rig.ts";
 
 const signal = new AbortController().signal;

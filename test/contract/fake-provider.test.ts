@@ -1,5 +1,5 @@
 import { generateKeyPair } from "../../src/ssh/keys.ts";
-import { systemClock } from "../../src/util/clock.ts";
+import { systemClock } from "../../src/util/async/clock.ts";
 import { FakeProvider } from "../support/fake-provider.ts";
 import { testProvider } from "./provider.ts";
 

@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
-import { loadSpec } from "../../src/cluster/world/load-spec.ts";
+import { loadSpec } from "../../src/core/load-spec.ts";
 import { hostCgroups, processesIn } from "../../src/providers/local/cgroup.ts";
 import { testDependencies } from "../support/dependencies.ts";
 import { outside } from "../support/outside.ts";

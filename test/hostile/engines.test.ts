@@ -1,9 +1,9 @@
 import type { ServerChannel } from "ssh2";
 import { describe, expect, it } from "vitest";
 import { createConnect } from "../../src/ssh/connect.ts";
+import { openEngine } from "../../src/swarm/api/client.ts";
 import type { Engine } from "../../src/swarm/engine.ts";
-import { openEngine } from "../../src/swarm/engine-client.ts";
-import { type Clock, systemClock } from "../../src/util/clock.ts";
+import { type Clock, systemClock } from "../../src/util/async/clock.ts";
 import { type BeltError, isBeltError } from "../../src/util/errors.ts";
 import { pour, speaksSsh, startHostile } from "../support/hostile-ssh.ts";
 import { growthDuring } from "../support/memory-growth.ts";

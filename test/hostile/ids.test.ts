@@ -2,10 +2,10 @@ import { mkdir, writeFile } from "node:fs/promises";
 import path from "node:path";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { parseBundle } from "../../src/cluster/record/bundle.ts";
-import { journalVersion, readRecords } from "../../src/cluster/record/journal-records.ts";
 import { clusterFolder, machineFolder } from "../../src/providers/local/layout.ts";
 import { Store } from "../../src/providers/local/store.ts";
+import { parseBundle } from "../../src/state/bundle.ts";
+import { journalVersion, readRecords } from "../../src/state/journal/records.ts";
 import { isBeltError } from "../../src/util/errors.ts";
 import { temporaryFolder } from "../support/temporary.ts";
 

@@ -1,10 +1,10 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { prefixLines } from "../../src/cli/ordered-output.ts";
-import { painter } from "../../src/cli/paint.ts";
-import { renderError } from "../../src/cli/render-error.ts";
-import { table } from "../../src/cli/table.ts";
-import type { BeltEvent, Emit } from "../../src/cluster/record/events.ts";
+import { renderError } from "../../src/cli/render/error.ts";
+import { prefixLines } from "../../src/cli/render/ordered-output.ts";
+import { painter } from "../../src/cli/render/paint.ts";
+import { table } from "../../src/cli/render/table.ts";
+import type { BeltEvent, Emit } from "../../src/state/events.ts";
 import { BeltError } from "../../src/util/errors.ts";
 import { anOutcome, belt, fakeCluster, libraryOf } from "../cli/fakes.ts";
 

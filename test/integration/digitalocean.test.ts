@@ -4,7 +4,7 @@ import path from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { Machine, Provider } from "../../src/providers/provider.ts";
-import { systemClock } from "../../src/util/clock.ts";
+import { systemClock } from "../../src/util/async/clock.ts";
 import { aCloudRequest, hostKey, machinesIn, operatorKey, signal, specOf } from "../support/cloud-requests.ts";
 import { nothingLeft } from "../support/clouds/digitalocean/droplet-rig.ts";
 import { type FakeDigitalOcean, startDigitalOcean } from "../support/clouds/digitalocean/fake-digitalocean.ts";

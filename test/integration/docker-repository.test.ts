@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { createServer } from "node:https";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { createAuthority } from "../../src/pki/create-authority.ts";
-import { systemClock } from "../../src/util/clock.ts";
+import { systemClock } from "../../src/util/async/clock.ts";
 import type { Outside } from "../support/outside.ts";
 import { failuresOf, finishes, openRig, type Rig, whileHeld } from "../support/rig.ts";
 

@@ -7,7 +7,7 @@ import {
   keyFile,
   folder as ours,
   tlsGuardFile,
-} from "../../src/cluster/hosts/steps/paths.ts";
+} from "../../src/core/hosts/steps/paths.ts";
 import { openGivenHosts } from "../support/given-hosts.ts";
 import { endingOf, startBelt } from "../support/rig.ts";
 import { temporaryFolder } from "../support/temporary.ts";

@@ -1,6 +1,6 @@
 import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { trialSeconds } from "../../src/cluster/hosts/firewall/host-files.ts";
+import { trialSeconds } from "../../src/core/hosts/firewall/host-files.ts";
 import { busyboxTar } from "../support/busybox-image.ts";
 import type { Outside } from "../support/outside.ts";
 import { endingOf, failuresOf, type Listed, openRig, type Rig } from "../support/rig.ts";

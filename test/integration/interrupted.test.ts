@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { readdir, readFile } from "node:fs/promises";
 import path from "node:path";
 import { describe, expect, it } from "vitest";
-import type { BeltEvent } from "../../src/cluster/record/events.ts";
+import type { BeltEvent } from "../../src/state/events.ts";
 import {
   endingOf,
   failuresOf,

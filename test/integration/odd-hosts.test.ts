@@ -2,7 +2,7 @@ import { mkdir, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import type { Machine } from "../../src/providers/provider.ts";
-import { runProcess } from "../../src/util/processes.ts";
+import { runProcess } from "../../src/util/process/processes.ts";
 import { type GivenHosts, openGivenHosts } from "../support/given-hosts.ts";
 import { type Ended, endingOf, startBelt } from "../support/rig.ts";
 import { temporaryFolder } from "../support/temporary.ts";

@@ -1,12 +1,12 @@
 import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { lookAtHost } from "../../src/cluster/hosts/given/look.ts";
+import { lookAtHost } from "../../src/core/hosts/adopt/look.ts";
 import type { HostEntry } from "../../src/providers/hosts.ts";
 import type { Machine, MachineRequest, Provider, ProviderContext } from "../../src/providers/provider.ts";
 import { ssh } from "../../src/providers/ssh/index.ts";
 import { createConnect } from "../../src/ssh/connect.ts";
 import { generateKeyPair } from "../../src/ssh/keys.ts";
-import { systemClock } from "../../src/util/clock.ts";
+import { systemClock } from "../../src/util/async/clock.ts";
 import { testProvider } from "../contract/provider.ts";
 import { type GivenHosts, openGivenHosts } from "../support/given-hosts.ts";
 import { localContext } from "../support/local.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import type { BeltEvent } from "../../src/cluster/record/events.ts";
+import type { BeltEvent } from "../../src/state/events.ts";
 import { endingOf, failuresOf, finishes, openRig, starts } from "../support/rig.ts";
 import { until } from "../support/sshd.ts";
 

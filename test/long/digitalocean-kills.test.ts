@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 import path from "node:path";
 import { afterEach, describe, expect, it } from "vitest";
-import type { JournalRecord } from "../../src/cluster/record/journal-records.ts";
+import type { JournalRecord } from "../../src/state/journal/records.ts";
 import {
   type DropletRig,
   type DropletRigOptions,

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import path from "node:path";
 import { afterAll, beforeAll, expect, vi } from "vitest";
-import { systemClock } from "../../src/util/clock.ts";
+import { systemClock } from "../../src/util/async/clock.ts";
 import { type AllFakes, startAllFakes } from "../support/clouds/all-fakes.ts";
 import { openGivenHosts } from "../support/given-hosts.ts";
 import { blocksOf } from "../support/page-blocks.ts";

@@ -3,7 +3,7 @@ import { mkdir, readdir, readFile, truncate, writeFile } from "node:fs/promises"
 import path from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { seal, unseal } from "../../src/cluster/record/seal.ts";
+import { seal, unseal } from "../../src/state/seal.ts";
 import { Secret } from "../../src/util/secret.ts";
 import { expectEngine } from "../support/expect-engine.ts";
 import { endingOf, managersAndWorkers, openRig, type Rig, startBelt } from "../support/rig.ts";

@@ -6,7 +6,7 @@ import path from "node:path";
 import { inspect } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { createAuthority, loadAuthority } from "../../src/pki/create-authority.ts";
-import { systemClock } from "../../src/util/clock.ts";
+import { systemClock } from "../../src/util/async/clock.ts";
 import { Secret } from "../../src/util/secret.ts";
 import { FakeClock } from "../support/clock.ts";
 

@@ -3,7 +3,7 @@ import { connect, createServer, type Server, type TLSSocket } from "node:tls";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { Credential } from "../../src/pki/authority.ts";
 import { createAuthority } from "../../src/pki/create-authority.ts";
-import { systemClock } from "../../src/util/clock.ts";
+import { systemClock } from "../../src/util/async/clock.ts";
 
 const authority = createAuthority({ commonName: "belt shop", clock: systemClock });
 const stranger = createAuthority({ commonName: "belt shop", clock: systemClock });

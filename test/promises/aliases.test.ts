@@ -1,10 +1,10 @@
 import { readdir } from "node:fs/promises";
 import { describe, expect, test } from "vitest";
-import { folderStore } from "../../src/cluster/record/folder-store.ts";
 import { withAliases } from "../../src/compat/cluster.ts";
 import { withEngineAliases } from "../../src/compat/engine.ts";
 import type { Cluster } from "../../src/index.ts";
-import { openEngine } from "../../src/swarm/engine-client.ts";
+import { folderStore } from "../../src/state/folder-store.ts";
+import { openEngine } from "../../src/swarm/api/client.ts";
 import { Secret } from "../../src/util/secret.ts";
 import { FakeClock } from "../support/clock.ts";
 import { FakeDaemon } from "../support/fake-daemon.ts";

@@ -4,7 +4,7 @@
  */
 import { registerHooks } from "node:module";
 import { providers } from "../../src/providers/registry.ts";
-import { systemClock } from "../../src/util/clock.ts";
+import { systemClock } from "../../src/util/async/clock.ts";
 import { JumpingClock } from "../support/jumping-clock.ts";
 import { worldConnect } from "../support/world/host.ts";
 import { worldProvider } from "../support/world/provider.ts";

@@ -4,7 +4,7 @@ import { pathToFileURL } from "node:url";
 import { expect, test } from "vitest";
 import { machineRequest, providerConformance, providerContext } from "../../src/conformance/index.ts";
 import { checkedPlugin } from "../../src/providers/define.ts";
-import { loadModule } from "../../src/util/load-module.ts";
+import { loadModule } from "../../src/util/fs/load-module.ts";
 import { temporaryFolder } from "../support/temporary.ts";
 
 const root = path.resolve(import.meta.dirname, "../..");

@@ -11,7 +11,7 @@ import {
   removeParentCgroup,
   runsFolder,
 } from "../../src/providers/local/cgroup.ts";
-import { pathExists } from "../../src/util/host-files.ts";
+import { pathExists } from "../../src/util/fs/host-files.ts";
 import { temporaryFolder } from "../support/temporary.ts";
 
 const version1 = `proc /proc proc rw,relatime 0 0

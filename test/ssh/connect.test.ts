@@ -5,7 +5,7 @@ import { createConnect } from "../../src/ssh/connect.ts";
 import { connectWithin } from "../../src/ssh/connect-within.ts";
 import { generateKeyPair } from "../../src/ssh/keys.ts";
 import { fingerprint, parsePublicKey } from "../../src/ssh/public-key.ts";
-import { systemClock } from "../../src/util/clock.ts";
+import { systemClock } from "../../src/util/async/clock.ts";
 import { Secret } from "../../src/util/secret.ts";
 import { freePort, type Sshd, startSshd, until } from "../support/sshd.ts";
 

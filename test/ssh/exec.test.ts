@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { createConnect } from "../../src/ssh/connect.ts";
 import type { Connection } from "../../src/ssh/connection.ts";
 import { LATE_OUTPUT_MS, MAX_COLLECTED_BYTES } from "../../src/ssh/exec.ts";
-import { systemClock } from "../../src/util/clock.ts";
+import { systemClock } from "../../src/util/async/clock.ts";
 import { FakeClock } from "../support/clock.ts";
 import { type Sshd, startSshd, until } from "../support/sshd.ts";
 

@@ -3,11 +3,11 @@ import { mkdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { shellLines } from "../../src/cli/shell-env.ts";
+import { shellLines } from "../../src/cli/docker/shell-env.ts";
 import { createConnect } from "../../src/ssh/connect.ts";
 import type { Connection } from "../../src/ssh/connection.ts";
 import { connectAsOperator } from "../../src/ssh/openssh/connect-as-operator.ts";
-import { systemClock } from "../../src/util/clock.ts";
+import { systemClock } from "../../src/util/async/clock.ts";
 import { type OwnSsh, openOwnSsh } from "../support/own-ssh.ts";
 import { type Sshd, startSshd } from "../support/sshd.ts";
 

@@ -9,8 +9,8 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { createConnect } from "../../src/ssh/connect.ts";
 import type { Connection } from "../../src/ssh/connection.ts";
 import { connectAsOperator } from "../../src/ssh/openssh/connect-as-operator.ts";
-import { HttpClient } from "../../src/swarm/http.ts";
-import { systemClock } from "../../src/util/clock.ts";
+import { HttpClient } from "../../src/swarm/api/http.ts";
+import { systemClock } from "../../src/util/async/clock.ts";
 import { openOwnSsh } from "../support/own-ssh.ts";
 import { type Sshd, startSshd, until } from "../support/sshd.ts";
 

@@ -3,7 +3,7 @@ import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { createConnect } from "../../src/ssh/connect.ts";
 import type { Connection } from "../../src/ssh/connection.ts";
-import { systemClock } from "../../src/util/clock.ts";
+import { systemClock } from "../../src/util/async/clock.ts";
 import { type Sshd, startSshd, until } from "../support/sshd.ts";
 
 const { signal } = new AbortController();

@@ -1,8 +1,8 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { aws } from "../../src/providers/aws/index.ts";
 import type { Provider } from "../../src/providers/provider.ts";
-import type { Clock } from "../../src/util/clock.ts";
-import { runProcess } from "../../src/util/processes.ts";
+import type { Clock } from "../../src/util/async/clock.ts";
+import { runProcess } from "../../src/util/process/processes.ts";
 import { signal } from "./cloud-requests.ts";
 import { type AwsFakeOptions, type FakeAws, goodKeys, startAws } from "./clouds/aws/fake-aws.ts";
 import { openProviderBeside, type ProviderBeside, type Variables } from "./clouds/provider-beside.ts";

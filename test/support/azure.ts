@@ -1,8 +1,8 @@
 import { setDefaultCACertificates } from "node:tls";
 import { azure } from "../../src/providers/azure/index.ts";
 import type { Machine, Provider, ProviderContext } from "../../src/providers/provider.ts";
-import type { Clock } from "../../src/util/clock.ts";
-import { runProcess } from "../../src/util/processes.ts";
+import type { Clock } from "../../src/util/async/clock.ts";
+import { runProcess } from "../../src/util/process/processes.ts";
 import { signal } from "./cloud-requests.ts";
 import { type AzureOptions, type FakeAzure, startAzure } from "./clouds/azure/fake-azure.ts";
 import { openProviderBeside, type ProviderBeside, type Variables } from "./clouds/provider-beside.ts";

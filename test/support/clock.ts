@@ -1,4 +1,4 @@
-import type { Clock } from "../../src/util/clock.ts";
+import type { Clock } from "../../src/util/async/clock.ts";
 
 interface Sleeper {
   readonly due: number;

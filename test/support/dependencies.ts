@@ -1,10 +1,10 @@
-import type { Dependencies } from "../../src/cluster/record/dependencies.ts";
-import type { BeltEvent } from "../../src/cluster/record/events.ts";
-import { folderStore } from "../../src/cluster/record/folder-store.ts";
 import { providers } from "../../src/providers/registry.ts";
 import { createConnect } from "../../src/ssh/connect.ts";
-import { systemClock } from "../../src/util/clock.ts";
-import { runProcess } from "../../src/util/processes.ts";
+import type { Dependencies } from "../../src/state/dependencies.ts";
+import type { BeltEvent } from "../../src/state/events.ts";
+import { folderStore } from "../../src/state/folder-store.ts";
+import { systemClock } from "../../src/util/async/clock.ts";
+import { runProcess } from "../../src/util/process/processes.ts";
 
 /** The library's dependencies for a test: the real ones of this process, with its events kept. */
 export function testDependencies(

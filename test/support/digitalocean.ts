@@ -1,7 +1,7 @@
 import { digitalocean } from "../../src/providers/digitalocean/index.ts";
 import type { Provider } from "../../src/providers/provider.ts";
-import type { Clock } from "../../src/util/clock.ts";
-import { runProcess } from "../../src/util/processes.ts";
+import type { Clock } from "../../src/util/async/clock.ts";
+import { runProcess } from "../../src/util/process/processes.ts";
 import { signal } from "./cloud-requests.ts";
 import {
   type DigitalOceanOptions,

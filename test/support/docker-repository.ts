@@ -3,7 +3,7 @@ import { readFile } from "node:fs/promises";
 import { createServer } from "node:https";
 import path from "node:path";
 import { createAuthority } from "../../src/pki/create-authority.ts";
-import { systemClock } from "../../src/util/clock.ts";
+import { systemClock } from "../../src/util/async/clock.ts";
 import type { Rig } from "./rig.ts";
 import { temporaryFolder } from "./temporary.ts";
 

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
-import { isNoted } from "../../src/swarm/away-spec.ts";
 import type { RawObject, ServiceSpecs, SwarmNode, SwarmService, SwarmTask } from "../../src/swarm/engine.ts";
-import { fits, isOpen } from "../../src/swarm/placement.ts";
+import { isNoted } from "../../src/swarm/tasks/away-spec.ts";
+import { fits, isOpen } from "../../src/swarm/tasks/placement.ts";
 import { aService, aTask } from "./world.ts";
 
 /** How many looks at the tasks a new one takes until it runs. */

@@ -10,7 +10,7 @@ import type {
   ProviderPlugin,
   ProviderSpec,
 } from "../../src/providers/provider.ts";
-import type { Clock } from "../../src/util/clock.ts";
+import type { Clock } from "../../src/util/async/clock.ts";
 import { BeltError } from "../../src/util/errors.ts";
 import { aMachine } from "./world.ts";
 

@@ -1,3 +1,4 @@
+import { refusal } from "../../src/swarm/api/refusal.ts";
 import type {
   Engine,
   EngineInfo,
@@ -13,7 +14,6 @@ import type {
   SwarmSettings,
   SwarmTask,
 } from "../../src/swarm/engine.ts";
-import { refusal } from "../../src/swarm/refusal.ts";
 import { Secret } from "../../src/util/secret.ts";
 import { FakeOrchestrator } from "./fake-orchestrator.ts";
 import { aService } from "./world.ts";

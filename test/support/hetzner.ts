@@ -1,7 +1,7 @@
 import { hetzner } from "../../src/providers/hetzner/index.ts";
 import type { Provider } from "../../src/providers/provider.ts";
-import type { Clock } from "../../src/util/clock.ts";
-import { runProcess } from "../../src/util/processes.ts";
+import type { Clock } from "../../src/util/async/clock.ts";
+import { runProcess } from "../../src/util/process/processes.ts";
 import { type FakeHetzner, goodToken, type HetznerFakeOptions, startHetzner } from "./clouds/hetzner/fake-hetzner.ts";
 import { openProviderBeside, type ProviderBeside, type Variables } from "./clouds/provider-beside.ts";
 

@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import path from "node:path";
 
-const lock = path.join(import.meta.dirname, "../../src/util/file-lock.ts");
+const lock = path.join(import.meta.dirname, "../../src/util/fs/file-lock.ts");
 
 /** Another process that holds the lock of a file until it is killed, which disposing does. */
 export async function holdElsewhere(file: string): Promise<{ readonly pid: number | undefined } & AsyncDisposable> {

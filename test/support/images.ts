@@ -1,4 +1,4 @@
-import { openImages } from "../../src/cluster/machines/images.ts";
+import { openImages } from "../../src/core/machines/images.ts";
 import { testDependencies } from "./dependencies.ts";
 import { buildBaseFor } from "./other-engines.ts";
 

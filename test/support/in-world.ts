@@ -1,9 +1,9 @@
 import path from "node:path";
-import { openDescribed, openNamed } from "../../src/cluster/open-cluster.ts";
-import type { BeltEvent } from "../../src/cluster/record/events.ts";
-import type { Outcome } from "../../src/cluster/record/result.ts";
-import type { Cluster } from "../../src/cluster/types.ts";
-import { loadSpec } from "../../src/cluster/world/load-spec.ts";
+import { openDescribed, openNamed } from "../../src/api/open-cluster.ts";
+import type { Cluster } from "../../src/api/types.ts";
+import { loadSpec } from "../../src/core/load-spec.ts";
+import type { BeltEvent } from "../../src/state/events.ts";
+import type { Outcome } from "../../src/state/result.ts";
 import { testDependencies } from "./dependencies.ts";
 import { JumpingClock } from "./jumping-clock.ts";
 import { memoryStore } from "./memory-store.ts";

@@ -1,5 +1,5 @@
-import { pluginSource } from "../../src/cluster/plugins/plugin-source.ts";
-import { findHome } from "../../src/cluster/record/home.ts";
+import { pluginSource } from "../../src/core/plugins/plugin-source.ts";
+import { findHome } from "../../src/state/home/home.ts";
 import { messageOf } from "../../src/util/errors.ts";
 import { FakeClock } from "./clock.ts";
 

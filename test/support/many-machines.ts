@@ -1,12 +1,12 @@
 import path from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { openDescribed } from "../../src/cluster/open-cluster.ts";
-import type { Outcome } from "../../src/cluster/record/result.ts";
-import type { Cluster } from "../../src/cluster/types.ts";
-import { loadSpec } from "../../src/cluster/world/load-spec.ts";
+import { openDescribed } from "../../src/api/open-cluster.ts";
+import type { Cluster } from "../../src/api/types.ts";
+import { loadSpec } from "../../src/core/load-spec.ts";
 import type { Connect, Connection } from "../../src/ssh/connection.ts";
+import type { Outcome } from "../../src/state/result.ts";
 import { BeltError } from "../../src/util/errors.ts";
-import type { ReadPage } from "../../src/util/read-page.ts";
+import type { ReadPage } from "../../src/util/net/read-page.ts";
 import { FakeClock } from "./clock.ts";
 import { testDependencies } from "./dependencies.ts";
 import { FakeProvider, type Faults } from "./fake-provider.ts";

@@ -1,7 +1,7 @@
 import { setImmediate } from "node:timers/promises";
-import type { JournalLines, Lock, Store } from "../../src/cluster/record/store.ts";
+import type { JournalLines, Lock, Store } from "../../src/state/store.ts";
 import { BeltError } from "../../src/util/errors.ts";
-import { bootId, processStartTime } from "../../src/util/liveness.ts";
+import { bootId, processStartTime } from "../../src/util/process/liveness.ts";
 
 /** Keeps journals, locks and cluster files in this process, by their paths, which are on no disk. */
 export function memoryStore(): Store {

@@ -6,7 +6,7 @@ import { text } from "node:stream/consumers";
 import { promisify } from "node:util";
 import { hostCgroups, processesIn } from "../../src/providers/local/cgroup.ts";
 import type { Machine } from "../../src/providers/provider.ts";
-import { sendSignal } from "../../src/util/signals.ts";
+import { sendSignal } from "../../src/util/process/signals.ts";
 import { until } from "./sshd.ts";
 
 const execute = promisify(execFile);

@@ -61,12 +61,11 @@ export const projects = [
   {
     name: "gate:commands",
     include: [
-      "test/{promises,hostile,cluster/operations}/**/*.test.ts",
-      "test/cluster/*.test.ts",
+      "test/{promises,hostile,commands,api}/**/*.test.ts",
       "test/{belt,bin,install,kept-code,recovery-page,summary}.test.ts",
       "test/cli/{interrupted,own-proxy,waits}.test.ts",
-      "test/cluster/{nodes/engine-restarts,record/vault,spec/edit-styles,world/given}.test.ts",
-      "test/util/file-lock.test.ts",
+      "test/{ops/rollout/engine-restarts,state/keys/vault,config/edit-styles,core/variables}.test.ts",
+      "test/util/fs/file-lock.test.ts",
     ],
   },
   { name: "gate:quick", include: ["test/**/*.test.ts"] },

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
-import type { Clock } from "../../src/util/clock.ts";
+import type { Clock } from "../../src/util/async/clock.ts";
 import { FakeClock } from "./clock.ts";
 
 /** Time that runs so many times as fast as it does: for waiting on what is real and cannot be told what time it is. */

@@ -5,7 +5,7 @@ import { mkdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { createInterface } from "node:readline";
 import { type RunnerTestCase, TestRunner } from "vitest";
-import type { BeltEvent } from "../../src/cluster/record/events.ts";
+import type { BeltEvent } from "../../src/state/events.ts";
 import { type Outside, outside } from "./outside.ts";
 import { temporaryFolder } from "./temporary.ts";
 

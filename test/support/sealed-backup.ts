@@ -1,5 +1,5 @@
 import { gzipSync } from "node:zlib";
-import type { Backup } from "../../src/cluster/record/bundle.ts";
+import type { Backup } from "../../src/state/bundle.ts";
 
 /** The state of a swarm as a backup has it: the names of the files that are looked for, and any text in place of their content. */
 export function swarmArchive(content = ""): Buffer {

@@ -9,7 +9,7 @@ import path from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Target } from "../../src/ssh/connection.ts";
 import { generateKeyPair } from "../../src/ssh/keys.ts";
-import { sendSignal } from "../../src/util/signals.ts";
+import { sendSignal } from "../../src/util/process/signals.ts";
 
 /** How a test's sshd differs from the plain one. */
 export interface SshdOptions {

@@ -1,11 +1,11 @@
-import type { HostFacts } from "../../src/cluster/hosts/steps/facts.ts";
-import type { StepContext } from "../../src/cluster/hosts/steps/step.ts";
-import type { EngineSpec, ProxySpec, RegistryLogin } from "../../src/cluster/spec/types.ts";
+import type { EngineSpec, ProxySpec, RegistryLogin } from "../../src/config/types.ts";
+import type { HostFacts } from "../../src/core/hosts/inspect/facts.ts";
+import type { StepContext } from "../../src/core/hosts/steps/step.ts";
 import type { Authority } from "../../src/pki/authority.ts";
 import type { Machine } from "../../src/providers/provider.ts";
 import type { Connection } from "../../src/ssh/connection.ts";
 import type { Engine, EngineInfo, EngineVersion } from "../../src/swarm/engine.ts";
-import type { Clock } from "../../src/util/clock.ts";
+import type { Clock } from "../../src/util/async/clock.ts";
 import { Secret } from "../../src/util/secret.ts";
 
 /** A Debian 13 on which nothing is installed and nothing is in the way. */

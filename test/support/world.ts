@@ -1,4 +1,4 @@
-import type { ClusterSpec, MachineSpec } from "../../src/cluster/spec/types.ts";
+import type { ClusterSpec, MachineSpec } from "../../src/config/types.ts";
 import type { GivenHost } from "../../src/providers/hosts.ts";
 import type { Machine, MachineState } from "../../src/providers/provider.ts";
 import type { SwarmNode, SwarmService, SwarmTask } from "../../src/swarm/engine.ts";

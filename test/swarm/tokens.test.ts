@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from "vitest";
-import { readJoinToken } from "../../src/swarm/tokens.ts";
+import { readJoinToken } from "../../src/swarm/join/join.ts";
 import { FakeEngine, FakeSwarm } from "../support/fake-swarm.ts";
 
 const signal = new AbortController().signal;

@@ -2,7 +2,7 @@ import { copyFile } from "node:fs/promises";
 import path from "node:path";
 import { describe, expect, test } from "vitest";
 import { assertNever, BeltError, isBeltError, messageOf } from "../../src/util/errors.ts";
-import { loadModule } from "../../src/util/load-module.ts";
+import { loadModule } from "../../src/util/fs/load-module.ts";
 import { temporaryFolder } from "../support/temporary.ts";
 
 describe("a BeltError", () => {

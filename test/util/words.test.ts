@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { parseDurationMs } from "../../src/util/durations.ts";
-import { networksOverlap, parseIpv4Network } from "../../src/util/ipv4-network.ts";
-import { editDistance, nearest } from "../../src/util/nearest.ts";
+import { networksOverlap, parseIpv4Network } from "../../src/util/net/ipv4-network.ts";
+import { parseDurationMs } from "../../src/util/text/durations.ts";
+import { editDistance, nearest } from "../../src/util/text/nearest.ts";
 
 test.each([
   ["machnies", "machines"],

@@ -1,10 +1,17 @@
-import type { KnownNames } from "../../cluster/clusters.ts";
+import type { KnownNames } from "../../api/clusters.ts";
+import {
+  globalOptions,
+  hostOption,
+  logOptions,
+  optionsWithValue,
+  trustFolderOption,
+  trustOption,
+} from "../arguments/globals.ts";
+import { leavesLog, type OptionSpec, type Verb } from "../command.ts";
 import type { CliContext } from "../context.ts";
-import { globalOptions, hostOption, logOptions, optionsWithValue, trustFolderOption, trustOption } from "../globals.ts";
 import { logsOf } from "../log/logs-of.ts";
 import { clusterName } from "../open-cluster.ts";
 import { type Entry, findCommand, membersOf, topWords } from "../program.ts";
-import { leavesLog, type OptionSpec, type Verb } from "../verb.ts";
 import { completionShells } from "./scripts.ts";
 
 /** All words that can complete a command line; the last of `words` is what is typed so far. */

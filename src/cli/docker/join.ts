@@ -1,14 +1,14 @@
-import type { Cluster } from "../../cluster/types.ts";
-import type { MachineView } from "../../cluster/world/observed.ts";
+import type { Cluster } from "../../api/types.ts";
+import type { MachineView } from "../../core/observe/observed.ts";
 import type { Engine, JoinRequest } from "../../swarm/engine.ts";
 import { hostAndPort, managementPort } from "../../swarm/ports.ts";
-import { withDeadline } from "../../util/deadline.ts";
+import { withDeadline } from "../../util/async/deadline.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
+import { pickMachines } from "../arguments/select-machines.ts";
 import type { CliContext } from "../context.ts";
 import { exitCodeOf, exitCodes } from "../exit-code.ts";
-import { prefixLines, widest } from "../ordered-output.ts";
-import { renderError } from "../render-error.ts";
-import { pickMachines } from "../select-machines.ts";
+import { renderError } from "../render/error.ts";
+import { prefixLines, widest } from "../render/ordered-output.ts";
 import type { TypedJoin } from "./arguments.ts";
 
 /** How long to watch a join that the engine continues in the background, in milliseconds. */

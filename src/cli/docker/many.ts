@@ -1,11 +1,11 @@
-import type { Cluster } from "../../cluster/types.ts";
+import type { Cluster } from "../../api/types.ts";
 import { LineSplitter } from "../../ssh/lines.ts";
-import { mapBounded } from "../../util/concurrency.ts";
+import { mapBounded } from "../../util/async/concurrency.ts";
 import type { CliContext } from "../context.ts";
 import { exitCodes } from "../exit-code.ts";
-import { prefixLines, widest } from "../ordered-output.ts";
-import { painter } from "../paint.ts";
-import { renderError } from "../render-error.ts";
+import { renderError } from "../render/error.ts";
+import { prefixLines, widest } from "../render/ordered-output.ts";
+import { painter } from "../render/paint.ts";
 import { openTunnel } from "./tunnel.ts";
 
 /** How many docker commands run in parallel. */

@@ -1,8 +1,8 @@
-import type { Cluster } from "../../cluster/types.ts";
+import type { Cluster } from "../../api/types.ts";
 import type { Connection } from "../../ssh/connection.ts";
 import type { CliContext } from "../context.ts";
-import { writeAll } from "../ordered-output.ts";
-import { stoppable } from "../stoppable.ts";
+import { stoppable } from "../host/stoppable.ts";
+import { writeAll } from "../render/ordered-output.ts";
 import { openTunnel } from "./tunnel.ts";
 
 /** One docker command on one machine's engine. */

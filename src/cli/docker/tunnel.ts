@@ -1,8 +1,8 @@
 import type { Duplex } from "node:stream";
 import type { Connection } from "../../ssh/connection.ts";
-import { overSsh } from "../../swarm/dial.ts";
+import { overSsh } from "../../swarm/api/dial.ts";
 import { messageOf } from "../../util/errors.ts";
-import { visibleLine } from "../../util/visible.ts";
+import { visibleLine } from "../../util/text/visible.ts";
 import type { CliContext } from "../context.ts";
 
 /** A local unix socket that leads to a machine's engine, and the environment that points docker at it. */

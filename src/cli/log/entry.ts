@@ -1,12 +1,12 @@
-import type { BeltEvent } from "../../cluster/record/events.ts";
+import type { BeltEvent } from "../../state/events.ts";
 import { messageOf } from "../../util/errors.ts";
-import { compressNames } from "../../util/ranges.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+import { durationText } from "../arguments/units.ts";
 import { exitCodes } from "../exit-code.ts";
-import { failureText } from "../render/failure.ts";
-import { verifiedLine } from "../render/plain-lines.ts";
-import { waitingText } from "../render/waiting.ts";
-import { errorJson, stackLines } from "../render-error.ts";
-import { durationText } from "../units.ts";
+import { errorJson, stackLines } from "../render/error.ts";
+import { failureText } from "../render/progress/failure.ts";
+import { verifiedLine } from "../render/progress/plain-lines.ts";
+import { waitingText } from "../render/progress/waiting.ts";
 import type { Level } from "./levels.ts";
 
 /** One line of a log, before it is written. */

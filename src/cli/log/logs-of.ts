@@ -1,5 +1,5 @@
 import path from "node:path";
-import { clusterFolder } from "../../cluster/record/home.ts";
+import { clusterFolder } from "../../state/home/home.ts";
 import type { CliContext } from "../context.ts";
 
 /** The logs of a cluster as paths from the working folder, the newest first. */

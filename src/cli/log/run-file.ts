@@ -1,5 +1,5 @@
-import { Gathering } from "../../util/gathering.ts";
-import type { LogFile } from "../../util/log-folder.ts";
+import { Gathering } from "../../util/async/batching.ts";
+import type { LogFile } from "../../util/fs/log-folder.ts";
 import type { CliContext } from "../context.ts";
 import { type Level, levels } from "./levels.ts";
 
@@ -63,7 +63,7 @@ export class RunFile {
   }
 
   async #open(cluster: string): Promise<LogFile> {
-    const { clusterFolder } = await import("../../cluster/record/home.ts");
+    const { clusterFolder } = await import("../../state/home/home.ts");
     const { log } = clusterFolder({ path: await this.#context.library.home() }, cluster);
     return await this.#context.io.host.openLog(log, this.#name, earlier);
   }

@@ -1,4 +1,4 @@
-import type { GuardReport } from "../../cluster/decide/planned.ts";
+import type { GuardReport } from "../../core/plan/planned.ts";
 
 /** The guard's reasons, one line for each manager; the library reports refusals itself. */
 export function guardLines({ verdict, reasons, offer }: GuardReport): readonly string[] {

@@ -1,6 +1,6 @@
-import type { Finding } from "../../cluster/decide/planned.ts";
-import type { HostReport } from "../../cluster/hosts/given/look.ts";
-import { count } from "../units.ts";
+import type { HostReport } from "../../core/hosts/adopt/look.ts";
+import type { Finding } from "../../core/plan/planned.ts";
+import { count } from "../arguments/units.ts";
 
 /** What was found on a host and what adopting it would change, for people. */
 export function hostText(report: HostReport): string {

@@ -1,5 +1,5 @@
-import type { JournalRecord } from "../../cluster/record/journal-records.ts";
-import { compressNames } from "../../util/ranges.ts";
+import type { JournalRecord } from "../../state/journal/records.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
 
 /** The journal for people: one line per record; an intent's line also shows how it ended. */
 export function journalText(records: readonly JournalRecord[]): string {

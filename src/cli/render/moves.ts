@@ -1,5 +1,5 @@
-import type { Move } from "../../swarm/moves.ts";
-import { table } from "../table.ts";
+import type { Move } from "../../swarm/tasks/moves.ts";
+import { table } from "./table.ts";
 
 /** What happens to each service when nodes are evacuated, as a table without a heading. Empty if nothing runs there. */
 export function moveLines(moves: readonly Move[]): readonly string[] {

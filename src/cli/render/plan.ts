@@ -1,8 +1,8 @@
-import type { Change, Finding, Plan, PlannedEngine, PlannedImage, Price } from "../../cluster/decide/planned.ts";
-import { healthLine, isHealthy } from "../../cluster/decide/swarm-health.ts";
-import { amount } from "../../cluster/machines/price.ts";
-import { compressNames } from "../../util/ranges.ts";
-import { table } from "../table.ts";
+import { amount } from "../../core/machines/price.ts";
+import type { Change, Finding, Plan, PlannedEngine, PlannedImage, Price } from "../../core/plan/planned.ts";
+import { healthLine, isHealthy } from "../../core/plan/swarm-health.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+import { table } from "./table.ts";
 
 /**
  * A plan for people: one row for each kind of change with its machines, the counts, then the mismatches.

@@ -1,6 +1,6 @@
-import type { Recovery } from "../../cluster/decide/recovery.ts";
-import { compressNames } from "../../util/ranges.ts";
-import { table } from "../table.ts";
+import type { Recovery } from "../../ops/recovery/plan.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+import { table } from "./table.ts";
 
 /** A recovery for people: what was lost, the steps with their machines, what cannot be saved, and how long it takes. */
 export function recoveryText(cluster: string, { situation, lost, steps, unsaved, others, seconds }: Recovery): string {

@@ -1,8 +1,8 @@
-import { culprit } from "../../cluster/decide/rollout.ts";
-import type { RolloutStatus } from "../../cluster/operations/rollout.ts";
-import { compressNames } from "../../util/ranges.ts";
-import { quoteCommand } from "../../util/shell.ts";
-import { table } from "../table.ts";
+import type { RolloutStatus } from "../../ops/rollout/status.ts";
+import { culprit } from "../../state/journal/rollouts.ts";
+import { quoteCommand } from "../../util/process/shell.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+import { table } from "./table.ts";
 
 /** A machine that failed, and why in the words of its log, if that is still there. */
 export type ToldFailure = RolloutStatus["failed"][number] & { readonly message: string | undefined };

@@ -1,7 +1,7 @@
-import type { ScalePlan } from "../../cluster/operations/scale-plan.ts";
-import type { Shortage } from "../../swarm/shortage.ts";
-import { compressNames } from "../../util/ranges.ts";
-import { count } from "../units.ts";
+import type { ScalePlan } from "../../ops/apply/scale-plan.ts";
+import type { Shortage } from "../../swarm/tasks/shortage.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+import { count } from "../arguments/units.ts";
 import { guardLines } from "./guard.ts";
 
 /** The machines to create, those to finish, those to remove and why, and the guard's verdict on each manager to remove, one per line. */

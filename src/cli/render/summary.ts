@@ -1,15 +1,15 @@
-import { phases } from "../../cluster/record/events.ts";
-import type { Outcome } from "../../cluster/record/result.ts";
 import type { Machine } from "../../providers/provider.ts";
+import { phases } from "../../state/events.ts";
+import type { Outcome } from "../../state/result.ts";
 import type { BeltError } from "../../util/errors.ts";
-import { naturalCompare } from "../../util/natural-compare.ts";
-import { compressNames } from "../../util/ranges.ts";
+import { naturalCompare } from "../../util/ranges/natural-compare.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+import { durationText } from "../arguments/units.ts";
 import { forCluster } from "../for-cluster.ts";
-import type { Paint } from "../paint.ts";
-import { type ErrorStyle, renderError } from "../render-error.ts";
-import { table } from "../table.ts";
-import { durationText } from "../units.ts";
-import { wrapText } from "../wrap.ts";
+import { type ErrorStyle, renderError } from "./error.ts";
+import type { Paint } from "./paint.ts";
+import { table } from "./table.ts";
+import { wrapText } from "./wrap.ts";
 
 /** The first sentence of a command's summary. */
 export interface SummaryWords {

@@ -1,7 +1,7 @@
-import type { Change } from "../../cluster/decide/planned.ts";
-import { lastTurnMs, type TurnKind } from "../../cluster/decide/turn-time.ts";
-import type { JournalRecord } from "../../cluster/record/journal-records.ts";
-import { durationText } from "../units.ts";
+import type { Change } from "../../core/plan/planned.ts";
+import { lastTurnMs, type TurnKind } from "../../ops/rollout/duration.ts";
+import type { JournalRecord } from "../../state/journal/records.ts";
+import { durationText } from "../arguments/units.ts";
 
 /** How long machines will take one after another, going by the last rollout of each kind; no line if one of them is the first. */
 export function turnTimeLines(

@@ -1,7 +1,7 @@
-import { type Interrupted, isEnding } from "../../cluster/decide/interrupted.ts";
-import type { UnfinishedRollout } from "../../cluster/decide/rollout.ts";
-import type { Leftovers } from "../../cluster/operations/leftovers.ts";
-import { compressNames } from "../../util/ranges.ts";
+import { type Interrupted, isEnding } from "../../core/run/interrupted.ts";
+import type { Leftovers } from "../../ops/apply/leftovers.ts";
+import type { UnfinishedRollout } from "../../state/journal/rollouts.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
 import { forCluster } from "../for-cluster.ts";
 
 /** What commands have not finished. */

@@ -1,7 +1,7 @@
-import type { PlannedUpgrade, UpgradePlan } from "../../cluster/operations/upgrade.ts";
-import { compressNames } from "../../util/ranges.ts";
-import { table } from "../table.ts";
-import { count } from "../units.ts";
+import type { PlannedUpgrade, UpgradePlan } from "../../ops/rollout/upgrade.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+import { count } from "../arguments/units.ts";
+import { table } from "./table.ts";
 
 /** The machines in the order in which they are upgraded, then the services that lack tasks meanwhile. Empty if there are none. */
 export function upgradeLines(upgrades: readonly PlannedUpgrade[]): readonly string[] {

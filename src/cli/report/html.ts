@@ -1,4 +1,4 @@
-import { visible } from "../../util/visible.ts";
+import { visible } from "../../util/text/visible.ts";
 
 /** A piece of a page. Only {@link html} makes it, so that no text from a log can be one. */
 export class Html {

@@ -1,6 +1,6 @@
 import { digest } from "../../util/digest.ts";
-import type { Span } from "../spans.ts";
 import type { Run } from "./run.ts";
+import type { Span } from "./spans.ts";
 
 /** `Status.code` of an OTLP span. */
 const failed = 2;

@@ -1,10 +1,10 @@
-import { compressNames } from "../../util/ranges.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+import { count, durationText } from "../arguments/units.ts";
 import { exitCodes } from "../exit-code.ts";
-import type { Span } from "../spans.ts";
-import { count, durationText } from "../units.ts";
 import { type Html, html } from "./html.ts";
 import { failedSpans, type Run } from "./run.ts";
 import { slowestPath } from "./slowest-path.ts";
+import type { Span } from "./spans.ts";
 import { style } from "./style.ts";
 import { timeline } from "./timeline.ts";
 

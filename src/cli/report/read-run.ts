@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { type BeltEvent, phases } from "../../cluster/record/events.ts";
+import { type BeltEvent, phases } from "../../state/events.ts";
 import { BeltError } from "../../util/errors.ts";
 import { readTrace } from "./read-trace.ts";
 import { type Run, type RunEnd, runOf } from "./run.ts";

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { type BeltEvent, phases } from "../../cluster/record/events.ts";
+import { type BeltEvent, phases } from "../../state/events.ts";
 import { type Run, runOf } from "./run.ts";
 
 const text = z.string();

@@ -1,5 +1,5 @@
-import type { BeltEvent } from "../../cluster/record/events.ts";
-import { boundsOf, type Span, spansOf } from "../spans.ts";
+import type { BeltEvent } from "../../state/events.ts";
+import { boundsOf, type Span, spansOf } from "./spans.ts";
 
 /** One run of a command, as a report shows it. Times are in milliseconds since the epoch. */
 export interface Run {

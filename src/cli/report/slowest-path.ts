@@ -1,4 +1,4 @@
-import type { Span } from "../spans.ts";
+import type { Span } from "./spans.ts";
 
 /**
  * Events that belong together come within this time, in any order: the next step may begin before the end of the one that it waited for

@@ -1,8 +1,8 @@
-import { naturalCompare } from "../../util/natural-compare.ts";
-import type { Span } from "../spans.ts";
-import { count, durationText } from "../units.ts";
+import { naturalCompare } from "../../util/ranges/natural-compare.ts";
+import { count, durationText } from "../arguments/units.ts";
 import { type Html, html } from "./html.ts";
 import type { Run } from "./run.ts";
+import type { Span } from "./spans.ts";
 
 /** How many rows are drawn. */
 const mostRows = 50;

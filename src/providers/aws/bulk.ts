@@ -1,7 +1,7 @@
 import { z } from "zod";
-import type { Clock } from "../../util/clock.ts";
-import { Gathering } from "../../util/gathering.ts";
-import { compressNames } from "../../util/ranges.ts";
+import { Gathering } from "../../util/async/batching.ts";
+import type { Clock } from "../../util/async/clock.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
 import { Together } from "../cloud/together.ts";
 import type { Machine } from "../provider.ts";
 import type { Act, Client } from "./client.ts";

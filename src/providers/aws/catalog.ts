@@ -2,8 +2,8 @@ import { z } from "zod";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { oldestRelease } from "../cloud/oldest-release.ts";
 import type { Machine } from "../provider.ts";
+import { codeOf } from "./api/codes.ts";
 import type { Client } from "./client.ts";
-import { codeOf } from "./codes.ts";
 import { type Architecture, loginOf, ltsImage, ltsRelease, newest, ofNewestLts, searchFor } from "./image-words.ts";
 
 const zonesSchema = z.object({

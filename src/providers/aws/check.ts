@@ -1,12 +1,12 @@
 import { isBeltError } from "../../util/errors.ts";
-import { nearest } from "../../util/nearest.ts";
+import { nearest } from "../../util/text/nearest.ts";
 import { userDataProblems } from "../cloud/user-data-problems.ts";
 import type { PlannedMachine, Problem, ProviderSpec } from "../provider.ts";
 import { type Image, typesHint } from "./catalog.ts";
 import type { Cloud } from "./cloud.ts";
-import type { SharedGround } from "./ground.ts";
 import type { Architecture } from "./image-words.ts";
-import { networkProblems } from "./network-problems.ts";
+import type { SharedGround } from "./network/ground.ts";
+import { networkProblems } from "./network/network-problems.ts";
 import { optionsOf, zoneIn } from "./options.ts";
 import { quotaProblems } from "./quota-problems.ts";
 import { instanceType } from "./sizes.ts";

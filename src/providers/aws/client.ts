@@ -1,14 +1,12 @@
 import type { z } from "zod";
-import type { Clock } from "../../util/clock.ts";
-import { withDeadline } from "../../util/deadline.ts";
+import type { Clock } from "../../util/async/clock.ts";
+import { withDeadline } from "../../util/async/deadline.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { CallFailed, type Fault } from "../cloud/fault.ts";
-import { TokenBucket } from "../cloud/token-bucket.ts";
-import { requestBucket, resourceBucket } from "./buckets.ts";
-import { type About, explain, isCapacity, isThrottled } from "./errors.ts";
-import { readQuota } from "./read-quota.ts";
-import type { Ec2 } from "./sdk-errors.ts";
-import { faultFrom, scrubbed } from "./sdk-errors.ts";
+import { type Bucket, TokenBucket } from "../cloud/token-bucket.ts";
+import { type About, explain, isCapacity, isThrottled } from "./api/errors.ts";
+import { readQuota } from "./api/read-quota.ts";
+import { type Ec2, faultFrom, scrubbed } from "./api/sdk-errors.ts";
 
 /** One action: a call of the SDK's method, with its options. */
 export type Act = (ec2: Ec2, options: { readonly abortSignal: AbortSignal }) => Promise<unknown>;
@@ -150,3 +148,33 @@ function pauseMs({ context }: Carrier, attempt: number): number {
   const backOff = Math.min(retries.maxDelayMs, retries.firstDelayMs * 2 ** (attempt - 1));
   return Math.round(backOff * (0.5 + context.random() / 2));
 }
+
+/**
+ * How many calls of an action may be sent: EC2's default limits per account and region, minus a small reserve for other users and
+ * for calls that arrive late. Source: EC2's developer guide, request throttling.
+ */
+export function requestBucket(action: string): Bucket {
+  const usual = action.startsWith("Describe") ? { size: 100, perSecond: 20 } : { size: 50, perSecond: 5 };
+  const { size, perSecond } = special[action] ?? usual;
+  return { size: size - 1, perSecond: perSecond * 0.9 };
+}
+
+const special: Readonly<Record<string, Bucket>> = {
+  CreateTags: { size: 100, perSecond: 10 },
+  DeleteTags: { size: 100, perSecond: 10 },
+  RunInstances: { size: 5, perSecond: 2 },
+  StartInstances: { size: 5, perSecond: 2 },
+  TerminateInstances: { size: 100, perSecond: 5 },
+};
+
+/** How many instances an action may cover, in however many calls; none for actions whose limit counts only calls. */
+export function resourceBucket(action: string): Bucket | undefined {
+  return resources[action];
+}
+
+const resources: Readonly<Record<string, Bucket>> = {
+  RunInstances: { size: 1000, perSecond: 2 },
+  StartInstances: { size: 1000, perSecond: 2 },
+  StopInstances: { size: 1000, perSecond: 20 },
+  TerminateInstances: { size: 1000, perSecond: 20 },
+};

@@ -1,14 +1,18 @@
-import type { Clock } from "../../util/clock.ts";
+import { z } from "zod";
+import type { Clock } from "../../util/async/clock.ts";
+import { mapBounded } from "../../util/async/concurrency.ts";
 import { safeEndpoint } from "../cloud/endpoint.ts";
-import { Inventory } from "../cloud/inventory.ts";
-import type { ProviderContext } from "../provider.ts";
+import { Inventory, type InventorySource } from "../cloud/inventory.ts";
+import type { Machine, ProviderContext } from "../provider.ts";
+import { unlessGone } from "./api/codes.ts";
+import { loadSdk } from "./api/load-sdk.ts";
 import { Bulk } from "./bulk.ts";
 import { Catalog } from "./catalog.ts";
 import { type Client, openClient } from "./client.ts";
-import { instanceSource } from "./instance-source.ts";
-import { loadSdk } from "./load-sdk.ts";
-import { Namer } from "./namer.ts";
+import { findInstances, type Instance, listInstances, mostValues, terminateInstances } from "./instances.ts";
+import { machineOf } from "./map.ts";
 import { type AwsOptions, optionsOf } from "./options.ts";
+import { onceSeen } from "./seen.ts";
 
 /** What every part of the provider uses. */
 export interface Cloud {
@@ -53,4 +57,65 @@ function endpointIn(env: ProviderContext["env"], variables: readonly string[]): 
     return text === "" ? [] : [safeEndpoint(variable, text)];
   });
   return endpoints[0];
+}
+
+/** Lists instances for the inventory. */
+export function instanceSource(client: Client): InventorySource {
+  return {
+    isLate: true,
+    list: async (clusterId, signal) => {
+      const region = await client.region(signal);
+      const instances = await listInstances(client, clusterId, signal);
+      return instances.flatMap((instance) => machineOf(instance, region) ?? []);
+    },
+    find: async (machines, signal) => {
+      const region = await client.region(signal);
+      const found: Instance[] = [];
+      for (let at = 0; at < machines.length; at += mostValues) {
+        const Values = machines.slice(at, at + mostValues).map(({ id }) => id);
+        found.push(...(await findInstances(client, [{ Name: "instance-id", Values }], signal)));
+      }
+      return found.flatMap((instance) => machineOf(instance, region) ?? []);
+    },
+    removeDouble: async ({ second }, signal) => {
+      await terminateInstances(client, [second.id], signal).catch(unlessGone);
+    },
+  };
+}
+
+/** How many calls run in parallel. */
+const sideBySide = 4;
+
+/**
+ * Gives instances the names shown in the console. Machines are identified without them, so this runs in the background, and an
+ * instance that cannot be named keeps the names of its whole call.
+ */
+export class Namer {
+  readonly #client: Client;
+  readonly #clock: Clock;
+  #work: Promise<unknown> = Promise.resolve();
+
+  constructor(client: Client, clock: Clock) {
+    this.#client = client;
+    this.#clock = clock;
+  }
+
+  /** Starts naming these machines, and returns. */
+  begin(machines: readonly Machine[], signal: AbortSignal): void {
+    const naming = mapBounded(machines, sideBySide, (machine) => this.#name(machine, signal));
+    this.#work = Promise.all([this.#work, naming]);
+  }
+
+  /** Resolves when all have their names, or cannot get them. */
+  async settled(): Promise<void> {
+    await this.#work;
+  }
+
+  async #name({ id, name }: Machine, signal: AbortSignal): Promise<void> {
+    const about = { doing: `name ${name}`, action: "CreateTags" };
+    const input = { Resources: [id], Tags: [{ Key: "Name", Value: name }] };
+    await onceSeen(this.#clock, signal, () =>
+      this.#client.call(z.unknown(), (ec2, options) => ec2.createTags(input, options), about, signal),
+    );
+  }
 }

@@ -1,19 +1,18 @@
-import { mapBounded } from "../../util/concurrency.ts";
+import { mapBounded } from "../../util/async/concurrency.ts";
 import { BeltError } from "../../util/errors.ts";
-import { compressNames, parseRange } from "../../util/ranges.ts";
+import { compressNames, parseRange } from "../../util/ranges/ranges.ts";
 import { isKeptApart, zonesInTurn } from "../cloud/apart.ts";
 import { createMissing, nameOf, refusal } from "../cloud/create-missing.ts";
 import { faultOf } from "../cloud/fault.ts";
-import { buildUserData } from "../cloud/user-data.ts";
+import { buildUserData, type UserDataPart } from "../cloud/user-data.ts";
 import { refuseSecrets } from "../cloud/user-data-problems.ts";
 import type { CreateOutcome, MachineRequest } from "../provider.ts";
+import { isCapacity, roomHint } from "./api/errors.ts";
 import type { Cloud } from "./cloud.ts";
-import { isCapacity, roomHint } from "./errors.ts";
-import type { SharedGround } from "./ground.ts";
-import { hostNamePart } from "./host-names.ts";
 import { keyName } from "./keys.ts";
 import { fitsTag, type Launch, launch } from "./launch.ts";
 import { machineOf } from "./map.ts";
+import type { SharedGround } from "./network/ground.ts";
 import { optionsOf } from "./options.ts";
 import { instanceType } from "./sizes.ts";
 import { userDataLimit } from "./user-data-limit.ts";
@@ -183,4 +182,15 @@ function noRoom(missing: readonly MachineRequest[], places: readonly Place[], re
   const cause = reason instanceof BeltError ? reason.cause : undefined;
   const message = `EC2 has no capacity for ${names} now: ${list("type")} in ${list("zone")}`;
   return new BeltError("provider.capacity", message, { hint: roomHint, cause });
+}
+
+/**
+ * The part of the user data that sets each instance's host name to its machine's name. All instances of a call get the same text,
+ * and know their launch index. Source: cloud-init's reference, instance data in jinja templates; EC2's instance metadata
+ * categories.
+ */
+export function hostNamePart(names: readonly string[]): UserDataPart {
+  const name = `{{ ${JSON.stringify(names)}[ds.meta_data["ami-launch-index"] | int] }}`;
+  const lines = ["## template: jinja", "#cloud-config", `hostname: ${name}`, "manage_etc_hosts: localhost"];
+  return { type: "text/jinja2", text: `${lines.join("\n")}\n` };
 }

@@ -1,12 +1,12 @@
 import { removeWith } from "../cloud/remove.ts";
 import type { Provider, ProviderPlugin } from "../provider.ts";
-import { openAddresses } from "./addresses.ts";
 import { findProblems } from "./check.ts";
 import { type Cloud, openCloud } from "./cloud.ts";
 import { createMachines } from "./create.ts";
-import { SharedGround } from "./ground.ts";
 import { findInstances } from "./instances.ts";
 import { providerName } from "./map.ts";
+import { openAddresses } from "./network/addresses.ts";
+import { SharedGround } from "./network/ground.ts";
 import { awsOptions, optionsOf } from "./options.ts";
 import { policy } from "./policy.ts";
 import { openPower } from "./power.ts";

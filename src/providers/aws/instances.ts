@@ -1,6 +1,6 @@
 import { z } from "zod";
+import { unlessGone } from "./api/codes.ts";
 import type { Client } from "./client.ts";
-import { unlessGone } from "./codes.ts";
 import { clusterIdKey } from "./tags.ts";
 
 /** A tag in a reply. */

@@ -3,8 +3,8 @@ import { parsePublicKey, publicKeyLine } from "../../ssh/public-key.ts";
 import { BeltError } from "../../util/errors.ts";
 import { nameFor } from "../cloud/names.ts";
 import type { ProviderSpec } from "../provider.ts";
+import { unlessCode, unlessGone } from "./api/codes.ts";
 import type { Client } from "./client.ts";
-import { unlessCode, unlessGone } from "./codes.ts";
 import { ownTags } from "./options.ts";
 import { clusterIdKey, clusterTags } from "./tags.ts";
 

@@ -1,8 +1,8 @@
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { untilNextLook } from "../cloud/together.ts";
 import type { Machine, PowerControl } from "../provider.ts";
+import { codeOf } from "./api/codes.ts";
 import type { Cloud } from "./cloud.ts";
-import { codeOf } from "./codes.ts";
 import type { Instance } from "./instances.ts";
 import { isAlive } from "./map.ts";
 

@@ -1,11 +1,11 @@
 import type { PlannedMachine, Problem, ProviderSpec } from "../provider.ts";
+import { quotasPage } from "./api/errors.ts";
 import type { Cloud } from "./cloud.ts";
-import { quotasPage } from "./errors.ts";
 import { findInstances } from "./instances.ts";
+import { listVpcs } from "./network/vpc-calls.ts";
 import { hasOwnVpc, optionsOf } from "./options.ts";
 import { instanceType } from "./sizes.ts";
 import { clusterIdKey } from "./tags.ts";
-import { listVpcs } from "./vpc-calls.ts";
 
 /** The quotas that new clusters run into. Source: Service Quotas, for EC2 and Amazon VPC. */
 const quotas = {

@@ -1,8 +1,8 @@
 import { messageOf } from "../../util/errors.ts";
 import { type Removal, refusedAll } from "../cloud/remove.ts";
 import type { Machine } from "../provider.ts";
+import { codeOf } from "./api/codes.ts";
 import type { Cloud } from "./cloud.ts";
-import { codeOf } from "./codes.ts";
 import { disown, terminateInstances } from "./instances.ts";
 
 /** The maximum per call. Source: EC2's API reference, TerminateInstances. */

@@ -1,6 +1,6 @@
-import type { Clock } from "../../util/clock.ts";
-import { type RetryPolicy, retry } from "../../util/retry.ts";
-import { isNotFound } from "./codes.ts";
+import type { Clock } from "../../util/async/clock.ts";
+import { type RetryPolicy, retry } from "../../util/async/retry.ts";
+import { isNotFound } from "./api/codes.ts";
 
 const policy: RetryPolicy = {
   ...{ attempts: 8, firstDelayMs: 1000, maxDelayMs: 8000, factor: 2, retryIf: isNotFound },

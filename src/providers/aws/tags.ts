@@ -1,4 +1,4 @@
-import { compressNames, parseRange } from "../../util/ranges.ts";
+import { compressNames, parseRange } from "../../util/ranges/ranges.ts";
 
 /** A tag as EC2 writes it. */
 export interface Tag {

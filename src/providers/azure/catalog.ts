@@ -2,8 +2,8 @@ import { z } from "zod";
 import { isBeltError } from "../../util/errors.ts";
 import { oldestRelease } from "../cloud/oldest-release.ts";
 import type { Machine } from "../provider.ts";
-import type { Client } from "./client.ts";
-import { isGone } from "./gone.ts";
+import type { Client } from "./api/client.ts";
+import { isGone } from "./api/gone.ts";
 import { releaseOfOffer } from "./image-names.ts";
 
 const skuSchema = z.object({

@@ -1,5 +1,5 @@
 import { isBeltError } from "../../util/errors.ts";
-import { nearest } from "../../util/nearest.ts";
+import { nearest } from "../../util/text/nearest.ts";
 import { poolProblems } from "../cloud/pools.ts";
 import { subnetProblems } from "../cloud/subnet-room.ts";
 import { userDataProblems } from "../cloud/user-data-problems.ts";
@@ -8,12 +8,12 @@ import { candidatesFor, sizesFor } from "./candidates.ts";
 import { type Quota, type Size, sizeNamed } from "./catalog.ts";
 import type { Cloud } from "./cloud.ts";
 import { imageFor } from "./images.ts";
-import { givenGroupPlace } from "./network-names.ts";
-import { findSubnet, noSubnet } from "./networks.ts";
+import { givenGroupPlace } from "./network/network-names.ts";
+import { findSubnet, noSubnet } from "./network/networks.ts";
+import { hasSecurityGroup } from "./network/security-groups.ts";
 import { type AzureOptions, optionsOf, rangeOf } from "./options.ts";
 import type { Tenant } from "./places.ts";
 import { findGroup, noGroup } from "./resource-groups.ts";
-import { hasSecurityGroup } from "./security-groups.ts";
 import { userDataLimit } from "./user-data-limit.ts";
 
 /** Finds everything that would make a creation fail: credentials, location, sizes, zones, quotas, images, existing resources. */

@@ -1,21 +1,21 @@
 import { z } from "zod";
-import { mapBounded } from "../../util/concurrency.ts";
+import { mapBounded } from "../../util/async/concurrency.ts";
 import { digest } from "../../util/digest.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
-import { nearest } from "../../util/nearest.ts";
+import { nearest } from "../../util/text/nearest.ts";
 import { faultOf, mayHaveHappened } from "../cloud/fault.ts";
 import { parsedReply } from "../cloud/parse-reply.ts";
 import type { CreateOutcome, Machine, MachineRequest } from "../provider.ts";
+import { capacityCodes } from "./api/refusals.ts";
 import { type Candidate, candidatesFor, requestedSize } from "./candidates.ts";
 import { sizeNamed } from "./catalog.ts";
 import type { Cloud } from "./cloud.ts";
 import type { Attempt } from "./elsewhere.ts";
 import { imageFor } from "./images.ts";
-import { makeInterface, removeInterface } from "./interfaces.ts";
 import { providerName } from "./map.ts";
+import { makeInterface, removeInterface } from "./network/interfaces.ts";
 import { optionsOf } from "./options.ts";
 import { bodyOf, hasSeparateInterface, keepsAddress, type Order } from "./order.ts";
-import { capacityCodes } from "./refusals.ts";
 import { readMarks } from "./tags.ts";
 import { findVm, type VmPlace } from "./vms.ts";
 

@@ -1,8 +1,8 @@
 import { isBeltError, messageOf } from "../../util/errors.ts";
 import { faultOf } from "../cloud/fault.ts";
 import type { Machine } from "../provider.ts";
-import type { Client } from "./client.ts";
-import { capacityCodes } from "./refusals.ts";
+import type { Client } from "./api/client.ts";
+import { capacityCodes } from "./api/refusals.ts";
 import { deleteVm, type VmPlace } from "./vms.ts";
 
 /** A machine that Azure has accepted, and what to do if it turns out to have no capacity for it. */

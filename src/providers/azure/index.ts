@@ -8,11 +8,11 @@ import { type Cloud, openCloud } from "./cloud.ts";
 import { createMachines } from "./create.ts";
 import { buildOf, imageFor } from "./images.ts";
 import { providerName } from "./map.ts";
+import { openAddresses } from "./network/reserved.ts";
 import { azureOptions, optionsOf } from "./options.ts";
 import { policy } from "./policy.ts";
 import { openPower } from "./power.ts";
 import { removalOn } from "./remove.ts";
-import { openAddresses } from "./reserved.ts";
 import { openResize } from "./resize.ts";
 import { openShared } from "./shared.ts";
 

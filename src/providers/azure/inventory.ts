@@ -1,11 +1,11 @@
-import type { Clock } from "../../util/clock.ts";
-import { mapBounded } from "../../util/concurrency.ts";
+import type { Clock } from "../../util/async/clock.ts";
+import { mapBounded } from "../../util/async/concurrency.ts";
 import { Roll } from "../cloud/roll.ts";
 import type { Machine } from "../provider.ts";
-import { type Addresses, listAddresses } from "./addresses.ts";
-import type { Client } from "./client.ts";
+import type { Client } from "./api/client.ts";
 import type { Elsewhere } from "./elsewhere.ts";
 import { machineOf, wasMade } from "./map.ts";
+import { type Addresses, listAddresses } from "./network/addresses.ts";
 import type { Places } from "./places.ts";
 import { readMarks } from "./tags.ts";
 import type { Power } from "./vms.ts";

@@ -2,12 +2,12 @@ import { reservesAddress } from "../cloud/reserved.ts";
 import { buildUserData } from "../cloud/user-data.ts";
 import { refuseSecrets } from "../cloud/user-data-problems.ts";
 import type { MachineRequest, PlannedMachine } from "../provider.ts";
+import type { VmBody } from "./api/sdk.ts";
 import { type Candidate, requestedSize } from "./candidates.ts";
 import type { ImageReference } from "./image-names.ts";
 import { buildOf } from "./images.ts";
-import { networkId, securityGroupName, subnetId, subnetPlace } from "./network-names.ts";
+import { networkId, securityGroupName, subnetId, subnetPlace } from "./network/network-names.ts";
 import { type AzureOptions, optionsOf } from "./options.ts";
-import type { VmBody } from "./sdk.ts";
 import { tagsFor } from "./tags.ts";
 import { userDataLimit } from "./user-data-limit.ts";
 

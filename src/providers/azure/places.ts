@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { nameFor } from "../cloud/names.ts";
 import type { ProviderContext } from "../provider.ts";
-import type { Client } from "./client.ts";
+import type { Client } from "./api/client.ts";
 import { optionsOf } from "./options.ts";
 import { idTag, nameTag } from "./tags.ts";
 

@@ -1,7 +1,7 @@
 import { BeltError } from "../../util/errors.ts";
 import { untilNextLook } from "../cloud/together.ts";
 import type { Machine, PowerControl } from "../provider.ts";
-import type { Begun, Client } from "./client.ts";
+import type { Begun, Client } from "./api/client.ts";
 import type { Cloud } from "./cloud.ts";
 import type { PlacedVm, Power } from "./vms.ts";
 

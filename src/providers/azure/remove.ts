@@ -1,4 +1,4 @@
-import { mapBounded } from "../../util/concurrency.ts";
+import { mapBounded } from "../../util/async/concurrency.ts";
 import { type Removal, refusedAmong } from "../cloud/remove.ts";
 import type { Cloud } from "./cloud.ts";
 import { deleteVm } from "./vms.ts";

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { BeltError } from "../../util/errors.ts";
-import type { Client } from "./client.ts";
-import { isGone } from "./gone.ts";
+import type { Client } from "./api/client.ts";
+import { isGone } from "./api/gone.ts";
 import { optionsOf } from "./options.ts";
 import type { Tenant } from "./places.ts";
 import { idTag, sharedTags } from "./tags.ts";

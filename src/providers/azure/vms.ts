@@ -1,6 +1,6 @@
 import { z } from "zod";
-import type { Client } from "./client.ts";
-import { isGone } from "./gone.ts";
+import type { Client } from "./api/client.ts";
+import { isGone } from "./api/gone.ts";
 
 const statuses = z.object({
   statuses: z.array(z.object({ code: z.string().optional(), message: z.string().optional() })).nullish(),

@@ -1,4 +1,4 @@
-import { inTurn } from "../../util/in-turn.ts";
+import { inTurn } from "../../util/async/serial.ts";
 import type { PlannedMachine } from "../provider.ts";
 
 /**

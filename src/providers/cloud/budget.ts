@@ -1,5 +1,5 @@
-import type { Clock } from "../../util/clock.ts";
-import { Mutex } from "../../util/concurrency.ts";
+import type { Clock } from "../../util/async/clock.ts";
+import { Mutex } from "../../util/async/concurrency.ts";
 
 /** At most `calls` calls in any `ms` milliseconds. */
 export interface Window {

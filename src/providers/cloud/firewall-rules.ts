@@ -1,4 +1,4 @@
-import { naturalCompare } from "../../util/natural-compare.ts";
+import { naturalCompare } from "../../util/ranges/natural-compare.ts";
 import type { FirewallSpec, Publication } from "../firewall-spec.ts";
 import type { ProviderSpec } from "../provider.ts";
 

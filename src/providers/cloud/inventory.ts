@@ -1,4 +1,4 @@
-import type { Clock } from "../../util/clock.ts";
+import type { Clock } from "../../util/async/clock.ts";
 import type { Machine } from "../provider.ts";
 import { Roll } from "./roll.ts";
 

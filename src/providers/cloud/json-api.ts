@@ -1,5 +1,5 @@
-import type { Clock } from "../../util/clock.ts";
-import { withDeadline } from "../../util/deadline.ts";
+import type { Clock } from "../../util/async/clock.ts";
+import { withDeadline } from "../../util/async/deadline.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import type { Secret } from "../../util/secret.ts";
 import { CallFailed, type Fault, networkFault } from "./fault.ts";

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { parseIpv4Network } from "../../util/ipv4-network.ts";
+import { parseIpv4Network } from "../../util/net/ipv4-network.ts";
 import { readsAsUserData } from "./user-data.ts";
 
 /** Options that all clouds have. */

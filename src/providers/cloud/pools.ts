@@ -1,4 +1,4 @@
-import { type Ipv4Network, networksOverlap, parseIpv4Network } from "../../util/ipv4-network.ts";
+import { type Ipv4Network, networksOverlap, parseIpv4Network } from "../../util/net/ipv4-network.ts";
 import type { Problem, ProviderSpec } from "../provider.ts";
 
 /** Private networks to suggest instead of an overlapping pool. */

@@ -1,4 +1,4 @@
-import type { Clock } from "../../util/clock.ts";
+import type { Clock } from "../../util/async/clock.ts";
 import { BeltError } from "../../util/errors.ts";
 import type { Machine, RemoveOutcome } from "../provider.ts";
 

@@ -1,4 +1,4 @@
-import type { Clock } from "../../util/clock.ts";
+import type { Clock } from "../../util/async/clock.ts";
 
 /** How long the API may take to list a machine that it accepted. */
 const lateMs = 60_000;

@@ -1,4 +1,4 @@
-import { parseIpv4Network } from "../../util/ipv4-network.ts";
+import { parseIpv4Network } from "../../util/net/ipv4-network.ts";
 import type { Problem } from "../provider.ts";
 
 /** The subnets that machines can be in. */

@@ -1,5 +1,5 @@
-import type { Clock } from "../../util/clock.ts";
-import { Gathering } from "../../util/gathering.ts";
+import { Gathering } from "../../util/async/batching.ts";
+import type { Clock } from "../../util/async/clock.ts";
 
 /** How long a call waits for others to join it. */
 const openMs = 50;

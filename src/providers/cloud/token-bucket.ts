@@ -1,5 +1,5 @@
-import type { Clock } from "../../util/clock.ts";
-import { Mutex } from "../../util/concurrency.ts";
+import type { Clock } from "../../util/async/clock.ts";
+import { Mutex } from "../../util/async/concurrency.ts";
 
 /** A token bucket: `size` calls at once, then `perSecond` more each second. */
 export interface Bucket {

@@ -1,6 +1,6 @@
 import { z } from "zod";
-import type { Client } from "./client.ts";
-import { isGone } from "./fault.ts";
+import type { Client } from "./api/client.ts";
+import { isGone } from "./api/fault.ts";
 import { imageSlug } from "./images.ts";
 
 const sizeSchema = z.object({

@@ -1,5 +1,5 @@
 import { isBeltError } from "../../util/errors.ts";
-import { nearest } from "../../util/nearest.ts";
+import { nearest } from "../../util/text/nearest.ts";
 import { firewallProblems } from "../cloud/given-firewalls.ts";
 import { poolProblems } from "../cloud/pools.ts";
 import { reservesAddress } from "../cloud/reserved.ts";
@@ -17,11 +17,11 @@ import {
   type Size,
 } from "./catalog.ts";
 import type { Cloud } from "./cloud.ts";
-import { findGiven } from "./given-firewalls.ts";
+import { findGiven } from "./network/given-firewalls.ts";
+import type { Vpcs } from "./network/vpcs.ts";
 import { type DigitaloceanOptions, optionsOf } from "./options.ts";
 import { sizeSlug } from "./sizes.ts";
 import { always } from "./user-data.ts";
-import type { Vpcs } from "./vpcs.ts";
 
 const slugsHint = "https://slugs.do-api.dev lists them all.";
 

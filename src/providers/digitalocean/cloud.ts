@@ -1,14 +1,17 @@
-import type { Clock } from "../../util/clock.ts";
+import type { Clock } from "../../util/async/clock.ts";
+import { mapBounded } from "../../util/async/concurrency.ts";
 import { Secret } from "../../util/secret.ts";
 import { safeEndpoint } from "../cloud/endpoint.ts";
-import { Inventory } from "../cloud/inventory.ts";
+import { Inventory, type InventorySource } from "../cloud/inventory.ts";
 import type { Fetch } from "../cloud/json-api.ts";
 import type { ProviderContext } from "../provider.ts";
+import { type Client, openClient } from "./api/client.ts";
+import { tokenVariable } from "./api/errors.ts";
 import { listSizes, type Size } from "./catalog.ts";
-import { type Client, openClient } from "./client.ts";
-import { dropletSource } from "./droplet-source.ts";
-import { tokenVariable } from "./errors.ts";
+import { deleteDroplet, findDroplet, listDroplets } from "./droplets.ts";
 import { type Looks, openLooks } from "./looks.ts";
+import { machineOf } from "./map.ts";
+import { clusterTag } from "./tags.ts";
 
 /** What every part of the provider uses. */
 export interface Cloud {
@@ -45,4 +48,27 @@ function endpointIn(env: ProviderContext["env"]): string {
   const text = env[endpointVariable] ?? "";
   if (text === "") return "https://api.digitalocean.com";
   return safeEndpoint(endpointVariable, text).replace(/\/+$/, "").replace(/\/v2$/, "");
+}
+
+/** How many droplets are read in parallel. */
+const sideBySide = 8;
+
+/** Lists droplets for the inventory. */
+export function dropletSource(client: Client): InventorySource {
+  return {
+    list: async (clusterId, signal) => {
+      const droplets = await listDroplets(client, clusterTag(clusterId), signal);
+      return droplets.flatMap((droplet) => machineOf(droplet, clusterId) ?? []);
+    },
+    find: async (machines, signal) => {
+      const found = await mapBounded(machines, sideBySide, ({ id }) => findDroplet(client, id, signal));
+      return found.flatMap((result, index) => {
+        if (result.status === "rejected") throw result.reason;
+        return (result.value && machineOf(result.value, machines[index]?.clusterId ?? "")) ?? [];
+      });
+    },
+    removeDouble: async ({ first, second }, signal) => {
+      if (await findDroplet(client, first.id, signal)) await deleteDroplet(client, second.id, signal);
+    },
+  };
 }

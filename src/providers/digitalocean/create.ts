@@ -1,4 +1,4 @@
-import { mapBounded } from "../../util/concurrency.ts";
+import { mapBounded } from "../../util/async/concurrency.ts";
 import { BeltError } from "../../util/errors.ts";
 import { createMissing, outcomesFrom, refusal } from "../cloud/create-missing.ts";
 import { mayHaveHappened } from "../cloud/fault.ts";
@@ -10,11 +10,11 @@ import type { Cloud } from "./cloud.ts";
 import { type DropletOrder, mostNames, orderDroplets } from "./droplets.ts";
 import { imageOrder, imageSlug } from "./images.ts";
 import { machineOf } from "./map.ts";
+import type { Vpcs } from "./network/vpcs.ts";
 import { optionsOf } from "./options.ts";
 import { sizeSlug } from "./sizes.ts";
 import { tagsFor } from "./tags.ts";
 import { always } from "./user-data.ts";
-import type { Vpcs } from "./vpcs.ts";
 
 /** How many create calls run in parallel. */
 const sideBySide = 2;

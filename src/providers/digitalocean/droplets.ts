@@ -1,7 +1,7 @@
 import { z } from "zod";
-import { compressNames } from "../../util/ranges.ts";
-import type { Client } from "./client.ts";
-import { isGone } from "./fault.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+import type { Client } from "./api/client.ts";
+import { isGone } from "./api/fault.ts";
 
 const network = z.object({ ip_address: z.string(), type: z.string() });
 

@@ -1,13 +1,14 @@
 import { hasSeveralManagers } from "../cloud/apart.ts";
 import { removeWith } from "../cloud/remove.ts";
 import type { Problem, Provider, ProviderPlugin } from "../provider.ts";
-import { openAddresses } from "./addresses.ts";
 import { findImage } from "./catalog.ts";
 import { findProblems } from "./check.ts";
 import { type Cloud, openCloud } from "./cloud.ts";
 import { createMachines } from "./create.ts";
 import { imageSlug } from "./images.ts";
 import { providerName } from "./map.ts";
+import { openAddresses } from "./network/addresses.ts";
+import { Vpcs } from "./network/vpcs.ts";
 import { digitaloceanOptions, optionsOf } from "./options.ts";
 import { policy } from "./policy.ts";
 import { openPower } from "./power.ts";
@@ -18,7 +19,6 @@ import { openShared } from "./shared.ts";
 import { sizeSlug } from "./sizes.ts";
 import { listTags } from "./tag-calls.ts";
 import { clusterIdIn } from "./tags.ts";
-import { Vpcs } from "./vpcs.ts";
 
 /** Droplets, with the token in DIGITALOCEAN_ACCESS_TOKEN. */
 export const digitalocean: ProviderPlugin = {

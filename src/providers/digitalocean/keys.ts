@@ -2,8 +2,8 @@ import { z } from "zod";
 import { faultOf } from "../cloud/fault.ts";
 import { storedKeys } from "../cloud/key-fingerprint.ts";
 import { isNameOf, nameFor } from "../cloud/names.ts";
-import type { Client } from "./client.ts";
-import { isGone } from "./fault.ts";
+import type { Client } from "./api/client.ts";
+import { isGone } from "./api/fault.ts";
 
 const keySchema = z.object({ id: z.int(), fingerprint: z.string(), name: z.string() });
 

@@ -1,8 +1,8 @@
 import { z } from "zod";
-import type { Clock } from "../../util/clock.ts";
+import type { Clock } from "../../util/async/clock.ts";
 import { Together } from "../cloud/together.ts";
 import type { Machine } from "../provider.ts";
-import type { Client } from "./client.ts";
+import type { Client } from "./api/client.ts";
 import { type Droplet, findDroplet, listDroplets } from "./droplets.ts";
 import { clusterTag } from "./tags.ts";
 

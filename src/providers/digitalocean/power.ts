@@ -1,6 +1,6 @@
 import { untilNextLook } from "../cloud/together.ts";
 import type { Machine, PowerControl } from "../provider.ts";
-import { actPatiently, mustFind, reach, type Sdk } from "./actions.ts";
+import { actPatiently, mustFind, reach, type Sdk } from "./api/actions.ts";
 import type { Cloud } from "./cloud.ts";
 import type { Droplet } from "./droplets.ts";
 

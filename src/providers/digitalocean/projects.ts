@@ -1,11 +1,11 @@
 import { z } from "zod";
-import type { Clock } from "../../util/clock.ts";
-import { retry } from "../../util/retry.ts";
+import type { Clock } from "../../util/async/clock.ts";
+import { retry } from "../../util/async/retry.ts";
 import { faultOf, mayHaveHappened } from "../cloud/fault.ts";
 import { isNameOf, nameFor } from "../cloud/names.ts";
 import type { Machine } from "../provider.ts";
-import type { Client } from "./client.ts";
-import { isGone } from "./fault.ts";
+import type { Client } from "./api/client.ts";
+import { isGone } from "./api/fault.ts";
 
 const projectSchema = z.object({ id: z.string(), name: z.string() });
 

@@ -1,4 +1,4 @@
-import { mapBounded } from "../../util/concurrency.ts";
+import { mapBounded } from "../../util/async/concurrency.ts";
 import { type Removal, refusedAll, refusedAmong } from "../cloud/remove.ts";
 import type { Machine } from "../provider.ts";
 import type { Cloud } from "./cloud.ts";

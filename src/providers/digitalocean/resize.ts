@@ -1,5 +1,5 @@
 import type { ResizeControl } from "../provider.ts";
-import { mustFind, reach } from "./actions.ts";
+import { mustFind, reach } from "./api/actions.ts";
 import type { Cloud } from "./cloud.ts";
 import type { Droplet } from "./droplets.ts";
 import { powerOff, powerOn } from "./power.ts";

@@ -1,11 +1,11 @@
 import type { ProviderSpec, SharedResources } from "../provider.ts";
-import { releaseAddresses } from "./addresses.ts";
 import type { Cloud } from "./cloud.ts";
-import { ensureFirewalls, inspectFirewalls, removeFirewalls } from "./firewalls.ts";
-import { applyGiven, inspectGiven, releaseGiven } from "./given-firewalls.ts";
 import { ensureKeys, listOwnKeys, removeKeys } from "./keys.ts";
+import { releaseAddresses } from "./network/addresses.ts";
+import { ensureFirewalls, inspectFirewalls, removeFirewalls } from "./network/firewalls.ts";
+import { applyGiven, inspectGiven, releaseGiven } from "./network/given-firewalls.ts";
+import type { Tenant, Vpcs } from "./network/vpcs.ts";
 import { removeTags } from "./tag-calls.ts";
-import type { Tenant, Vpcs } from "./vpcs.ts";
 
 /** What a cluster's machines share: a VPC, authorized keys, and firewalls. Removed last, with reserved addresses, and only what beltkit made. */
 export function openShared(cloud: Cloud, vpcs: Vpcs): SharedResources {

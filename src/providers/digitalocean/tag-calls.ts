@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { repeatIfLost } from "../cloud/fault.ts";
-import type { Client } from "./client.ts";
-import { isGone } from "./fault.ts";
+import type { Client } from "./api/client.ts";
+import { isGone } from "./api/fault.ts";
 import { isTagOf } from "./tags.ts";
 
 const tagSchema = z.object({

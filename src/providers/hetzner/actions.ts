@@ -1,6 +1,6 @@
 import { z } from "zod";
+import { retry } from "../../util/async/retry.ts";
 import { BeltError } from "../../util/errors.ts";
-import { retry } from "../../util/retry.ts";
 import { mayHaveHappened } from "../cloud/fault.ts";
 import { untilNextLook } from "../cloud/together.ts";
 import type { Machine } from "../provider.ts";

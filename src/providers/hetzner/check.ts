@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { isBeltError } from "../../util/errors.ts";
-import { nearest } from "../../util/nearest.ts";
+import { nearest } from "../../util/text/nearest.ts";
 import { firewallProblems } from "../cloud/given-firewalls.ts";
 import { poolProblems } from "../cloud/pools.ts";
 import { userDataProblems } from "../cloud/user-data-problems.ts";

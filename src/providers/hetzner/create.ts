@@ -1,4 +1,4 @@
-import { mapBounded } from "../../util/concurrency.ts";
+import { mapBounded } from "../../util/async/concurrency.ts";
 import { digest } from "../../util/digest.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { createMissing, refusal } from "../cloud/create-missing.ts";

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import type { Clock } from "../../util/clock.ts";
+import type { Clock } from "../../util/async/clock.ts";
 import { BeltError } from "../../util/errors.ts";
 import { namedIn } from "../cloud/given-firewalls.ts";
 import { storedKeys } from "../cloud/key-fingerprint.ts";
@@ -9,7 +9,6 @@ import type { Client } from "./client.ts";
 import { clusterLabels, ofCluster } from "./labels.ts";
 import { optionsOf } from "./options.ts";
 import { listParts, makePart, type Part, removePart } from "./parts.ts";
-import { spreadName } from "./spread.ts";
 
 const partSchema = z.object({ id: z.int(), name: z.string() });
 const networkSchema = partSchema.extend({
@@ -193,4 +192,18 @@ function notThere({ clusterName }: MachineRequest): BeltError {
     `the network, an SSH key, a placement group or a firewall of the cluster ${clusterName} does not exist`,
     { hint: "It was removed while machines were being created. Run the same command again to recreate it." },
   );
+}
+
+/**
+ * The name of the placement group that keeps a machine and others on different hardware; `undefined` if none does. A group has at
+ * most ten servers, so machines whose names differ in the last digit of their number share one. Source: Hetzner's documentation,
+ * placement groups.
+ */
+export function spreadName(
+  machine: Pick<MachineRequest, "clusterId" | "clusterName" | "name" | "role" | "options">,
+): string | undefined {
+  const { spread } = optionsOf(machine.options);
+  if (spread === "none" || (spread === "managers" && machine.role !== "manager")) return undefined;
+  const alike = machine.name.replace(/\d(?=\D*$)/, "");
+  return alike === "" ? nameFor(machine) : nameFor(machine, alike);
 }

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import type { Clock } from "../../util/clock.ts";
+import type { Clock } from "../../util/async/clock.ts";
 import { mayHaveHappened } from "../cloud/fault.ts";
 import type { Client } from "./client.ts";
 import { codeOf } from "./errors.ts";

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { BeltError } from "../../util/errors.ts";
-import { clusterIdPattern, namePattern } from "../../util/names.ts";
+import { clusterIdPattern, namePattern } from "../../util/text/names.ts";
 import type { MachineRequest } from "../provider.ts";
 import { runLocked } from "./boot.ts";
 import { type Cgroups, isOccupied } from "./cgroup.ts";

@@ -1,5 +1,5 @@
 import path from "node:path";
-import { quoteCommand, quoteWord } from "../../util/shell.ts";
+import { quoteCommand, quoteWord } from "../../util/process/shell.ts";
 
 /** What the two scripts need to know about a machine. */
 export interface BootPlan {

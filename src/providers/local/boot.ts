@@ -1,7 +1,7 @@
 import path from "node:path";
 import { BeltError } from "../../util/errors.ts";
-import { readTextIfThere, writeFileAtomic } from "../../util/files.ts";
-import { pathExists } from "../../util/host-files.ts";
+import { readTextIfThere, writeFileAtomic } from "../../util/fs/files.ts";
+import { pathExists } from "../../util/fs/host-files.ts";
 import { type BootPlan, goneCode, launchScript, supervisorScript } from "./boot-script.ts";
 import { type Cgroups, entryFolders, makeCgroup, removeCgroup, runsFolder } from "./cgroup.ts";
 import type { Host } from "./host.ts";

@@ -1,8 +1,8 @@
 import path from "node:path";
 import { BeltError } from "../../util/errors.ts";
-import { foldersIn, makeFolder, readTextIfThere } from "../../util/files.ts";
-import { removeEmptyFolder, writeValue } from "../../util/host-files.ts";
-import { sendSignal } from "../../util/signals.ts";
+import { foldersIn, makeFolder, readTextIfThere } from "../../util/fs/files.ts";
+import { removeEmptyFolder, writeValue } from "../../util/fs/host-files.ts";
+import { sendSignal } from "../../util/process/signals.ts";
 import type { Host } from "./host.ts";
 import type { Size } from "./size.ts";
 

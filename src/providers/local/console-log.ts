@@ -1,5 +1,5 @@
 import path from "node:path";
-import { readBytes } from "../../util/host-files.ts";
+import { readBytes } from "../../util/fs/host-files.ts";
 
 /** How much of a console log is read at a time. */
 export const tailBytes = 64 * 1024;

@@ -1,5 +1,5 @@
 import path from "node:path";
-import { readBytes } from "../../util/host-files.ts";
+import { readBytes } from "../../util/fs/host-files.ts";
 import type { ConsoleLog, Machine } from "../provider.ts";
 import { plainLines, readConsole, tailBytes } from "./console-log.ts";
 import type { Host } from "./host.ts";

@@ -1,5 +1,5 @@
 import path from "node:path";
-import { mapBounded } from "../../util/concurrency.ts";
+import { mapBounded } from "../../util/async/concurrency.ts";
 import { BeltError, messageOf } from "../../util/errors.ts";
 import type { CreateOutcome, MachineRequest } from "../provider.ts";
 import { type Allocation, allocate, withoutWorker } from "./allocate.ts";

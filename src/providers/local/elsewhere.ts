@@ -1,5 +1,5 @@
 import path from "node:path";
-import { readTextIfThere } from "../../util/files.ts";
+import { readTextIfThere } from "../../util/fs/files.ts";
 import type { Problem, ProviderContext } from "../provider.ts";
 
 /** Environment variables that show that the user has an account with a cloud. */

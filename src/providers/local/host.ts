@@ -1,9 +1,9 @@
-import type { Clock } from "../../util/clock.ts";
+import type { Clock } from "../../util/async/clock.ts";
 import { BeltError } from "../../util/errors.ts";
-import { lockFile } from "../../util/file-lock.ts";
-import { makeFolder, readTextIfThere } from "../../util/files.ts";
-import { bootId, processStartTime } from "../../util/liveness.ts";
-import type { ProcessResult, RunProcess } from "../../util/processes.ts";
+import { lockFile } from "../../util/fs/file-lock.ts";
+import { makeFolder, readTextIfThere } from "../../util/fs/files.ts";
+import { bootId, processStartTime } from "../../util/process/liveness.ts";
+import type { ProcessResult, RunProcess } from "../../util/process/processes.ts";
 import type { ProviderContext } from "../provider.ts";
 import { hostLockFile, hostLockFolder, rootFolder } from "./layout.ts";
 import type { Worker } from "./record.ts";

@@ -1,6 +1,6 @@
 import path from "node:path";
 import { BeltError } from "../../util/errors.ts";
-import { makeFolder, movePath } from "../../util/files.ts";
+import { makeFolder, movePath } from "../../util/fs/files.ts";
 import type { ImageInfo } from "../image-info.ts";
 import type { ImageStore } from "../provider.ts";
 import { buildBase, codenames } from "./base-image.ts";

@@ -1,7 +1,7 @@
 import { BeltError } from "../../util/errors.ts";
-import { readTextIfReadable } from "../../util/host-facts.ts";
-import { pathExists } from "../../util/host-files.ts";
-import { type HostReader, type ModuleState, moduleStates } from "../../util/kernel-modules.ts";
+import { pathExists } from "../../util/fs/host-files.ts";
+import { readTextIfReadable } from "../../util/process/host-facts.ts";
+import { type HostReader, type ModuleState, moduleStates } from "../../util/process/kernel-modules.ts";
 import type { Problem } from "../provider.ts";
 import type { Host } from "./host.ts";
 

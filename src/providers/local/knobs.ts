@@ -1,8 +1,8 @@
 import { z } from "zod";
 import { BeltError } from "../../util/errors.ts";
-import { readTextIfThere, removePath, writeFileAtomic } from "../../util/files.ts";
-import { writeValue } from "../../util/host-files.ts";
-import { bootId } from "../../util/liveness.ts";
+import { readTextIfThere, removePath, writeFileAtomic } from "../../util/fs/files.ts";
+import { writeValue } from "../../util/fs/host-files.ts";
+import { bootId } from "../../util/process/liveness.ts";
 import { hostStateFile } from "./layout.ts";
 
 /** A kernel setting of the host, and the minimum that machines need. */

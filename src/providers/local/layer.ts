@@ -1,7 +1,7 @@
 import path from "node:path";
 import { BeltError } from "../../util/errors.ts";
-import { makeFolder, movePath, removePath, writeFileAtomic } from "../../util/files.ts";
-import { isRealFolder, namesIn } from "../../util/host-files.ts";
+import { makeFolder, movePath, removePath, writeFileAtomic } from "../../util/fs/files.ts";
+import { isRealFolder, namesIn } from "../../util/fs/host-files.ts";
 import type { Machine } from "../provider.ts";
 import { describeImage } from "./base-image.ts";
 import type { Host } from "./host.ts";

@@ -1,6 +1,6 @@
 import path from "node:path";
 import { BeltError } from "../../util/errors.ts";
-import { clusterIdPattern, namePattern } from "../../util/names.ts";
+import { clusterIdPattern, namePattern } from "../../util/text/names.ts";
 
 /** The provider's root folder, unless BELT_LOCAL_ROOT is set. */
 const defaultRoot = "/var/lib/beltkit";

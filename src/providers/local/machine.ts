@@ -1,6 +1,6 @@
 import path from "node:path";
 import { BeltError } from "../../util/errors.ts";
-import { readTextIfThere } from "../../util/files.ts";
+import { readTextIfThere } from "../../util/fs/files.ts";
 import type { Machine, MachineState } from "../provider.ts";
 import { type Cgroups, isOccupied } from "./cgroup.ts";
 import { readConsole } from "./console-log.ts";

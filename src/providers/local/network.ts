@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { BeltError } from "../../util/errors.ts";
-import { pathExists } from "../../util/host-files.ts";
+import { pathExists } from "../../util/fs/host-files.ts";
 import type { Host } from "./host.ts";
 import type { ClusterRecord } from "./record.ts";
 import { gatewayOf, parseSubnet, type Subnet, subnetOf } from "./subnet.ts";

@@ -1,7 +1,7 @@
-import { withDeadline } from "../../util/deadline.ts";
+import { withDeadline } from "../../util/async/deadline.ts";
 import { BeltError } from "../../util/errors.ts";
-import { readTextIfThere } from "../../util/files.ts";
-import { sendSignal } from "../../util/signals.ts";
+import { readTextIfThere } from "../../util/fs/files.ts";
+import { sendSignal } from "../../util/process/signals.ts";
 import type { Machine, PowerControl } from "../provider.ts";
 import { ensureCluster } from "./allocate.ts";
 import { bootMachine } from "./boot.ts";

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { clusterIdPattern, namePattern } from "../../util/names.ts";
+import { clusterIdPattern, namePattern } from "../../util/text/names.ts";
 import type { KeyPair } from "../provider.ts";
 import { imageNames } from "./options.ts";
 

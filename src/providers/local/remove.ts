@@ -1,9 +1,9 @@
 import path from "node:path";
-import { mapBounded } from "../../util/concurrency.ts";
+import { mapBounded } from "../../util/async/concurrency.ts";
 import { BeltError, messageOf } from "../../util/errors.ts";
-import { foldersIn, movePath, removePath } from "../../util/files.ts";
-import { removeEmptyFolder } from "../../util/host-files.ts";
-import { quoteWord } from "../../util/shell.ts";
+import { foldersIn, movePath, removePath } from "../../util/fs/files.ts";
+import { removeEmptyFolder } from "../../util/fs/host-files.ts";
+import { quoteWord } from "../../util/process/shell.ts";
 import type { Machine, RemoveOutcome } from "../provider.ts";
 import { runLocked } from "./boot.ts";
 import { dropNetwork } from "./boot-script.ts";

@@ -1,6 +1,6 @@
 import { messageOf } from "../../util/errors.ts";
-import { readTextIfThere } from "../../util/files.ts";
-import { findProgram, pathExists } from "../../util/host-files.ts";
+import { readTextIfThere } from "../../util/fs/files.ts";
+import { findProgram, pathExists } from "../../util/fs/host-files.ts";
 import type { Problem, ProviderContext, ProviderSpec } from "../provider.ts";
 import { roomFault } from "./file-faults.ts";
 import { type Host, programFolders } from "./host.ts";

@@ -1,5 +1,5 @@
 import path from "node:path";
-import { makeFolder, writeFileAtomic } from "../../util/files.ts";
+import { makeFolder, writeFileAtomic } from "../../util/fs/files.ts";
 import type { MachineRecord, Seed } from "./record.ts";
 
 /**

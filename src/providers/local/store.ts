@@ -1,7 +1,7 @@
 import path from "node:path";
 import type { z } from "zod";
 import { BeltError, isBeltError } from "../../util/errors.ts";
-import { foldersIn, makeFolder, ownerOf, readTextIfThere, writeFileAtomic } from "../../util/files.ts";
+import { foldersIn, makeFolder, ownerOf, readTextIfThere, writeFileAtomic } from "../../util/fs/files.ts";
 import { clusterFolder, clustersFolder, imageFolder, machineFolder, machinesFolder } from "./layout.ts";
 import {
   type ClusterRecord,

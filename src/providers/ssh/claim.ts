@@ -2,7 +2,7 @@ import type { Connection } from "../../ssh/connection.ts";
 import { commandWords } from "../../ssh/exec.ts";
 import { notWritten, writeCommand } from "../../ssh/write-file.ts";
 import { BeltError } from "../../util/errors.ts";
-import { quoteCommand } from "../../util/shell.ts";
+import { quoteCommand } from "../../util/process/shell.ts";
 import { foreignMarker, type Marker, markerFile, markerText, readMarker } from "./marker.ts";
 import { undoMarker } from "./release.ts";
 

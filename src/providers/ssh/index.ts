@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
+import { z } from "zod";
 import { connectAsOperator } from "../../ssh/openssh/connect-as-operator.ts";
-import { mapBounded } from "../../util/concurrency.ts";
+import { mapBounded } from "../../util/async/concurrency.ts";
 import { BeltError, messageOf } from "../../util/errors.ts";
 import type { HostEntry } from "../hosts.ts";
 import type {
@@ -18,10 +19,12 @@ import { providerName } from "./machine.ts";
 import { readMarker } from "./marker.ts";
 import { type Memory, openMemory, type TakenHost } from "./memory.ts";
 import { observeLinked, observeTaken } from "./observe.ts";
-import { sshOptions } from "./options.ts";
 import { releaseHost } from "./release.ts";
 import { takeHost } from "./take.ts";
 import { resolveWay, wayTo } from "./way.ts";
+
+/** The provider has no options of its own: its settings are with the hosts and in the `ssh` block. */
+export const sshOptions = z.strictObject({});
 
 /** How many hosts are contacted in parallel. */
 const sideBySide = 16;

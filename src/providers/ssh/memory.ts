@@ -1,9 +1,9 @@
 import path from "node:path";
 import { z } from "zod";
-import { Mutex } from "../../util/concurrency.ts";
+import { Mutex } from "../../util/async/concurrency.ts";
 import { BeltError } from "../../util/errors.ts";
-import { readTextIfThere, removePath, writeFileAtomic } from "../../util/files.ts";
-import { namePattern } from "../../util/names.ts";
+import { readTextIfThere, removePath, writeFileAtomic } from "../../util/fs/files.ts";
+import { namePattern } from "../../util/text/names.ts";
 
 /** What OpenSSH accepts as a host, user or jump host: not an option, and nothing that a shell could interpret. */
 const word = z.string().regex(/^(?![-.])[^\s\p{C}'"`$;&<>|(){}]+$/u);

@@ -1,11 +1,12 @@
-import { withDeadline } from "../../util/deadline.ts";
+import type { Connection } from "../../ssh/connection.ts";
+import { withDeadline } from "../../util/async/deadline.ts";
 import { isBeltError, messageOf } from "../../util/errors.ts";
-import type { HostEntry } from "../hosts.ts";
+import { engineUnits, type GivenHost, type HostEntry } from "../hosts.ts";
 import type { Machine, MachineState, ProviderCluster, ProviderContext } from "../provider.ts";
 import { providerName, takenMachine } from "./machine.ts";
+import { type Marker, parseMarker, printMarker } from "./marker.ts";
 import type { TakenHost } from "./memory.ts";
 import { publicAddressOf, resolveWay, wayTo } from "./way.ts";
-import { readWhereabouts, type Whereabouts } from "./whereabouts.ts";
 
 /** How long a host may take to report which cluster it belongs to. */
 const answerMs = 6000;
@@ -114,4 +115,43 @@ export async function observeLinked(
     signal.throwIfAborted();
     return { ...machine, state: silence(error, context.clock.elapsed() - from) };
   }
+}
+
+/** What a host says of itself. */
+export interface Whereabouts extends Pick<GivenHost, "maskedUnits"> {
+  readonly marker: Marker | undefined;
+  /** Its own address that this connection reached. */
+  readonly ownAddress: string | undefined;
+  /** Whether it no longer has the address that it was asked for. */
+  readonly hasMoved: boolean;
+}
+
+/** Prints a line for each answer, then the marker. */
+const script = [
+  'PATH=$PATH:/usr/sbin:/sbin; former=$1; set -- $SSH_CONNECTION; echo "$3"',
+  "case $(ip -o address show 2>/dev/null) in *\" $former/\"*|'') echo here ;; *) echo moved ;; esac",
+  `masked=; for unit in ${engineUnits.join(" ")}`,
+  'do [ ! "/etc/systemd/system/$unit" -ef /dev/null ] || masked="$masked $unit"; done; echo "$masked"',
+  printMarker,
+].join("; ");
+
+/**
+ * Asks a host whose it is, where, and whether its engine can start, in one command. Changes nothing.
+ *
+ * @throws BeltError `ssh.*`, `state.*`
+ */
+export async function readWhereabouts(
+  connection: Connection,
+  known: string | undefined,
+  signal: AbortSignal,
+): Promise<Whereabouts> {
+  const { stdout } = await connection.exec(["sh", "-c", script, "sh", known ?? ""], { signal });
+  const [ownAddress = "", place, masked = "", ...marker] = stdout.split("\n");
+  const maskedUnits = masked.split(" ").filter((unit) => unit !== "");
+  return {
+    marker: parseMarker(connection.name, marker.join("\n")),
+    ownAddress: ownAddress === "" ? undefined : ownAddress,
+    hasMoved: known !== undefined && place === "moved",
+    ...(maskedUnits.length > 0 && { maskedUnits }),
+  };
 }

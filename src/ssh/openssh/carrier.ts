@@ -1,5 +1,5 @@
 import type { Duplex } from "node:stream";
-import { startPiped } from "../../util/piped-processes.ts";
+import { startPiped } from "../../util/process/piped-processes.ts";
 import { environmentOf } from "./environment.ts";
 import { type OwnEnvironment, type OwnHost, sshWords } from "./own-host.ts";
 import { ProcessStream } from "./process-stream.ts";

@@ -1,9 +1,9 @@
 import { type Duplex, Readable } from "node:stream";
-import { BoundedBytes } from "../../util/bounded-bytes.ts";
-import { withDeadline } from "../../util/deadline.ts";
+import { withDeadline } from "../../util/async/deadline.ts";
 import { BeltError } from "../../util/errors.ts";
-import { type PipedProcess, startPiped } from "../../util/piped-processes.ts";
-import { quoteCommand } from "../../util/shell.ts";
+import { type PipedProcess, startPiped } from "../../util/process/piped-processes.ts";
+import { quoteCommand } from "../../util/process/shell.ts";
+import { BoundedBytes } from "../../util/text/bounded-bytes.ts";
 import { checkSudo } from "../check-sudo.ts";
 import type { Connection, ExecOptions, ExecResult } from "../connection.ts";
 import { commandWords, MAX_COLLECTED_BYTES, tooMuch } from "../exec.ts";

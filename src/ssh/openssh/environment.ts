@@ -1,4 +1,4 @@
-import { surroundings } from "../../util/surroundings.ts";
+import { surroundings } from "../../util/process/surroundings.ts";
 import type { OwnEnvironment } from "./own-host.ts";
 
 /**

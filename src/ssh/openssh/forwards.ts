@@ -1,8 +1,8 @@
 import { connect } from "node:net";
 import type { Duplex } from "node:stream";
-import type { Clock } from "../../util/clock.ts";
-import { withDeadline } from "../../util/deadline.ts";
-import { startPiped } from "../../util/piped-processes.ts";
+import type { Clock } from "../../util/async/clock.ts";
+import { withDeadline } from "../../util/async/deadline.ts";
+import { startPiped } from "../../util/process/piped-processes.ts";
 import type { Master } from "./master.ts";
 
 /** How long an engine may take to answer the first question over a new way. */

@@ -1,7 +1,7 @@
-import type { Clock } from "../../util/clock.ts";
-import { withDeadline } from "../../util/deadline.ts";
-import { type PipedProcess, startPiped } from "../../util/piped-processes.ts";
-import { makePrivateFolder, type PrivateFolder } from "../../util/private-folder.ts";
+import type { Clock } from "../../util/async/clock.ts";
+import { withDeadline } from "../../util/async/deadline.ts";
+import { makePrivateFolder, type PrivateFolder } from "../../util/fs/private-folder.ts";
+import { type PipedProcess, startPiped } from "../../util/process/piped-processes.ts";
 import { afterQuiet, type OnWaiting } from "../waiting.ts";
 import { environmentOf } from "./environment.ts";
 import { type OwnEnvironment, type OwnHost, sshWords } from "./own-host.ts";

@@ -1,5 +1,5 @@
 import { BeltError, type ErrorCode } from "../../util/errors.ts";
-import { quoteCommand } from "../../util/shell.ts";
+import { quoteCommand } from "../../util/process/shell.ts";
 import type { OwnHost } from "./own-host.ts";
 
 /** A message from OpenSSH, and what it means; the first match counts. */

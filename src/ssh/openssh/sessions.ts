@@ -1,6 +1,6 @@
-import type { Clock } from "../../util/clock.ts";
-import type { PipedProcess } from "../../util/piped-processes.ts";
-import { Semaphore } from "../../util/semaphore.ts";
+import type { Clock } from "../../util/async/clock.ts";
+import { Semaphore } from "../../util/async/semaphore.ts";
+import type { PipedProcess } from "../../util/process/piped-processes.ts";
 import { sessionRefused } from "../channels.ts";
 import { KeptStreams } from "../kept-streams.ts";
 import { Beginning } from "../login-shell.ts";

@@ -1,5 +1,5 @@
 import { BeltError } from "../../util/errors.ts";
-import type { RunProcess } from "../../util/processes.ts";
+import type { RunProcess } from "../../util/process/processes.ts";
 import { type OwnEnvironment, type OwnHost, wayWords } from "./own-host.ts";
 
 /** The settings in ssh_config(5) for one host, fully resolved: Include, Match, and all tokens. */

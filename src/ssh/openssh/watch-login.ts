@@ -1,6 +1,6 @@
 import { BeltError } from "../../util/errors.ts";
-import { pathExists } from "../../util/host-files.ts";
-import type { PipedProcess } from "../../util/piped-processes.ts";
+import { pathExists } from "../../util/fs/host-files.ts";
+import type { PipedProcess } from "../../util/process/piped-processes.ts";
 import { LineSplitter } from "../lines.ts";
 import { noClient } from "./settings.ts";
 

@@ -1,14 +1,14 @@
 import { z } from "zod";
-import type { Clock } from "../../util/clock.ts";
-import { withDeadline } from "../../util/deadline.ts";
+import type { Clock } from "../../util/async/clock.ts";
+import { withDeadline } from "../../util/async/deadline.ts";
+import { Semaphore } from "../../util/async/semaphore.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
-import { parseExactly } from "../../util/exact-json.ts";
-import { Semaphore } from "../../util/semaphore.ts";
-import { negotiate } from "../api-version.ts";
-import type { Dial } from "../dial.ts";
-import { BodyTooLarge, type HttpCall, HttpClient, type HttpReply } from "../http.ts";
-import { Misunderstood, readList, readObject } from "../read-answer.ts";
-import { refusal } from "../refusal.ts";
+import { parseExactly } from "../../util/text/exact-json.ts";
+import type { Dial } from "./dial.ts";
+import { BodyTooLarge, type HttpCall, HttpClient, type HttpReply } from "./http.ts";
+import { Misunderstood, readList, readObject } from "./read-answer.ts";
+import { refusal } from "./refusal.ts";
+import { negotiate } from "./version.ts";
 
 export interface EngineOptions {
   /** The machine's name, for messages. */

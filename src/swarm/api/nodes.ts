@@ -1,6 +1,6 @@
 import { z } from "zod";
+import { sharedRead } from "../../util/async/shared-read.ts";
 import { isBeltError } from "../../util/errors.ts";
-import { sharedRead } from "../../util/shared-read.ts";
 import type { EngineNodes, NodeUpdate, SwarmNode } from "../engine.ts";
 import type { EngineCalls } from "./calls.ts";
 import { labels, resources, text } from "./values.ts";

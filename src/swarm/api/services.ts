@@ -1,8 +1,8 @@
 import { z } from "zod";
 import { isBeltError } from "../../util/errors.ts";
-import { isNoted } from "../away-spec.ts";
 import type { EngineServices, ServiceSpecs, SwarmService } from "../engine.ts";
-import { dataLabel, moveLabel } from "../moving.ts";
+import { isNoted } from "../tasks/away-spec.ts";
+import { dataLabel, moveLabel } from "../tasks/moving.ts";
 import type { EngineCalls } from "./calls.ts";
 import { labels, resources, text } from "./values.ts";
 

@@ -1,7 +1,7 @@
 import { z } from "zod";
+import { sharedRead } from "../../util/async/shared-read.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { Secret } from "../../util/secret.ts";
-import { sharedRead } from "../../util/shared-read.ts";
 import { despiteConflicts } from "../conflict.ts";
 import type { EngineSwarm, InitRequest, JoinRequest, LiveChange, ManagerAddresses, SwarmObject } from "../engine.ts";
 import { defaultDataPathPort } from "../ports.ts";

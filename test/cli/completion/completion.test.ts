@@ -2,8 +2,8 @@ import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import { describe, expect, test } from "vitest";
 import { completionShells } from "../../../src/cli/completion/scripts.ts";
-import { findProgram } from "../../../src/util/host-files.ts";
-import { runProcess } from "../../../src/util/processes.ts";
+import { findProgram } from "../../../src/util/fs/host-files.ts";
+import { runProcess } from "../../../src/util/process/processes.ts";
 import { temporaryFolder } from "../../support/temporary.ts";
 import { belt } from "../fakes.ts";
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { BeltEvent } from "../../../src/cluster/record/events.ts";
+import type { BeltEvent } from "../../../src/state/events.ts";
 import { BeltError } from "../../../src/util/errors.ts";
 import { anOutcome, belt, type ClusterChange, fakeCluster, libraryOf, type Setting } from "../fakes.ts";
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { fileChangeLines } from "../../../src/cli/file-change.ts";
-import { table } from "../../../src/cli/table.ts";
-import type { Finding } from "../../../src/cluster/decide/planned.ts";
-import { copyOfTemplate, templateHeader } from "../../../src/cluster/operations/file-edit.ts";
+import { fileChangeLines } from "../../../src/cli/render/file-change.ts";
+import { table } from "../../../src/cli/render/table.ts";
+import type { Finding } from "../../../src/core/plan/planned.ts";
+import { copyOfTemplate, templateHeader } from "../../../src/core/run/file-edit.ts";
 import { aMachineSpec, aSpec } from "../../support/world.ts";
 import { aView, belt, fakeCluster, libraryOf, noChanges, observed } from "../fakes.ts";
 

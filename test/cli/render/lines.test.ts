@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import { painter } from "../../../src/cli/paint.ts";
-import { plainLines } from "../../../src/cli/render/plain-lines.ts";
-import { createRows } from "../../../src/cli/render/rows.ts";
-import { type BeltEvent, phases } from "../../../src/cluster/record/events.ts";
+import { painter } from "../../../src/cli/render/paint.ts";
+import { plainLines } from "../../../src/cli/render/progress/plain-lines.ts";
+import { createRows } from "../../../src/cli/render/progress/rows.ts";
+import { type BeltEvent, phases } from "../../../src/state/events.ts";
 import { FakeClock } from "../../support/clock.ts";
 
 /** What a hundred machines emit on their way up; the last one fails at its engine. */

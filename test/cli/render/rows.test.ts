@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { createRows, type Rows } from "../../../src/cli/render/rows.ts";
-import { phases } from "../../../src/cluster/record/events.ts";
+import { createRows, type Rows } from "../../../src/cli/render/progress/rows.ts";
+import { phases } from "../../../src/state/events.ts";
 import { groupsOf, openInWorld } from "../../support/in-world.ts";
 
 /** How many machines have done each phase that was begun, and how many there are to do it. */

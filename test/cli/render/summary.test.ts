@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { painter } from "../../../src/cli/paint.ts";
+import { painter } from "../../../src/cli/render/paint.ts";
 import { renderSummary } from "../../../src/cli/render/summary.ts";
-import type { Outcome } from "../../../src/cluster/record/result.ts";
+import type { Outcome } from "../../../src/state/result.ts";
 import { aMachine } from "../../support/world.ts";
 
 const words = { done: "Cluster shop is up", unchanged: "Nothing changed", detailed: true };

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { readRun } from "../../../src/cli/report/read-run.ts";
 import { slowestPath } from "../../../src/cli/report/slowest-path.ts";
-import { traceText } from "../../../src/cli/trace.ts";
+import { traceText } from "../../../src/cli/report/trace.ts";
 import { BeltError } from "../../../src/util/errors.ts";
 import { logOf, phaseOf, sampleEvents, start } from "./sample-log.ts";
 

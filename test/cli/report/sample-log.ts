@@ -1,6 +1,6 @@
 import { endOf, entryOf } from "../../../src/cli/log/entry.ts";
-import { lineFormat } from "../../../src/cli/log/lines.ts";
-import type { BeltEvent, Phase } from "../../../src/cluster/record/events.ts";
+import { lineFormat } from "../../../src/cli/log/logged.ts";
+import type { BeltEvent, Phase } from "../../../src/state/events.ts";
 import { fakeHost } from "../fakes.ts";
 
 /** When the sample run began. */

@@ -1,8 +1,8 @@
 import { once } from "node:events";
 import { mkdir } from "node:fs/promises";
 import path from "node:path";
-import type { Clock } from "../../../src/util/clock.ts";
-import { runProcess } from "../../../src/util/processes.ts";
+import type { Clock } from "../../../src/util/async/clock.ts";
+import { runProcess } from "../../../src/util/process/processes.ts";
 import type { CloudMachine } from "../../support/clouds/hosts.ts";
 import { openNetworkClock } from "../../support/clouds/network-clock.ts";
 import { passing } from "../../support/many-machines.ts";

@@ -1,4 +1,4 @@
-import type { Clock } from "../../../src/util/clock.ts";
+import type { Clock } from "../../../src/util/async/clock.ts";
 import { trust } from "../../support/azure.ts";
 import type { Agenda } from "../../support/clouds/agenda.ts";
 import { goodKeys, startAws } from "../../support/clouds/aws/fake-aws.ts";

@@ -1,9 +1,9 @@
 import { mkdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { describe, expect, it } from "vitest";
-import type { Parts } from "../../../src/cli/real-library.ts";
+import type { Parts } from "../../../src/cli/host/real-library.ts";
 import { markerFile } from "../../../src/providers/ssh/marker.ts";
-import { inodeOf } from "../../../src/util/file-contents.ts";
+import { inodeOf } from "../../../src/util/fs/file-contents.ts";
 import { JumpingClock } from "../../support/jumping-clock.ts";
 import { connectionTo } from "../../support/many-machines.ts";
 import { temporaryFolder } from "../../support/temporary.ts";

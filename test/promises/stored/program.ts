@@ -2,11 +2,11 @@ import { existsSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import { pathToFileURL } from "node:url";
+import type { Parts, realLibrary, realParts } from "../../../src/cli/host/real-library.ts";
 import type { main } from "../../../src/cli/main.ts";
-import type { Parts, realLibrary, realParts } from "../../../src/cli/real-library.ts";
 import type { providers } from "../../../src/providers/registry.ts";
-import type { Clock } from "../../../src/util/clock.ts";
-import { readTextIfThere } from "../../../src/util/files.ts";
+import type { Clock } from "../../../src/util/async/clock.ts";
+import { readTextIfThere } from "../../../src/util/fs/files.ts";
 import { Captured, fakeIo, type Run } from "../../cli/fakes.ts";
 
 /** The command line of a release, or of this checkout, as modules. */

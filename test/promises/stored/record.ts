@@ -3,7 +3,7 @@ import { createRequire } from "node:module";
 import path from "node:path";
 import { pathToFileURL } from "node:url";
 import { markerFile } from "../../../src/providers/ssh/marker.ts";
-import { systemClock } from "../../../src/util/clock.ts";
+import { systemClock } from "../../../src/util/async/clock.ts";
 import { openGivenHosts } from "../../support/given-hosts.ts";
 import { openLocalRoot } from "../../support/local.ts";
 import { temporaryFolder } from "../../support/temporary.ts";

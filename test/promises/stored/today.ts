@@ -1,5 +1,5 @@
+import { realLibrary, realParts } from "../../../src/cli/host/real-library.ts";
 import { main } from "../../../src/cli/main.ts";
-import { realLibrary, realParts } from "../../../src/cli/real-library.ts";
 import { providers } from "../../../src/providers/registry.ts";
 import type { Program } from "./program.ts";
 

@@ -1,4 +1,4 @@
-import type { Verb } from "../../../src/cli/verb.ts";
+import type { Verb } from "../../../src/cli/command.ts";
 import type { Step } from "./session.ts";
 
 // A fact is one line that a program may rely on. `NAME = *` says that any value is accepted, so it implies `NAME = VALUE`.

@@ -26,16 +26,16 @@ const [checkout = ""] = process.argv.slice(2);
 const { steps, errorCodes }: Question = JSON.parse(readFileSync(0, "utf8"));
 const load = (file: string) => import(path.join(checkout, file));
 
-const { realIo } = await load("src/cli/dependencies.ts");
+const { realIo } = await load("src/cli/host/dependencies.ts");
 const { exitCodeOf, exitCodes } = await load("src/cli/exit-code.ts");
-const globals = await load("src/cli/globals.ts");
+const globals = await load("src/cli/arguments/globals.ts");
 const { main } = await load("src/cli/main.ts");
 const { program } = await load("src/cli/program.ts");
-const { realLibrary } = await load("src/cli/real-library.ts");
+const { realLibrary } = await load("src/cli/host/real-library.ts");
 const { providers } = await load("src/providers/registry.ts");
 const { BeltError } = await load("src/util/errors.ts");
-const { runProcess } = await load("src/util/processes.ts");
-const { surroundings } = await load("src/util/surroundings.ts");
+const { runProcess } = await load("src/util/process/processes.ts");
+const { surroundings } = await load("src/util/process/surroundings.ts");
 const { worldConnect } = await load("test/support/world/host.ts");
 const { worldProvider } = await load("test/support/world/provider.ts");
 

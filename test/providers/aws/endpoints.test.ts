@@ -3,7 +3,7 @@ import path from "node:path";
 import { afterEach, expect, test, vi } from "vitest";
 import { providerContext } from "../../../src/conformance/index.ts";
 import { aws } from "../../../src/providers/aws/index.ts";
-import { systemClock } from "../../../src/util/clock.ts";
+import { systemClock } from "../../../src/util/async/clock.ts";
 import { signal } from "../../support/cloud-requests.ts";
 import { goodKeys, startAws } from "../../support/clouds/aws/fake-aws.ts";
 import { temporaryFolder } from "../../support/temporary.ts";

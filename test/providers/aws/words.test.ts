@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { hostNamePart } from "../../../src/providers/aws/host-names.ts";
+import { hostNamePart } from "../../../src/providers/aws/create.ts";
 import { isImageWord, loginOf, newest, searchFor } from "../../../src/providers/aws/image-words.ts";
 import { aws } from "../../../src/providers/aws/index.ts";
 import type { Instance } from "../../../src/providers/aws/instances.ts";

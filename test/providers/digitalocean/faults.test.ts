@@ -1,7 +1,7 @@
 import path from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
 import type { Machine, Provider } from "../../../src/providers/provider.ts";
-import { systemClock } from "../../../src/util/clock.ts";
+import { systemClock } from "../../../src/util/async/clock.ts";
 import { BeltError } from "../../../src/util/errors.ts";
 import { aCloudRequest, machinesIn, signal, someRequests, specOf } from "../../support/cloud-requests.ts";
 import type { Fault } from "../../support/clouds/faults.ts";

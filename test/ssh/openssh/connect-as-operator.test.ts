@@ -6,7 +6,7 @@ import { createConnect } from "../../../src/ssh/connect.ts";
 import { generateKeyPair } from "../../../src/ssh/keys.ts";
 import { connectAsOperator, type OwnConnection } from "../../../src/ssh/openssh/connect-as-operator.ts";
 import { fingerprint, parsePublicKey } from "../../../src/ssh/public-key.ts";
-import { systemClock } from "../../../src/util/clock.ts";
+import { systemClock } from "../../../src/util/async/clock.ts";
 import { type OwnSsh, openOwnSsh } from "../../support/own-ssh.ts";
 import { freePort, type Sshd, startSshd, until } from "../../support/sshd.ts";
 

@@ -1,4 +1,4 @@
-import type { Clock } from "../../../src/util/clock.ts";
+import type { Clock } from "../../../src/util/async/clock.ts";
 
 /** When a thing happened, in milliseconds of the clock's `elapsed`. */
 type Work = (atMs: number) => void;

@@ -1,6 +1,6 @@
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
-import type { Clock } from "../../../src/util/clock.ts";
+import type { Clock } from "../../../src/util/async/clock.ts";
 import { goodKeys, startAws } from "./aws/fake-aws.ts";
 import { startAzure } from "./azure/fake-azure.ts";
 import { goodToken, startDigitalOcean } from "./digitalocean/fake-digitalocean.ts";

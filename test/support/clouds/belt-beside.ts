@@ -1,6 +1,6 @@
 import { mkdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
-import type { JournalRecord } from "../../../src/cluster/record/journal-records.ts";
+import type { JournalRecord } from "../../../src/state/journal/records.ts";
 import { type Ended, type Listed, type Running, startBelt } from "../rig.ts";
 import { temporaryFolder } from "../temporary.ts";
 

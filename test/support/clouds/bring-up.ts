@@ -1,5 +1,5 @@
 import type { MachineRequest, Provider, ProviderPlugin, SharedResources } from "../../../src/providers/provider.ts";
-import { mapBounded } from "../../../src/util/concurrency.ts";
+import { mapBounded } from "../../../src/util/async/concurrency.ts";
 import { machinesIn, signal, specOf } from "../cloud-requests.ts";
 import type { Rig } from "./all.ts";
 

@@ -3,8 +3,8 @@ import { describeImage } from "../../../src/providers/local/base-image.ts";
 import type { Host } from "../../../src/providers/local/host.ts";
 import { cleanLayer } from "../../../src/providers/local/layer.ts";
 import { imageFolder } from "../../../src/providers/local/layout.ts";
-import { lockFile } from "../../../src/util/file-lock.ts";
-import { makeFolder, movePath, writeFileAtomic } from "../../../src/util/files.ts";
+import { lockFile } from "../../../src/util/fs/file-lock.ts";
+import { makeFolder, movePath, writeFileAtomic } from "../../../src/util/fs/files.ts";
 
 /** A layer on an image of the local provider that makes a cloud's image of it: cloud-init. */
 export interface CloudImage {

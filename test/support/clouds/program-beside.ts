@@ -1,13 +1,13 @@
 import { existsSync } from "node:fs";
 import { mkdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
+import { realLibrary } from "../../../src/cli/host/real-library.ts";
 import { main } from "../../../src/cli/main.ts";
-import { realLibrary } from "../../../src/cli/real-library.ts";
-import type { JournalRecord } from "../../../src/cluster/record/journal-records.ts";
 import { providers } from "../../../src/providers/registry.ts";
 import type { Connect } from "../../../src/ssh/connection.ts";
-import type { Clock } from "../../../src/util/clock.ts";
-import { runProcess } from "../../../src/util/processes.ts";
+import type { JournalRecord } from "../../../src/state/journal/records.ts";
+import type { Clock } from "../../../src/util/async/clock.ts";
+import { runProcess } from "../../../src/util/process/processes.ts";
 import { Captured, fakeIo, type Run } from "../../cli/fakes.ts";
 import { passing } from "../many-machines.ts";
 import { temporaryFolder } from "../temporary.ts";

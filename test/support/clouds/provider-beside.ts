@@ -1,5 +1,5 @@
 import type { Provider } from "../../../src/providers/provider.ts";
-import type { Clock } from "../../../src/util/clock.ts";
+import type { Clock } from "../../../src/util/async/clock.ts";
 import { type NetworkClock, openNetworkClock } from "./network-clock.ts";
 
 /** What belt finds in its environment. */

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { createServer as createTlsServer } from "node:https";
 import type { Socket } from "node:net";
-import type { Clock } from "../../../src/util/clock.ts";
+import type { Clock } from "../../../src/util/async/clock.ts";
 import type { Call, Reply } from "./call.ts";
 import type { Effect, Faults } from "./faults.ts";
 import type { Ledger } from "./ledger.ts";

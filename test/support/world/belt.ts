@@ -1,10 +1,10 @@
-import { realIo } from "../../../src/cli/dependencies.ts";
+import { realIo } from "../../../src/cli/host/dependencies.ts";
+import { realLibrary } from "../../../src/cli/host/real-library.ts";
 import { main } from "../../../src/cli/main.ts";
-import { realLibrary } from "../../../src/cli/real-library.ts";
-import { systemClock } from "../../../src/util/clock.ts";
-import { runProcess } from "../../../src/util/processes.ts";
+import { systemClock } from "../../../src/util/async/clock.ts";
+import { runProcess } from "../../../src/util/process/processes.ts";
+import { surroundings } from "../../../src/util/process/surroundings.ts";
 import { jitter } from "../../../src/util/random.ts";
-import { surroundings } from "../../../src/util/surroundings.ts";
 import { worldConnect } from "./host.ts";
 import { worldProvider } from "./provider.ts";
 

@@ -1,6 +1,6 @@
 import type { LocalSwarm, SwarmNode } from "../../../src/swarm/engine.ts";
 import { rebuiltLabel } from "../../../src/swarm/identity.ts";
-import { Mutex } from "../../../src/util/concurrency.ts";
+import { Mutex } from "../../../src/util/async/concurrency.ts";
 import { isBeltError } from "../../../src/util/errors.ts";
 import { Secret } from "../../../src/util/secret.ts";
 import { type DaemonReply, type DaemonRequest, FakeDaemon } from "../fake-daemon.ts";

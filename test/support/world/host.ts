@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { applicationFailures } from "../../../src/cluster/hosts/steps/engine-unit.ts";
+import { applicationFailures } from "../../../src/core/hosts/engine/engine-unit.ts";
 import {
   daemonJsonFile,
   loginsFile,
@@ -8,7 +8,7 @@ import {
   proxyFile,
   serviceDropInFile,
   socketDropInFile,
-} from "../../../src/cluster/hosts/steps/paths.ts";
+} from "../../../src/core/hosts/steps/paths.ts";
 import type { Connect, Connection, ExecOptions, ExecResult } from "../../../src/ssh/connection.ts";
 import { BeltError } from "../../../src/util/errors.ts";
 import { archiveScript, engineOn } from "./archives.ts";

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import path from "node:path";
-import type { JournalRecord } from "../../../src/cluster/record/journal-records.ts";
+import type { JournalRecord } from "../../../src/state/journal/records.ts";
 
 const entry = path.resolve(import.meta.dirname, "belt.ts");
 

@@ -1,5 +1,5 @@
 import type { SwarmNode } from "../../../src/swarm/engine.ts";
-import { fits, isOpen } from "../../../src/swarm/placement.ts";
+import { fits, isOpen } from "../../../src/swarm/tasks/placement.ts";
 import type { DaemonRequest } from "../fake-daemon.ts";
 import { changeWorld, readWorld, type World, type WorldService, type WorldTask } from "./state.ts";
 

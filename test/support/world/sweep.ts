@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { cp, mkdir, readdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { expect } from "vitest";
-import { mapBounded } from "../../../src/util/concurrency.ts";
+import { mapBounded } from "../../../src/util/async/concurrency.ts";
 import { temporaryFolder } from "../temporary.ts";
 import { journalIn, type Kill, type Point, pointsHit, pointsOf, runOnWorld, traceOnWorld } from "./killed-run.ts";
 import { readWorld } from "./state.ts";

@@ -1,4 +1,4 @@
-import { appliedFile, authorityFile, certificateFile, issuedFile } from "../../../src/cluster/hosts/steps/paths.ts";
+import { appliedFile, authorityFile, certificateFile, issuedFile } from "../../../src/core/hosts/steps/paths.ts";
 import type { ExecResult } from "../../../src/ssh/connection.ts";
 import type { WorldMachine } from "./state.ts";
 import { changeMachine } from "./swarm-copies.ts";

@@ -1,4 +1,4 @@
-import { systemClock } from "../../../../src/util/clock.ts";
+import { systemClock } from "../../../../src/util/async/clock.ts";
 import { openRealRig, type RealRig, type RealRigOptions } from "../real-rig.ts";
 import { ownImage } from "./catalog.ts";
 import { type AwsFakeOptions, type FakeAws, goodKeys, type Left, startAws } from "./fake-aws.ts";

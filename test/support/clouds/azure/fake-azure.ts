@@ -1,5 +1,5 @@
 import { createAuthority } from "../../../../src/pki/create-authority.ts";
-import { type Clock, systemClock } from "../../../../src/util/clock.ts";
+import { type Clock, systemClock } from "../../../../src/util/async/clock.ts";
 import { Agenda } from "../agenda.ts";
 import type { Call, Reply } from "../call.ts";
 import { Faults } from "../faults.ts";

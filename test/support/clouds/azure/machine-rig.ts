@@ -1,6 +1,6 @@
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
-import { systemClock } from "../../../../src/util/clock.ts";
+import { systemClock } from "../../../../src/util/async/clock.ts";
 import { openRealRig, type RealRig, type RealRigOptions } from "../real-rig.ts";
 import { ownImage } from "./catalog.ts";
 import { type AzureOptions, type FakeAzure, type Left, startAzure } from "./fake-azure.ts";

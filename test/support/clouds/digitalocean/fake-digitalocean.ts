@@ -1,4 +1,4 @@
-import type { Clock } from "../../../../src/util/clock.ts";
+import type { Clock } from "../../../../src/util/async/clock.ts";
 import type { Call, Reply } from "../call.ts";
 import { Faults } from "../faults.ts";
 import type { CloudHosts } from "../hosts.ts";

@@ -1,4 +1,4 @@
-import { systemClock } from "../../../../src/util/clock.ts";
+import { systemClock } from "../../../../src/util/async/clock.ts";
 import { openRealRig, type RealRig, type RealRigOptions } from "../real-rig.ts";
 import { type FakeHetzner, goodToken, type HetznerFakeOptions, startHetzner } from "./fake-hetzner.ts";
 

@@ -1,0 +1,61 @@
+import { readDocument } from "../config/read/read-document.ts";
+import { readProviderPaths } from "../config/schema/provider-paths.ts";
+import { readSpecText } from "../core/load-spec.ts";
+import { isUsed, placeOf } from "../core/plugins/registry-for.ts";
+import type { Dependencies, SpecSource } from "../state/dependencies.ts";
+import type { FoundPlugin, OfferedProvider, Standing } from "../state/offered-provider.ts";
+import { messageOf } from "../util/errors.ts";
+import { naturalCompare } from "../util/ranges/natural-compare.ts";
+
+/** An available provider, as `belt provider ls` shows it. */
+export interface ListedProvider extends Omit<FoundPlugin, "kind" | "path"> {
+  readonly kind: "built-in" | FoundPlugin["kind"];
+  /** A one-line description; for third-party providers, only once their code is trusted. */
+  readonly title: string | undefined;
+  readonly path: string | undefined;
+  /** Built-in providers are trusted. */
+  readonly standing: Standing;
+  /** Why it cannot be used, if known. */
+  readonly problem: string | undefined;
+}
+
+/** Every provider that a cluster file, or a template in the working folder, could name. Runs only trusted code. */
+export async function listProviders(source: SpecSource, deps: Dependencies): Promise<readonly ListedProvider[]> {
+  const place = placeOf(source, { providerPaths: await pathsIn(source, deps) }, deps.cwd);
+  const offered = (await deps.plugins?.find(place)) ?? [];
+  const verdicts = await Promise.all(offered.map((one) => isUsed(one, deps.providers)));
+  const used = offered.filter((_, index) => verdicts[index]);
+  const builtIn = Object.entries(deps.providers).map(async ([name, load]): Promise<ListedProvider> => {
+    const { title } = await load();
+    const other = used.find((one) => one.name === name);
+    return {
+      ...{ name, title, kind: "built-in", standing: "trusted" },
+      path: undefined,
+      version: undefined,
+      problem: other && `not used: ${other.path} replaces it`,
+    };
+  });
+  const byOthers = offered.map((one) => listed(one, !used.includes(one)));
+  const [own, others] = await Promise.all([Promise.all(builtIn), Promise.all(byOthers)]);
+  return [...own, ...[...others].sort((a, b) => naturalCompare(a.name, b.name))];
+}
+
+async function listed(offered: OfferedProvider, isTaken: boolean): Promise<ListedProvider> {
+  const { name, kind, path, version } = offered;
+  const known = { name, kind, path, version, title: undefined };
+  try {
+    const standing = await offered.standing();
+    if (isTaken) return { ...known, standing, problem: `not used: the name ${name} is beltkit's own` };
+    const title = standing === "trusted" ? (await offered.load()).title : undefined;
+    return { ...known, title, standing, problem: undefined };
+  } catch (error) {
+    return { ...known, standing: "new", problem: messageOf(error) };
+  }
+}
+
+/** The provider paths in the file, even if the rest of it is invalid. */
+async function pathsIn(source: SpecSource, deps: Dependencies): Promise<Readonly<Record<string, string>>> {
+  const { file, text } = await readSpecText(source, deps);
+  const { tree } = readDocument(file, text);
+  return tree === undefined ? {} : readProviderPaths(tree, []).paths;
+}

@@ -1,0 +1,115 @@
+import { z } from "zod";
+import { countActions } from "../core/plan/plan.ts";
+import type { Change, Plan } from "../core/plan/planned.ts";
+import { type Agreement, agreementTo } from "../core/run/agreement.ts";
+import { digest } from "../util/digest.ts";
+import { BeltError } from "../util/errors.ts";
+import type { Cluster } from "./types.ts";
+
+/** What is read of a written plan; the rest is for people and scripts. */
+const schema = z.object({
+  version: z.literal(1),
+  cluster: z.string(),
+  /** `null` if nothing of the cluster was created yet. */
+  clusterId: z.string().nullable(),
+  changes: z.array(z.object({ action: z.string(), machine: z.string(), reason: z.string() })),
+  agreement: z.object({
+    actions: z.array(
+      z.object({
+        action: z.enum(["restart-engine", "replace", "demote", "destroy"]),
+        name: z.string(),
+        id: z.string(),
+      }),
+    ),
+    noSpare: z.boolean(),
+  }),
+  digest: z.string(),
+});
+
+/** A plan as the JSON document of `belt plan --json`, without its version. */
+export function planJson(
+  cluster: string,
+  { changes, findings, prices, images = [], engine, swarmError, swarm }: Plan,
+): Readonly<Record<string, unknown>> {
+  const seen = { changes, findings, prices, images, ...(engine && { engine }), swarm, swarmError: swarmError ?? null };
+  return { cluster, ...seen, summary: countActions(changes) };
+}
+
+/** The text of a plan that can be reviewed, and applied later unchanged. */
+export function writePlan(cluster: Cluster, plan: Plan): string {
+  const document = {
+    version: 1,
+    ...planJson(cluster.name, plan),
+    clusterId: idOf(cluster),
+    guard: plan.disturbs.guard,
+    agreement: agreementTo(plan),
+  };
+  return `${JSON.stringify({ ...document, digest: digest(document) }, undefined, 2)}\n`;
+}
+
+/** A written plan. */
+export interface WrittenPlan {
+  /** Names it in messages. */
+  readonly file: string;
+  readonly text: string;
+}
+
+/**
+ * The agreement in a written plan, for {@link Cluster.up}. Checks that it is for this cluster, is unedited, and covers all changes
+ * needed now.
+ *
+ * @throws BeltError `usage.invalid` for a text that is not an unedited plan by {@link writePlan}; `guard.changed`.
+ */
+export function readPlan({ file, text }: WrittenPlan, cluster: Cluster, now: Plan): Agreement {
+  const planned = parse(file, text);
+  if (planned.cluster !== cluster.name || planned.clusterId !== idOf(cluster))
+    throw new BeltError(
+      "usage.invalid",
+      `${file} is a plan for another cluster: ${whose(planned)}; this is ${whose({ cluster: cluster.name, clusterId: idOf(cluster) })}`,
+      {
+        hint: `Name that cluster: belt up --cluster ${planned.cluster} --plan ${file}`,
+      },
+    );
+  const keyOf = ({
+    action,
+    machine,
+    reason,
+  }: Pick<Change, "machine" | "reason"> & { readonly action: string }): string =>
+    JSON.stringify([action, machine, reason]);
+  const known = new Set(planned.changes.map(keyOf));
+  const more = now.changes.filter((change) => !known.has(keyOf(change)));
+  const [first] = more;
+  if (!first) return planned.agreement;
+  const others = more.length === 1 ? "" : `, and ${more.length - 1} more`;
+  throw new BeltError(
+    "guard.changed",
+    `changed since ${file} was written: ${first.action} ${first.machine} (${first.reason})${others}; nothing was done`,
+    { hint: `Write a new plan: ${again(file)}` },
+  );
+}
+
+function parse(file: string, text: string): z.infer<typeof schema> {
+  try {
+    const { digest: stated, ...document } = z.looseObject({ digest: z.string() }).parse(JSON.parse(text));
+    if (stated === digest(document)) return schema.parse({ ...document, digest: stated });
+  } catch (cause) {
+    throw strange(file, cause);
+  }
+  throw strange(file);
+}
+
+function strange(file: string, cause?: unknown): BeltError {
+  return new BeltError("usage.invalid", `${file} is not an unedited plan from belt plan --out`, {
+    hint: again(file),
+    cause,
+  });
+}
+
+const again = (file: string): string => `belt plan --out ${file}`;
+
+const whose = ({ cluster, clusterId }: { readonly cluster: string; readonly clusterId: string | null }): string =>
+  `${cluster} (${clusterId ?? "nothing created yet"})`;
+
+function idOf(cluster: Cluster): string | null {
+  return cluster.state.journal().some(({ kind }) => kind === "cluster") ? cluster.id : null;
+}

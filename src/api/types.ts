@@ -1,0 +1,108 @@
+import type { ClusterSpec } from "../config/types.ts";
+import type { FirewallFault, Observed } from "../core/observe/observed.ts";
+import type { Plan } from "../core/plan/planned.ts";
+import type { EditedFile } from "../core/run/file-edit.ts";
+import type { Leniency } from "../core/run/overrides.ts";
+import type { Access } from "../ops/access/access.ts";
+import type { KeysAtRest } from "../ops/access/keys-at-rest.ts";
+import type { DownOptions } from "../ops/apply/down.ts";
+import type { ScaleOptions } from "../ops/apply/scale.ts";
+import type { ScalePlan, ScaleTarget } from "../ops/apply/scale-plan.ts";
+import type { UpOptions } from "../ops/apply/up.ts";
+import type { Backups } from "../ops/backup/backups.ts";
+import type { Recovery } from "../ops/recovery/plan.ts";
+import type { RecoverOptions } from "../ops/recovery/recover.ts";
+import type { Problem, Provider } from "../providers/provider.ts";
+import type { SpecSource } from "../state/dependencies.ts";
+import type { Outcome } from "../state/result.ts";
+import type { Secret } from "../util/secret.ts";
+import type { ClusterFile } from "./file.ts";
+import type { Machines } from "./machines.ts";
+import type { Nodes } from "./nodes.ts";
+import type { State } from "./state.ts";
+
+/**
+ * An open cluster with a folder under `.belt/`. Operations on the whole cluster are here, all others under their subject. Every
+ * method takes its subject, then options, then a signal. Reading takes no lock; every method that changes something takes it.
+ * All options of {@link Leniency} are off by default.
+ */
+export interface Cluster extends AsyncDisposable {
+  readonly name: string;
+  readonly id: string;
+  readonly folder: string;
+  readonly spec: ClusterSpec;
+  readonly source: SpecSource;
+  readonly machines: Machines;
+  readonly nodes: Nodes;
+  readonly file: ClusterFile;
+  readonly state: State;
+  /** The operators' own access. */
+  readonly access: Access;
+  readonly backups: Backups;
+  /** The cluster's private keys on this disk. */
+  readonly keys: KeysAtRest;
+  /** The provider of the whole cluster, opened at first use. */
+  provider(): Promise<Provider>;
+  /** The problems that prevent creating the machines of the file, each with its fix if there is one. */
+  check(signal: AbortSignal): Promise<readonly Problem[]>;
+  /** With `swarm: false` only the provider is asked, and no connection is made. */
+  observe(options: { readonly swarm: boolean }, signal: AbortSignal): Promise<Observed>;
+  /** The hosts whose beltkit firewall no longer matches the last `up`. Connects to each host. */
+  firewallFaults(observed: Observed, signal: AbortSignal): Promise<readonly FirewallFault[]>;
+  /**
+   * What endangers the swarm's managers, in words: their number, their zones, full disks. Connects to each manager. With `measures`,
+   * each writes 80 KiB, for 5 seconds at most, and slow disks are named too.
+   */
+  warnings(
+    observed: Observed,
+    options: { readonly measures: boolean },
+    signal: AbortSignal,
+  ): Promise<readonly string[]>;
+  /**
+   * Plans for the current or an edited file. `checked` skips the providers' {@link check}, if it has just run. With `patient`, it
+   * waits as long for a manager as a command that changes something. With `inspect`, it connects to every machine, and so also finds
+   * the engine restarts that revert manual changes.
+   */
+  plan(
+    options: {
+      readonly file?: EditedFile;
+      readonly checked?: boolean;
+      readonly patient?: boolean;
+      readonly inspect?: boolean;
+    },
+    signal: AbortSignal,
+  ): Promise<Plan>;
+  /**
+   * @throws BeltError `guard.removal` before anything is done, if machines would be removed without confirmation; `guard.changed`
+   *   if more would change than was confirmed; `guard.namesake` if a new cluster's provider has another one of its name, unless
+   *   `allowSameName` is set.
+   */
+  up(options: Partial<UpOptions>, signal: AbortSignal): Promise<Outcome>;
+  /**
+   * @throws BeltError before anything is done: `guard.changed` if the machines differ from `shown`, `guard.unseen` if the provider
+   *   lists none and `forget` is not set.
+   */
+  down(options: DownOptions, signal: AbortSignal): Promise<Outcome>;
+  /** What a lost swarm needs to come back, without the managers in `givenUp`; nothing is changed. */
+  planRecovery(givenUp: readonly string[], signal: AbortSignal): Promise<Recovery>;
+  /**
+   * Brings a lost swarm back.
+   *
+   * @throws BeltError `guard.changed` if there is more to do than was shown.
+   */
+  recover(options: RecoverOptions, signal: AbortSignal): Promise<Outcome>;
+  /** The effects of new group sizes; nothing is changed. */
+  planScale(targets: readonly ScaleTarget[], signal: AbortSignal): Promise<ScalePlan>;
+  /**
+   * Writes the file (unless `writesFile` is false) and acts.
+   *
+   * @throws BeltError `guard.removal` if every machine of a group would be replaced and `replaceAll` is not set.
+   */
+  scale(plan: ScalePlan, options: Partial<Leniency & ScaleOptions>, signal: AbortSignal): Promise<Outcome>;
+  /**
+   * Everything that another operator needs for the cluster, encrypted. Creating machines also needs the authority's key.
+   *
+   * @throws BeltError `usage.no-cluster`, `state.no-authority`
+   */
+  export(passphrase: Secret, options?: { readonly withAuthority?: boolean }): Promise<string>;
+}

@@ -1,0 +1,112 @@
+import { BeltError } from "../../util/errors.ts";
+import { nearest } from "../../util/text/nearest.ts";
+import type { OptionSpec } from "../command.ts";
+import { levels } from "../log/levels.ts";
+
+/** The options that every command takes, before or after the verb. */
+export const globalOptions: readonly OptionSpec[] = [
+  { flags: "--cluster <name>", summary: "Act on this cluster (default: that of ./cluster.yml, else the one in use)" },
+  { flags: "-y, --yes", summary: "Answer yes to prompts (up also needs --allow-remove to remove machines)" },
+  { flags: "--json", summary: "Print JSON" },
+  { flags: "--no-color", summary: "Disable color (also: NO_COLOR)" },
+  { flags: "--debug", summary: "Show where an error comes from (also: BELT_DEBUG=1)" },
+  { flags: "-h, --help", summary: "Show help" },
+];
+
+/** Valid only before `docker`, but listed here so that the help of belt shows it. */
+export const hostOption: OptionSpec = {
+  flags: "--host <range>",
+  summary: "For docker: run on each of these machines (repeatable)",
+};
+
+/** Valid for every command, but rarely needed: only the help of belt itself shows it. */
+export const trustOption: OptionSpec = {
+  flags: "--trust-provider <name>",
+  summary: "Trust this third-party provider in its current state (repeatable)",
+  repeatable: true,
+};
+
+/** The same. */
+export const trustFolderOption: OptionSpec = {
+  flags: "--trust-folder",
+  summary: "Use this .belt folder, which came with a clone, a copy or an archive",
+};
+
+/** Valid for commands that leave a log, but rarely needed: only the help of belt itself shows them. */
+export const logOptions: readonly OptionSpec[] = [
+  {
+    flags: "--log-format <format>",
+    summary: "For changes: print the log as JSON on stderr instead of progress",
+    choices: ["json"],
+  },
+  {
+    flags: "--log-level <level>",
+    summary: "For changes: print the JSON log from this level up (default: info)",
+    choices: Object.keys(levels),
+  },
+];
+
+/** The options before the verb, and the words from the verb on. */
+export interface Leading {
+  readonly options: readonly string[];
+  readonly hosts: readonly string[];
+  readonly words: readonly string[];
+  readonly wantsHelp: boolean;
+  readonly wantsVersion: boolean;
+}
+
+const plain = ["--yes", "-y", "--json", "--no-color", "--debug", "--trust-folder"];
+/** The options before the verb that take a value. */
+export const optionsWithValue: readonly string[] = [
+  "--cluster",
+  "--host",
+  "--trust-provider",
+  "--log-format",
+  "--log-level",
+];
+const help = ["--help", "-h"];
+const version = ["--version", "-V", "-v"];
+
+/**
+ * Separates the options before the verb from the rest of a command line.
+ *
+ * @throws BeltError `usage.invalid` for an unknown option, or one without its value.
+ */
+export function splitLeading(argv: readonly string[]): Leading {
+  const options: string[] = [];
+  const hosts: string[] = [];
+  const seen = { wantsHelp: false, wantsVersion: false };
+  let index = 0;
+  for (; index < argv.length; index += 1) {
+    const word = argv[index] ?? "";
+    if (!word.startsWith("-")) break;
+    const [name = word, inline] = splitInline(word);
+    if (help.includes(name)) seen.wantsHelp = true;
+    else if (version.includes(name)) seen.wantsVersion = true;
+    else if (plain.includes(name)) options.push(name);
+    else if (optionsWithValue.includes(name)) {
+      if (inline === undefined) index += 1;
+      const value = required(name, inline ?? argv[index]);
+      if (name === "--host") hosts.push(value);
+      else options.push(`${name}=${value}`);
+    } else throw unknownOption(name);
+  }
+  return { options, hosts, words: argv.slice(index), ...seen };
+}
+
+function splitInline(word: string): readonly [name: string, value: string | undefined] {
+  const equals = word.indexOf("=");
+  return word.startsWith("--") && equals > 0 ? [word.slice(0, equals), word.slice(equals + 1)] : [word, undefined];
+}
+
+function required(name: string, value: string | undefined): string {
+  if (value !== undefined && value !== "") return value;
+  throw new BeltError("usage.invalid", `${name} needs a value`, { hint: "belt --help" });
+}
+
+function unknownOption(name: string): BeltError {
+  const near = nearest(name, [...plain, ...optionsWithValue, ...help, ...version]);
+  return new BeltError("usage.invalid", `unknown option ${name}${near ? ` (did you mean ${near}?)` : ""}`, {
+    hint: "Options of a command come after it; `belt --help` lists the commands.",
+  });
+}

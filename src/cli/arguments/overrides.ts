@@ -1,0 +1,69 @@
+import type { Leniency } from "../../core/run/overrides.ts";
+import type { Call } from "../command.ts";
+
+/** The flag that allows the loss of local data. */
+export const moveLocalVolumes = {
+  flags: "--move-local-volumes",
+  summary: "Go on even if local data is left behind or destroyed",
+};
+
+/** The flag that allows engines that are known to break swarms. */
+export const allowBadEngine = {
+  flags: "--allow-bad-engine",
+  summary: "Install an engine, or add a manager, despite a known fault of Docker Engine",
+};
+
+/** The flag that ignores `rollout.window`. */
+export const now = {
+  flags: "--now",
+  summary: "Upgrade and restart now, even outside rollout.window of the cluster file",
+};
+
+/** The flag that leaves the cluster file as it is. */
+export const noFile = {
+  flags: "--no-file",
+  summary: "Do not change the cluster file; the next plan shows the difference",
+};
+
+/** The flag that allows removing machines that are not in the file. */
+export const allowRemove = {
+  flags: "--allow-remove",
+  summary: "Remove machines that are not in the file, and replace those that were created differently",
+};
+
+/** The flag that allows a second cluster of the same name. */
+export const allowSameName = {
+  flags: "--allow-same-name",
+  summary: "Create a new cluster even if the provider has another one of the same name",
+};
+
+/** The flag that continues when the drain timeout is over. */
+export const force = {
+  flags: "--force",
+  summary: "Remove nodes even if tasks remain after the drain timeout",
+};
+
+/** What the user has agreed to when work starts: the guard's question was answered before. */
+export const guardAnswered: Leniency = {
+  acceptNoSpare: true,
+  acceptPause: true,
+  moveLocalVolumes: false,
+  force: false,
+};
+
+/** The same with the user's choice on volumes, for verbs that have {@link moveLocalVolumes}. */
+export function agreed(call: Call): Leniency {
+  return { ...guardAnswered, moveLocalVolumes: call.flag("--move-local-volumes") };
+}
+
+/** The same, for verbs that have {@link force} too. */
+export function agreedByForce(call: Call): Leniency {
+  return { ...agreed(call), force: call.flag("--force") };
+}
+
+/** Refuses if tasks would leave this local data, unless the user allowed it. @throws BeltError `guard.data` */
+export async function refuseLeavingData(call: Call, bound: readonly string[]): Promise<void> {
+  if (call.flag("--move-local-volumes")) return;
+  const { refuseBound } = await import("../../ops/drain/data-guard.ts");
+  refuseBound(bound);
+}

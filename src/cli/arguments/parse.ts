@@ -1,0 +1,217 @@
+import { Command, CommanderError, Option } from "commander";
+import { BeltError } from "../../util/errors.ts";
+import { quoteCommand } from "../../util/process/shell.ts";
+import { type Call, leavesLog, type OptionSpec, type Verb } from "../command.ts";
+import type { Globals } from "../context.ts";
+import { isLevel, type Level } from "../log/levels.ts";
+import type { Entry } from "../program.ts";
+import { explainedTerm, helpWidth, joinWords } from "../render/wrap.ts";
+import { checkContradictions, typedLine } from "./given-options.ts";
+import { globalOptions, logOptions, optionsWithValue, trustFolderOption, trustOption } from "./globals.ts";
+import { listed } from "./main-help.ts";
+
+/** One parsed command line: either help to print, or a call. */
+export type Parsed =
+  | { readonly kind: "help"; readonly text: string }
+  | {
+      readonly kind: "call";
+      readonly call: Call;
+      readonly globals: Globals;
+      /** About options that have no effect, one line each. */
+      readonly warnings: readonly string[];
+      /** The command line again, without global options; `undefined` if an argument may be a secret. */
+      readonly typed: string | undefined;
+    };
+
+/** What is parsed: a verb with its entry in the table, and the words that the user typed. */
+export interface Typed {
+  readonly entry: Entry;
+  readonly verb: Verb;
+  /** Options given before the verb. */
+  readonly leading: readonly string[];
+  readonly hosts: readonly string[];
+  readonly words: readonly string[];
+  /** The characters of a line, for help; absent unless it is printed on a terminal. */
+  readonly width?: number | undefined;
+}
+
+/**
+ * Parses the words of one command.
+ *
+ * @throws BeltError `usage.invalid`, with the nearest known option if there is one.
+ */
+export function parseCall(typed: Typed): Parsed {
+  const { own, rest } = takeRest(typed.verb, typed.words);
+  if (rest === undefined && typed.verb.usage.includes("-- CMD")) refuseAmbiguous(typed);
+  const command = buildCommand(typed.entry, typed.verb, typed.width);
+  let help = "";
+  command.exitOverride().configureOutput({
+    writeOut: (text) => {
+      help += text;
+    },
+    writeErr: () => {},
+  });
+  try {
+    command.parse([...typed.leading, ...own], { from: "user" });
+  } catch (error) {
+    if (error instanceof CommanderError && error.exitCode === 0) return { kind: "help", text: help };
+    throw wrongWords(error, typed);
+  }
+  const values = new Map(Object.entries(command.opts<Record<string, unknown>>()));
+  const globals = readGlobals(values, typed.hosts);
+  refuseMisplaced(typed, globals);
+  const warnings = checkContradictions(command, typed.verb);
+  const call = callOf(command, values, rest);
+  const line = typedLine(command, { name: typed.entry.name, verb: typed.verb }, call);
+  return { kind: "call", call, globals, warnings, typed: line };
+}
+
+/** The help of one command. */
+export function helpOf(entry: Entry, verb: Verb, width?: number | undefined): string {
+  let text = "";
+  const writeOut = (part: string): void => {
+    text += part;
+  };
+  buildCommand(entry, verb, width).configureOutput({ writeOut }).outputHelp();
+  return text;
+}
+
+function takeRest(
+  verb: Verb,
+  words: readonly string[],
+): { own: readonly string[]; rest: readonly string[] | undefined } {
+  if (verb.rest === "everything") return { own: [], rest: words };
+  const dashes = verb.rest === "after-dashes" ? words.indexOf("--") : -1;
+  return dashes < 0 ? { own: words, rest: undefined } : { own: words.slice(0, dashes), rest: words.slice(dashes + 1) };
+}
+
+/** Refuses to take an option away from a remote command, as in `belt ssh node1 apt-get upgrade -y`. */
+function refuseAmbiguous({ entry, words }: Typed): void {
+  const [, second] = words.flatMap((word, index) =>
+    word.startsWith("-") || optionsWithValue.includes(words[index - 1] ?? "") ? [] : [index],
+  );
+  const option = second === undefined ? undefined : words.slice(second).find((word) => word.startsWith("-"));
+  if (option === undefined) return;
+  throw new BeltError("usage.invalid", `${option} could be an option of belt or of the command`, {
+    hint: quoteCommand(["belt", entry.name, ...words.slice(0, second), "--", ...words.slice(second)]),
+  });
+}
+
+const globalGroup = "Global options:";
+
+function buildCommand(entry: Entry, verb: Verb, columns: number | undefined): Command {
+  const width = helpWidth(columns);
+  const command = new Command(`belt ${entry.name}`).description(describe(entry, verb));
+  const usage = `${verb.options.length > 0 || verb.rest !== "everything" ? "[options] " : ""}${verb.usage}`.trim();
+  command.configureHelp({
+    ...{ helpWidth: width, minWidthToWrap: 0, subcommandTerm: () => "" },
+    commandUsage: () => joinWords(`belt ${entry.name} ${usage}`.split(" "), width - 7).join("\n       "),
+    formatItem: (term, termWidth, meaning) =>
+      explainedTerm(`  ${term.padEnd(termWidth)}  `, meaning, termWidth + 4, width),
+  });
+  command.addHelpOption(new Option("-h, --help", "Show help").helpGroup(globalGroup));
+  const operands = verb.rest === "everything" ? "" : verb.usage.replace(/ ?\[?-- .*$/, "");
+  if (operands !== "") command.arguments(operands);
+  for (const spec of verb.options) command.addOption(optionOf(spec));
+  for (const spec of globalOptions) {
+    if (!spec.flags.includes("--help")) command.addOption(globalOptionOf(spec, verb));
+  }
+  for (const spec of [trustOption, trustFolderOption, ...logOptions]) command.addOption(optionOf(spec).hideHelp());
+  command.addHelpText("after", `\nExamples:\n${listed(verb.examples, columns)}`);
+  return command.action(() => {});
+}
+
+function describe(entry: Entry, verb: Verb): string {
+  return verb.details === undefined ? `${entry.summary}.` : `${entry.summary}.\n\n${verb.details}`;
+}
+
+function optionOf(spec: OptionSpec): Option {
+  const option = new Option(spec.flags, spec.summary);
+  if (spec.choices) option.choices([...spec.choices]);
+  if (spec.repeatable) {
+    option.argParser((value: string, earlier: readonly string[] | undefined) => [...(earlier ?? []), value]);
+  }
+  return option;
+}
+
+function globalOptionOf(spec: OptionSpec, verb: Verb): Option {
+  const option = optionOf(spec).helpGroup(globalGroup);
+  if (spec.flags === "--json" && verb.json === "none") option.hideHelp();
+  return option;
+}
+
+function wrongWords(error: unknown, { entry, verb }: Typed): unknown {
+  if (!(error instanceof CommanderError)) return error;
+  if (error.code === "commander.missingArgument" && verb.usage.startsWith("<range...>")) return unnamed(entry, verb);
+  const message = error.message.replace(/^error: /, "").replaceAll("\n", " ");
+  return new BeltError("usage.invalid", message, { hint: `belt ${entry.name} --help`, cause: error });
+}
+
+/** No machine is named. */
+function unnamed({ name }: Entry, { forAll, examples }: Verb): BeltError {
+  const ways = ["`belt ls` lists them", ...(forAll === undefined ? [] : [forAll])].join("; ");
+  return new BeltError("usage.invalid", `${name} needs the names of machines`, {
+    hint: `${ways}. For example: ${examples[0]?.[0]}`,
+  });
+}
+
+function readGlobals(values: ReadonlyMap<string, unknown>, hosts: readonly string[]): Globals {
+  const cluster = values.get("cluster");
+  const trust = values.get("trustProvider");
+  return {
+    cluster: typeof cluster === "string" ? cluster : undefined,
+    hosts,
+    trust: Array.isArray(trust) ? trust.filter((name) => typeof name === "string") : [],
+    trustFolder: values.get("trustFolder") === true,
+    json: values.get("json") === true,
+    yes: values.get("yes") === true,
+    debug: values.get("debug") === true,
+    log: levelIn(values),
+  };
+}
+
+/** Either option asks for the lines. */
+function levelIn(values: ReadonlyMap<string, unknown>): Level | undefined {
+  const level = values.get("logLevel") ?? (values.has("logFormat") ? "info" : undefined);
+  return typeof level === "string" && isLevel(level) ? level : undefined;
+}
+
+function refuseMisplaced(typed: Typed, globals: Globals): void {
+  if (globals.hosts.length > 0 && typed.verb.rest !== "everything") {
+    throw new BeltError("usage.invalid", "--host works only with docker", {
+      hint: `${quoteCommand(["belt", "--host", ...globals.hosts.slice(0, 1), "docker", "version"])}; other commands take machines as arguments.`,
+    });
+  }
+  if (globals.log !== undefined && !leavesLog(typed.verb)) {
+    throw new BeltError("usage.invalid", `belt ${typed.entry.name} leaves no log`, {
+      hint: "Leave --log-format and --log-level out: they are for commands that change a cluster.",
+    });
+  }
+  if (globals.json && typed.verb.json === "none") {
+    throw new BeltError("usage.invalid", `belt ${typed.entry.name} has no JSON output`, {
+      hint: "Leave --json out.",
+    });
+  }
+}
+
+function callOf(command: Command, values: ReadonlyMap<string, unknown>, rest: readonly string[] | undefined): Call {
+  const optionValue = (name: string): unknown => {
+    const option = command.options.find((one) => one.long === name);
+    if (!option) throw new BeltError("internal", `${command.name()} declares no option ${name}`);
+    return values.get(option.attributeName());
+  };
+  return {
+    words: command.args,
+    rest,
+    // Commander stores --no-… under its positive name: true by default, false if given.
+    flag: (name) => optionValue(name) === !name.startsWith("--no-"),
+    text: (name) => {
+      const value = optionValue(name);
+      return typeof value === "string" ? value : undefined;
+    },
+    list: (name) => {
+      const value = optionValue(name);
+      return Array.isArray(value) ? value.filter((one) => typeof one === "string") : [];
+    },
+  };
+}

@@ -1,0 +1,124 @@
+import type { Cluster } from "../../../api/types.ts";
+import type { Operator } from "../../../ops/access/operators.ts";
+import { BeltError } from "../../../util/errors.ts";
+import type { Call, Verb } from "../../command.ts";
+import type { CliContext } from "../../context.ts";
+import { exitCodes } from "../../exit-code.ts";
+import { clusterName, openCluster } from "../../open-cluster.ts";
+import { printJson, printTable, printText, say } from "../../output.ts";
+import { perform } from "../../perform.ts";
+import { passphraseFile, readPassphrase } from "../../prompts/passphrase.ts";
+import { firstWord } from "../../render/plurals.ts";
+import { refuseOverwriting } from "./export.ts";
+
+/** Gives an operator their own access. */
+export const accessAdd: Verb = {
+  usage: "<name> [file]",
+  details:
+    "Adds a new SSH key to all machines and writes an encrypted file for belt import (default: CLUSTER-NAME.age), with the key, a client certificate for the engines, and everything else the operator needs. Key and certificate expire. An operator who already has access gets a new key and expiry date. Operators are root on the machines but cannot create new ones: the certificate authority's key is not in the file.",
+  options: [
+    { flags: "--days <number>", summary: "Days until the access expires (default: 30)" },
+    { flags: "--key <file>", summary: "The operator's own public key, instead of a new one" },
+    passphraseFile,
+    { flags: "--force", summary: "Overwrite an existing file" },
+  ],
+  examples: [
+    ["belt access add anna", "For 30 days; asks for the passphrase of shop-anna.age"],
+    ["belt access add ben ben.age --days 7 --key ben.pub", "For a key that Ben already has"],
+  ],
+  json: "lines",
+  run: async (call, context) => {
+    const name = firstWord(call);
+    const days = daysIn(call);
+    const publicKey = await keyIn(context, call);
+    const cluster = await clusterName(context);
+    const file = call.words[1] ?? `${cluster}-${name}.age`;
+    await refuseOverwriting(context, call, file);
+    const passphrase = await readPassphrase(context, call, true);
+    return await perform(context, {
+      run: async (emit) => {
+        await using open = await context.library.open(cluster, emit);
+        const { outcome, sealed } = await open.access.give({ name, days, publicKey }, passphrase, context.signal);
+        await context.io.host.writeFile(file, sealed, 0o600);
+        const key = publicKey === undefined ? "" : " --key FILE";
+        say(context, `Send ${file} to ${name}, who runs: belt import ${file}${key}. Send the passphrase another way.`);
+        const done = `${name} has access to ${cluster} for ${days} days`;
+        return { outcome, words: { done, unchanged: done, detailed: false, next: "belt access ls" } };
+      },
+    });
+  },
+};
+
+/** Lists the operators who have their own access. */
+export const accessLs: Verb = {
+  usage: "",
+  details:
+    "Lists operators who were given access from this folder. The cluster's own key, which belt export includes, belongs to no operator.",
+  options: [],
+  examples: [["belt access ls", "Who, since when, and until when"]],
+  json: "document",
+  run: async (_call, context) => {
+    await using cluster = await openCluster(context);
+    const operators = await cluster.access.list();
+    const rows = operators.map(({ name, since, until, key }) => [name, since.slice(0, 10), until.slice(0, 10), key]);
+    if (context.globals.json)
+      printJson(context, { cluster: cluster.name, operators: operators.map(({ ended: _, ...operator }) => operator) });
+    else if (rows.length > 0) printTable(context, ["NAME", "SINCE", "UNTIL", "KEY"], rows);
+    else printText(context, `No operator has their own access to ${cluster.name}.\n`);
+    return exitCodes.done;
+  },
+};
+
+/** Ends an operator's access. */
+export const accessRm: Verb = {
+  usage: "<name>",
+  details:
+    "Removes the key from all machines; if a machine does not answer, the next up removes it there. The certificate stays valid until it expires, because Docker cannot revoke certificates. To end it at once, delete ca.pem and ca-key.pem in the cluster's folder .belt/NAME/keys and run belt up: engines restart one at a time, and other operators need new certificates. An operator was root on the machines and may have left other ways in.",
+  options: [],
+  examples: [["belt access rm anna", "Anna's key no longer works"]],
+  json: "lines",
+  completes: "operators",
+  run: async (call, context) => {
+    const name = firstWord(call);
+    const cluster = await clusterName(context);
+    let left: string | undefined;
+    const code = await perform(context, {
+      run: async (emit) => {
+        await using open = await context.library.open(cluster, emit);
+        const operator = (await open.access.list()).find((one) => one.name === name);
+        const outcome = await open.access.end(name, context.signal);
+        left = operator && certificateLeft(open, operator);
+        const done = `The key of ${name} was removed from all machines of ${cluster}`;
+        return { outcome, words: { done, unchanged: done, detailed: false } };
+      },
+    });
+    if (left !== undefined) say(context, left);
+    return code;
+  },
+};
+
+/** The certificate that still works, if engines listen. */
+function certificateLeft({ spec }: Cluster, { name, certifiedUntil }: Operator): string | undefined {
+  if (spec.engine.api === "off") return undefined;
+  const until = certifiedUntil.slice(0, 10);
+  return `The client certificate of ${name} works until ${until}. To end it now, see: belt access rm --help`;
+}
+
+function daysIn(call: Call): number {
+  const text = call.text("--days") ?? "30";
+  const days = /^\d{1,4}$/.test(text) ? Number(text) : 0;
+  if (days >= 1 && days <= 3650) return days;
+  throw new BeltError("usage.invalid", `--days must be a whole number from 1 to 3650, not "${text}"`, {
+    hint: "belt access add anna --days 30",
+  });
+}
+
+async function keyIn({ io }: CliContext, call: Call): Promise<string | undefined> {
+  const file = call.text("--key");
+  if (file === undefined) return undefined;
+  const text = await io.host.readText(file);
+  if (text !== undefined) return text.trim();
+  throw new BeltError("usage.invalid", `there is no file ${file}`, {
+    hint: "Give a file with a public key, such as id_ed25519.pub.",
+  });
+}

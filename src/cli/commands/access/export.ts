@@ -1,0 +1,52 @@
+import { BeltError } from "../../../util/errors.ts";
+import type { Call, Verb } from "../../command.ts";
+import type { CliContext } from "../../context.ts";
+import { exitCodes } from "../../exit-code.ts";
+import { openCluster } from "../../open-cluster.ts";
+import { say } from "../../output.ts";
+import { passphraseFile, readPassphrase } from "../../prompts/passphrase.ts";
+import { firstWord } from "../../render/plurals.ts";
+
+/** @throws BeltError `usage.invalid` if the file exists, unless `--force` was given. */
+export async function refuseOverwriting({ io }: CliContext, call: Call, file: string): Promise<void> {
+  if (call.flag("--force") || !(await io.host.exists(file))) return;
+  throw new BeltError("usage.invalid", `${file} already exists`, { hint: "Use another name, or --force." });
+}
+
+/** Exports a cluster to one encrypted file. */
+export const exportVerb: Verb = {
+  usage: "<file>",
+  details:
+    "Contains the cluster file, its SSH key, a client certificate, its known hosts, and which machines and swarm belong to it, encrypted with a passphrase in the age format. Cloud credentials are not included: whoever imports the file uses their own. Without the certificate authority's key, the cluster can be managed but no machines can be created; for a backup, use --with-ca. To give someone their own key with an expiry date, see belt access add. Use - for standard output.",
+  options: [
+    { flags: "--with-ca", summary: "Include the certificate authority's key, which is needed to create machines" },
+    passphraseFile,
+    { flags: "--force", summary: "Overwrite an existing file" },
+  ],
+  examples: [
+    ["belt export shop.age", "For a colleague; asks for a passphrase"],
+    ["belt export --with-ca backup.age", "Everything, as a backup or to hand over"],
+    ["belt export --cluster shop - | ssh backup 'cat > shop.age'", "Another cluster, to another host"],
+  ],
+  json: "none",
+  run: async (call, context) => {
+    const file = firstWord(call);
+    if (file !== "-") await refuseOverwriting(context, call, file);
+    await using cluster = await openCluster(context);
+    const sealed = await cluster.export(await readPassphrase(context, call, true), {
+      withAuthority: call.flag("--with-ca"),
+    });
+    if (file === "-") context.io.stdout.write(sealed);
+    else await context.io.host.writeFile(file, sealed, 0o600);
+    say(
+      context,
+      `Exported cluster ${cluster.name} to ${file === "-" ? "standard output" : file}. To use it elsewhere: belt import FILE`,
+    );
+    if (!call.flag("--with-ca"))
+      say(
+        context,
+        "The copy lacks the certificate authority's key: it cannot create machines or issue certificates, so it is not a full backup. To include the key: --with-ca",
+      );
+    return exitCodes.done;
+  },
+};

@@ -1,0 +1,106 @@
+import { isIP } from "node:net";
+import type { Cluster } from "../../../api/types.ts";
+import type { Recovery } from "../../../ops/recovery/plan.ts";
+import { parseRanges } from "../../../util/ranges/ranges.ts";
+import { allowBadEngine } from "../../arguments/overrides.ts";
+import type { Verb } from "../../command.ts";
+import { followManager } from "../../docker/context.ts";
+import { exitCodes } from "../../exit-code.ts";
+import { clusterName, clusterNamed, notesTo } from "../../open-cluster.ts";
+import { printJson, printText, say } from "../../output.ts";
+import { perform } from "../../perform.ts";
+import { confirm } from "../../prompts/prompt.ts";
+import { recoveryText } from "../../render/recovery.ts";
+import type { SummaryWords } from "../../render/summary.ts";
+import { watchingOf, watchingOptions } from "./watching.ts";
+
+/** Brings a lost swarm back. */
+export const recover: Verb = {
+  usage: "[cluster]",
+  details:
+    "Shows what was lost and what it will do, then asks. If enough managers are only off, they are started, and nothing else is touched. If the majority of the managers is lost for good, the swarm starts again from the best remaining one, with its services, secrets and nodes; the other managers then join again. Containers on living workers keep running. If it is interrupted, run the same command again.",
+  options: [
+    {
+      flags: "--lost <range>",
+      summary: "Managers that are switched off and will not come back soon: go on without them (repeatable)",
+      repeatable: true,
+    },
+    { flags: "--dry-run", summary: "Show what was lost and the steps, and stop" },
+    ...watchingOptions,
+    allowBadEngine,
+    { flags: "--rebalance", summary: "Afterwards, spread the tasks evenly over the nodes, as belt rebalance does" },
+    { flags: "--trace <file>", summary: "Write a timing trace for chrome://tracing or ui.perfetto.dev" },
+  ],
+  examples: [
+    ["belt recover", "The cluster in use"],
+    ["belt recover shop --dry-run", "Only show what was lost, and the steps"],
+    ["belt recover --lost 'mg[2:3]'", "Go on without two managers that cannot be started"],
+  ],
+  json: "lines",
+  completes: "clusters",
+  run: async (call, context) => {
+    const name = clusterNamed(call, context) ?? (await clusterName(context));
+    const givenUp = lostIn(call.list("--lost"));
+    if (call.flag("--dry-run")) {
+      await using cluster = await context.library.open(name, notesTo(context));
+      const recovery = await cluster.planRecovery(givenUp, context.signal);
+      if (context.globals.json) printJson(context, { cluster: name, ...recovery });
+      else printText(context, recoveryText(name, recovery));
+      return exitCodes.done;
+    }
+    return await perform(context, {
+      traceFile: call.text("--trace"),
+      run: async (emit) => {
+        await using cluster = await context.library.open(name, emit);
+        const recovery = await cluster.planRecovery(givenUp, context.signal);
+        say(context, recoveryText(name, recovery).trimEnd());
+        const question = { text: "Recover the swarm in these steps?", what: `recovering ${name}`, flag: "--yes" };
+        if (recovery.steps.length > 0 && !(await confirm(context, question))) return exitCodes.declined;
+        const outcome = await cluster.recover(
+          {
+            givenUp,
+            shown: recovery.steps,
+            ...watchingOf(call, context, emit),
+            allowBadEngine: call.flag("--allow-bad-engine"),
+          },
+          context.signal,
+        );
+        await followManager(context, cluster);
+        const rebalances = call.flag("--rebalance");
+        const isUneven = outcome.kind === "done" && (await couldSpread(cluster, rebalances, context.signal));
+        const words = wordsFor(name, recovery, isUneven ? "belt rebalance" : "belt status");
+        if (!isUneven || !rebalances) return { outcome, words };
+        const balanced = await cluster.nodes.rebalance({ services: [], atOnce: 1 }, context.signal);
+        return { outcome: balanced, words: { ...words, next: "belt status" } };
+      },
+    });
+  },
+};
+
+/** Whether tasks could be spread better. If that was not asked for, no failure to tell hides that the swarm was recovered. */
+async function couldSpread({ nodes }: Cluster, isWanted: boolean, signal: AbortSignal): Promise<boolean> {
+  try {
+    return (await nodes.shifts([], signal)).length > 0;
+  } catch (error) {
+    if (isWanted) throw error;
+    return false;
+  }
+}
+
+/** Ranges of machines, and the addresses of managers that belt did not create. */
+function lostIn(texts: readonly string[]): readonly string[] {
+  const words = texts.flatMap((text) => text.match(/(?:\[[^\]]*\]|[^,])+/g) ?? []);
+  return [...words.filter((word) => isIP(word)), ...parseRanges(words.filter((word) => !isIP(word)))];
+}
+
+function wordsFor(name: string, { situation }: Recovery, next: string): SummaryWords {
+  return {
+    done:
+      situation === "rebuild" || situation === "rebuilt"
+        ? `The swarm of ${name} was rebuilt and works`
+        : `The swarm of ${name} works again`,
+    unchanged: `Nothing changed: the swarm of ${name} works`,
+    detailed: true,
+    next,
+  };
+}

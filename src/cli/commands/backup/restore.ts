@@ -1,0 +1,114 @@
+import path from "node:path";
+import { openBackup } from "../../../ops/backup/open-backup.ts";
+import { removePath } from "../../../util/fs/files.ts";
+import { quoteCommand } from "../../../util/process/shell.ts";
+import { compressNames, parseRanges } from "../../../util/ranges/ranges.ts";
+import { allowBadEngine } from "../../arguments/overrides.ts";
+import type { Call, Verb } from "../../command.ts";
+import type { CliContext } from "../../context.ts";
+import { exitCodes } from "../../exit-code.ts";
+import { notesTo, quiet } from "../../open-cluster.ts";
+import { say } from "../../output.ts";
+import { perform } from "../../perform.ts";
+import { passphraseFile } from "../../prompts/passphrase.ts";
+import { confirm } from "../../prompts/prompt.ts";
+import { firstWord } from "../../render/plurals.ts";
+import { backupKey, fileToOpen, identityFile } from "./backups.ts";
+import { watchingOf, watchingOptions } from "./watching.ts";
+
+/** Restores a cluster from a backup. */
+export const restore: Verb = {
+  usage: "<backup>",
+  details:
+    "For a cluster that has lost all its managers; nothing is done while one is alive. Creates the machines that are missing and starts the swarm with everything that the backup has: services, secrets, configs, networks, and nodes with their ids and labels. Workers that still run find the new managers, also at other addresses, and keep their containers. Works without the cluster's .belt folder. Changes to the swarm since the backup are lost, and data in volumes is not restored. With --as, the backup is tried on new machines beside the living cluster; its services start there, too.",
+  options: [
+    { flags: "--as <name>", summary: "Restore a copy under another name, with machines of its own" },
+    {
+      flags: "--onto <file>",
+      summary: "Restore a copy onto the machines of this cluster file, which may name another provider",
+      excludes: ["--as"],
+    },
+    {
+      flags: "--lost <range>",
+      summary: "Managers that are switched off for good: go on without them (repeatable)",
+      repeatable: true,
+    },
+    passphraseFile,
+    identityFile,
+    ...watchingOptions,
+    allowBadEngine,
+  ],
+  examples: [
+    ["belt restore shop-20261217T060000Z.age", "The cluster shop, from this backup"],
+    ["belt restore /srv/backups", "From the newest backup in a folder"],
+    ["belt restore /srv/backups --lost mg1", "Without a manager that is dead, but cannot be removed"],
+    ["belt restore /srv/backups --as drill", "A copy to try the backup; remove it with: belt down drill"],
+    ["belt restore /srv/backups --onto moved.yml", "A copy on other machines, such as hosts of your own"],
+  ],
+  json: "lines",
+  run: async (call, context) => {
+    const lost = parseRanges(call.list("--lost"));
+    const { place, file } = await fileToOpen(context, firstWord(call));
+    const backup = await openBackup(await place.read(file, context.signal), await backupKey(context, call));
+    const copy = await copyFor(context, call);
+    const name = copy.as ?? backup.name;
+    say(context, `${file}: cluster ${backup.name}, copied from ${backup.swarm.machine} at ${backup.swarm.at}`);
+    const question = { text: `Restore it as ${name}?`, what: `restoring ${name}`, flag: "--yes" };
+    if (!(await confirm(context, question))) return exitCodes.declined;
+    const isNewCopy = copy.as !== undefined && !(await context.library.clusterNames()).includes(name);
+    await context.library.clusterOfBackup({ backup, ...copy });
+    const { target = { kind: "cluster", name } as const } = copy;
+    let code: number | undefined;
+    try {
+      code = await perform(context, {
+        run: async (emit) => {
+          await using cluster = await context.library.openDescribed({ target, sets: [], unset: [] }, emit);
+          const without = lost.length > 0 ? ["--lost", compressNames(lost)] : [];
+          const again = quoteCommand(["belt", "restore", `${place.name}/${file}`, ...copy.words, ...without]);
+          const options = {
+            ...watchingOf(call, context, emit),
+            allowBadEngine: call.flag("--allow-bad-engine"),
+            again,
+            lost,
+          };
+          const { failing = [], ...outcome } = await cluster.backups.restore(backup, options, context.signal);
+          const but = failing.length > 0 ? `, but the tasks of ${failing.join(", ")} keep failing` : "";
+          const done = `Cluster ${name} is restored${but}`;
+          return { outcome, words: { done, unchanged: done, detailed: true, next: `belt status --cluster ${name}` } };
+        },
+      });
+      return code;
+    } finally {
+      // It stays if that fails: the restore's own error matters more.
+      if (isNewCopy && code !== exitCodes.done) await dropIfEmpty(context, name).catch(() => {});
+    }
+  },
+};
+
+/** Forgets a copy that this command has made, unless it has machines by now. */
+async function dropIfEmpty({ library, signal }: CliContext, name: string): Promise<void> {
+  await using cluster = await library.open(name, quiet);
+  const { failures } = await cluster.down({ shown: new Map(), forget: true }, signal); // refused if there is a machine
+  if (failures.length === 0) await removePath(cluster.folder);
+}
+
+/** A copy of the cluster in a backup, with machines of its own. */
+interface Copy {
+  /** Its name; absent to restore the cluster itself. */
+  readonly as?: string;
+  /** Its cluster file, if it is not that of the backup. */
+  readonly target?: { readonly kind: "file"; readonly path: string };
+  readonly clusterFile?: string | undefined;
+  /** The words that ask for it. */
+  readonly words: readonly string[];
+}
+
+/** @throws BeltError `spec.invalid` */
+async function copyFor(context: CliContext, call: Call): Promise<Copy> {
+  const [as, file] = [call.text("--as"), call.text("--onto")];
+  if (file === undefined) return as === undefined ? { words: [] } : { as, words: ["--as", as] };
+  const target = { kind: "file", path: path.resolve(context.io.cwd, file) } as const;
+  await using cluster = await context.library.openDescribed({ target, sets: [], unset: [] }, notesTo(context));
+  const clusterFile = await context.io.host.readText(target.path);
+  return { as: cluster.name, target, clusterFile, words: ["--onto", file] };
+}

@@ -1,0 +1,97 @@
+import { clusterFile } from "../../../api/target.ts";
+import { isBeltError } from "../../../util/errors.ts";
+import { aimAt } from "../../arguments/target.ts";
+import type { Call, Verb } from "../../command.ts";
+import type { CliContext } from "../../context.ts";
+import { exitCodeOf, exitCodes } from "../../exit-code.ts";
+import type { Description, LookedAtHost } from "../../library.ts";
+import { printJson, printText, say } from "../../output.ts";
+import { confirm } from "../../prompts/prompt.ts";
+import { renderError } from "../../render/error.ts";
+import { hostJson, hostText } from "../../render/host-report.ts";
+import { exactlyOne } from "../../render/plurals.ts";
+import { nameFrom } from "./init.ts";
+
+/** Inspects existing hosts without changing them. */
+export const adopt: Verb = {
+  usage: "<host...>",
+  details:
+    "Logs in with your own SSH (configuration, agent, jump hosts, known hosts) and shows what belt up would change and restart, and how many containers that stops. This command changes nothing on the hosts, and belt never changes their names, storage drivers or containers. Hosts in the cluster file can be given by machine name. With --swarm, the host is a manager of a running swarm, and the cluster file for that swarm is printed.",
+  options: [
+    {
+      flags: "--swarm",
+      summary: "Print a cluster file for the swarm that this host manages",
+      excludes: ["--accept-new"],
+      onlyWarns: true,
+    },
+    {
+      flags: "--name <name>",
+      summary: "The cluster's name in that file (default: the working folder's name)",
+      needs: "--swarm",
+      onlyWarns: true,
+    },
+    { flags: "--jump <host>", summary: "Jump host, as for ssh -J" },
+    {
+      flags: "--accept-new",
+      summary: "Show host keys missing from your known_hosts, and add them after you confirm",
+    },
+  ],
+  examples: [
+    ["belt adopt box1 ops@203.0.113.12", "What adopting two hosts would change"],
+    ["belt adopt 'node[1:4]' --json", "Hosts of ./cluster.yml, for a script"],
+    ["belt adopt --swarm mg1.example > cluster.yml && belt plan", "Adopt a running swarm"],
+  ],
+  json: "document",
+  completes: "machines",
+  run: async (call, context) => (call.flag("--swarm") ? await adoptSwarm(call, context) : await look(call, context)),
+};
+
+async function adoptSwarm(call: Call, context: CliContext): Promise<number> {
+  const options = { name: call.text("--name") ?? nameFrom(context.io.cwd), jump: call.text("--jump") };
+  const text = await context.library.swarmFile(exactlyOne(call.words, "adopt --swarm"), options, context.signal);
+  if (context.globals.json) printJson(context, { clusterFile: text });
+  else printText(context, text);
+  return exitCodes.done;
+}
+
+async function look(call: Call, context: CliContext): Promise<number> {
+  const description = await descriptionFor(context);
+  const ask = (hostKeys: "strict" | "accept-new") =>
+    context.library.lookAtHosts(call.words, { description, jump: call.text("--jump"), hostKeys }, context.signal);
+  const first = await ask("strict");
+  const looked = call.flag("--accept-new") && (await agreesToKeys(context, first)) ? await ask("accept-new") : first;
+  if (context.globals.json)
+    printJson(context, {
+      hosts: looked.flatMap((one) => (one.kind === "seen" ? [hostJson(one.report)] : [])),
+      failed: looked.flatMap((one) => (one.kind === "failed" ? [{ name: one.name, error: String(one.error) }] : [])),
+    });
+  else printText(context, looked.flatMap((one) => (one.kind === "seen" ? [hostText(one.report)] : [])).join("\n"));
+  return conclude(context, looked);
+}
+
+/** Shows the unknown host keys and asks whether they are right. */
+async function agreesToKeys(context: CliContext, looked: readonly LookedAtHost[]): Promise<boolean> {
+  const unknown = looked.flatMap((one) =>
+    one.kind === "failed" && isBeltError(one.error, "ssh.host-key") ? [one.error] : [],
+  );
+  if (unknown.length === 0) return false;
+  for (const { message } of unknown) say(context, message);
+  const text = unknown.length === 1 ? "Is this the host's key?" : `Are these the ${unknown.length} hosts' keys?`;
+  return await confirm(context, { text, what: "saving host keys", flag: "--yes" });
+}
+
+function conclude(context: CliContext, looked: readonly LookedAtHost[]): number {
+  const errors = looked.flatMap((one) => (one.kind === "failed" ? [one.error] : []));
+  for (const error of errors)
+    context.io.stderr.write(renderError(error, { paint: context.paint.stderr, debug: context.globals.debug }));
+  if (errors.length > 0) return exitCodeOf(new AggregateError(errors));
+  const blocked = looked.some((one) => one.kind === "seen" && one.report.obstacles.length > 0);
+  return blocked ? exitCodes.failed : exitCodes.done;
+}
+
+/** The cluster whose machine names can be used: the one given with --cluster, else that of ./cluster.yml. */
+async function descriptionFor(context: CliContext): Promise<Description | undefined> {
+  const { globals, io } = context;
+  const isThere = globals.cluster !== undefined || (await clusterFile([io.cwd], io.host)) !== undefined;
+  return isThere ? { target: (await aimAt(context, undefined, false)).target, sets: [] } : undefined;
+}

@@ -1,0 +1,114 @@
+import type { Cluster } from "../../../api/types.ts";
+import { hostProvider } from "../../../config/checks/hosts.ts";
+import type { MachineView } from "../../../core/observe/observed.ts";
+import { idsOf } from "../../../core/run/shown.ts";
+import { refuseProtected } from "../../../ops/apply/protection.ts";
+import { quoteCommand } from "../../../util/process/shell.ts";
+import { compressNames } from "../../../util/ranges/ranges.ts";
+import { count } from "../../arguments/units.ts";
+import type { Verb } from "../../command.ts";
+import type { CliContext } from "../../context.ts";
+import { exitCodes } from "../../exit-code.ts";
+import { clusterName, clusterNamed } from "../../open-cluster.ts";
+import { say } from "../../output.ts";
+import { perform } from "../../perform.ts";
+import { confirmByTyping } from "../../prompts/prompt.ts";
+import type { SummaryWords } from "../../render/summary.ts";
+
+/** Removes everything that `up` created. */
+export const down: Verb = {
+  usage: "[cluster]",
+  details:
+    "Shows what will be removed, with the data in volumes and bind mounts there, and asks you to type the cluster's name. --yes skips that only if the cluster is named on the command line.",
+  options: [
+    { flags: "--forget", summary: "Forget a cluster whose machines were deleted without belt" },
+    { flags: "--trace <file>", summary: "Write a timing trace for chrome://tracing or ui.perfetto.dev" },
+  ],
+  examples: [
+    ["belt down", "The cluster in use, after you type its name"],
+    ["belt down quickstart --yes", "This cluster, without prompts"],
+  ],
+  json: "lines",
+  completes: "clusters",
+  run: async (call, context) => {
+    const named = clusterNamed(call, context);
+    const name = named ?? (await clusterName(context));
+    return await perform(context, {
+      traceFile: call.text("--trace"),
+      run: async (emit) => {
+        await using cluster = await context.library.open(name, emit);
+        refuseProtected(cluster.spec);
+        const { machines } = await cluster.observe({ swarm: false }, context.signal);
+        const present = machines.filter((view) => view.machine !== undefined);
+        const agreed =
+          present.length === 0 || (await confirmDown(context, cluster, { present, named: named !== undefined }));
+        if (!agreed) return exitCodes.declined;
+        return {
+          outcome: await cluster.down({ shown: idsOf(present), forget: call.flag("--forget") }, context.signal),
+          words: wordsFor(name, present),
+        };
+      },
+    });
+  },
+};
+
+function wordsFor(name: string, present: readonly MachineView[]): SummaryWords {
+  const hosts = present.filter(({ provider }) => provider === hostProvider).length;
+  const machines = hosts === present.length ? "" : "its machines were removed, and ";
+  const what = hosts === 0 ? "everything was removed" : `${machines}its hosts were released and keep running`;
+  const gone = `Cluster ${name} is forgotten; it had no machines left`;
+  return {
+    done: present.length === 0 ? gone : `Cluster ${name} is down; ${what}`,
+    unchanged: gone,
+    detailed: false,
+    next: "belt cluster ls",
+  };
+}
+
+async function confirmDown(
+  context: CliContext,
+  cluster: Cluster,
+  what: { readonly present: readonly MachineView[]; readonly named: boolean },
+): Promise<boolean> {
+  const names = what.present.map((view) => view.name);
+  const hosts = what.present.filter(({ provider }) => provider === hostProvider);
+  const kept = hosts.map((view) => view.name);
+  const lost = names.filter((name) => !kept.includes(name));
+  const of = `of cluster ${cluster.name} (${cluster.spec.provider})`;
+  const some = ({ length }: readonly string[], thing: string): string => {
+    if (length < names.length) return `${count(length, thing)} ${of}`;
+    if (length === 1) return `The only ${thing} ${of}`;
+    return `${length === 2 ? "Both" : `All ${length}`} ${thing}s ${of}`;
+  };
+  if (lost.length > 0) say(context, `${some(lost, "machine")} will be destroyed:\n  ${lost.join(" ")}`);
+  if (kept.length > 0) say(context, `${some(kept, "host")} will be released, not stopped:\n  ${kept.join(" ")}`);
+  if (endsSwarm(hosts)) say(context, "Their swarm ends, and all its services stop.");
+  if (lost.length > 0) await tellVolumes(context, cluster, lost);
+  if (context.globals.yes && what.named) return true;
+  return await confirmByTyping(context, cluster.name, {
+    text: "Type the cluster's name to remove all of this:",
+    what: `removing cluster ${cluster.name} (${compressNames(names)})${context.globals.yes ? " without naming it" : ""}`,
+    flag: `the cluster's name and --yes: ${quoteCommand(["belt", "down", cluster.name, "--yes"])}`,
+  });
+}
+
+/** Whether released hosts leave their swarm without any other node: linked ones stay in it as they are. */
+function endsSwarm(hosts: readonly MachineView[]): boolean {
+  const isLinked = hosts.some(({ machine }) => machine?.given?.taken === false);
+  return !isLinked && hosts.some(({ role }) => role === "manager");
+}
+
+/** Lists the data that is lost with these machines. */
+async function tellVolumes(context: CliContext, { nodes }: Cluster, names: readonly string[]): Promise<void> {
+  const found = await nodes.localVolumes(context.signal);
+  if (found.kind === "unknown") {
+    say(context, `It is unknown what data they hold: no machine answers (${found.why}).`);
+    return;
+  }
+  const lines = found.volumes
+    .filter(({ node }) => names.includes(node))
+    .map(({ name, node, description = name }) => `  ${node}: ${description}`);
+  if (lines.length > 0) say(context, `With this data:\n${lines.join("\n")}`);
+  const unreachable = found.unreachable?.filter((name) => names.includes(name)) ?? [];
+  if (unreachable.length > 0) say(context, `Not asked, and may hold data: ${compressNames(unreachable)}`);
+}

@@ -1,0 +1,100 @@
+import path from "node:path";
+import { BeltError } from "../../../util/errors.ts";
+import { kindOf } from "../../../util/fs/file-contents.ts";
+import { readTextIfThere } from "../../../util/fs/files.ts";
+import { parseRange } from "../../../util/ranges/ranges.ts";
+import type { Call, Verb } from "../../command.ts";
+import type { CliContext } from "../../context.ts";
+import { exitCodes } from "../../exit-code.ts";
+import type { HostsFrom } from "../../library.ts";
+import { printText, say } from "../../output.ts";
+
+/** Prints a cluster file for existing hosts. */
+export const init: Verb = {
+  usage: "[host...]",
+  details:
+    "Name hosts as for ssh, optionally with a machine name, a user and a port: mg1=ops@203.0.113.11:2222. Or name a file with the hosts, or pipe it in: Terraform's outputs as JSON, an Ansible inventory, a launchpad or k0sctl file, a table, or a list. Their names say which hosts are managers and which are workers. If they do not, the first host is the manager, or the first three of five or more; --managers chooses others. It connects to nothing and writes only to standard output.",
+  options: [
+    { flags: "--name <name>", summary: "The cluster's name (default: the working folder's name)" },
+    {
+      flags: "--managers <hosts>",
+      summary: "The managers, by name, or how many of the first hosts: 'box[1:3]' or 3",
+    },
+    { flags: "--jump <host>", summary: "Jump host for all of them, as for ssh -J" },
+  ],
+  examples: [
+    ["belt init mg1=ops@203.0.113.11 box2 box3 > cluster.yml", "Three hosts, mg1 as the manager"],
+    ["belt init 'box[1:5]' --managers 3 > cluster.yml", "Five hosts, the first three as managers"],
+    ["terraform output -json | belt init --name shop > cluster.yml", "The hosts that Terraform created"],
+    ["belt init inventory.ini > cluster.yml", "The hosts in Ansible's inventory"],
+  ],
+  json: "none",
+  run: async (call, context) => {
+    const input = await inputOf(call.words, context);
+    const { text, understood } = await context.library.hostsFile({
+      name: call.text("--name") ?? nameFrom(context.io.cwd),
+      words: input === undefined ? call.words : [],
+      input,
+      managers: managersOf(call),
+      jump: call.text("--jump"),
+    });
+    printText(context, text);
+    for (const line of understood) say(context, line);
+    return exitCodes.done;
+  },
+};
+
+/** A valid cluster name, made from a folder's name. */
+export function nameFrom(folder: string): string {
+  const name = path
+    .basename(folder)
+    .toLowerCase()
+    .replace(/[^a-z0-9-]+/g, "-")
+    .replace(/^-+|-+$/g, "");
+  return name.slice(0, 63) || "cluster";
+}
+
+function managersOf(call: Call): HostsFrom["managers"] {
+  const text = call.text("--managers");
+  if (text === undefined) return undefined;
+  if (/^[1-9]\d?$/.test(text)) return Number(text);
+  if (/[a-z]/.test(text)) return parseRange(text);
+  throw new BeltError("usage.invalid", `--managers takes names of hosts or a number from 1 to 99, not "${text}"`, {
+    hint: "An odd number survives the most failures: --managers 3",
+  });
+}
+
+/** The document with the hosts, from standard input or a file; `undefined` if the words are the hosts. */
+async function inputOf(words: readonly string[], context: CliContext): Promise<HostsFrom["input"]> {
+  const [word = "-", ...others] = words;
+  if (others.length > 0) {
+    const file = words.find(isFileName);
+    if (file === undefined) return undefined;
+    throw new BeltError("usage.invalid", `${file} is a file name among other words`, {
+      hint: "Name one file by itself, or only hosts.",
+    });
+  }
+  if (word === "-") return { text: await readInput(context) };
+  const file = path.resolve(context.io.cwd, word);
+  if (!isFileName(word) && (await kindOf(file)) !== "file") return undefined;
+  const text = await readTextIfThere(file);
+  if (text !== undefined) return { text, file: word };
+  throw new BeltError("usage.invalid", `the file ${word} does not exist`, {
+    hint: "Name a file with hosts, or the hosts themselves: belt init mg1=ops@203.0.113.11",
+  });
+}
+
+/** Whether a word can only be a file: it has a folder, or an ending that no domain has. */
+function isFileName(word: string): boolean {
+  return /^[^:]*\/.|\.(?:json|ya?ml|ini|csv|txt)$/i.test(word);
+}
+
+async function readInput({ io }: CliContext): Promise<string> {
+  if (io.terminal.stdin)
+    throw new BeltError("usage.invalid", "init needs at least one host", {
+      hint: "Name them, or pipe them in: terraform output -json | belt init",
+    });
+  const chunks: Buffer[] = [];
+  for await (const chunk of io.stdin) chunks.push(Buffer.from(chunk));
+  return Buffer.concat(chunks).toString();
+}

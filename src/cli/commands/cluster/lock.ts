@@ -1,0 +1,102 @@
+import type { LockState } from "../../../core/run/lock-state.ts";
+import { BeltError } from "../../../util/errors.ts";
+import type { Verb } from "../../command.ts";
+import type { CliContext } from "../../context.ts";
+import { exitCodes } from "../../exit-code.ts";
+import { openCluster } from "../../open-cluster.ts";
+import { printJson, printText, say } from "../../output.ts";
+import { confirm } from "../../prompts/prompt.ts";
+import { table } from "../../render/table.ts";
+
+/** Shows who is changing the cluster. */
+export const lockShow: Verb = {
+  usage: "",
+  details:
+    "Only one command at a time can change a cluster. The lock is a file in the cluster's folder and, once there is a swarm, a label on the swarm, so it covers other folders and hosts too. Commands that only read take no lock.",
+  options: [],
+  examples: [["belt lock show", "Who holds it, since when, and for what"]],
+  json: "document",
+  run: async (_call, context) => {
+    await using cluster = await openCluster(context);
+    const state = await cluster.state.lock(context.signal);
+    const { folder, swarm, swarmError } = state;
+    if (context.globals.json) {
+      const document = {
+        cluster: cluster.name,
+        folder: folder ?? null,
+        swarm: swarm ?? null,
+        swarmError: swarmError ?? null,
+      };
+      printJson(context, document);
+    } else show(context, cluster.name, state);
+    return exitCodes.done;
+  },
+};
+
+/** Breaks the lock, whoever holds it. */
+export const lockBreak: Verb = {
+  usage: "",
+  details:
+    "For a lock whose owner cannot release it. You do not need this if the owner's process has ended: the next command takes over its lock, and a lock that is not renewed expires. An owner that is still running makes no further changes.",
+  options: [{ flags: "--force", summary: "Even if the lock's owner is still running" }],
+  examples: [["belt lock break", "After a confirmation"]],
+  json: "none",
+  changes: () => true,
+  run: async (call, context) => {
+    await using cluster = await openCluster(context);
+    const state = await cluster.state.lock(context.signal);
+    show(context, cluster.name, state);
+    if (!state.folder && !state.swarm) return exitCodes.done;
+    const isAlive = state.folder?.owner === "alive" || (state.swarm !== undefined && !state.swarm.expired);
+    if (isAlive && !call.flag("--force")) throw atWork(cluster.name);
+    const question = { text: "Break the lock?", what: "breaking the lock", flag: "--yes" };
+    if (!(await confirm(context, question))) return exitCodes.declined;
+    await cluster.state.breakLock(context.signal);
+    say(context, "The lock is free.");
+    return exitCodes.done;
+  },
+};
+
+function show(context: CliContext, name: string, { folder, swarm, swarmError }: LockState): void {
+  const rows = [
+    ...(folder
+      ? [
+          [
+            "folder",
+            folder.command,
+            `${folder.user} on ${folder.host}`,
+            String(folder.pid),
+            folder.since,
+            beat(folder.beatMs),
+            folder.owner,
+          ],
+        ]
+      : []),
+    ...(swarm
+      ? [
+          [
+            "swarm",
+            swarm.command,
+            `${swarm.user} on ${swarm.host}`,
+            String(swarm.pid),
+            swarm.since,
+            beat(swarm.beatMs),
+            swarm.expired ? "silent" : "alive",
+          ],
+        ]
+      : []),
+  ];
+  const held = table(["WHERE", "COMMAND", "WHO", "PROCESS", "SINCE", "LAST HEARD", "OWNER"], rows, context.io.columns);
+  printText(context, rows.length > 0 ? held : `Nobody is changing the cluster ${name}.\n`);
+  if (swarmError !== undefined) say(context, `No answer from the swarm: ${swarmError}`);
+}
+
+function beat(ms: number): string {
+  return new Date(ms).toISOString();
+}
+
+function atWork(name: string): BeltError {
+  return new BeltError("guard.lock", `the owner of the lock of ${name} is still running`, {
+    hint: "Wait until it ends, stop it, or run: belt lock break --force",
+  });
+}

@@ -1,0 +1,61 @@
+import { planJson } from "../../../api/plan-document.ts";
+import type { Plan } from "../../../core/plan/planned.ts";
+import { aimAt } from "../../arguments/target.ts";
+import type { Verb } from "../../command.ts";
+import { exitCodes } from "../../exit-code.ts";
+import { notesTo } from "../../open-cluster.ts";
+import { printJson, printText, say } from "../../output.ts";
+import { guardLines } from "../../render/guard.ts";
+import { planText } from "../../render/plan.ts";
+import { upTimeLines } from "../../render/turn-time.ts";
+import { describeCluster } from "./describe-cluster.ts";
+import { writePlanFile } from "./plan-file.ts";
+
+/** Shows what `up` would do, and changes nothing. */
+export const plan: Verb = {
+  usage: "[file-or-template]",
+  details:
+    "What does not match is listed below the changes, with one way to fix it. DRIFTED: differs from the file. HELD: drained or paused by hand. UNNAMED: a machine that is not in the file. ORPHAN: a machine that is not in the swarm. GHOST: a node whose machine is gone. STRANGER: a node that belt did not create. COPY: runs with the state of another machine. EXPOSED: its ports are open to anyone. NAMESAKE: another cluster of the same name. REQUIREMENT and PROBLEM stop belt up; ADVICE and WARNING do not.",
+  options: [
+    {
+      flags: "--set <key=value>",
+      summary: "Set a variable or a key of the file (repeatable)",
+      repeatable: true,
+    },
+    { flags: "--detailed-exit-code", summary: "Exit with code 10 if up would change something" },
+    { flags: "--out <file>", summary: "Also write the plan to this file, for belt up --plan" },
+  ],
+  examples: [
+    ["belt plan", "For ./cluster.yml, or the cluster in use"],
+    ["belt plan shop.yml --detailed-exit-code", "For a script that acts on drift"],
+    ["belt plan --out plan.json", "Review it, then apply it with belt up --plan plan.json"],
+  ],
+  json: "document",
+  completes: "templates",
+  run: async (call, context) => {
+    const { target, why } = await aimAt(context, call.words[0], true);
+    const description = { target, sets: call.list("--set") };
+    await using cluster = await context.library.openDescribed(description, notesTo(context));
+    say(context, describeCluster(cluster, why));
+    const plan = await cluster.plan({}, context.signal);
+    const file = call.text("--out");
+    if (file !== undefined) await writePlanFile(context, file, cluster, plan);
+    if (context.globals.json) printJson(context, planJson(cluster.name, plan));
+    else {
+      const more = [...guardLines(plan.disturbs.guard), ...upTimeLines(cluster.state.journal(), plan.changes)];
+      printText(context, [planText(plan, context.io.columns), ...more].join("\n"));
+    }
+    if (isUnknown(plan)) return exitCodes.unhealthy;
+    return call.flag("--detailed-exit-code") && hasChanges(plan) ? exitCodes.changes : exitCodes.done;
+  },
+};
+
+/** Whether no manager could say what is in the swarm: then an empty plan does not mean that nothing would change. */
+function isUnknown({ swarm: { kind } }: Plan): boolean {
+  return kind === "quorum-lost" || kind === "locked" || kind === "silent";
+}
+
+/** Also true if `up` would first prepare a host for machines. */
+function hasChanges({ changes, findings }: Plan): boolean {
+  return changes.length > 0 || findings.some(({ byUp }) => byUp);
+}

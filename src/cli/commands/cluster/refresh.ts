@@ -1,0 +1,62 @@
+import type { Cluster } from "../../../api/types.ts";
+import { healthLine, isHealthy } from "../../../core/plan/swarm-health.ts";
+import { compressNames } from "../../../util/ranges/ranges.ts";
+import { aimAt } from "../../arguments/target.ts";
+import { count } from "../../arguments/units.ts";
+import type { Verb } from "../../command.ts";
+import type { CliContext } from "../../context.ts";
+import { exitCodes } from "../../exit-code.ts";
+import { notesTo } from "../../open-cluster.ts";
+import { printJson, printText, say } from "../../output.ts";
+import { findingsText } from "../../render/plan.ts";
+import { describeCluster } from "./describe-cluster.ts";
+
+/** Rebuilds the journal from what exists. */
+export const refresh: Verb = {
+  usage: "[file-or-template]",
+  details:
+    "For a lost or outdated journal. Asks the providers for the cluster's machines and the swarm for its nodes, then lists each mismatch with one way to fix it. Changes only the journal.",
+  options: [{ flags: "--id <id>", summary: "The cluster's id, if several clusters have this name" }],
+  examples: [
+    ["belt refresh", "For ./cluster.yml, or the cluster in use"],
+    ["belt refresh --cluster shop", "For a cluster by its name"],
+  ],
+  json: "document",
+  completes: "templates",
+  changes: () => true,
+  run: async (call, context) => {
+    const { target, why } = await aimAt(context, call.words[0], true);
+    const description = { target, sets: [] };
+    await context.library.findLostId(description, call.text("--id"), context.signal);
+    await using cluster = await context.library.openDescribed(description, notesTo(context));
+    say(context, describeCluster(cluster, why));
+    const { kind } = await cluster.state.refresh(context.signal);
+    await show(context, cluster, kind === "unchanged");
+    return exitCodes.done;
+  },
+};
+
+async function show(context: CliContext, cluster: Cluster, unchanged: boolean): Promise<void> {
+  const { machines, nodes, swarmError, swarmless } = await cluster.observe({ swarm: true }, context.signal);
+  const { findings, swarm: health } = await cluster.plan({ checked: true }, context.signal);
+  const present = machines.filter(({ machine }) => machine !== undefined).map(({ name }) => name);
+  if (context.globals.json) {
+    printJson(context, {
+      cluster: cluster.name,
+      id: cluster.id,
+      machines: present,
+      findings,
+      swarm: health,
+      swarmError: swarmError ?? null,
+    });
+    return;
+  }
+  const which = present.length === 0 ? "" : ` (${compressNames(present)})`;
+  const swarm = nodes === undefined ? `no answer from the swarm: ${swarmError}` : count(nodes.length, "node");
+  say(context, unchanged ? "The journal was already up to date." : "The journal was updated.");
+  printText(context, `${count(present.length, "machine")}${which}, ${swarm}\n`);
+  if (!isHealthy(health)) printText(context, `${healthLine(health)}\n`);
+  else if (findings.length === 0)
+    printText(context, nodes || swarmless ? "Everything matches.\n" : "The machines match; the swarm is not known.\n");
+  if (findings.length > 0) printText(context, findingsText(findings, context.io.columns));
+}

@@ -1,0 +1,168 @@
+import type { Cluster } from "../../../api/types.ts";
+import type { ScalePlan, ScaleTarget } from "../../../ops/apply/scale-plan.ts";
+import { BeltError } from "../../../util/errors.ts";
+import { parseNewArgument } from "../../../util/ranges/ranges.ts";
+import {
+  agreedByForce,
+  allowBadEngine,
+  force,
+  moveLocalVolumes,
+  noFile,
+  refuseLeavingData,
+} from "../../arguments/overrides.ts";
+import type { Call, Verb } from "../../command.ts";
+import type { CliContext } from "../../context.ts";
+import { followManager } from "../../docker/context.ts";
+import { exitCodes } from "../../exit-code.ts";
+import { acceptedBy, acceptNoSpare, confirmNamed } from "../../named-work.ts";
+import { clusterName, openCluster } from "../../open-cluster.ts";
+import { printJson, say } from "../../output.ts";
+import { type Performed, perform } from "../../perform.ts";
+import { confirm } from "../../prompts/prompt.ts";
+import { meetRequirements } from "../../prompts/requirements.ts";
+import { showFileChange } from "../../render/file-change.ts";
+import { scaleJson, scaleLines } from "../../render/scale.ts";
+
+/** Grows or shrinks groups. */
+export const scale: Verb = {
+  usage: "<group=number-or-range...>",
+  details:
+    "Writes the new size to the cluster file, shows the change, and applies it. New machines are created first; surplus machines are then drained, leave the swarm and are removed. New names continue after the group's highest number; gaps are not filled. The first to be removed are machines that are not ready, then those not in the file, then those with the fewest tasks, then those with the highest numbers. Managers are removed one at a time, the leader last, and only while the quorum holds.",
+  options: [
+    { flags: "--dry-run", summary: "Show what would change and stop" },
+    noFile,
+    { flags: "--replace-all", summary: "Allow replacing every machine of a group (--yes does not cover this)" },
+    moveLocalVolumes,
+    force,
+    allowBadEngine,
+    { flags: "--trace <file>", summary: "Write a timing trace for chrome://tracing or ui.perfetto.dev" },
+  ],
+  examples: [
+    ["belt scale workers=30", "Thirty workers, however many there are now"],
+    ["belt scale 'workers=node[1:30]'", "Exactly these"],
+    ["belt scale managers=3 workers=5 --yes", "Two groups, without prompts"],
+    ["belt scale managers=1 --dry-run", "Which machines would be removed, and how many managers may still fail"],
+  ],
+  json: "lines",
+  completes: "groups",
+  run: async (call, context) => {
+    const targets = readTargets(call.words);
+    if (call.flag("--dry-run")) {
+      await using cluster = await openCluster(context);
+      return await dryRun(context, cluster, { call, targets });
+    }
+    const name = await clusterName(context);
+    return await perform(context, {
+      traceFile: call.text("--trace"),
+      run: async (emit) => {
+        await using cluster = await context.library.open(name, emit);
+        return await act(context, cluster, { call, targets });
+      },
+    });
+  },
+};
+
+interface Order {
+  readonly call: Call;
+  readonly targets: readonly ScaleTarget[];
+}
+
+async function act(context: CliContext, cluster: Cluster, order: Order): Promise<Performed | number> {
+  const { call, targets } = order;
+  const plan = await planTo(context, cluster, targets);
+  await refuse(call, plan);
+  show(context, call, plan);
+  if (!(await agreedToReplace(context, call, plan))) return exitCodes.declined;
+  const going = plan.going.map(({ name }) => name);
+  if (going.length > 0 && !(await confirmNamed(context, "Remove", going))) return exitCodes.declined;
+  if (!(await acceptNoSpare(context, plan.guard))) return exitCodes.declined;
+  if (plan.coming.length > 0 && !(await meetRequirements(context, cluster))) return exitCodes.declined;
+  const leniency = {
+    ...agreedByForce(call),
+    ...acceptedBy(plan.guard),
+    allowBadEngine: call.flag("--allow-bad-engine"),
+    writesFile: !call.flag("--no-file"),
+    replaceAll: plan.replaced.length > 0,
+  };
+  const words = {
+    done: `Cluster ${cluster.name} has its new size`,
+    unchanged: "Nothing changed: the groups already have this size",
+    detailed: true,
+    next: "belt status",
+  };
+  const outcome = await cluster.scale(plan, leniency, context.signal);
+  await followManager(context, cluster);
+  return { outcome, words };
+}
+
+/** @throws BeltError `usage.invalid` for a word in place of a number, such as `workers=many`, unless a machine has that name. */
+async function planTo({ signal }: CliContext, cluster: Cluster, targets: readonly ScaleTarget[]): Promise<ScalePlan> {
+  for (const { group, to } of targets) {
+    const [name = "", ...others] = "names" in to ? to.names : [];
+    const isWord = others.length === 0 && /^\D+$/.test(name);
+    if (isWord && cluster.spec.machines.every((machine) => machine.name !== name)) throw noSize(group, name);
+  }
+  return await cluster.planScale(targets, signal);
+}
+
+async function agreedToReplace(context: CliContext, call: Call, { replaced }: ScalePlan): Promise<boolean> {
+  if (replaced.length === 0 || call.flag("--replace-all")) return true;
+  const what = `every machine of ${replaced.join(" and ")}`;
+  return await confirm(context, {
+    ...{ text: `Replace ${what}?`, what: `replacing ${what}`, flag: "--replace-all" },
+    isOwn: true,
+  });
+}
+
+/** Shows what would change. If a guard refuses, it fails as it would without the flag. */
+async function dryRun(context: CliContext, cluster: Cluster, order: Order): Promise<number> {
+  const plan = await planTo(context, cluster, order.targets);
+  show(context, order.call, plan);
+  if (context.globals.json) printJson(context, scaleJson(cluster.name, plan));
+  else if (plan.coming.length + plan.going.length === 0) say(context, "No machines to add or remove.");
+  await refuse(order.call, plan);
+  return exitCodes.done;
+}
+
+function show(context: CliContext, call: Call, plan: ScalePlan): void {
+  if (!call.flag("--no-file")) showFileChange(context, plan.file.change);
+  for (const line of scaleLines(plan)) say(context, line);
+}
+
+/** Refuses before asking, where a yes would not help. @throws BeltError `guard.quorum`, `guard.data` */
+async function refuse(call: Call, { guard, bound }: ScalePlan): Promise<void> {
+  const { enforce } = await import("../../../core/plan/guards.ts");
+  enforce(guard, true);
+  await refuseLeavingData(call, bound);
+}
+
+function readTargets(words: readonly string[]): readonly ScaleTarget[] {
+  const targets = words.map(readTarget);
+  const twice = targets.find(({ group }, index) => targets.findIndex((other) => other.group === group) < index);
+  if (twice !== undefined)
+    throw new BeltError("usage.invalid", `the group ${twice.group} is given twice`, {
+      hint: "Give each group one size.",
+    });
+  if (targets.length > 0) return targets;
+  throw new BeltError("usage.invalid", "scale needs a group and its new size", { hint: "belt scale workers=5" });
+}
+
+/** `workers=30`, `workers=node[1:30]`. */
+function readTarget(word: string): ScaleTarget {
+  const equals = word.indexOf("=");
+  const [group, value] = [word.slice(0, equals), word.slice(equals + 1)];
+  if (equals < 1 || value === "")
+    throw new BeltError("usage.invalid", `"${word}" is not of the form GROUP=SIZE`, {
+      hint: "Write belt scale workers=5, or belt scale 'workers=node[1:5]'.",
+    });
+  if (/^\d+$/.test(value)) return { group, to: { count: Number(value) } };
+  // Otherwise a mistyped count would be read as one machine's name, and all others would be removed.
+  if (value !== value.trim() || /^[-+]?\d[^[{.,]*$/.test(value)) throw noSize(group, value);
+  return { group, to: { names: parseNewArgument(value) } };
+}
+
+function noSize(group: string, value: string): BeltError {
+  return new BeltError("usage.invalid", `"${value}" is neither a number of machines nor a range of names`, {
+    hint: `Write belt scale ${group}=5, or name the machines: belt scale '${group}=node[1:5]'.`,
+  });
+}

@@ -1,0 +1,258 @@
+import type { Cluster } from "../../../api/types.ts";
+import { type FirewallFault, machinesIn, type Observed } from "../../../core/observe/observed.ts";
+import { closingThem, type Exposure, exposuresOf } from "../../../core/plan/exposure.ts";
+import { healthLine, isHealthy, swarmHealth } from "../../../core/plan/swarm-health.ts";
+import { isEnding } from "../../../core/run/interrupted.ts";
+import type { Leftovers } from "../../../ops/apply/leftovers.ts";
+import { BeltError } from "../../../util/errors.ts";
+import { compressNames } from "../../../util/ranges/ranges.ts";
+import { parseDuration } from "../../arguments/units.ts";
+import type { Verb } from "../../command.ts";
+import type { CliContext } from "../../context.ts";
+import { followManager } from "../../docker/context.ts";
+import { exitCodes } from "../../exit-code.ts";
+import { openCluster } from "../../open-cluster.ts";
+import { printJson, printText, say } from "../../output.ts";
+import { heldWord, statusWord } from "../../render/machine-json.ts";
+import { foldedLines } from "../../render/progress/notes.ts";
+import { table } from "../../render/table.ts";
+import { unfinishedLines } from "../../render/unfinished.ts";
+import { warningsOf } from "../../warnings.ts";
+
+/** How often the status is polled while waiting, in milliseconds. */
+const pollMs = 1000;
+const defaultTimeout = "5m";
+/** How long to wait before a quorum counts as lost, in milliseconds. */
+const againMs = 3000;
+
+/** Shows the swarm's health in one line, and counts machines and nodes by status. */
+export const status: Verb = {
+  usage: "",
+  details:
+    "Machines are active, stopped, creating, removing, failed, silent (a host that did not answer in time) or missing; nodes of the swarm are ready, down, disconnected or unknown. Nodes that get no new tasks are listed again as drained or paused. --wait returns when at least that many machines are active, or nodes are ready. Without --wait, the exit code is 6 if a manager does not answer, a node is not ready, a running machine has not joined, or the managers have formed no swarm yet, and 0 otherwise. If a command was interrupted or a rollout is not finished, it says how to go on, and what was left in the swarm.",
+  options: [
+    {
+      flags: "--wait <status=count>",
+      summary: "Wait for active=N machines or ready=N nodes (repeatable)",
+      repeatable: true,
+    },
+    {
+      flags: "--timeout <duration>",
+      summary: `How long to wait: 90s, 5m, 1h (default: ${defaultTimeout})`,
+      needs: "--wait",
+      onlyWarns: true,
+    },
+  ],
+  examples: [
+    ["belt status", "The swarm's health in one line, and counts by status"],
+    ["belt status --wait active=3", "Wait until three machines run"],
+    ["belt status --wait ready=5 --timeout 2m", "Wait until five nodes are ready, two minutes at most"],
+  ],
+  json: "document",
+  run: async (call, context) => {
+    const goals = parseGoals(call.list("--wait"));
+    const timeoutMs = parseDuration(call.text("--timeout") ?? defaultTimeout, "--timeout");
+    await using cluster = await openCluster(context);
+    const takenDownBy = await cluster.state.takenDownBy(); // asked first: the lock may be gone before all has answered
+    const observed =
+      goals.length > 0 ? await waitFor(context, cluster, { goals, timeoutMs }) : await lookTwice(context, cluster);
+    const [counts, exposed] = [countAll(observed), exposedIn(cluster, observed)];
+    const [interrupted, rollout, leftovers, faults, warnings] = await Promise.all([
+      cluster.state.interrupted(),
+      cluster.state.unfinishedRollout(observed),
+      leftoversIn(context, cluster, observed),
+      cluster.firewallFaults(observed, context.signal),
+      warningsOf(cluster, observed, context),
+    ]);
+    const health = swarmHealth(observed);
+    const isUnformed = health.kind === "none" && hasIdleManagers(observed);
+    const told = isUnformed ? "swarm: not formed yet: belt up" : healthLine(health);
+    const line = asksSwarm(goals) ? told : undefined;
+    if (context.globals.json)
+      printJson(context, {
+        cluster: cluster.name,
+        interrupted: interrupted ? { ...interrupted, next: interrupted.next ?? null } : null,
+        takenDownBy: takenDownBy ?? null,
+        rollout: rollout ?? null,
+        leftovers: leftovers ?? null,
+        swarm: health,
+        statuses: counts,
+        exposed,
+        firewalls: faults,
+        warnings,
+      });
+    else if (takenDownBy) {
+      printText(context, statusTable(counts, context.io.columns));
+      say(context, `\`belt down\` of ${takenDownBy.user} on ${takenDownBy.host} is taking the cluster down.`);
+    } else if (isEnding(interrupted)) {
+      printText(context, statusTable(counts, context.io.columns));
+      const only = { interrupted, rollout: undefined, leftovers: undefined };
+      for (const line of unfinishedLines(only, context.globals.cluster)) say(context, line);
+    } else {
+      printText(context, `${line === undefined ? "" : `${line}\n`}${statusTable(counts, context.io.columns)}`);
+      for (const line of unfinishedLines({ interrupted, rollout, leftovers }, context.globals.cluster))
+        say(context, line);
+      const open = exposed.map(({ name, what }) => ({ name, message: `${what}; ${closingThem(cluster.spec)}` }));
+      const found = [...silentHosts(observed), ...outside(observed), ...open, ...faults.map(faultFound)];
+      for (const line of foldedLines(found)) say(context, line);
+      for (const warning of warnings) say(context, warning);
+    }
+    await followManager(context, cluster);
+    const isWhole = isHealthy(health) && !isUnformed && outside(observed).length === 0;
+    return goals.length > 0 || isWhole ? exitCodes.done : exitCodes.unhealthy;
+  },
+};
+
+/** Whether machines that are to be managers exist, and were asked for their swarm in vain. */
+function hasIdleManagers({ machines, trouble }: Observed): boolean {
+  return trouble !== undefined && machines.some(({ role, machine }) => role === "manager" && machine);
+}
+
+/** A manager that does not answer any more is in the swarm's health; all else is told anyway. */
+async function leftoversIn(context: CliContext, cluster: Cluster, observed: Observed): Promise<Leftovers | undefined> {
+  return await cluster.state.leftovers(observed, context.signal).catch(() => void context.signal.throwIfAborted());
+}
+
+/** How many machines or nodes are in one status. */
+interface StatusCount {
+  readonly of: "machines" | "nodes";
+  readonly status: string;
+  readonly count: number;
+  readonly names: readonly string[];
+}
+
+interface Goal {
+  readonly status: "active" | "ready";
+  readonly count: number;
+}
+
+function parseGoals(words: readonly string[]): readonly Goal[] {
+  return words
+    .flatMap((word) => word.split(","))
+    .map((word) => {
+      const match = /^(active|ready)=(\d+)$/.exec(word);
+      if (match) return { status: match[1] === "ready" ? "ready" : "active", count: Number(match[2]) };
+      throw new BeltError("usage.invalid", `--wait: "${word}" is not active=N or ready=N`, {
+        hint: "For example: belt status --wait active=3",
+      });
+    });
+}
+
+/** A wait for machines alone asks no manager. */
+function asksSwarm(goals: readonly Goal[]): boolean {
+  return goals.length === 0 || goals.some((goal) => goal.status === "ready");
+}
+
+async function look(context: CliContext, cluster: Cluster, swarm = true): Promise<Observed> {
+  return await cluster.observe({ swarm }, context.signal);
+}
+
+/** On a busy host, an election or a late word among the managers looks like a lost quorum for a moment: only a second look tells. */
+async function lookTwice(context: CliContext, cluster: Cluster): Promise<Observed> {
+  const observed = await look(context, cluster);
+  if (swarmHealth(observed).kind !== "quorum-lost") return observed;
+  await context.io.clock.sleep(againMs, context.signal);
+  return await look(context, cluster);
+}
+
+async function waitFor(
+  context: CliContext,
+  cluster: Cluster,
+  wait: { readonly goals: readonly Goal[]; readonly timeoutMs: number },
+): Promise<Observed> {
+  const { clock } = context.io;
+  const end = clock.elapsed() + wait.timeoutMs;
+  for (;;) {
+    const observed = await look(context, cluster, asksSwarm(wait.goals));
+    const counts = countAll(observed);
+    const unmet = wait.goals.filter((goal) => found(counts, goal) < goal.count);
+    if (unmet.length === 0) return observed;
+    if (clock.elapsed() >= end) throw timedOut(counts, unmet, wait.timeoutMs);
+    await clock.sleep(pollMs, context.signal);
+  }
+}
+
+function found(counts: readonly StatusCount[], goal: Goal): number {
+  const of = goal.status === "ready" ? "nodes" : "machines";
+  return counts.find((entry) => entry.of === of && entry.status === goal.status)?.count ?? 0;
+}
+
+function timedOut(counts: readonly StatusCount[], unmet: readonly Goal[], timeoutMs: number): BeltError {
+  const missing = unmet.map((goal) => `${found(counts, goal)} of ${goal.count} ${goal.status}`).join(", ");
+  return new BeltError("timeout", `after ${timeoutMs / 1000} s there are ${missing}`, {
+    hint: "See which ones with belt status, or set a longer --timeout.",
+    retryable: true,
+  });
+}
+
+/** What anyone can reach on hosts for which the file has no firewall. */
+function exposedIn({ spec }: Cluster, observed: Observed): readonly Exposure[] {
+  return exposuresOf(spec, machinesIn(observed), observed.walled ?? new Set(), observed);
+}
+
+/** What is said of a machine below the table. */
+interface Found {
+  readonly name: string;
+  readonly message: string;
+}
+
+/** Existing hosts that do not answer: only their owner knows where they are now. */
+function silentHosts({ machines }: Observed): readonly Found[] {
+  const moved = "if it has another address now, write that into the cluster file";
+  return machines.flatMap(({ name, machine }) => {
+    if (!machine?.given || machine.state.kind !== "failed") return [];
+    const { waitedMs } = machine.state;
+    if (waitedMs === undefined) return [{ name, message: `the host does not answer; ${moved}` }];
+    const what = `did not answer within ${Math.round(waitedMs / 1000)} s`;
+    return [{ name, message: `${what}; it may only be slow, so ask again first: belt status. Else, ${moved}` }];
+  });
+}
+
+/** Machines that an `up` was interrupted before it joined. */
+function outside({ machines, nodes }: Observed): readonly Found[] {
+  if (!nodes) return [];
+  const message = "not in the swarm: belt up joins it";
+  return machines.flatMap(({ name, role, machine, node }) =>
+    role !== undefined && machine?.state.kind === "running" && !node ? [{ name, message }] : [],
+  );
+}
+
+function faultFound({ name, fault }: FirewallFault): Found {
+  const what = fault === "missing" ? "the firewall is missing" : "the firewall was changed on the host";
+  return { name, message: `${what}; belt up restores it` };
+}
+
+function countAll(observed: Observed): readonly StatusCount[] {
+  const machines = group(
+    observed.machines.map((view) => [statusWord(view), view.name]),
+    "machines",
+  );
+  const nameOf = new Map(observed.machines.flatMap((view) => (view.node ? [[view.node.id, view.name] as const] : [])));
+  const named = (observed.nodes ?? []).map((node) => ({ node, name: nameOf.get(node.id) ?? node.hostname }));
+  const nodes = named.map(({ node, name }) => [node.status, name] as const);
+  const held = named.flatMap(({ node, name }) => {
+    const word = heldWord(node);
+    return word === undefined ? [] : [[word, name] as const];
+  });
+  return [...machines, ...group([...nodes, ...held], "nodes")];
+}
+
+function group(
+  entries: readonly (readonly [status: string, name: string])[],
+  of: StatusCount["of"],
+): readonly StatusCount[] {
+  return [...Map.groupBy(entries, ([word]) => word)].map(([word, members]) => ({
+    of,
+    status: word,
+    count: members.length,
+    names: members.map(([, name]) => name),
+  }));
+}
+
+function statusTable(counts: readonly StatusCount[], width: number | undefined): string {
+  return table(
+    ["STATUS", "#NODES", "NAMES"],
+    counts.map((entry) => [entry.status, String(entry.count), compressNames(entry.names)]),
+    width,
+  );
+}

@@ -1,0 +1,86 @@
+import type { Cluster } from "../../../api/types.ts";
+import { agreementTo } from "../../../core/run/agreement.ts";
+import type { EditedFile } from "../../../core/run/file-edit.ts";
+import { agreed, allowBadEngine, allowRemove, moveLocalVolumes } from "../../arguments/overrides.ts";
+import type { Call, Verb } from "../../command.ts";
+import type { CliContext } from "../../context.ts";
+import { exitCodes } from "../../exit-code.ts";
+import { clusterName } from "../../open-cluster.ts";
+import { printText, say } from "../../output.ts";
+import { type Performed, perform } from "../../perform.ts";
+import { confirm } from "../../prompts/prompt.ts";
+import { showFileChange } from "../../render/file-change.ts";
+import { planText } from "../../render/plan.ts";
+import { parseSettings } from "../../render/plurals.ts";
+import { agreedToRemoval } from "./removal.ts";
+
+/** Changes settings in the cluster's file and applies them. */
+export const clusterUpdate: Verb = {
+  usage: "<key=value...>",
+  details:
+    "Keys are paths in the file, such as engine.version; a provider option, such as region, goes into the provider's block. Comments are kept, and the change is shown. If the cluster has machines, the changes to them are shown too, and applied after you confirm.",
+  options: [
+    {
+      flags: "--no-apply",
+      summary: "Only write the file; the next belt up changes the machines",
+      excludes: ["--allow-remove", "--move-local-volumes"],
+      onlyWarns: true,
+    },
+    allowRemove,
+    moveLocalVolumes,
+    allowBadEngine,
+  ],
+  examples: [
+    ["belt cluster update region=sgp1", "For machines created from now on"],
+    ["belt cluster update engine.version=29.10 --yes", "Any key of the file; its machines are changed too"],
+  ],
+  json: "lines",
+  run: async (call, context) => {
+    const settings = parseSettings(call.words, "belt cluster update");
+    const name = await clusterName(context);
+    return await perform(context, {
+      run: async (emit) => {
+        await using cluster = await context.library.open(name, emit);
+        const file = await cluster.file.edit({ kind: "set", settings });
+        const { path, before, after } = file.change;
+        if (before === after) {
+          say(context, `Nothing changed: ${path} already says so.`);
+          return exitCodes.done;
+        }
+        showFileChange(context, file.change);
+        return await act(context, cluster, { call, file });
+      },
+    });
+  },
+};
+
+async function act(
+  context: CliContext,
+  cluster: Cluster,
+  { call, file }: { readonly call: Call; readonly file: EditedFile },
+): Promise<Performed | number> {
+  const { machines } = await cluster.observe({ swarm: false }, context.signal);
+  if (call.flag("--no-apply") || machines.every(({ machine }) => machine === undefined)) {
+    await cluster.file.write(file, context.signal);
+    return exitCodes.done;
+  }
+  const plan = await cluster.plan({ file, inspect: true }, context.signal);
+  printText(context, planText(plan, context.io.columns));
+  if (!(await agreedToRemoval(context, { call, plan }))) return exitCodes.declined;
+  const question = { text: "Save the file and apply the change?", what: "applying the new file", flag: "--yes" };
+  if (!(await confirm(context, question))) return exitCodes.declined;
+  const options = {
+    ...agreed(call),
+    allowBadEngine: call.flag("--allow-bad-engine"),
+    allowRemove: call.flag("--allow-remove"),
+    agreed: agreementTo(plan),
+    file,
+  };
+  const words = {
+    done: `Cluster ${cluster.name} matches its file`,
+    unchanged: `The machines of ${cluster.name} already match the file`,
+    detailed: true,
+    next: "belt status",
+  };
+  return { outcome: await cluster.up(options, context.signal), words };
+}

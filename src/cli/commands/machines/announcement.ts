@@ -1,0 +1,36 @@
+import type { BeltEvent, Emit } from "../../../state/events.ts";
+import type { CliContext } from "../../context.ts";
+import { say } from "../../output.ts";
+
+/** The events that show that nothing refuses the work any more. */
+const begins: ReadonlySet<BeltEvent["event"]> = new Set(["phase-started", "work-started", "file-changed"]);
+
+/** What a command is about to do. It is printed as the work begins, so that a refusal comes alone. */
+export interface Announcement {
+  add(...lines: readonly string[]): void;
+  /** Prints it now. */
+  tell(): void;
+  /** Prints it before a question, unless `--yes` answers that. */
+  tellWhoIsAsked(): void;
+  /** Open the cluster with this: it passes events on, and notices the first work. */
+  readonly emit: Emit;
+}
+
+/** An empty announcement. */
+export function announcement(context: CliContext, emit: Emit): Announcement {
+  const lines: string[] = [];
+  const tell = (): void => {
+    for (const line of lines.splice(0)) say(context, line);
+  };
+  return {
+    add: (...more) => void lines.push(...more),
+    tell,
+    tellWhoIsAsked: () => {
+      if (!context.globals.yes) tell();
+    },
+    emit: (event) => {
+      if (begins.has(event.event)) tell();
+      emit(event);
+    },
+  };
+}

@@ -1,0 +1,36 @@
+import { count } from "../../arguments/units.ts";
+import type { Verb } from "../../command.ts";
+import { workOnNamed } from "../../named-work.ts";
+import { agreedToRestarts } from "../cluster/restarts.ts";
+
+/** Installs the engine and certificates on existing machines. */
+export const bootstrap: Verb = {
+  usage: "<range...>",
+  details:
+    "Each step checks before it acts: a machine that already has everything is not changed. Changes that restart the engines of swarm nodes are shown and need confirmation.",
+  options: [{ flags: "--trace <file>", summary: "Write a timing trace for chrome://tracing or ui.perfetto.dev" }],
+  examples: [["belt bootstrap 'node[1:4]'", "Engine and certificates on four machines"]],
+  json: "lines",
+  completes: "machines",
+  forAll: "`belt up` does it for all",
+  run: async (call, context) =>
+    await workOnNamed(context, {
+      ranges: call.words,
+      traceFile: call.text("--trace"),
+      doing: "Bootstrapping",
+      words: (names) => ({
+        done: `Bootstrapped ${count(names.length, "machine")}`,
+        unchanged: "Nothing changed: engine and certificates are up to date",
+        detailed: true,
+        next: "belt status",
+      }),
+      agree: async (cluster, names, intro) => {
+        intro.tell();
+        const { changes } = await cluster.plan({ patient: true }, context.signal);
+        // For a machine outside the swarm, naming it is the consent: scripts rely on that.
+        const ours = changes.filter(({ machine, role }) => role !== undefined && names.includes(machine));
+        return await agreedToRestarts(context, cluster, ours);
+      },
+      run: async (cluster, names) => await cluster.machines.bootstrap(names, { acceptPause: true }, context.signal),
+    }),
+};

@@ -1,0 +1,89 @@
+import type { Cluster } from "../../../api/types.ts";
+import { BeltError } from "../../../util/errors.ts";
+import { quoteCommand } from "../../../util/process/shell.ts";
+import { parseNewArgument } from "../../../util/ranges/ranges.ts";
+import { noFile } from "../../arguments/overrides.ts";
+import { quotedNames } from "../../arguments/select-machines.ts";
+import { count } from "../../arguments/units.ts";
+import type { Verb } from "../../command.ts";
+import type { CliContext } from "../../context.ts";
+import { exitCodes } from "../../exit-code.ts";
+import { clusterName } from "../../open-cluster.ts";
+import { perform } from "../../perform.ts";
+import { confirm } from "../../prompts/prompt.ts";
+import { meetRequirements } from "../../prompts/requirements.ts";
+import { fileChangeLines } from "../../render/file-change.ts";
+import type { SummaryWords } from "../../render/summary.ts";
+import { announcement } from "./announcement.ts";
+
+/** More machines than this in one command need confirmation. */
+const manyMachines = 100;
+
+/** Creates machines by name and size, not yet in a swarm. */
+export const create: Verb = {
+  usage: "<size> <range...>",
+  details:
+    "The provider and all other settings come from the cluster in use. The machines are added to its file, in a group that is not part of the swarm. On local, sizes are limits: 512mb, 2gb, 2cpu-4gb. More than 100 machines need confirmation or --yes.",
+  options: [
+    { flags: "--bare", summary: "Machines only: no engine, no certificates" },
+    { flags: "--no-wait", summary: "With --bare: do not wait for SSH on them", needs: "--bare" },
+    noFile,
+    { flags: "--trace <file>", summary: "Write a timing trace for chrome://tracing or ui.perfetto.dev" },
+  ],
+  examples: [
+    ["belt create 8192MB 'mg[0:2]'", "Three machines: mg0, mg1 and mg2"],
+    ["belt create 512mb 'node[1:10]' --bare", "Ten machines without an engine"],
+  ],
+  json: "lines",
+  run: async (call, context) => {
+    const [size, ...ranges] = call.words;
+    const names = [...new Set(ranges.flatMap(parseNewArgument))];
+    if (size === undefined || looksLikeRange(size)) throw noSize(size ?? "", call.words);
+    const options = { size, bare: call.flag("--bare"), noWait: call.flag("--no-wait") };
+    const cluster = await clusterName(context);
+    return await perform(context, {
+      traceFile: call.text("--trace"),
+      run: async (emit) => {
+        const intro = announcement(context, emit);
+        await using open = await context.library.open(cluster, intro.emit);
+        const file = call.flag("--no-file") ? undefined : await open.file.edit({ kind: "add", names, ...options });
+        const machines = `${count(names.length, "machine")} of ${size} (${quotedNames(names)})`;
+        intro.add(`Cluster ${cluster} on ${open.spec.provider}: ${machines}`);
+        intro.tellWhoIsAsked();
+        if (!(await agreedTo(context, open, names))) return exitCodes.declined;
+        if (file) intro.add(...fileChangeLines(file.change));
+        const outcome = await open.machines.create(names, { ...options, file }, context.signal);
+        intro.tell();
+        return { outcome, words: wordsFor(names) };
+      },
+    });
+  },
+};
+
+async function agreedTo(context: CliContext, cluster: Cluster, names: readonly string[]): Promise<boolean> {
+  const machines = count(names.length, "machine");
+  const question = { text: `Create ${machines}?`, what: `creating ${machines}`, flag: "--yes" };
+  if (names.length > manyMachines && !(await confirm(context, question))) return false;
+  return await meetRequirements(context, cluster);
+}
+
+function wordsFor(names: readonly string[]): SummaryWords {
+  return {
+    done: `Created ${count(names.length, "machine")}`,
+    unchanged: "Nothing changed: the machines already exist",
+    detailed: true,
+    next: "belt ls",
+  };
+}
+
+/** `belt create 'node[1:3]' 512mb` is an easy mistake, and would create machines of a strange size. */
+function looksLikeRange(size: string): boolean {
+  return size.includes("[") || size.includes("..") || size.includes("{");
+}
+
+function noSize(size: string, words: readonly string[]): BeltError {
+  const swapped = [...words.slice(1), ...words.slice(0, 1)];
+  return new BeltError("usage.invalid", `"${size}" is a range; the size comes first`, {
+    hint: quoteCommand(["belt", "create", ...swapped]),
+  });
+}

@@ -1,0 +1,33 @@
+import { selectMachines } from "../../arguments/select-machines.ts";
+import type { Verb } from "../../command.ts";
+import { exitCodes } from "../../exit-code.ts";
+import { openCluster } from "../../open-cluster.ts";
+import { printText } from "../../output.ts";
+import { exactlyOne } from "../../render/plurals.ts";
+
+/** Shows or selects the node that `belt docker` and `belt env` talk to. */
+export const active: Verb = {
+  usage: "[name]",
+  details: "The default is the leader of the swarm, else the first manager in the file.",
+  options: [],
+  examples: [
+    ["belt active", "Print it"],
+    ["belt active mg0", "Select it"],
+  ],
+  json: "none",
+  completes: "machines",
+  run: async (call, context) => {
+    await using cluster = await openCluster(context);
+    if (call.words.length > 0) {
+      const views = await selectMachines(cluster, call.words, context.signal);
+      await cluster.nodes.setActive(
+        exactlyOne(
+          views.map((view) => view.name),
+          "belt active",
+        ),
+      );
+    }
+    printText(context, `${await cluster.nodes.active(context.signal)}\n`);
+    return exitCodes.done;
+  },
+};

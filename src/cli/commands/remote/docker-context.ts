@@ -1,0 +1,59 @@
+import { BeltError } from "../../../util/errors.ts";
+import type { Verb } from "../../command.ts";
+import type { CliContext } from "../../context.ts";
+import { contextWords } from "../../docker/context.ts";
+import { tlsEndpoint } from "../../docker/tls-endpoint.ts";
+import { exitCodes } from "../../exit-code.ts";
+import { openCluster } from "../../open-cluster.ts";
+import { say } from "../../output.ts";
+
+/** Whether docker has a context with this name. */
+export async function hasDockerContext({ io, signal }: CliContext, name: string): Promise<boolean> {
+  const docker = await io.host.findProgram("docker");
+  const output = { onStdout: () => {}, onStderr: () => {} };
+  return (
+    docker !== undefined &&
+    (await io.host.runStreaming([docker, "context", "inspect", name], io.env, output, signal)) === exitCodes.done
+  );
+}
+
+/** Creates a docker context for the cluster. */
+export const dockerContext: Verb = {
+  usage: "[name]",
+  details:
+    "Creates or updates a docker context with the cluster's name. docker --context NAME and docker context use NAME then talk to the active node, or to the machine you name, over mutual TLS. If that manager no longer answers, belt status and every command that changes the cluster point the context at another one. The certificates are copied into docker's own store.",
+  options: [{ flags: "--remove", summary: "Remove the context" }],
+  examples: [
+    ["belt context && docker --context shop node ls", "For the active node of the cluster shop"],
+    ["belt context mg2", "For another manager"],
+    ["belt context --remove", "Before you take the cluster down"],
+  ],
+  json: "none",
+  completes: "machines",
+  run: async (call, context) => {
+    const { io } = context;
+    const docker = await io.host.findProgram("docker");
+    if (docker === undefined)
+      throw new BeltError("usage.invalid", "there is no docker command on this host", {
+        hint: "Install docker's client, or use belt docker, which works without one.",
+      });
+    const quietly = (args: readonly string[], onStderr: (chunk: Buffer) => void = () => {}): Promise<number> =>
+      io.host.runStreaming([docker, ...args], io.env, { onStdout: () => {}, onStderr }, context.signal);
+    await using cluster = await openCluster(context);
+    const isThere = await hasDockerContext(context, cluster.name);
+    if (call.flag("--remove")) {
+      const code = isThere ? await quietly(["context", "rm", "--force", cluster.name]) : exitCodes.done;
+      say(
+        context,
+        isThere ? `Removed the docker context ${cluster.name}.` : `There is no docker context ${cluster.name}.`,
+      );
+      return code;
+    }
+    const endpoint = await tlsEndpoint(context, cluster, call.words[0]);
+    const { name } = endpoint;
+    const words = [isThere ? "update" : "create", ...contextWords(cluster.name, endpoint)];
+    const code = await quietly(["context", ...words], (chunk) => void io.stderr.write(chunk));
+    if (code === exitCodes.done) say(context, `docker --context ${cluster.name} talks to ${name}.`);
+    return code;
+  },
+};

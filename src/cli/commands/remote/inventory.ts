@@ -1,0 +1,75 @@
+import type { Cluster } from "../../../api/types.ts";
+import type { MachineView } from "../../../core/observe/observed.ts";
+import { pathWord, type SshConfigFiles } from "../../../ssh/config.ts";
+import { quoteWord } from "../../../util/process/shell.ts";
+import type { Verb } from "../../command.ts";
+import { exitCodes } from "../../exit-code.ts";
+import { openCluster } from "../../open-cluster.ts";
+import { printText } from "../../output.ts";
+import { plainFiles, plainHost } from "../../plain-ssh.ts";
+
+/** Prints the cluster for Ansible. */
+export const inventory: Verb = {
+  usage: "",
+  details:
+    "Prints the groups of the cluster file with their machines, each with its address, user, key and pinned host key. The output is an inventory file for ansible -i (JSON, which is also valid YAML); with --list it is the output of a dynamic inventory script.",
+  options: [{ flags: "--list", summary: "Ansible dynamic-inventory output" }],
+  examples: [
+    ["belt inventory > hosts.json && ansible -i hosts.json workers -m ping", "As a file"],
+    ["belt inventory --list", "As a script with one line: exec belt inventory --list"],
+  ],
+  json: "none",
+  run: async (call, context) => {
+    await using cluster = await openCluster(context);
+    const { machines } = await cluster.observe({ swarm: false }, context.signal);
+    const present = machines.filter(({ machine }) => machine !== undefined);
+    const files = await plainFiles(context, cluster);
+    const vars = new Map(present.map((view) => [view.name, varsOf(cluster, view, files)]));
+    const groups = Map.groupBy(present, ({ group }) => group);
+    const document = call.flag("--list") ? asProgram(groups, vars) : asFile(groups, vars);
+    printText(context, `${JSON.stringify(document, undefined, 2)}\n`);
+    return exitCodes.done;
+  },
+};
+
+type Vars = ReadonlyMap<string, Readonly<Record<string, unknown>>>;
+type Groups = ReadonlyMap<string, readonly MachineView[]>;
+
+/** Source: Ansible's guide, "Developing dynamic inventory", the tuned form with `_meta`. */
+function asProgram(groups: Groups, vars: Vars): unknown {
+  const lists = [...groups].map(([group, views]) => [group, { hosts: views.map(({ name }) => name) }]);
+  return { ...Object.fromEntries(lists), _meta: { hostvars: Object.fromEntries(vars) } };
+}
+
+/** Source: Ansible's guide, "How to build your inventory", in YAML. */
+function asFile(groups: Groups, vars: Vars): unknown {
+  const children = [...groups].map(([group, views]) => {
+    const hosts = Object.fromEntries(views.map(({ name }) => [name, vars.get(name)]));
+    return [group, { hosts }];
+  });
+  return { all: { children: Object.fromEntries(children) } };
+}
+
+function varsOf(
+  cluster: Cluster,
+  view: MachineView,
+  { identity, knownHosts }: SshConfigFiles,
+): Readonly<Record<string, unknown>> {
+  const [host] = plainHost(cluster, view);
+  const options = [
+    `UserKnownHostsFile=${pathWord(knownHosts)}`,
+    `HostKeyAlias=${view.name}`,
+    "StrictHostKeyChecking=yes",
+    "IdentitiesOnly=yes",
+    ...(host?.jump === undefined ? [] : [`ProxyJump=${host.jump}`]),
+  ];
+  return {
+    ansible_host: host?.address ?? null,
+    ansible_port: host?.port ?? 22,
+    ansible_user: host?.user ?? "root",
+    ansible_ssh_private_key_file: identity,
+    ansible_ssh_common_args: options.map((option) => `-o ${quoteWord(option)}`).join(" "),
+    belt_private_address: view.machine?.privateAddress ?? null,
+    belt_role: view.role ?? null,
+  };
+}

@@ -1,0 +1,165 @@
+import type { Cluster } from "../../../api/types.ts";
+import type { MachineView } from "../../../core/observe/observed.ts";
+import type { Leniency } from "../../../core/run/overrides.ts";
+import type { UpgradePlan, UpgradeTarget } from "../../../ops/rollout/upgrade.ts";
+import { quoteCommand } from "../../../util/process/shell.ts";
+import { compressNames } from "../../../util/ranges/ranges.ts";
+import { agreed, allowBadEngine, moveLocalVolumes, now } from "../../arguments/overrides.ts";
+import { selectMachines } from "../../arguments/select-machines.ts";
+import { count, parseDuration } from "../../arguments/units.ts";
+import type { Call, Verb } from "../../command.ts";
+import type { CliContext } from "../../context.ts";
+import { exitCodes } from "../../exit-code.ts";
+import { clusterName, openCluster } from "../../open-cluster.ts";
+import { printJson, say } from "../../output.ts";
+import { perform } from "../../perform.ts";
+import { confirm } from "../../prompts/prompt.ts";
+import { guardLines } from "../../render/guard.ts";
+import { turnTimeLines } from "../../render/turn-time.ts";
+import { currentText, upgradeLines } from "../../render/upgrade.ts";
+import { untilWindow, wait } from "./until-window.ts";
+
+const toVersion = {
+  flags: "--to <version>",
+  summary:
+    "The version, such as 29.1 (default: engine.version of the cluster file, or the newest without a known fault)",
+};
+/** The options of everything that changes machines one after another. */
+export const rollingOptions = [
+  { flags: "--dry-run", summary: "Show the order, the upgrades and what happens to services, and stop" },
+  {
+    flags: "--hold <duration>",
+    summary: "How long all services must run before it goes on (default: 30s, or rollout.hold in the cluster file)",
+  },
+  moveLocalVolumes,
+  now,
+  wait,
+];
+
+/** Upgrades Docker Engine on machines, one after another. */
+export const upgradeEngine: Verb = {
+  usage: "[range...]",
+  details:
+    "Upgrades the engines of these machines, or of all that run, in turn: workers first, one at a time or in batches as rollout in the cluster file says, then managers one at a time, the leader last. The tasks of a machine start elsewhere before its engine stops, and a manager is demoted while it is upgraded. The next machine follows once all services have run again for a while. If the distribution's package has a known fault, Docker's own packages take its place. A failure stops the upgrade; the same command continues it.",
+  options: [toVersion, ...rollingOptions, allowBadEngine],
+  examples: [
+    ["belt upgrade engine", "All engines, to the newest version"],
+    ["belt upgrade engine 'node[1:3]' --to 29.1", "Three workers, to the newest 29.1"],
+  ],
+  json: "lines",
+  completes: "machines",
+  run: (call, context) =>
+    upgrade(context, call, {
+      ...{ what: "engine", to: call.text("--to") },
+      allowBadEngine: call.flag("--allow-bad-engine"),
+    }),
+};
+
+/** Upgrades the packages of machines, one after another. */
+export const upgradeHosts: Verb = {
+  usage: "[range...]",
+  details:
+    "Upgrades the packages of these machines, or of all that run, with apt, and reboots those that need it: in turn and without their tasks, as belt upgrade engine does. Packages on hold stay as they are, such as those of Docker Engine.",
+  options: rollingOptions,
+  examples: [
+    ["belt upgrade hosts", "All hosts"],
+    ["belt upgrade hosts 'node[1:3]' --hold 5m", "Three workers, with more time to watch each"],
+  ],
+  json: "lines",
+  completes: "machines",
+  run: (call, context) => upgrade(context, call, { what: "hosts" }),
+};
+
+type Target = Omit<UpgradeTarget, "names"> & Pick<Leniency, "allowBadEngine">;
+
+/** What each kind changes, and the words for it. */
+const words = {
+  engine: { noun: "engine", ask: "Upgrade", asking: "upgrading", done: "Upgraded", unchanged: "Nothing to upgrade" },
+  hosts: { noun: "host", ask: "Upgrade", asking: "upgrading", done: "Upgraded", unchanged: "Nothing to upgrade" },
+  undo: { noun: "engine", ask: "Restore", asking: "restoring", done: "Restored", unchanged: "Nothing to undo" },
+} as const;
+
+/** Shows what would be done to the machines of a call, asks, and does it. */
+export async function upgrade(context: CliContext, call: Call, target: Target): Promise<number> {
+  const { noun, ask, asking, done, unchanged } = words[target.what];
+  const hold = call.text("--hold");
+  const holdMs = hold === undefined ? undefined : parseDuration(hold, "--hold");
+  if (call.flag("--dry-run")) {
+    await using cluster = await openCluster(context);
+    const { names } = await targetsFor(context, cluster, call.words);
+    const { upgrades, current, warnings = [] } = await shownPlan(context, cluster, { names, target });
+    if (context.globals.json) printJson(context, { cluster: cluster.name, upgrades, current, warnings });
+    else if (upgrades.length === 0) say(context, `${unchanged}${currentText(current)}.`);
+    return exitCodes.done;
+  }
+  if (call.flag("--wait")) await untilWindow(context, call.words);
+  const name = await clusterName(context);
+  return await perform(context, {
+    run: async (emit) => {
+      await using cluster = await context.library.open(name, emit);
+      const { names, off } = await targetsFor(context, cluster, call.words);
+      const { upgrades, current } = await shownPlan(context, cluster, { names, target });
+      const what = count(upgrades.length, noun);
+      const text = `${ask} ${what}${upgrades.length === 1 ? "" : " in turn"}?`;
+      if (upgrades.length > 0 && !(await confirm(context, { text, what: `${asking} ${what}`, flag: "--yes" })))
+        return exitCodes.declined;
+      const word = { ...agreed(call), outsideWindow: call.flag("--now") };
+      const options = { ...word, ...target, holdMs, confirmed: upgrades.map(({ name }) => name) };
+      const outcome = await cluster.machines.upgrade(names, options, context.signal);
+      const summary = { done: `${done} ${what}`, unchanged: `${unchanged}${currentText(current)}`, detailed: false };
+      const next = upgrades.length > 0 ? "belt rebalance" : "belt status";
+      return { outcome, words: { ...summary, next: off.length > 0 ? laterFor(off, target) : next } };
+    },
+  });
+}
+
+async function shownPlan(
+  context: CliContext,
+  cluster: Cluster,
+  { names, target }: { readonly names: readonly string[]; readonly target: Target },
+): Promise<UpgradePlan> {
+  const plan = await cluster.machines.planUpgrade(names, target, context.signal);
+  const [{ refuseBadEngines }, { commandFor, enginesIn }] = await Promise.all([
+    import("../../../core/plan/known-bad.ts"),
+    import("../../../ops/rollout/upgrade-kind.ts"),
+  ]);
+  const turns = { command: `belt ${commandFor(target.what)}`, replaces: false, machines: plan.upgrades.length };
+  const time = turnTimeLines(cluster.state.journal(), [turns]);
+  const isFinal = target.what === "hosts" && plan.upgrades.length > 0;
+  const warnings = (plan.warnings ?? []).map((warning) => `Warning: ${warning}`);
+  const more = [
+    ...warnings,
+    ...time,
+    ...(isFinal ? ["This cannot be undone: packages and kernels do not go back."] : []),
+  ];
+  for (const line of [...upgradeLines(plan.upgrades), ...guardLines(plan.guard), ...more]) say(context, line);
+  refuseBadEngines(enginesIn(plan.upgrades.map(({ change }) => change)), target);
+  return plan;
+}
+
+/** The machines to upgrade, and those of the cluster that are left out because they do not run. */
+interface Targets {
+  readonly names: readonly string[];
+  readonly off: readonly string[];
+}
+
+/** The named machines, or all that run with an engine. */
+async function targetsFor(context: CliContext, cluster: Cluster, ranges: readonly string[]): Promise<Targets> {
+  if (ranges.length > 0) {
+    const views = await selectMachines(cluster, ranges, context.signal);
+    return { names: views.map(({ name }) => name), off: [] };
+  }
+  const bare = new Set(cluster.spec.machines.filter(({ role }) => role === "bare").map(({ name }) => name));
+  const { machines } = await cluster.observe({ swarm: false }, context.signal);
+  const all = machines.filter(({ name }) => !bare.has(name));
+  const isOn = ({ machine }: MachineView): boolean => machine?.state.kind === "running";
+  const off = all.filter((view) => !isOn(view)).map(({ name }) => name);
+  if (off.length > 0) say(context, `Not upgraded, because not running: ${compressNames(off)}`);
+  return { names: all.filter(isOn).map(({ name }) => name), off };
+}
+
+/** What upgrades machines that do not run now. */
+function laterFor(off: readonly string[], { what, to }: Target): string {
+  const upgrade = ["belt", "upgrade", what, compressNames(off), ...(to === undefined ? [] : ["--to", to])];
+  return `belt up && ${quoteCommand(upgrade)}`;
+}

@@ -1,0 +1,66 @@
+import { quoteCommand } from "../../../util/process/shell.ts";
+import { compressNames } from "../../../util/ranges/ranges.ts";
+import { moveLocalVolumes, refuseLeavingData } from "../../arguments/overrides.ts";
+import { selectMachines } from "../../arguments/select-machines.ts";
+import { count, parseDuration } from "../../arguments/units.ts";
+import type { Call, Verb } from "../../command.ts";
+import type { CliContext } from "../../context.ts";
+import { exitCodes } from "../../exit-code.ts";
+import { workOnNamed } from "../../named-work.ts";
+import { openCluster } from "../../open-cluster.ts";
+import { printJson, say } from "../../output.ts";
+import { moveLines } from "../../render/moves.ts";
+import { emptying } from "./emptying.ts";
+
+const defaultTimeout = "5m";
+
+/** Moves all tasks away from nodes, the new ones starting first. */
+export const evacuate: Verb = {
+  usage: "<range...>",
+  details:
+    "Drains nodes, but starts new tasks elsewhere before the old ones stop, so that services keep all their replicas. Lists the services for which that is impossible, such as those with the label belt.move=stop-first. Refuses to move a task away from its data. If new tasks do not start, no task is stopped. Asks first if no other node takes tasks. The nodes stay drained until belt swarm activate.",
+  options: [
+    { flags: "--dry-run", summary: "Show what would happen to each service and stop" },
+    moveLocalVolumes,
+    { flags: "--force", summary: "Drain the nodes even if new tasks do not start elsewhere" },
+    { flags: "--timeout <duration>", summary: `How long new tasks may take to start (default: ${defaultTimeout})` },
+  ],
+  examples: [
+    ["belt evacuate node3", "One node, for example before you repair its machine"],
+    ["belt evacuate 'node[3:5]' --dry-run", "What would happen to each service"],
+  ],
+  json: "lines",
+  completes: "machines",
+  run: async (call, context) => {
+    const options = {
+      moveLocalVolumes: call.flag("--move-local-volumes"),
+      force: call.flag("--force"),
+      deadlineMs: parseDuration(call.text("--timeout") ?? defaultTimeout, "--timeout"),
+    };
+    if (call.flag("--dry-run")) return await dryRun(context, call);
+    return await workOnNamed(context, {
+      ranges: call.words,
+      doing: "Evacuating",
+      ...emptying(context),
+      words: (names) => ({
+        done: `Evacuated ${count(names.length, "node")}`,
+        unchanged: "Nothing changed: nothing runs there",
+        detailed: false,
+        next: quoteCommand(["belt", "swarm", "activate", compressNames(names)]),
+      }),
+      run: async (cluster, names) => await cluster.nodes.evacuate(names, options, context.signal),
+    });
+  },
+};
+
+/** Shows what would happen. If a guard refuses, it fails as it would without the flag. */
+async function dryRun(context: CliContext, call: Call): Promise<number> {
+  await using cluster = await openCluster(context);
+  const names = (await selectMachines(cluster, call.words, context.signal)).map(({ name }) => name);
+  const { moves, bound } = await cluster.nodes.planEvacuation(names, context.signal);
+  for (const line of moveLines(moves)) say(context, line);
+  if (context.globals.json) printJson(context, { cluster: cluster.name, machines: names, moves, bound });
+  else if (moves.length === 0) say(context, "Nothing runs there.");
+  await refuseLeavingData(call, bound);
+  return exitCodes.done;
+}

@@ -1,0 +1,66 @@
+import type { Cluster } from "../../../api/types.ts";
+import type { Shift } from "../../../ops/drain/rebalance-plan.ts";
+import { BeltError } from "../../../util/errors.ts";
+import { count } from "../../arguments/units.ts";
+import type { Verb } from "../../command.ts";
+import type { CliContext } from "../../context.ts";
+import { exitCodes } from "../../exit-code.ts";
+import { clusterName, openCluster } from "../../open-cluster.ts";
+import { printJson, say } from "../../output.ts";
+import { perform } from "../../perform.ts";
+
+/** Spreads tasks evenly over the nodes. */
+export const rebalance: Verb = {
+  usage: "[service...]",
+  details:
+    "Moves tasks from full nodes to emptier ones, for example after machines were added, which Docker does not do by itself. New tasks start before the old ones stop. Constraints, placement preferences and reservations are respected; services with data on their nodes, or with the label belt.move=stop-first, stay where they are.",
+  options: [
+    { flags: "--dry-run", summary: "Show which tasks would move and stop" },
+    { flags: "--at-once <number>", summary: "How many tasks of a service move at a time (default: 1)" },
+  ],
+  examples: [
+    ["belt rebalance", "All services"],
+    ["belt rebalance web --at-once 5", "One service, five tasks at a time"],
+  ],
+  json: "lines",
+  run: async (call, context) => {
+    const atOnce = Number(call.text("--at-once") ?? "1");
+    if (!Number.isInteger(atOnce) || atOnce < 1)
+      throw new BeltError("usage.invalid", "--at-once must be a whole number above 0");
+    if (call.flag("--dry-run")) {
+      await using cluster = await openCluster(context);
+      const shifts = await tellShifts(context, cluster, call.words);
+      if (context.globals.json) printJson(context, { cluster: cluster.name, shifts });
+      else if (shifts.length === 0) say(context, `Nothing to move: ${even}`);
+      return exitCodes.done;
+    }
+    const name = await clusterName(context);
+    return await perform(context, {
+      run: async (emit) => {
+        await using cluster = await context.library.open(name, emit);
+        const shifts = await tellShifts(context, cluster, call.words);
+        const outcome = await cluster.nodes.rebalance({ services: call.words, atOnce }, context.signal);
+        const words = {
+          done: `Moved ${count(shifts.length, "task")}`,
+          unchanged: `Nothing changed: ${even}`,
+          detailed: false,
+          next: "belt docker service ls",
+        };
+        return { outcome, words };
+      },
+    });
+  },
+};
+
+const even = "the tasks that can move are spread evenly";
+
+async function tellShifts(
+  context: CliContext,
+  cluster: Cluster,
+  services: readonly string[],
+): Promise<readonly Shift[]> {
+  const shifts = await cluster.nodes.shifts(services, context.signal);
+  const lines = Map.groupBy(shifts, ({ service, from, to }) => `${service}: ${from} → ${to}`);
+  for (const [line, same] of lines) say(context, `${line} (${count(same.length, "task")})`);
+  return shifts;
+}

@@ -1,0 +1,63 @@
+import { BeltError } from "../../../util/errors.ts";
+import { count } from "../../arguments/units.ts";
+import type { Verb } from "../../command.ts";
+import { exitCodes } from "../../exit-code.ts";
+import { workOnNamed } from "../../named-work.ts";
+import { openCluster } from "../../open-cluster.ts";
+import { printText, say } from "../../output.ts";
+
+/** Unlocks managers that were restarted in a swarm with autolock. */
+export const swarmUnlock: Verb = {
+  usage: "[range...]",
+  details:
+    "In a swarm with autolock, a manager that was restarted waits for the unlock key. belt keeps that key with the cluster's other keys, and unlocks the managers that it restarts itself; this command is for restarts by others. Without names, all managers of the cluster file are unlocked.",
+  options: [],
+  examples: [
+    ["belt swarm unlock", "All managers that wait for the key"],
+    ["belt swarm unlock mg2", "One of them"],
+  ],
+  json: "lines",
+  completes: "machines",
+  run: async (call, context) =>
+    await workOnNamed(context, {
+      ranges: call.words,
+      unnamed: ({ spec }) => spec.machines.filter(({ role }) => role === "manager").map(({ name }) => name),
+      doing: "Unlocking",
+      words: (names) => ({
+        done: `Unlocked ${count(names.length, "manager")}`,
+        unchanged: "Nothing changed: no manager was locked",
+        detailed: false,
+        next: "belt swarm status",
+      }),
+      run: async (cluster, names) => await cluster.nodes.unlock(names, context.signal),
+    }),
+};
+
+/** Prints the swarm's unlock key, or replaces it. */
+export const swarmUnlockKey: Verb = {
+  usage: "[rotate]",
+  details: "belt needs it for nothing: it has the key. Keep a copy where you keep the passphrase of your backups.",
+  options: [],
+  examples: [
+    ["belt swarm unlock-key", "The key, from a running manager"],
+    ["belt swarm unlock-key rotate", "Replace it"],
+  ],
+  json: "none",
+  changes: ({ words }) => words[0] === "rotate",
+  run: async (call, context) => {
+    const [action] = call.words;
+    if (action !== undefined && action !== "rotate")
+      throw new BeltError("usage.invalid", `unknown argument "${action}" for belt swarm unlock-key`, {
+        hint: "belt swarm unlock-key rotate",
+      });
+    await using cluster = await openCluster(context);
+    const key = await cluster.nodes.unlockKey({ rotate: action === "rotate" }, context.signal);
+    if (!key)
+      throw new BeltError("usage.invalid", `the swarm of ${cluster.name} has no autolock, and no unlock key`, {
+        hint: "Set swarm.autolock to true in the cluster file, then run belt up.",
+      });
+    if (action === "rotate") say(context, "The unlock key was replaced. See the new one: belt swarm unlock-key");
+    else printText(context, `${key.reveal()}\n`);
+    return exitCodes.done;
+  },
+};

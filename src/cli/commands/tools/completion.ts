@@ -1,0 +1,32 @@
+import { BeltError } from "../../../util/errors.ts";
+import type { Verb } from "../../command.ts";
+import { completionScripts, completionShells } from "../../completion/scripts.ts";
+import { exitCodes } from "../../exit-code.ts";
+import { printText } from "../../output.ts";
+import { firstWord } from "../../render/plurals.ts";
+
+/** Prints a shell's completion script. */
+export const completion: Verb = {
+  usage: "<shell>",
+  details:
+    "For bash, zsh and fish: commands, options, and the names of machines, clusters and templates. In zsh it also turns off globbing for belt, so that ranges need no quotes.",
+  options: [],
+  examples: [
+    ["source <(belt completion bash)", "In ~/.bashrc"],
+    ["source <(belt completion zsh)", "In ~/.zshrc, after compinit"],
+    ["belt completion fish | source", "In ~/.config/fish/config.fish"],
+  ],
+  json: "none",
+  completes: "shells",
+  run: async (call, context) => {
+    const word = firstWord(call);
+    const shell = completionShells.find((name) => name === word);
+    if (!shell) {
+      throw new BeltError("usage.invalid", `there is no completion for "${word}"`, {
+        hint: `Supported shells: ${completionShells.join(", ")}`,
+      });
+    }
+    printText(context, completionScripts[shell]);
+    return exitCodes.done;
+  },
+};

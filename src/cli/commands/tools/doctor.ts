@@ -1,0 +1,72 @@
+import type { Finding } from "../../../core/plan/planned.ts";
+import { isBeltError, messageOf } from "../../../util/errors.ts";
+import { count } from "../../arguments/units.ts";
+import type { Verb } from "../../command.ts";
+import type { CliContext } from "../../context.ts";
+import { exitCodes } from "../../exit-code.ts";
+import { openCluster } from "../../open-cluster.ts";
+import { printJson, printText } from "../../output.ts";
+import type { Paint, Style } from "../../render/paint.ts";
+import { explainedTerm } from "../../render/wrap.ts";
+import { warningsOf } from "../../warnings.ts";
+
+/** Checks what this host supports, what it lacks, and what is unknown, and what endangers the cluster in use. */
+export const doctor: Verb = {
+  usage: "",
+  details:
+    "Also tells what endangers the managers of the cluster in use. Changes nothing; each manager writes 80 KiB to a file that is removed again, to measure its disk. A manager with another snapshot than the leader's has its state loaded in a throwaway engine and compared. Exits with 1 if there is a problem, and with 0 if there are only warnings or unknowns. What only local machines need is no problem if all clusters are on other providers.",
+  options: [],
+  examples: [
+    ["belt doctor", "Each finding with the next command"],
+    ["belt doctor --json", "The same for a script"],
+  ],
+  json: "document",
+  run: async (_call, context) => {
+    const findings = [...(await context.library.checkHost()), ...(await checkCluster(context))];
+    const isHealthy = findings.every((finding) => finding.kind !== "problem");
+    if (context.globals.json) printJson(context, { healthy: isHealthy, findings: findings.map(asJson) });
+    else printText(context, report(findings, context.paint.stdout, context.io.columns));
+    return isHealthy ? exitCodes.done : exitCodes.failed;
+  },
+};
+
+/** The warnings about the cluster that is meant here; none if there is no cluster. */
+async function checkCluster(context: CliContext): Promise<readonly Finding[]> {
+  try {
+    await using cluster = await openCluster(context);
+    const observed = await cluster.observe({ swarm: true }, context.signal);
+    const warnings = await warningsOf(cluster, observed, context, true);
+    const damages = await cluster.backups.damagedManagers(observed, context.signal);
+    const name = `cluster ${cluster.name}`;
+    return [
+      ...warnings.map((what) => ({ kind: "warning", name, what }) as const),
+      ...damages.map(
+        ({ what, fix, isUnknown }) => ({ kind: isUnknown ? "unknown" : "problem", name, what, fix }) as const,
+      ),
+    ];
+  } catch (error) {
+    context.signal.throwIfAborted();
+    if (isBeltError(error, "usage.no-cluster")) return [];
+    return [{ kind: "unknown", name: "cluster", what: messageOf(error) }];
+  }
+}
+
+/** A finding as the JSON document has it. */
+function asJson({ name, kind, what, fix }: Finding) {
+  return { check: name, state: kind, found: what, next: fix };
+}
+
+const colors: Partial<Record<Finding["kind"], Style>> = { ok: "green", problem: "red", unknown: "cyan" };
+
+function report(findings: readonly Finding[], paint: Paint, width = Number.POSITIVE_INFINITY): string {
+  const longest = Math.max(...findings.map(({ name }) => name.length));
+  const indent = longest + 11;
+  const lines = findings.flatMap(({ kind, name, what, fix }) => {
+    const head = `${paint(colors[kind] ?? "yellow", kind.padEnd(7))}  ${name.padEnd(longest)}  `;
+    const line = explainedTerm(head, what, indent, width);
+    return fix === undefined ? [line] : [line, explainedTerm(" ".repeat(indent), `next: ${fix}`, indent, width)];
+  });
+  const of = (kind: Finding["kind"]): number => findings.filter((finding) => finding.kind === kind).length;
+  const counts = `${count(of("problem"), "problem")}, ${count(of("warning"), "warning")}, ${of("unknown")} unknown.`;
+  return `${[...lines, counts].join("\n")}\n`;
+}

@@ -1,0 +1,36 @@
+import type { Verb } from "../../command.ts";
+import { exitCodes } from "../../exit-code.ts";
+import { printJson, printTable, printText } from "../../output.ts";
+import { firstWord } from "../../render/plurals.ts";
+
+/** Lists the built-in templates. */
+export const templateLs: Verb = {
+  usage: "",
+  options: [],
+  examples: [["belt template ls", "The templates that belt up accepts"]],
+  json: "document",
+  run: async (_call, context) => {
+    const templates = await context.library.templates();
+    if (context.globals.json) printJson(context, { templates });
+    else
+      printTable(
+        context,
+        ["TEMPLATE", "MAKES"],
+        templates.map(({ name, summary }) => [name, summary]),
+      );
+    return exitCodes.done;
+  },
+};
+
+/** Prints a built-in template: a cluster file to start from. */
+export const templateShow: Verb = {
+  usage: "<template>",
+  options: [],
+  examples: [["belt template show ha > cluster.yml", "Edit the file, then run: belt up"]],
+  json: "none",
+  completes: "templates",
+  run: async (call, context) => {
+    printText(context, await context.library.templateText(firstWord(call)));
+    return exitCodes.done;
+  },
+};

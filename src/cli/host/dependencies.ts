@@ -1,0 +1,163 @@
+import { homedir, hostname, userInfo } from "node:os";
+import { isatty } from "node:tty";
+import type { TerminalStreams } from "../../ssh/connection.ts";
+import { systemClock } from "../../util/async/clock.ts";
+import type { Io } from "../context.ts";
+import { exitCodes } from "../exit-code.ts";
+import { createInterrupts, type Interrupts } from "./interrupts.ts";
+import { realHost } from "./real-host.ts";
+import { realLibrary, realParts, type Surroundings } from "./real-library.ts";
+
+/**
+ * The real environment: the process, its streams and signals, this host, and the library on top of them.
+ *
+ * @param umask for files written by programs that belt runs for the user, such as `docker` and `scp`.
+ */
+export function realIo(umask = process.umask()): Io {
+  const { stdout, stderr, env } = process;
+  const interrupts = listenForSignals();
+  const terminal = { stdin: isatty(0), stdout: isatty(1), stderr: isatty(2) };
+  let stdinUsed = false;
+  // Reading the property process.stdin opens it: a command that reads no input must not.
+  const stdin = (): typeof process.stdin => {
+    stdinUsed = true;
+    return process.stdin;
+  };
+  const isTerminal = terminal.stdin && terminal.stdout;
+  let answeringMs = 0;
+  const timed = async <T>(answer: Promise<T>): Promise<T> => {
+    const from = systemClock.elapsed();
+    return await answer.finally(() => {
+      answeringMs += systemClock.elapsed() - from;
+    });
+  };
+  return {
+    get stdin() {
+      return stdin();
+    },
+    stdout,
+    stderr,
+    terminal,
+    // Some programs create terminals without a width, which cannot be drawn on.
+    screen:
+      terminal.stderr && stderr.columns > 0 && env["TERM"] !== "dumb" ? { drawn: stderr, other: stdout } : undefined,
+    columns: terminal.stdout && stdout.columns > 0 ? stdout.columns : undefined,
+    env,
+    cwd: process.cwd(),
+    clock: systemClock,
+    waitedMs: () => systemClock.elapsed() - answeringMs, // Node counts from the start of the process
+    get streams() {
+      return terminalStreams({ stdin: stdin(), stdout, stderr, isTerminal, term: env["TERM"] });
+    },
+    interrupted: interrupts.signal,
+    outputClosed: watchOutputs(),
+    holdInterrupts: () => interrupts.hold(),
+    ask: async (question, signal) => {
+      const { askLine } = await import("../../util/process/ask-line.ts");
+      return await timed(askLine({ input: stdin(), output: stderr }, question, signal));
+    },
+    askHidden: async (question, signal) => {
+      const { askHidden } = await import("../../util/process/ask-hidden.ts");
+      const setRawMode = (raw: boolean): void => void stdin().setRawMode(raw);
+      return await timed(askHidden({ input: stdin(), output: stderr, setRawMode }, question, signal));
+    },
+    host: realHost({ ...platformFacts(), searchPath: env["PATH"] ?? "", umask }),
+    library: realLibrary(surroundings(), () => realParts({ clock: systemClock, env })),
+    close: () => {
+      if (!stdinUsed) return;
+      process.stdin.pause();
+      // A file, such as /dev/null, does not keep the process alive.
+      if ("unref" in process.stdin) process.stdin.unref();
+    },
+  };
+}
+
+function platformFacts() {
+  const ownCommand = [process.execPath, process.argv[1] ?? ""];
+  const { pid, platform, version: nodeVersion } = process;
+  return { uid: uid(), pid, hostname: hostname(), platform, nodeVersion, ownCommand };
+}
+
+function surroundings(): Surroundings {
+  return {
+    clock: systemClock,
+    random: Math.random,
+    env: process.env,
+    uid: uid(),
+    platform: process.platform,
+    pid: process.pid,
+    hostname: hostname(),
+    username: username(),
+    cwd: process.cwd(),
+    homeFolder: homedir(),
+  };
+}
+
+function uid(): number {
+  return process.getuid?.() ?? -1;
+}
+
+/** The user's name, or the id if the user database has no entry for it. */
+function username(): string {
+  try {
+    return userInfo().username;
+  } catch {
+    return String(uid());
+  }
+}
+
+function listenForSignals(): Interrupts {
+  const interrupts = createInterrupts({
+    say: (text) => process.stderr.write(text),
+    exit: (code) => process.exit(code),
+  });
+  for (const name of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(name, () => interrupts.receive(name));
+  return interrupts;
+}
+
+/**
+ * A reader that closes early, such as `head`, is not an error: later output is discarded. A full disk behind standard output
+ * does not stop the work either: it is reported once, and the command exits as failed.
+ */
+function watchOutputs(): AbortSignal {
+  const controller = new AbortController();
+  process.stderr.on("error", () => {}); // there is nowhere left to report it
+  process.stdout.on("error", (error: NodeJS.ErrnoException) => {
+    const isFirst = !controller.signal.aborted;
+    controller.abort(error);
+    if (!isFirst || error.code === "EPIPE" || error.code === "EIO") return;
+    process.once("exit", () => {
+      process.exitCode ||= exitCodes.failed;
+    });
+    process.stderr.write(`belt: cannot write to standard output: ${error.message}\n`);
+  });
+  return controller.signal;
+}
+
+/** The streams of this process. */
+export interface ProcessStreams {
+  readonly stdin: NodeJS.ReadStream;
+  readonly stdout: NodeJS.WriteStream;
+  readonly stderr: NodeJS.WriteStream;
+  /** Whether input and output are a terminal, so that a remote session can have one too. */
+  readonly isTerminal: boolean;
+  readonly term: string | undefined;
+}
+
+/** This process's terminal for an interactive session. */
+export function terminalStreams({ stdin, stdout, stderr, isTerminal, term }: ProcessStreams): TerminalStreams {
+  return {
+    stdin,
+    stdout,
+    stderr,
+    size: () => (isTerminal ? { columns: stdout.columns, rows: stdout.rows } : undefined),
+    onResize: (listener) => {
+      stdout.on("resize", listener);
+      return () => stdout.off("resize", listener);
+    },
+    setRawMode: (raw) => {
+      if (isTerminal) stdin.setRawMode(raw);
+    },
+    term: term ?? "xterm",
+  };
+}

@@ -1,0 +1,188 @@
+import type { z } from "zod";
+import { nearest } from "../../util/text/nearest.ts";
+import { checkFirewall } from "../checks/firewall.ts";
+import { checkHosts } from "../checks/hosts.ts";
+import { checkImages } from "../checks/images.ts";
+import { checkMachines } from "../checks/machines.ts";
+import { checkWishes } from "../checks/provider-limits.ts";
+import { checkSettings } from "../checks/settings.ts";
+import { checkZones } from "../checks/zones.ts";
+import { clusterFileJsonSchema } from "../schema/json-schema.ts";
+import { type PluginOptions, readProviders } from "../schema/provider-blocks.ts";
+import { readProviderPaths } from "../schema/provider-paths.ts";
+import { clusterFile } from "../schema/schema.ts";
+import type { ClusterSpec, SpecProblem } from "../types.ts";
+import { fillFiles } from "./fill-files.ts";
+import { expandHosts } from "./host-ranges.ts";
+import { describeIssues } from "./issues.ts";
+import { parseTree } from "./parse-tree.ts";
+import { sortProblems } from "./problems.ts";
+import { readDocument } from "./read-document.ts";
+import { applySets, parseSets, type Sets } from "./sets.ts";
+import { toSpec } from "./to-spec.ts";
+import { lookUp, type MapTree, problemAt, textOf } from "./tree.ts";
+import { substitute } from "./variables.ts";
+
+type Plugins = Readonly<Record<string, () => Promise<PluginOptions>>>;
+
+/** A cluster file, and the inputs for reading it. */
+export interface SpecInput {
+  /** The file's name, for messages. */
+  readonly file: string;
+  readonly text: string;
+  /** The values for `${VAR}`. */
+  readonly env: Readonly<Record<string, string | undefined>>;
+  /** The words after each `--set`: see `parseSets`. */
+  readonly sets: readonly string[];
+  /** Whether the file is only checked: credentials are then allowed where they would otherwise need the user's permission. */
+  readonly onlyChecked?: boolean;
+  /** Loads providers' plugins; only those that the file names are loaded. Accepts the provider registry. */
+  readonly providers: Plugins;
+  /** Finds all available providers, including third-party ones at the file's paths. Default: only `providers`. */
+  readonly findProviders?: (paths: Readonly<Record<string, string>>) => Promise<Plugins>;
+  /** Reads a text file, whose path is relative to the cluster file; `undefined` if there is none. Without this, none is read. */
+  readonly readBeside?: ((path: string) => Promise<string | undefined>) | undefined;
+}
+
+/** A valid cluster file. */
+export interface ValidSpec {
+  readonly spec: ClusterSpec;
+  /** The names of its variables. */
+  readonly asked: readonly string[];
+  /** Those of them that stand for a password. */
+  readonly passwords: readonly string[];
+}
+
+/** A valid cluster file, or all its problems, in the order of the file. */
+export type ParsedSpec =
+  | ({ readonly kind: "spec" } & ValidSpec)
+  | { readonly kind: "problems"; readonly problems: readonly SpecProblem[] };
+
+/**
+ * Reads a cluster file: YAML, `--set`, variables, the schemas of the format and the providers, and further checks. Rejects only
+ * if a plugin cannot be loaded.
+ */
+export async function parseSpec(input: SpecInput): Promise<ParsedSpec> {
+  const filled = fillIn(input);
+  const parsed = await readFilled(input, filled);
+  return parsed.kind === "spec" ? parsed : { kind: "problems", problems: hideValues(parsed.problems, filled.values) };
+}
+
+/** The name of the cluster in a file, whatever else is wrong with the file; `undefined` if it has none. */
+export function nameIn(input: Omit<SpecInput, "providers">): string | undefined {
+  return textOf(lookUp(fillIn(input).tree, ["name"]));
+}
+
+async function readFilled(input: SpecInput, filled: Filled): Promise<ParsedSpec> {
+  if (filled.tree === undefined) return refused(filled.problems);
+  const declared = readProviderPaths(filled.tree, Object.keys(input.providers));
+  const providers = (await input.findProviders?.(declared.paths)) ?? input.providers;
+  const blocks = await readProviders(filled.tree, providers);
+  const copied = input.readBeside
+    ? await fillFiles(blocks.rest, input.readBeside)
+    : { tree: blocks.rest, problems: [] };
+  const read = readFile(copied.tree, blocks.options);
+  const machines = checkMachines(filled.tree);
+  const later = [
+    ...declared.problems,
+    ...blocks.problems,
+    ...copied.problems,
+    ...read.problems,
+    ...machines.problems,
+    ...checkHosts(filled.tree),
+    ...checkSettings(filled.tree),
+    ...checkFirewall(filled.tree, blocks),
+    ...checkImages(filled.tree, blocks),
+    ...checkZones(filled.tree, blocks),
+    ...checkWishes(filled.tree, machines.groups, blocks),
+  ];
+  const unfilled = new Set(filled.problems.map(({ key }) => key).filter((key) => key !== ""));
+  const problems = [...filled.problems, ...later.filter(({ key }) => !unfilled.has(key))];
+  if (problems.length > 0 || read.file === undefined) return refused(problems);
+  return { kind: "spec", spec: toSpec(read.file, blocks), asked: filled.asked, passwords: filled.passwords };
+}
+
+function refused(problems: readonly SpecProblem[]): ParsedSpec {
+  return { kind: "problems", problems: sortProblems(problems) };
+}
+
+interface Filled extends Omit<ValidSpec, "spec"> {
+  readonly tree: MapTree | undefined;
+  readonly problems: readonly SpecProblem[];
+  /** The environment's values for the file's variables, by name. */
+  readonly values: Readonly<Record<string, string | undefined>>;
+}
+
+/** Applies `--set` and variables to the document. */
+function fillIn(input: Omit<SpecInput, "providers">): Filled {
+  const read = readDocument(input.file, input.text);
+  const sets = parseSets(input.sets);
+  if (read.tree === undefined)
+    return { tree: undefined, problems: [...read.problems, ...sets.problems], values: {}, asked: [], passwords: [] };
+  const changed = applySets(read.tree, sets.paths);
+  const typed = new Set(sets.paths.map(({ value }) => value));
+  const filled = substitute(changed.tree, {
+    ...{ given: sets.variables, env: input.env },
+    isTyped: (scalar) => input.onlyChecked === true || typed.has(scalar),
+  });
+  const expanded = expandHosts(filled.tree);
+  const unused = unusedVariables(sets, filled.asked, input.file);
+  const fromEnv = [...filled.asked].filter((name) => !sets.variables.has(name));
+  return {
+    tree: expanded.tree,
+    asked: [...filled.asked],
+    passwords: [...filled.passwords],
+    values: Object.fromEntries(fromEnv.map((name) => [name, input.env[name]])),
+    problems: [
+      ...read.problems,
+      ...sets.problems,
+      ...changed.problems,
+      ...filled.problems,
+      ...expanded.problems,
+      ...unused,
+    ],
+  };
+}
+
+function unusedVariables(sets: Sets, asked: ReadonlySet<string>, file: string): readonly SpecProblem[] {
+  return [...sets.variablePlaces].flatMap(([name, place]) => {
+    if (asked.has(name)) return [];
+    const near = nearest(name, asked);
+    const meant = near === undefined ? "" : `; did you mean ${near}?`;
+    return [problemAt(place, [], `${file} has no \${${name}}${meant}`)];
+  });
+}
+
+interface ReadFile {
+  readonly file: z.output<typeof clusterFile> | undefined;
+  readonly problems: readonly SpecProblem[];
+}
+
+function readFile(tree: MapTree, options: Readonly<Record<string, z.ZodType>>): ReadFile {
+  const result = parseTree(clusterFile, tree);
+  if (result.success) return { file: result.data, problems: [] };
+  const context = { tree, schema: () => clusterFileJsonSchema(options), base: [] };
+  return { file: undefined, problems: describeIssues(result.error.issues, context) };
+}
+
+/** Shorter values such as `true`, `3` or `nyc3` are not secrets, and occur inside many words. */
+const leastLength = 8;
+
+/**
+ * Replaces values from the environment, which may be secret, with `${VAR}` in problems.
+ *
+ * @param values the values by variable name.
+ */
+export function hideValues(
+  problems: readonly SpecProblem[],
+  values: Readonly<Record<string, string | undefined>>,
+): readonly SpecProblem[] {
+  const hidden = Object.entries(values).filter(([, value = ""]) => value.length >= leastLength);
+  return problems.map((problem) => ({
+    ...problem,
+    message: hidden.reduce(
+      (message, [name, value = ""]) => message.replaceAll(value, () => `\${${name}}`),
+      problem.message,
+    ),
+  }));
+}

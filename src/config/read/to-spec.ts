@@ -1,0 +1,143 @@
+import { inTurn } from "../../util/async/serial.ts";
+import { parseRange } from "../../util/ranges/ranges.ts";
+import { Secret } from "../../util/secret.ts";
+import { parseDurationMs } from "../../util/text/durations.ts";
+import { anywhere, parsePorts } from "../schema/firewall.ts";
+import { hostSpecOf } from "../schema/host-settings.ts";
+import type { ProviderBlocks } from "../schema/provider-blocks.ts";
+import type { ClusterFile } from "../schema/schema.ts";
+import type { ClusterSpec, EngineSpec, MachineSpec, RolloutSpec } from "../types.ts";
+
+/** Converts a valid cluster file for the rest of beltkit: ranges expanded, overrides applied. */
+export function toSpec(
+  file: ClusterFile,
+  { values: providerOptions, defaultImages, defaultKeys, mtu }: ProviderBlocks,
+): ClusterSpec {
+  const { certExpiry, ...swarm } = file.swarm;
+  return {
+    name: file.name,
+    provider: file.provider,
+    providerOptions,
+    defaultImages,
+    defaultKeys,
+    providerPaths: file.providers,
+    ssh: { user: file.ssh.user, authorizedKeys: file.ssh.authorizedKeys, jump: file.ssh.jump, reach: file.ssh.reach },
+    ...hostsOf(file),
+    engine: engineOf(file.engine, mtu),
+    swarm: {
+      ...swarm,
+      ...(certExpiry === undefined ? {} : { certExpiryHours: (parseDurationMs(certExpiry) ?? 0) / 3_600_000 }),
+    },
+    limits: { ...file.limits, maxHourlyPrice: file.limits.maxHourlyPrice },
+    firewall: file.firewall && firewallOf(file, file.firewall),
+    drain: file.drain,
+    rebalance: file.rebalance,
+    ...rolloutsOf(file),
+    ...(file.backup && { backup: backupOf(file.backup) }),
+    protect: file.protect,
+    groups: Object.keys(file.groups),
+    machines: Object.entries(file.groups).flatMap(([name, group]) => machinesOf(name, group, file)),
+  };
+}
+
+function engineOf({ proxy, registries, ...engine }: ClusterFile["engine"], mtu: number | undefined): EngineSpec {
+  return {
+    ...engine,
+    version: engine.version,
+    ...(mtu === undefined ? {} : { mtu }),
+    ...(proxy && {
+      proxy: { http: new Secret(proxy.http), https: new Secret(proxy.https ?? proxy.http), no: proxy.no },
+    }),
+    ...(registries.length > 0 && {
+      registries: registries.map(({ password, ...login }) => ({ ...login, password: new Secret(password) })),
+    }),
+  };
+}
+
+function hostsOf({ host, groups }: ClusterFile): Pick<ClusterSpec, "host" | "groupHosts"> {
+  const own = Object.entries(groups).flatMap(([name, group]) =>
+    group.host ? [[name, hostSpecOf(...(host ? [host] : []), group.host)] as const] : [],
+  );
+  return {
+    ...(host && { host: hostSpecOf(host) }),
+    ...(own.length > 0 && { groupHosts: Object.fromEntries(own) }),
+  };
+}
+
+function rolloutsOf({ rollout, groups }: ClusterFile): Pick<ClusterSpec, "rollout" | "groupRollouts"> {
+  const own = Object.entries(groups).flatMap(([name, group]) =>
+    group.rollout ? [[name, rolloutOf(group.rollout)] as const] : [],
+  );
+  return {
+    ...(rollout && { rollout: rolloutOf(rollout) }),
+    ...(own.length > 0 && { groupRollouts: Object.fromEntries(own) }),
+  };
+}
+
+function rolloutOf({ hold, ...rollout }: NonNullable<ClusterFile["rollout"]>): Partial<RolloutSpec> {
+  const given = Object.entries(rollout).filter(([, value]) => value !== undefined);
+  return { ...Object.fromEntries(given), ...(hold === undefined ? {} : { holdMs: parseDurationMs(hold) ?? 0 }) };
+}
+
+function backupOf({ every, ...backup }: NonNullable<ClusterFile["backup"]>): ClusterSpec["backup"] {
+  return { ...backup, ...(every === undefined ? {} : { everyMs: parseDurationMs(every) }) };
+}
+
+function firewallOf(file: ClusterFile, firewall: NonNullable<ClusterFile["firewall"]>): ClusterSpec["firewall"] {
+  return {
+    operators: firewall.operators,
+    engineForMembers: file.engine.api === "members" || file.engine.api === "operators",
+    engineForOperators: file.engine.api === "operators",
+    ...(file.swarm.dataPathPort === undefined ? {} : { dataPathPort: file.swarm.dataPathPort }),
+    publish: firewall.publish.flatMap(({ ports, from, groups = Object.keys(file.groups) }) => {
+      const sources = from === "any" ? [anywhere] : [from].flat();
+      return ports.flatMap((text) => {
+        const read = parsePorts(String(text));
+        return read ? [{ ...read, sources, groups }] : [];
+      });
+    }),
+  };
+}
+
+type Group = ClusterFile["groups"][string];
+
+function machinesOf(name: string, group: Group, file: ClusterFile): readonly MachineSpec[] {
+  const overrides = new Map(
+    Object.entries(group.overrides).flatMap(([range, override]) =>
+      parseRange(range).map((machine) => [machine, override] as const),
+    ),
+  );
+  return namesOf(group).map((machine, index) => {
+    const override = overrides.get(machine);
+    const host = group.hosts?.[machine];
+    return {
+      name: machine,
+      group: name,
+      role: group.role,
+      provider: group.provider ?? file.provider,
+      size: override?.size ?? group.size,
+      image: override?.image ?? group.image,
+      availability: host?.availability ?? group.availability,
+      labels: { ...group.labels, ...host?.labels, ...override?.labels },
+      ...(host ? { host: hostOf(host, file) } : {}),
+      ...zonesOf(group, machine, index),
+    };
+  });
+}
+
+/** The names of a group's machines, from its ranges or its hosts. */
+function namesOf({ machines, hosts }: Group): readonly string[] {
+  if (hosts) return Object.keys(hosts);
+  return machines === undefined || machines.trim() === "" ? [] : parseRange(machines);
+}
+
+function hostOf(
+  { address, privateAddress, user, port, node }: NonNullable<Group["hosts"]>[string],
+  { ssh }: ClusterFile,
+): MachineSpec["host"] {
+  return { address, privateAddress, user: user ?? ssh.user, port, node, jump: ssh.jump };
+}
+
+function zonesOf({ zones }: Group, name: string, index: number): Pick<MachineSpec, "zones"> {
+  return zones.length === 0 ? {} : { zones: inTurn(zones, name, index).map(String) };
+}

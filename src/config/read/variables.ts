@@ -1,0 +1,143 @@
+import { isCredential } from "../../util/credentials.ts";
+import { quoteWord } from "../../util/process/shell.ts";
+import type { SpecProblem } from "../types.ts";
+import { type Entry, type Path, placeInText, problemAt, type ScalarTree, type Tree } from "./tree.ts";
+import { typedScalar } from "./typed-scalar.ts";
+
+/** Where the values of `${VAR}` come from. */
+export interface Variables {
+  /** The values of `--set VAR=value`; they have priority over the environment. */
+  readonly given: ReadonlyMap<string, string>;
+  readonly env: Readonly<Record<string, string | undefined>>;
+  /** Whether this value came from `--set`, so that the user named its variables. */
+  readonly isTyped: (scalar: ScalarTree) => boolean;
+}
+
+/** A tree with its variables filled in, the problems, and the names of the variables. */
+export interface Substituted<T extends Tree = Tree> {
+  readonly tree: T;
+  readonly problems: readonly SpecProblem[];
+  readonly asked: ReadonlySet<string>;
+  /** Those of them that stand for a password, whatever their names are. */
+  readonly passwords: ReadonlySet<string>;
+}
+
+/**
+ * Fills `${VAR}` and `${VAR:-default}` (the default also if VAR is empty, as in a shell) in the values of a tree, never in keys
+ * or comments, so that no value can change the structure of the file. `$${VAR}` stands for `${VAR}` itself. A value without
+ * quotes can become a number or a boolean if the schema wants one. Credentials that {@link credentialFault} refuses are problems,
+ * and are not filled in.
+ */
+export function substitute<T extends Tree>(tree: T, variables: Variables): Substituted<T> {
+  const work: Work = { variables, problems: [], asked: new Set(), passwords: new Set() };
+  const filled = { ...tree, ...fill(work, tree, []) };
+  return { tree: filled, problems: work.problems, asked: work.asked, passwords: work.passwords };
+}
+
+interface Work {
+  readonly variables: Variables;
+  readonly problems: SpecProblem[];
+  readonly asked: Set<string>;
+  readonly passwords: Set<string>;
+}
+
+function fill(work: Work, tree: Tree, path: Path): Tree {
+  if (tree.kind === "list")
+    return { ...tree, items: tree.items.map((item, index) => fill(work, item, [...path, index])) };
+  if (tree.kind === "scalar") return tree.text.includes("${") ? fillScalar(work, tree, path) : tree;
+  const entries = [...tree.entries].map(([key, entry]): [string, Entry] => [
+    key,
+    { ...entry, node: fill(work, entry.node, [...path, key]) },
+  ]);
+  return { ...tree, entries: new Map(entries) };
+}
+
+/** One `$${`, or one `${…}`, or an unclosed `${`. */
+const REFERENCE = /\$\$\{|\$\{([^}]*)\}|\$\{/g;
+
+function fillScalar(work: Work, scalar: ScalarTree, path: Path): ScalarTree {
+  const text = scalar.text.replace(REFERENCE, (found: string, body: string | undefined, offset: number) => {
+    if (found === "$${") return "${";
+    const result = resolve(work, body, { scalar, path });
+    if (result.kind === "value") return result.text;
+    work.problems.push(problemAt(placeInText(scalar, offset), path, result.message));
+    return "";
+  });
+  const value = scalar.plain ? typedScalar(text) : text;
+  return { ...scalar, value, text, soft: scalar.plain, textPlace: undefined };
+}
+
+type Resolved =
+  | { readonly kind: "value"; readonly text: string }
+  | { readonly kind: "problem"; readonly message: string };
+
+interface Spot {
+  readonly scalar: ScalarTree;
+  readonly path: Path;
+}
+
+function resolve(work: Work, body: string | undefined, spot: Spot): Resolved {
+  if (body === undefined) return { kind: "problem", message: "this ${ is never closed; $${ stands for ${ itself" };
+  const match = /^([A-Za-z_][A-Za-z0-9_]*)(?::-([\s\S]*))?$/.exec(body);
+  const name = match?.[1];
+  if (name === undefined) {
+    return {
+      kind: "problem",
+      message: `\${${body}} is not a variable: write \${VAR} or \${VAR:-default}; $\${ stands for \${ itself`,
+    };
+  }
+  work.asked.add(name);
+  if (isPassword(spot.path)) work.passwords.add(name);
+  const { given, env } = work.variables;
+  const set = given.get(name) ?? env[name];
+  const fallback = match?.[2];
+  if (fallback !== undefined && (set === undefined || set === "")) return { kind: "value", text: fallback };
+  if (set !== undefined) {
+    const isTyped = given.has(name) || work.variables.isTyped(spot.scalar);
+    const fault = credentialFault({ name, value: set, isTyped, env }, spot);
+    return fault === undefined ? { kind: "value", text: set } : { kind: "problem", message: fault };
+  }
+  return {
+    kind: "problem",
+    message: `${name} is not set: export it, give --set ${name}=…, or write \${${name}:-default}`,
+  };
+}
+
+/** A variable in a cluster file, and its value. */
+export interface FilledVariable {
+  readonly name: string;
+  readonly value: string;
+  /** Whether the user passed its value, or its name for exactly this key, on the command line. */
+  readonly isTyped: boolean;
+  readonly env: Readonly<Record<string, string | undefined>>;
+}
+
+/**
+ * Why a variable must not be filled in at a place of a cluster file; `undefined` if it may. A third-party file can name any
+ * variable of the user's environment, so a credential must not get into a key whose value others see: hosts, clouds, name
+ * servers, the journal, the terminal. That is every key except {@link sealed} ones, which are only written to a file on the machines.
+ * Even there, only variables that the user names are allowed, because the same file decides where the engines send
+ * their logs.
+ */
+export function credentialFault(
+  { name, value, isTyped, env }: FilledVariable,
+  { scalar, path }: { readonly scalar: ScalarTree; readonly path: Path },
+): string | undefined {
+  if (!isCredential(name, value, env)) return undefined;
+  if (!sealed.test(path.join(".")))
+    return `${name} looks like a credential, and others can see this field; if it is not one, write the value itself`;
+  if (isTyped) return undefined;
+  const key = path.map((step) => String(step).replaceAll(".", "\\.")).join(".");
+  const word = `${key}=${scalar.text}`;
+  const command = /^[ -~]{1,200}$/.test(word) ? `belt up --set ${quoteWord(word)}` : "belt up --set KEY=…";
+  return `${name} looks like a credential, which you must allow explicitly: ${command}`;
+}
+
+/** Whether the value of a key is a password, however it looks. */
+export function isPassword(path: Path): boolean {
+  return /^engine\.registries\.\d+\.password$/.test(path.join("."));
+}
+
+/** The keys whose values are only written to a file on the machines. */
+const sealed =
+  /^(engine\.(daemon\..|proxy\.https?$|registries\.\d+\.password$)|(groups\.[^.]+\.)?host\.(files\.\d+\.content|hooks\.\w+)$)/;

@@ -1,0 +1,56 @@
+import { z } from "zod";
+import { isWeeklyWindow, weeklyWindow } from "../../util/text/weekly-window.ts";
+import { duration } from "./schema-parts.ts";
+
+/** How machines are upgraded, one after another. */
+export const rollout = z.strictObject({
+  hold: duration
+    .optional()
+    .describe(
+      "How long all services must run again before the next machines are upgraded, and after the first engine that restarts with new settings. Default: 30s.",
+    ),
+  batch: z
+    .int()
+    .min(1)
+    .max(100)
+    .optional()
+    .describe(
+      "How many workers of a group are upgraded at a time; fewer while services cannot spare as many. Default: 1.",
+    ),
+  canary: z
+    .int()
+    .min(0)
+    .max(100)
+    .optional()
+    .describe("How many workers of a group are upgraded one at a time before the first batch. Default: 1."),
+  maxUnavailable: z
+    .int()
+    .min(1)
+    .max(10_000)
+    .optional()
+    .describe(
+      "How many workers of a group may be unavailable at a time: those being upgraded, and others that are down, paused or drained. Default: any number.",
+    ),
+  surge: z
+    .int()
+    .min(0)
+    .max(1)
+    .optional()
+    .describe(
+      "How many machines are added while others are replaced, for another image or size: with 1, a spare machine takes the work of each one before it is removed. Default: 1.",
+    ),
+  pauseOnFailure: z
+    .boolean()
+    .optional()
+    .describe(
+      "Whether the first failure stops everything. If false, other workers are still upgraded as long as no service lacks tasks; managers are not. Default: true.",
+    ),
+  window: z
+    .string()
+    .regex(weeklyWindow, { error: "must be like Sun 02:00-05:00, or Mon-Fri 22:00-04:00 Europe/Berlin", abort: true })
+    .refine(isWeeklyWindow, { error: "names a time zone that does not exist" })
+    .optional()
+    .describe(
+      "When machines may be upgraded, and engines restarted for new settings: in UTC unless a time zone follows. Default: at any time.",
+    ),
+});

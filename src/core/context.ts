@@ -1,0 +1,112 @@
+import type { ClusterSpec } from "../config/types.ts";
+import type { Machine } from "../providers/provider.ts";
+import type { KnownHosts } from "../ssh/known-hosts.ts";
+import type { Dependencies, SpecSource } from "../state/dependencies.ts";
+import type { BeltEvent } from "../state/events.ts";
+import type { ClusterFolder, Home } from "../state/home/home.ts";
+import type { Journal } from "../state/journal/journal.ts";
+import type { Given } from "../state/journal/state.ts";
+import type { ClusterKeys } from "../state/keys/keys.ts";
+import type { UnlockKeys } from "../state/keys/unlock-keys.ts";
+import type { Vault } from "../state/keys/vault.ts";
+import type { HeldLock } from "../state/lock/cluster-lock.ts";
+import type { Fleet } from "./fleet.ts";
+import { settleDefaults } from "./kept-defaults.ts";
+import type { Session, Sessions } from "./sessions.ts";
+
+/** The shared state of one open cluster. */
+export interface ClusterContext {
+  readonly deps: Dependencies;
+  readonly id: string;
+  readonly spec: ClusterSpec;
+  readonly source: SpecSource;
+  /** The `--set` values and variables that the file was read with. */
+  readonly given: Given;
+  /** Why the cluster file could not be read, if the journal's copy is used instead. */
+  readonly stale: Error | undefined;
+  readonly home: Home;
+  readonly folder: ClusterFolder;
+  readonly journal: Journal;
+  /** The files of its private keys. */
+  readonly vault: Vault;
+  /** What locked managers are unlocked with after a restart. */
+  readonly unlockKeys: UnlockKeys;
+  /** The cluster's keys; created at first use if there are none. */
+  readonly keys: () => Promise<ClusterKeys>;
+  /** The public keys that may log in on every machine: the cluster's own, then the operators'. */
+  readonly authorizedKeys: () => Promise<readonly string[]>;
+  /** The operators' public keys alone: reading them creates nothing. @throws BeltError `usage.invalid` */
+  readonly operatorsKeys: () => Promise<readonly string[]>;
+  /** The pinned host keys of machines, by machine name. */
+  readonly knownHosts: KnownHosts;
+  readonly fleet: Fleet;
+  readonly sessions: Sessions;
+  readonly lock: HeldLock;
+}
+
+/** Asks machines and their engines. */
+export type EngineAsker = Pick<ClusterContext, "deps" | "sessions">;
+
+/** Asks the managers of the cluster file. */
+export type SwarmAsker = EngineAsker & Pick<ClusterContext, "journal" | "spec">;
+
+/** Changes the swarm through a manager: under the cluster's lock, and recorded in the journal. */
+export type SwarmChanger = SwarmAsker & Pick<ClusterContext, "journal" | "lock" | "unlockKeys">;
+
+/** Sees the whole cluster and changes what runs: the machines at their providers, and the swarm. */
+export type LiveCluster = SwarmChanger & Pick<ClusterContext, "fleet" | "id">;
+
+/** Asks providers about the machines of the cluster file, in their own terms. */
+export type ProviderAsker = Pick<ClusterContext, "authorizedKeys" | "deps" | "fleet" | "id" | "journal" | "spec">;
+
+/** Issues the certificates of hosts, and knows what their settings should be. */
+export type HostKeeper = Pick<ClusterContext, "folder" | "keys" | "vault">;
+
+/** An event without its time, which is added when it is emitted. */
+export type Happening = BeltEvent extends infer E ? (E extends { at: number } ? Omit<E, "at"> : never) : never;
+
+/** Emits an event. */
+export function emit(context: Pick<ClusterContext, "deps">, happening: Happening): void {
+  context.deps.emit({ ...happening, at: context.deps.clock.now() });
+}
+
+/** The names of the cluster's providers. */
+export function providerNames(spec: ClusterSpec): readonly string[] {
+  return [...new Set([spec.provider, ...spec.machines.map((machine) => machine.provider)])];
+}
+
+/** All existing machines of the cluster by name, according to their providers. From then on, the cluster's defaults are known. */
+export async function machinesByName(
+  context: Pick<ClusterContext, "fleet" | "journal" | "spec" | "id">,
+  signal: AbortSignal,
+): Promise<ReadonlyMap<string, Machine>> {
+  const machines = await context.fleet.list(providerNames(context.spec), context.id, signal);
+  settleDefaults(context, machines);
+  return new Map(machines.map((machine) => [machine.name, machine]));
+}
+
+/** How long to wait for a running machine to answer; a booting one gets {@link bootDeadlineMs}. */
+export const answerDeadlineMs = 20_000;
+
+/** How long a machine may take from power on to a working SSH login. */
+export const bootDeadlineMs = 180_000;
+
+/** Opens a session with a machine that should be running. */
+export function reach(
+  context: Pick<ClusterContext, "sessions">,
+  machine: Machine,
+  signal: AbortSignal,
+  deadlineMs: number = answerDeadlineMs,
+): Promise<Session> {
+  return context.sessions.open(machine, deadlineMs, signal);
+}
+
+/**
+ * Returns the context if its cluster file could be read: changes must follow the file, not the journal's copy.
+ *
+ * @throws the error of reading the file
+ */
+export function requireFresh<Context extends Pick<ClusterContext, "stale">>(context: Context): Context {
+  if (context.stale) throw context.stale;
+  return context;
+}

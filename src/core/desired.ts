@@ -1,0 +1,75 @@
+import type { ClusterSpec, GroupRole, MachineSpec } from "../config/types.ts";
+import type { HostEntry } from "../providers/hosts.ts";
+import type { PlannedMachine, ProviderSpec } from "../providers/provider.ts";
+import type { ClusterContext } from "./context.ts";
+import { blockOf } from "./kept-defaults.ts";
+
+/** A machine to create, from the cluster file or from `belt create`. */
+export interface WantedMachine {
+  readonly name: string;
+  readonly group: string;
+  readonly provider: string;
+  /** Its role in the file; absent for a machine that is not in it. */
+  readonly role?: GroupRole | undefined;
+  readonly size: string | undefined;
+  readonly image: string | undefined;
+  readonly zones?: MachineSpec["zones"];
+  /** Its fallback sizes, if the price limit does not cover all that the file allows. */
+  readonly otherSizes?: readonly string[] | undefined;
+  /** Its existing host, if it is one. */
+  readonly host?: MachineSpec["host"];
+}
+
+/** The input to a provider's `check` and `shared` for machines to create. */
+export function providerSpec(
+  context: Pick<ClusterContext, "id" | "spec" | "journal" | "authorizedKeys">,
+  provider: string,
+  wanted: readonly WantedMachine[],
+): ProviderSpec {
+  const { spec } = context;
+  const ours = spec.machines.filter((machine) => machine.provider === provider);
+  return {
+    clusterId: context.id,
+    clusterName: spec.name,
+    requests: wanted.map((machine) => plannedMachine(context, machine)),
+    groups: [...new Set([...ours, ...wanted].map(({ group }) => group))],
+    authorizedKeys: context.authorizedKeys,
+    firewall: spec.firewall,
+    pools: spec.swarm.addressPools.map(({ base }) => base),
+    options: blockOf(context, provider),
+  };
+}
+
+/** The description of a planned machine for its provider. */
+export function plannedMachine(
+  context: Pick<ClusterContext, "spec" | "journal">,
+  { name, group, size, role, ...rest }: WantedMachine,
+): PlannedMachine {
+  return { name, group, size, options: optionsOf(context, rest), ...nodeRole(role) };
+}
+
+/** The role as providers know it: machines outside the swarm have none. */
+export function nodeRole(role: GroupRole | undefined): Pick<PlannedMachine, "role"> {
+  return role === "manager" || role === "worker" ? { role } : {};
+}
+
+/** The provider's options for one machine: the cluster's block, with the machine's own image, zones and fallback sizes, if any. */
+export function optionsOf(
+  context: Pick<ClusterContext, "spec" | "journal">,
+  { provider, image, zones, otherSizes }: Pick<WantedMachine, "provider" | "image" | "zones" | "otherSizes">,
+): Readonly<Record<string, unknown>> {
+  const block = blockOf(context, provider);
+  const options = typeof block === "object" && block !== null ? { ...block } : {};
+  return {
+    ...options,
+    ...(image === undefined ? {} : { image }),
+    ...(zones && { zones }),
+    ...(otherSizes && { otherSizes }),
+  };
+}
+
+/** The hosts that the file lists for a provider. */
+export function hostsOf(spec: ClusterSpec, provider: string): readonly HostEntry[] {
+  const machines = spec.machines.filter((machine) => machine.provider === provider);
+  return machines.flatMap(({ name, group, host }) => (host ? [{ ...host, name, group }] : []));
+}

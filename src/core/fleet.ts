@@ -1,0 +1,109 @@
+import type { Machine, Provider, ProviderCluster, ProviderContext, ProviderPlugin } from "../providers/provider.ts";
+import type { ProviderRegistry } from "../state/dependencies.ts";
+import type { Emit } from "../state/events.ts";
+import { Gathering } from "../util/async/batching.ts";
+import { BeltError } from "../util/errors.ts";
+
+/** An open provider, and its plugin. */
+export interface OpenProvider {
+  readonly plugin: ProviderPlugin;
+  readonly provider: Provider;
+}
+
+/** The dependencies for opening providers, and the available providers. */
+export type FleetContext = Omit<ProviderContext, "cluster" | "note"> & {
+  readonly providers: ProviderRegistry;
+  readonly emit: Emit;
+};
+
+/** Returns the cluster information for a provider. */
+export type ClusterFor = (provider: string) => ProviderCluster;
+
+/** A machine to look up in the provider's list. */
+interface Look {
+  readonly machine: Machine;
+  readonly signal: AbortSignal;
+  seen?: Machine;
+}
+
+/** The providers of one cluster, each opened once, at first use. */
+export class Fleet implements AsyncDisposable {
+  readonly #context: FleetContext;
+  readonly #clusterFor: ClusterFor | undefined;
+  readonly #open = new Map<string, Promise<OpenProvider>>();
+  readonly #looks = new Map<string, Gathering<Look>>();
+
+  /** Without `clusterFor`, the providers are opened without a cluster. */
+  constructor(context: FleetContext, clusterFor?: ClusterFor) {
+    this.#context = context;
+    this.#clusterFor = clusterFor;
+  }
+
+  /** @throws BeltError `usage.invalid` for an unknown provider. */
+  open(name: string): Promise<OpenProvider> {
+    const known = this.#open.get(name);
+    if (known) return known;
+    const opening = this.#openNew(name);
+    this.#open.set(name, opening);
+    return opening;
+  }
+
+  /**
+   * All machines of a cluster at the providers in `names`. Commands act only on machines from this list, so a machine of another
+   * cluster is refused, even if the provider lists it.
+   *
+   * @throws BeltError `provider.refused`
+   */
+  async list(names: readonly string[], clusterId: string, signal: AbortSignal): Promise<readonly Machine[]> {
+    const lists = await Promise.all(
+      names.map(async (name) => (await this.open(name)).provider.list(clusterId, signal)),
+    );
+    const machines = lists.flat();
+    const other = machines.find((machine) => machine.clusterId !== clusterId);
+    if (!other) return machines;
+    throw new BeltError("provider.refused", `${other.provider} lists ${other.name}, a machine of another cluster`, {
+      hint: `Asked for ${clusterId}, listed ${other.clusterId} (${other.clusterName}); nothing was changed.`,
+    });
+  }
+
+  /** A machine as its provider lists it now; `undefined` if it is not there. One list serves all who ask while another is under way. */
+  async lookAt(machine: Machine, signal: AbortSignal): Promise<Machine | undefined> {
+    const look: Look = { machine, signal };
+    const looks = this.#looks.get(machine.provider) ?? new Gathering((some) => this.#see(some));
+    this.#looks.set(machine.provider, looks);
+    await looks.add([look]);
+    return look.seen;
+  }
+
+  async #see(looks: readonly Look[]): Promise<void> {
+    const [first] = looks;
+    if (!first) return;
+    const { provider, clusterId } = first.machine;
+    const listed = new Map((await this.list([provider], clusterId, first.signal)).map((one) => [one.id, one]));
+    for (const look of looks) {
+      const seen = listed.get(look.machine.id);
+      if (seen) look.seen = seen;
+    }
+  }
+
+  async #openNew(name: string): Promise<OpenProvider> {
+    const plugin = await loadPlugin(name, this.#context.providers);
+    const cluster = this.#clusterFor?.(name);
+    const { emit, clock } = this.#context;
+    const note = (message: string): void => emit({ event: "note", at: clock.now(), message });
+    return { plugin, provider: await plugin.open({ ...this.#context, note, ...(cluster ? { cluster } : {}) }) };
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    const opened = await Promise.allSettled(this.#open.values());
+    for (const one of opened) if (one.status === "fulfilled") await one.value.provider[Symbol.asyncDispose]();
+  }
+}
+
+/** The plugin of a provider. */
+export async function loadPlugin(name: string, providers: ProviderRegistry): Promise<ProviderPlugin> {
+  const load = Object.hasOwn(providers, name) ? providers[name] : undefined;
+  if (load) return await load();
+  const hint = `Available: ${Object.keys(providers).join(", ")}; others need a package beltkit-provider-${name}, or a path under providers.`;
+  throw new BeltError("usage.invalid", `there is no provider "${name}"`, { hint });
+}

@@ -1,0 +1,232 @@
+import type { HostSpec } from "../../../config/schema/host-settings.ts";
+import type { EngineSpec } from "../../../config/types.ts";
+import type { Machine } from "../../../providers/provider.ts";
+import { foreignMarker, markerFile, readMarker } from "../../../providers/ssh/marker.ts";
+import { publicAddressOf } from "../../../providers/ssh/way.ts";
+import type { Connection } from "../../../ssh/connection.ts";
+import { connectAsOperator, type OwnConnection } from "../../../ssh/openssh/connect-as-operator.ts";
+import type { OwnHost } from "../../../ssh/openssh/own-host.ts";
+import { readSshSettings, type SshSettings } from "../../../ssh/openssh/settings.ts";
+import type { Dependencies } from "../../../state/dependencies.ts";
+import { overSsh } from "../../../swarm/api/dial.ts";
+import type { LocalSwarm } from "../../../swarm/engine.ts";
+import { isBeltError } from "../../../util/errors.ts";
+import type { Finding } from "../../plan/planned.ts";
+import { remarks } from "../inspect/fitness.ts";
+import { type Ahead, lookAhead, problemOf } from "../look-ahead.ts";
+import { titleOf } from "../packages/systems.ts";
+import type { LookContext } from "../steps/step.ts";
+import { closedInput, isFiltered } from "../steps/swarm-ports.ts";
+import { joinObstacles, type SwarmToJoin } from "./swarm-to-join.ts";
+
+/** A host to inspect over the operator's own SSH, and the settings that its cluster would apply. */
+export interface LookedAt {
+  readonly name: string;
+  readonly host: OwnHost;
+  readonly privateAddress: string | undefined;
+  readonly engineSpec: EngineSpec;
+  readonly hostSpec?: HostSpec | undefined;
+  /** The UDP port of the swarm's overlay traffic, unless it is the usual one. */
+  readonly dataPathPort?: number | undefined;
+  readonly otherHosts?: LookContext["otherHosts"];
+  /** Whether it is to be a node of the swarm; it is, unless given. */
+  readonly isNode?: boolean;
+  /** The cluster that is to take it; without that, belonging to another one is no obstacle. */
+  readonly clusterId?: string | undefined;
+  /** The swarm that it is to join; what is in the way of that is told only if this is given. */
+  readonly joins?: SwarmToJoin | undefined;
+  /** `accept-new` adds host keys that are missing from the operator's known_hosts. */
+  readonly hostKeys: "strict" | "accept-new";
+}
+
+/** The state of a host, and what bootstrapping it would change. */
+export interface HostReport {
+  readonly name: string;
+  readonly address: string;
+  readonly user: string;
+  /** Type and `SHA256:…` of the host key that ssh verified. */
+  readonly hostKey: string | undefined;
+  readonly hostname: string;
+  readonly system: string;
+  readonly architecture: string;
+  /** Shared only by copies of one host. */
+  readonly machineId: string;
+  /** The networks that it has routes to. */
+  readonly networks: readonly string[];
+  /** Whether a firewall of its own closes what it does not name, except published ports of containers. */
+  readonly isFiltered: boolean;
+  /** The engine's version. */
+  readonly engine: string | undefined;
+  readonly storageDriver: string | undefined;
+  /** The swarm state that the engine reports: `inactive`, `active`, …; undefined if no engine answers. */
+  readonly swarm: string | undefined;
+  /** How many containers run; undefined if no engine answers. */
+  readonly containers: number | undefined;
+  /** The cluster and machine that it already belongs to. */
+  readonly belongsTo: { readonly cluster: string; readonly machine: string } | undefined;
+  /** What `up` or `bootstrap` would change, each as a phrase after "would". */
+  readonly changes: readonly string[];
+  /** Whether the engine would be restarted, and how many containers that stops. */
+  readonly restart: { readonly stops: number } | undefined;
+  /** Why it cannot be adopted as it is. */
+  readonly obstacles: readonly Finding[];
+  /** What may not work once it is adopted, each with a fix. */
+  readonly warnings: readonly Finding[];
+  readonly remarks: readonly string[];
+}
+
+/**
+ * Inspects a host over the operator's own SSH and reports what adopting it into a cluster would change. It changes nothing: no
+ * file, no kernel module, no container.
+ *
+ * @throws BeltError `ssh.*`, `host.unsupported`.
+ */
+export async function lookAtHost(
+  looked: LookedAt,
+  deps: Pick<Dependencies, "clock" | "env" | "run">,
+  signal: AbortSignal,
+): Promise<HostReport> {
+  const { name, host, hostKeys } = looked;
+  const settings = await readSshSettings(host, deps, signal);
+  await using connection = await connectAsOperator({ name, host, user: settings.user, hostKeys }, deps, signal);
+  return await lookOver(connection, { ...looked, settings }, deps, signal);
+}
+
+async function lookOver(
+  connection: OwnConnection,
+  looked: LookedAt & { readonly settings: SshSettings },
+  deps: Pick<Dependencies, "clock">,
+  signal: AbortSignal,
+): Promise<HostReport> {
+  const { name, host, settings, clusterId } = looked;
+  const { user } = settings;
+  const [marker, about] = await Promise.all([readMarker(connection, signal), aboutHost(connection, signal)]);
+  const addresses = {
+    publicAddress: publicAddressOf(settings),
+    privateAddress: looked.privateAddress ?? about.ownAddress,
+  };
+  const joins = marker ? undefined : looked.joins;
+  const examined = await examineHost(connection, { ...looked, joins, addresses }, deps, signal);
+  const { facts, changes, restarts, obstacles, warnings, engine } = examined;
+  const foreign = marker && clusterId && foreignMarker(marker, { name, clusterId, address: host.address });
+  return {
+    ...{ name, address: host.address, user, hostname: about.hostname, hostKey: keyText(connection) },
+    ...{
+      system: titleOf(facts),
+      architecture: facts.architecture,
+      machineId: facts.machineId,
+      networks: facts.networks,
+      isFiltered: isFiltered(facts),
+    },
+    ...{ engine: facts.engineVersion, swarm: engine.local?.state },
+    ...{ containers: engine.containers, storageDriver: engine.storageDriver },
+    belongsTo: marker && { cluster: marker.clusterName, machine: marker.machine },
+    changes: [
+      ...(marker ? [] : [`write ${markerFile}`, `add the cluster's public key to ~${user}/.ssh/authorized_keys`]),
+      ...changes,
+    ],
+    restart: restarts ? { stops: engine.containers ?? 0 } : undefined,
+    obstacles: [...(foreign ? [problemOf(name, foreign)] : []), ...obstacles],
+    warnings,
+    remarks: [...remarks(facts), ...noisyLogin(user, about.greeting)],
+  };
+}
+
+/** What a host is like, apart from whose it is. */
+interface Examined extends Ahead {
+  readonly engine: EngineWords;
+  readonly warnings: readonly Finding[];
+}
+
+/**
+ * Asks a host, over a connection that is there, all that decides whether it can be adopted; it changes nothing.
+ *
+ * @throws BeltError `ssh.*`, `host.unsupported`.
+ */
+export async function examineHost(
+  connection: Connection,
+  looked: Omit<LookedAt, "hostKeys" | "privateAddress"> & {
+    readonly addresses: Pick<Machine, "publicAddress" | "privateAddress">;
+  },
+  deps: Pick<Dependencies, "clock">,
+  signal: AbortSignal,
+): Promise<Examined> {
+  const { name, host, addresses, engineSpec, hostSpec, dataPathPort, otherHosts, isNode = true, joins } = looked;
+  const { publicAddress, privateAddress } = addresses;
+  const machine = machineOf({ name, user: connection.user, publicAddress, privateAddress }, host);
+  const context = { machine, connection, engineSpec, hostSpec, dataPathPort, otherHosts, isNode, clock: deps.clock };
+  const [ahead, engine] = await Promise.all([lookAhead(context, signal), askEngine(connection, deps, signal)]);
+  const { facts, obstacles } = ahead;
+  const ofSwarm = joins ? await joinObstacles({ machine, facts, local: engine.local }, joins, signal) : [];
+  const ofEngine = isNode && engine.liveRestore ? staleLiveRestore(name, obstacles) : [];
+  return {
+    ...{ ...ahead, engine, warnings: closedInput({ ...context, facts }) },
+    obstacles: [...obstacles, ...ofEngine, ...ofSwarm],
+  };
+}
+
+function keyText({ verified }: Partial<Pick<OwnConnection, "verified">>): string | undefined {
+  return verified && `${verified.type} ${verified.fingerprint}`;
+}
+
+interface About {
+  readonly hostname: string;
+  readonly ownAddress: string | undefined;
+  /** What the login shell prints before every command. */
+  readonly greeting: string | undefined;
+}
+
+async function aboutHost(connection: Connection, signal: AbortSignal): Promise<About> {
+  const script = 'uname -n; printf "%s\\n" "$SSH_CONNECTION"';
+  const { stdout, greeting } = await connection.exec(["sh", "-c", script], { signal });
+  const [hostname = "", own = ""] = stdout.split("\n");
+  return { hostname, ownAddress: own.split(" ")[2], greeting };
+}
+
+/** beltkit tells such text from a command's output; other programs take it for the answer. */
+function noisyLogin(user: string, greeting: string | undefined): readonly string[] {
+  if (greeting === undefined) return [];
+  const [first = ""] = greeting.split("\n");
+  const what = `the login shell of ${user} prints ${JSON.stringify(first.slice(0, 60))} before every command`;
+  return [`${what}: scp, rsync and Docker over SSH fail there until only interactive shells print it`];
+}
+
+type EngineWords = Pick<HostReport, "containers" | "storageDriver"> & {
+  readonly local: LocalSwarm | undefined;
+  readonly liveRestore?: boolean;
+};
+
+/** What the engine reports; all fields are undefined if it does not answer. */
+async function askEngine(
+  connection: Connection,
+  { clock }: Pick<Dependencies, "clock">,
+  signal: AbortSignal,
+): Promise<EngineWords> {
+  const { openEngine } = await import("../../../swarm/api/client.ts");
+  await using engine = openEngine({ name: connection.name, dial: overSsh(connection), clock });
+  try {
+    const { swarm, containersRunning, storageDriver, liveRestore = false } = await engine.info(signal);
+    return { local: swarm, containers: containersRunning, storageDriver, liveRestore };
+  } catch (error) {
+    signal.throwIfAborted();
+    if (!isBeltError(error, "engine.unreachable", "ssh.closed", "ssh.deadline")) throw error;
+    return { local: undefined, containers: undefined, storageDriver: undefined };
+  }
+}
+
+/** An engine may still run with live-restore after it was removed from its files. */
+function staleLiveRestore(name: string, known: readonly Finding[]): readonly Finding[] {
+  if (known.some(({ what }) => what.includes("live-restore"))) return [];
+  const what = `${name}: the engine runs with live-restore, which swarm mode does not support; its files no longer set it`;
+  return [{ kind: "problem", name, what, fix: "restart it there: sudo systemctl restart docker" }];
+}
+
+/** The host as a machine, with the fields that affect the engine's configuration. */
+function machineOf(known: Pick<Machine, "name" | "user" | "privateAddress" | "publicAddress">, way: OwnHost): Machine {
+  return {
+    ...{ ...known, id: "", group: "", clusterId: "", clusterName: "", provider: "ssh", state: { kind: "running" } },
+    ...{ port: 22, size: "", region: "", image: "", hostKey: undefined },
+    ...{ createdAt: "", specHash: "" },
+    given: { way, taken: false, node: undefined, hostname: way.address, jump: way.jump },
+  };
+}

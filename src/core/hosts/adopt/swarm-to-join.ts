@@ -1,0 +1,88 @@
+import type { SwarmSpec } from "../../../config/types.ts";
+import type { Machine } from "../../../providers/provider.ts";
+import type { LocalSwarm, SwarmNode } from "../../../swarm/engine.ts";
+import { membershipOf } from "../../../swarm/join/membership.ts";
+import { settingAside } from "../../../swarm/join/trouble.ts";
+import { isBeltError } from "../../../util/errors.ts";
+import type { Finding } from "../../plan/planned.ts";
+import { swarmAddresses } from "../advertise.ts";
+import type { HostFacts } from "../inspect/facts.ts";
+import { problemOf } from "../look-ahead.ts";
+
+/** The swarm that a new host is to join. */
+export interface SwarmToJoin {
+  /** How the cluster file chooses the addresses of its nodes. */
+  readonly addresses: Pick<SwarmSpec, "advertise" | "dataPathAddr">;
+  /** Absent if it is yet to be started. */
+  readonly swarmId: string | undefined;
+  /** The node of a running swarm that the host is, according to the cluster file. */
+  readonly node: string | undefined;
+  /** Its nodes; undefined if no manager answers. Only asked about a host that is in a swarm. */
+  readonly nodes: (signal: AbortSignal) => Promise<readonly SwarmNode[] | undefined>;
+}
+
+/** A host as it is, and what its engine says of its swarm; undefined if no engine answers. */
+interface Joining {
+  readonly machine: Machine;
+  readonly facts: HostFacts;
+  readonly local: LocalSwarm | undefined;
+}
+
+/** Why a host cannot join the swarm as it is: it has no address to advertise, or is in another swarm. */
+export async function joinObstacles(
+  { machine, facts, local }: Joining,
+  swarm: SwarmToJoin,
+  signal: AbortSignal,
+): Promise<readonly Finding[]> {
+  const { name } = machine;
+  const isUnseen = local === undefined && facts.swarmState;
+  const elsewhere = local && (await whereElse(local, swarm, signal));
+  return [
+    ...withoutAddress(machine, facts, swarm),
+    ...(isUnseen ? [{ kind: "problem", name, what: `${name} ${unseen.what}`, fix: unseen.fix } as const] : []),
+    ...(local && elsewhere !== undefined ? [inOtherSwarm(name, local, elsewhere)] : []),
+  ];
+}
+
+const unseen = {
+  what: "is in a swarm, but its engine does not answer, so it cannot tell in which one",
+  fix: "start the engine there: sudo systemctl start docker",
+};
+
+/** Only a worker is told to leave: any other may hold the last copy of its swarm's state. */
+function inOtherSwarm(name: string, { state, isManager }: LocalSwarm, reason: string): Finding {
+  const problem = (what: string, fix: string): Finding => ({ kind: "problem", name, what: `${name} ${what}`, fix });
+  if (state === "locked") return problem(`is a manager: ${reason}`, "unlock it there: sudo docker swarm unlock");
+  const what = `is in another swarm: ${reason}`;
+  if (state !== "active") return problem(what, `if it may leave that swarm, ${settingAside}`);
+  const leaving = isManager ? "demote it on another manager, then type there" : "type there";
+  return problem(
+    what,
+    `if it may leave that swarm, ${leaving}: sudo docker swarm leave; belt adopt --swarm takes up a whole swarm`,
+  );
+}
+
+function withoutAddress(machine: Machine, facts: HostFacts, { addresses }: SwarmToJoin): readonly Finding[] {
+  try {
+    swarmAddresses(addresses, machine, facts);
+    return [];
+  } catch (error) {
+    if (isBeltError(error)) return [problemOf(machine.name, error)];
+    throw error;
+  }
+}
+
+/** In which other swarm an engine is, or tries to be; undefined if in none, or if nobody can tell whose it is. */
+async function whereElse(
+  local: LocalSwarm,
+  { swarmId, node, nodes }: SwarmToJoin,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  if (local.state === "inactive" || (node !== undefined && node === local.nodeId)) return undefined;
+  const listed = swarmId === undefined ? undefined : await nodes(signal);
+  if (swarmId !== undefined && !listed && local.swarmId === undefined) return undefined;
+  const managers = (listed ?? []).flatMap(({ manager }) => manager?.address ?? []);
+  const found = membershipOf(local, { swarmId, nodes: listed, managers });
+  if (found.kind === "none" || found.kind === "member") return undefined;
+  return local.managers.some((address) => managers.includes(address)) ? undefined : found.reason;
+}

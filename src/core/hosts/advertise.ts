@@ -1,0 +1,49 @@
+import type { SwarmSpec } from "../../config/types.ts";
+import type { Machine } from "../../providers/provider.ts";
+import type { ManagerAddresses } from "../../swarm/engine.ts";
+import { hostAndPort, managementPort } from "../../swarm/ports.ts";
+import { BeltError } from "../../util/errors.ts";
+import type { HostFacts } from "./inspect/facts.ts";
+
+/**
+ * Every address of a node, because the engine would use the first interface that it finds.
+ *
+ * @throws BeltError `host.unfit` like {@link advertiseAddress}.
+ */
+export function swarmAddresses(
+  { advertise, dataPathAddr = advertise }: Pick<SwarmSpec, "advertise" | "dataPathAddr">,
+  machine: Machine,
+  facts: HostFacts,
+): ManagerAddresses {
+  const address = advertiseAddress(advertise, machine, facts);
+  return {
+    advertiseAddress: address,
+    dataPathAddress: advertiseAddress(dataPathAddr, machine, facts),
+    listenAddress: hostAndPort(address, managementPort),
+  };
+}
+
+/**
+ * The address that a machine advertises to the swarm, according to `swarm.advertise`: `private`, `public`, or an interface's
+ * name. It must be configured on the machine, or the kernel silently drops VXLAN traffic, so it is checked there.
+ *
+ * @throws BeltError `host.unfit` if the machine has no such address.
+ */
+export function advertiseAddress(advertise: string, machine: Machine, facts: HostFacts): string {
+  const own = facts.addresses;
+  const wanted =
+    advertise === "private"
+      ? (machine.privateAddress ?? machine.publicAddress)
+      : advertise === "public"
+        ? machine.publicAddress
+        : own.find((one) => one.interface === advertise)?.address;
+  if (wanted !== undefined && own.some(({ address }) => address === wanted)) return wanted;
+  const there = own.map((one) => `${one.interface} ${one.address}`).join(", ") || "none";
+  if (machine.given && advertise === "private" && wanted !== undefined)
+    throw new BeltError("host.unfit", `${machine.name} no longer has the address ${wanted} (found: ${there})`, {
+      hint: "Correct its privateAddress in the cluster file, then run belt up: it tells the swarm.",
+    });
+  throw new BeltError("host.unfit", `${machine.name} has no ${advertise} address to advertise (found: ${there})`, {
+    hint: "Set swarm.advertise in the cluster file to private, public, or the name of one of these interfaces.",
+  });
+}

@@ -1,0 +1,18 @@
+import type { Finding } from "../plan/planned.ts";
+
+/** Tells hosts from their copies: a virtual machine that was cloned keeps the machine ID of the original. */
+export class CopiedHosts {
+  readonly #names = new Map<string, string>();
+
+  /** What is wrong with a host whose machine ID another one has that was noted before. */
+  note(name: string, machineId: string): Finding | undefined {
+    const other = this.#names.get(machineId);
+    if (machineId !== "" && other === undefined) this.#names.set(machineId, name);
+    if (other === undefined || other === name) return undefined;
+    return {
+      ...{ kind: "warning", name },
+      what: `it has the machine ID of ${other}, so one is a copy of the other, and DHCP may give both the same address`,
+      fix: "give it its own: sudo rm -f /etc/machine-id /var/lib/dbus/machine-id && sudo systemd-machine-id-setup && sudo reboot",
+    };
+  }
+}

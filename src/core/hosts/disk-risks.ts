@@ -1,0 +1,106 @@
+import type { Connection } from "../../ssh/connection.ts";
+import { isAlive } from "../../swarm/members.ts";
+import { mapBounded } from "../../util/async/concurrency.ts";
+import { BeltError } from "../../util/errors.ts";
+import type { ClusterContext } from "../context.ts";
+import type { Observed } from "../observe/observed.ts";
+import { readingDeadlineMs } from "../observe/query-swarm.ts";
+import { field, mustRunScript } from "./steps/script.ts";
+import { findRoot } from "./swarm-state.ts";
+
+/** A manager with less space than this is warned of, in MiB: it fails once it cannot write the swarm's changes. */
+const leastMiB = 1024;
+
+/**
+ * A manager whose disk takes longer to keep 4 KiB is warned of, in milliseconds. The authors of Raft's log want 10 where heartbeats
+ * come every 100 ms; those of a swarm come every second. Source: etcd.io, hardware recommendations.
+ */
+const mostMs = 100;
+
+/** How many writes are timed, and for how long at most, in seconds. */
+const probe = { writes: 20, seconds: 5 };
+
+/** Writes as the manager does: beside its log, and each write waits until it is on the disk. */
+const script = `${findRoot}
+root=\${1:-$root}
+df -Pk "$root" | { read -r _; read -r _ _ _ free _; say freeKiB "$free"; }
+file=$root/swarm/beltkit-probe
+if [ "$2" = yes ] && [ -d "$root/swarm" ]; then
+  trap 'rm -f "$file"' EXIT
+  said=$(timeout ${probe.seconds} dd if=/dev/zero of="$file" bs=4k count=${probe.writes} oflag=dsync 2>&1)
+  if [ $? -eq 124 ]; then say seconds ${probe.seconds}; fi
+  say seconds "$(echo "$said" | sed -n 's/^${probe.writes * 4096} bytes.* copied, \\([0-9.e-]*\\) s.*/\\1/p')"
+fi`;
+
+/** A manager's disk: its free space, and how long one write takes if that was measured, in milliseconds. */
+export interface DiskSight {
+  readonly freeMiB: number;
+  readonly writeMs: number | undefined;
+}
+
+/**
+ * Looks at the disk with an engine's data: without `rootFolder`, where the host's configuration says. Measuring writes 80 KiB, and
+ * ends after 5 seconds at the latest.
+ */
+export async function lookAtDisk(
+  connection: Connection,
+  { rootFolder = "", measures }: { readonly rootFolder?: string; readonly measures: boolean },
+  signal: AbortSignal,
+): Promise<DiskSight> {
+  const deadlineMs = readingDeadlineMs + (measures ? probe.seconds * 1000 : 0);
+  const args = [rootFolder, measures ? "yes" : "no"];
+  const found = await mustRunScript(connection, { title: "look at the disk", text: script, args, deadlineMs }, signal);
+  const seconds = field(found, "seconds");
+  return {
+    freeMiB: Math.floor(Number(field(found, "freeKiB")) / 1024),
+    writeMs: seconds === "" ? undefined : Math.round((Number(seconds) * 1000) / probe.writes),
+  };
+}
+
+/**
+ * What is wrong with the managers' disks, in words: little space left, and slow writes if they are to be measured. Managers that do
+ * not answer are left out.
+ */
+export async function diskRisks(
+  context: Pick<ClusterContext, "sessions">,
+  { machines }: Pick<Observed, "machines">,
+  measures: boolean,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const managers = machines.flatMap(({ machine, node }) => (machine && node && isAlive(node) ? [machine] : []));
+  const results = await mapBounded(managers, managers.length, async (machine) => {
+    const connection = await context.sessions.connect(machine, readingDeadlineMs, signal);
+    return risksOf(machine.name, await lookAtDisk(connection, { measures }, signal));
+  });
+  signal.throwIfAborted();
+  return results.flatMap((result) => (result.status === "fulfilled" ? result.value : []));
+}
+
+/** What a manager needs at once for its log, in MiB: two files of 64 MB, and the swarm's state. */
+const leastToJoinMiB = 200;
+
+/**
+ * Refuses to make a manager of a machine without room for the swarm's log. It would fail only once the others count its vote, and two
+ * managers of three that lose one so cannot decide any more.
+ *
+ * @throws BeltError `disk.full`
+ */
+export function requireRoom(name: string, freeMiB: number): void {
+  if (freeMiB >= leastToJoinMiB) return;
+  const message = `${name} has only ${freeMiB} MiB free on its disk, and a manager needs ${leastToJoinMiB} MiB for the swarm's log`;
+  throw new BeltError("disk.full", message, {
+    hint: `Free some space, then run the same command again. What Docker uses: belt ssh ${name} -- docker system df`,
+  });
+}
+
+/** What a disk means for a manager, in words. Pure. */
+export function risksOf(name: string, { freeMiB, writeMs = 0 }: DiskSight): readonly string[] {
+  return [
+    ...(freeMiB < leastMiB ? [`${name} has only ${freeMiB} MiB free for its engine, which is a manager`] : []),
+    ...(writeMs > mostMs
+      ? [
+          `${name} takes ${writeMs} ms for each write to its disk, and the swarm's changes wait for that: use a faster disk`,
+        ]
+      : []),
+  ];
+}

@@ -1,0 +1,118 @@
+import { isDeepStrictEqual } from "node:util";
+import { z } from "zod";
+import type { EngineSpec } from "../../../config/types.ts";
+import { isAtLeast } from "../../plan/engine-versions.ts";
+import { authorityFile, certificateFile, keyFile } from "../steps/paths.ts";
+
+/** Keys of daemon.json with their values. */
+export type DaemonKeys = Readonly<Record<string, unknown>>;
+
+const object = z.record(z.string(), z.unknown());
+
+/** Parses daemon.json, or the list of our keys. Like dockerd, it accepts a byte order mark. @throws for anything but an object. */
+export function parseKeys(text: string | undefined): DaemonKeys {
+  const bare = (text ?? "").replace(/^\uFEFF/, "").trim();
+  return bare === "" ? {} : object.parse(JSON.parse(bare));
+}
+
+/** The wanted file, and which of its keys are ours. */
+export interface MergedDaemonJson {
+  readonly merged: DaemonKeys;
+  /** Keys that we set, so that a later run can remove them; never one that the machine already had with the same value. */
+  readonly owned: DaemonKeys;
+}
+
+/** The keys for an engine of this version: https://docs.docker.com/reference/cli/dockerd/#daemon-configuration-file. */
+export function desiredKeys(spec: EngineSpec, engineVersion: string): DaemonKeys {
+  return {
+    ...(spec.install === "never" ? {} : defaultsFor(spec, engineVersion)),
+    ...spec.daemon,
+    ...(spec.mirrors.length > 0 ? { "registry-mirrors": spec.mirrors } : {}),
+    ...(spec.api === "off" ? {} : tlsKeys),
+  };
+}
+
+/** What a swarm needs where the engine's own defaults do not fit. The user's keys win. */
+function defaultsFor({ mtu }: EngineSpec, engineVersion: string): DaemonKeys {
+  // Overlays assume 1500, and lose larger packets than the network carries: connections open, and then hang.
+  const overlay = { "com.docker.network.driver.mtu": String(mtu) };
+  return {
+    ...(isAtLeast(engineVersion, "29") ? { "firewall-backend": "iptables" } : {}),
+    ...(mtu !== undefined && isAtLeast(engineVersion, "24") ? { "default-network-opts": { overlay } } : {}),
+  };
+}
+
+const tlsKeys: DaemonKeys = {
+  tlsverify: true,
+  tlscacert: authorityFile,
+  tlscert: certificateFile,
+  tlskey: keyFile,
+};
+
+/**
+ * Merges the desired keys into those of the machine. A key that we set before and that is no longer desired is removed, unless it
+ * was changed since; every other key of the machine stays.
+ */
+export function mergeDaemonJson(current: DaemonKeys, owned: DaemonKeys, desired: DaemonKeys): MergedDaemonJson {
+  const kept = Object.entries(current).filter(
+    ([key, value]) => key in desired || !(key in owned) || !isDeepStrictEqual(value, owned[key]),
+  );
+  const ours = Object.entries(desired).filter(
+    ([key, value]) => key in owned || !isDeepStrictEqual(current[key], value),
+  );
+  return { merged: { ...Object.fromEntries(kept), ...desired }, owned: Object.fromEntries(ours) };
+}
+
+/** A key that conflicts with beltkit's configuration. */
+export interface KeyConflict {
+  readonly key: string;
+  /** A phrase that begins with the key, or with the block of the cluster file that sets it. */
+  readonly problem: string;
+  /** Whether the cluster file sets the key, not the machine's file. */
+  readonly isOurs: boolean;
+  /** Whether `engine.api: off` would resolve it. */
+  readonly isOfApi: boolean;
+}
+
+/** The keys in the machine's file or in the cluster file that conflict with beltkit's configuration. */
+export function conflictsIn(current: DaemonKeys, owned: DaemonKeys, spec: EngineSpec): readonly KeyConflict[] {
+  const both = { ...current, ...spec.daemon };
+  const hasApi = spec.api !== "off";
+  const conflict = (key: string, problem: string, isOfApi = false): KeyConflict => {
+    const isOurs = key in spec.daemon;
+    return { key, problem, isOurs, isOfApi: isOfApi && !isOurs };
+  };
+  const ownTls = Object.keys(tlsKeys).filter((key) => isForeign(key, current, owned));
+  return [
+    ...(both["live-restore"] === true
+      ? [conflict("live-restore", "live-restore is true, which swarm mode does not support")]
+      : []),
+    ...(both["firewall-backend"] === "nftables"
+      ? [conflict("firewall-backend", "firewall-backend is nftables, which swarm mode does not support")]
+      : []),
+    ...["cluster-store", "cluster-advertise"]
+      .filter((key) => both[key])
+      .map((key) => conflict(key, `${key} is set, which swarm mode does not support`)),
+    ...(spec.proxy && ("proxies" in spec.daemon || isTheirs("proxies", current, owned))
+      ? [conflict("proxies", "proxies is set, which overrides engine.proxy")]
+      : []),
+    ...("hosts" in both && (hasApi || "hosts" in spec.daemon)
+      ? [conflict("hosts", "hosts is set, which conflicts with -H fd:// in the packaged unit", true)]
+      : []),
+    ...Object.keys(tlsKeys)
+      .filter((key) => key in spec.daemon)
+      .map((key) => conflict(key, `engine.daemon sets ${key}, which engine.api controls`)),
+    ...(hasApi ? ownTls.filter((key) => !(key in spec.daemon)) : []).map((key) =>
+      conflict(key, `${key} is already set to ${JSON.stringify(current[key])}`, true),
+    ),
+  ];
+}
+
+/** Whether a key is on the machine, and did not come from us or was changed since. */
+function isTheirs(key: string, current: DaemonKeys, owned: DaemonKeys): boolean {
+  return key in current && !isDeepStrictEqual(current[key], owned[key]);
+}
+
+function isForeign(key: string, current: DaemonKeys, owned: DaemonKeys): boolean {
+  return isTheirs(key, current, owned) && !isDeepStrictEqual(current[key], tlsKeys[key]);
+}

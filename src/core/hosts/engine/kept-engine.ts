@@ -1,0 +1,176 @@
+import type { Connection } from "../../../ssh/connection.ts";
+import { BeltError } from "../../../util/errors.ts";
+import { upstreamOf } from "../../plan/engine-versions.ts";
+import {
+  appliedFile,
+  authorityFile,
+  certificateFile,
+  daemonJsonFile,
+  folder,
+  installingFile,
+  issuedFile,
+  keptFolder,
+  keyFile,
+  ownedFile,
+  proxyFile,
+  serviceDropInFile,
+  socketDropInFile,
+  tlsGuardFile,
+} from "../steps/paths.ts";
+import { field, mustRunScript } from "../steps/script.ts";
+import { lookingFirst, type Step } from "../steps/step.ts";
+import { configureBy } from "./configure-engine.ts";
+import { engineFunctions, removeFolderOf } from "./engine-unit.ts";
+
+/** The files that configuring an engine changes. */
+const files = [
+  ...[daemonJsonFile, ownedFile, tlsGuardFile, socketDropInFile, serviceDropInFile, proxyFile],
+  ...[authorityFile, certificateFile, keyFile, issuedFile],
+].join(" ");
+
+/** A rollout, by the time at which it was started, and the label with the digest of the node's settings before it. */
+export interface BeforeRollout {
+  readonly rollout: string;
+  readonly label: string;
+}
+
+/** Keeps the packages and settings of an engine on its machine, unless that was done in the same rollout already. */
+export async function keepEngine(
+  connection: Connection,
+  { rollout, label }: BeforeRollout,
+  signal: AbortSignal,
+): Promise<void> {
+  await mustRunScript(
+    connection,
+    { title: "keep what the engine is", text: keepScript, args: [rollout, label] },
+    signal,
+  );
+}
+
+const listPackages = `
+installed() {
+  dpkg-query -W -f '\${db:Status-Status} \${Package}=\${Version}\\n' docker.io docker-cli docker-ce docker-ce-cli 2>/dev/null |
+    sed -n 's/^installed //p'
+}`;
+
+/** The folder appears at once, so it is never half of what there was. */
+const keepScript = `${listPackages}
+[ "$(cat ${keptFolder}/rollout 2>/dev/null)" != "$1" ] || return 0
+rm -rf ${keptFolder} ${keptFolder}.new
+mkdir -p ${folder} && mkdir -m 700 ${keptFolder}.new ${keptFolder}.new/files || exit 1
+for file in ${files}; do
+  [ -e "$file" ] || continue
+  copy=${keptFolder}.new/files$file # with --parents, Debian 12's cp fails
+  mkdir -p "$(dirname "$copy")" && cp -pL "$file" "$copy" || exit 1
+done
+installed >${keptFolder}.new/packages
+printf %s "$2" >${keptFolder}.new/label
+printf %s "$1" >${keptFolder}.new/rollout
+sync ${keptFolder}.new/* 2>/dev/null
+mv ${keptFolder}.new ${keptFolder}`;
+
+/** How an engine differs from what it was before a rollout. */
+export interface KeptEngine {
+  /** The versions of Docker Engine, as Docker counts them. */
+  readonly from: string;
+  readonly to: string;
+  /** What apt is to install, each `name=version`. */
+  readonly packages: readonly string[];
+  readonly hasOtherSettings: boolean;
+  /** Whether it does not run. */
+  readonly isDown: boolean;
+  readonly label: string;
+}
+
+/**
+ * Compares an engine with what it was before a rollout; `undefined` if that did not change it.
+ *
+ * @throws BeltError `engine.install` if apt no longer has its former packages.
+ */
+export async function findKeptEngine(
+  connection: Connection,
+  rollout: string,
+  signal: AbortSignal,
+): Promise<KeptEngine | undefined> {
+  const script = { title: "read what the engine was", text: findScript, args: [rollout] };
+  const fields = await mustRunScript(connection, script, signal);
+  const [was = [], is = [], lost] = [fields.get("was"), fields.get("is"), fields.get("lost")];
+  if (lost)
+    throw new BeltError("engine.install", `${connection.name}: apt no longer has ${lost.join(" ")}`, {
+      hint: "Its engine cannot go back. Recreate the machine, or offer apt these packages.",
+    });
+  const packages = was.filter((one) => !is.includes(one));
+  const hasOtherSettings = field(fields, "settings") === "other";
+  const isDown = field(fields, "down") === "yes";
+  if (packages.length === 0 && !hasOtherSettings && !isDown) return undefined;
+  const versionIn = ([first = ""]: readonly string[]): string => upstreamOf(first.replace(/^.*=/, ""));
+  return {
+    from: versionIn(is) || "unfinished",
+    to: versionIn(was),
+    packages,
+    hasOtherSettings,
+    isDown,
+    label: field(fields, "label"),
+  };
+}
+
+const findScript = `${listPackages}
+[ "$(cat ${keptFolder}/rollout 2>/dev/null)" = "$1" ] || return 0
+now=$(installed)
+[ -e ${installingFile} ] || for one in $now; do say is "$one"; done # an install that was cut off is done again
+while read -r one; do
+  say was "$one"
+  case " $(echo $now) " in
+    *" $one "*) ;;
+    *) apt-cache show "$one" >/dev/null 2>&1 || say lost "$one" ;;
+  esac
+done <${keptFolder}/packages
+for file in ${files}; do
+  if [ -e "${keptFolder}/files$file" ] || [ -e "$file" ]; then cmp -s "${keptFolder}/files$file" "$file" || say settings other; fi
+done
+systemctl -q is-active docker.service || say down yes
+say label "$(cat ${keptFolder}/label)"`;
+
+/**
+ * Brings the settings of an engine back, starts it, and forgets what it was: then it is as before the rollout. Does nothing if an
+ * interrupted command did that already. Its node must not have tasks then.
+ */
+export function restoreEngine(rollout: string): Step {
+  return lookingFirst({
+    phase: "configure",
+    title: "Former engine configuration",
+    look: async () => ({
+      ...{ detail: "as before the rollout", changes: ["bring back the engine's former settings"], restarts: true },
+      act: async (context, signal) => {
+        await context.beforeChange();
+        await configureBy(
+          context,
+          { title: "bring back what the engine was", text: restoreScript, args: [rollout] },
+          signal,
+        );
+        return { effect: "changed", detail: "as before the rollout" };
+      },
+    }),
+  });
+}
+
+const restoreScript = `${engineFunctions}
+[ "$(cat ${keptFolder}/rollout 2>/dev/null)" = "$1" ] || return 0
+echo pending >${appliedFile}
+for file in ${files}; do
+  if ! [ -e "${keptFolder}/files$file" ]; then
+    rm -f "$file"
+  elif ! cmp -s "${keptFolder}/files$file" "$file"; then
+    mkdir -p "$(dirname "$file")"
+    cp -p "${keptFolder}/files$file" "$file.beltkit-new" && settle "$file" || exit 1
+  fi
+done
+${[socketDropInFile, serviceDropInFile].map(removeFolderOf).join("\n")}
+systemctl daemon-reload
+systemctl stop docker.socket docker.service 2>/dev/null
+systemctl reset-failed docker.socket docker.service 2>/dev/null
+systemctl start docker.socket 2>/dev/null
+systemctl start docker.service 2>/dev/null || not_started
+digest >${appliedFile}
+rm -f ${keptFolder}/rollout
+rm -rf ${keptFolder}`;

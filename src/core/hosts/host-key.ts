@@ -1,0 +1,107 @@
+import type { Connection } from "../../ssh/connection.ts";
+import { parsePublicKey, publicKeyLine } from "../../ssh/public-key.ts";
+import { BeltError } from "../../util/errors.ts";
+import { answerDeadlineMs, type ClusterContext } from "../context.ts";
+import type { PhaseResult } from "../run/results.ts";
+import type { Session } from "../sessions.ts";
+import { field, mustRunScript } from "./steps/script.ts";
+
+/**
+ * Replaces the host key that a machine got in its user data, which anyone on the machine can read for its whole life. The new key
+ * is created on the machine and read over the verified connection; nothing secret is sent before that. A run may stop after any
+ * step: both keys are pinned before the new one is installed, and the old one is unpinned once sshd uses the new one.
+ *
+ * @returns the session to continue with: a new one, verified with the new key, if the key was replaced.
+ * @throws BeltError `ssh.host-key` if the machine still uses the old key.
+ */
+export async function ownHostKey(
+  context: Pick<ClusterContext, "journal" | "knownHosts" | "sessions">,
+  session: Session,
+  signal: AbortSignal,
+): Promise<PhaseResult & { readonly session: Session }> {
+  const { machine, connection } = session;
+  const { name } = machine;
+  const passing = await context.knownHosts.bootstrapKeysOf(name);
+  if (passing.length === 0) return { effect: "unchanged", session };
+  if (!passing.includes(connection.hostKey)) {
+    await context.knownHosts.pin(name, [connection.hostKey]);
+    return { effect: "unchanged", session };
+  }
+  const close = await context.journal.intend("host-key", name);
+  try {
+    const own = await makeKey(connection, signal);
+    await context.knownHosts.pin(name, [own], passing);
+    const served = await putInPlace(connection, machine.port, signal);
+    if (served !== own) throw stillOld(name);
+    await context.knownHosts.pin(name, [own]);
+  } catch (error) {
+    await close(error);
+    throw error;
+  }
+  await close();
+  await context.sessions.drop(machine);
+  const verified = await context.sessions.open(machine, answerDeadlineMs, signal);
+  return { effect: "changed", detail: "new host key", session: verified };
+}
+
+async function makeKey(connection: Connection, signal: AbortSignal): Promise<string> {
+  const fields = await mustRunScript(connection, { title: "make a host key", text: makeScript }, signal);
+  const key = parsePublicKey(field(fields, "key"));
+  if (key) return publicKeyLine(key);
+  throw new BeltError("ssh.command-failed", `${connection.name}: ssh-keygen printed no public key`);
+}
+
+/** @returns the key that sshd uses afterwards. */
+async function putInPlace(connection: Connection, port: number, signal: AbortSignal): Promise<string> {
+  const script = { title: "put its host key in place", text: placeScript, args: [String(port)] };
+  const fields = await mustRunScript(connection, script, signal);
+  const key = parsePublicKey(field(fields, "served"));
+  return key ? publicKeyLine(key) : "";
+}
+
+/** Only the private key counts: anything else that a crash left of the pair is recreated. */
+const makeScript = `
+umask 077
+cd /etc/ssh || return
+key=$(ssh-keygen -y -f beltkit_host_key 2>/dev/null)
+if [ -z "$key" ]; then
+  rm -f beltkit_host_key beltkit_host_key.pub
+  ssh-keygen -q -t ed25519 -N '' -C '' -f beltkit_host_key || return
+  sync
+  key=$(ssh-keygen -y -f beltkit_host_key) || return
+fi
+say key "$key"`;
+
+/**
+ * Without a public key file, sshd derives the public key from the private one, so the two never mismatch. The image's other host
+ * keys are removed. sshd reloads its keys on SIGHUP, which closes no connection.
+ */
+const placeScript = `
+port=$1
+cd /etc/ssh || return
+if [ -s beltkit_host_key ]; then
+  rm -f ssh_host_*_key.pub ssh_host_*-cert.pub beltkit_host_key.pub
+  mv -f beltkit_host_key ssh_host_ed25519_key || return
+  for other in ssh_host_*_key; do [ "$other" = ssh_host_ed25519_key ] || rm -f "$other"; done
+  ssh-keygen -y -f ssh_host_ed25519_key >ssh_host_ed25519_key.pub.new &&
+    chmod 644 ssh_host_ed25519_key.pub.new && mv -f ssh_host_ed25519_key.pub.new ssh_host_ed25519_key.pub
+  sync
+fi
+mkdir -p /run/sshd && $(command -v sshd) -t || return
+systemctl reload ssh.service 2>/dev/null || systemctl reload sshd.service || return
+own=$(cut -d' ' -f1,2 ssh_host_ed25519_key.pub)
+for try in 1 2 3 4 5 6 7 8 9 10; do
+  for address in 127.0.0.1 $(hostname -I); do
+    served=$(ssh-keyscan -T 2 -t ed25519 -p "$port" "$address" 2>/dev/null | grep -v '^#' | cut -d' ' -f2,3)
+    [ -n "$served" ] && break
+  done
+  [ "$served" = "$own" ] && break
+  sleep 0.3
+done
+say served "$served"`;
+
+function stillOld(name: string): BeltError {
+  return new BeltError("ssh.host-key", `${name} still uses the host key that it was created with`, {
+    hint: `Nothing secret was sent to it. Check why sshd did not load the new key: belt ssh ${name} -- journalctl -u ssh`,
+  });
+}

@@ -1,0 +1,132 @@
+import type { ClusterEngine } from "../../../state/journal/state.ts";
+import { BeltError } from "../../../util/errors.ts";
+import { pickNearest, withClient } from "../../plan/engine-choice.ts";
+import { type PackageVersion, readMadison } from "../../plan/engine-versions.ts";
+import { field, type ScriptResult } from "../steps/script.ts";
+import type { StepContext } from "../steps/step.ts";
+import { type AptHost, aptFunctions, installFailed, runApt } from "./apt.ts";
+import type { EngineOffer } from "./distro-package.ts";
+import { systemOf } from "./systems.ts";
+
+/** The key that Docker signs its apt repositories with: https://docs.docker.com/engine/install/debian/. */
+const dockerKeyFingerprint = "9DC858229FC7DD38854AE2D88D81803C0EBFCD88";
+
+/**
+ * Sets up Docker's repository, and finds the engine there that is nearest to the cluster's and matches `engine.version`.
+ *
+ * @throws BeltError `engine.install` as {@link addDockerRepository}, and if there is no such version.
+ */
+export async function findDockerEngine(
+  context: StepContext,
+  cluster: ClusterEngine | undefined,
+  signal: AbortSignal,
+): Promise<EngineOffer> {
+  const found = await addDockerRepository(context, signal);
+  const engines = found.filter((candidate) => candidate.package === "docker-ce");
+  const engine = pickNearest(engines, cluster, context.engineSpec.version);
+  if (engine === undefined) throw notThere(context, engines);
+  return { engine, packages: [...withClient(engine, found, "docker-ce-cli"), "containerd.io"] };
+}
+
+/**
+ * Sets up Docker's own apt repository, after checking the fingerprint of its key, and lists its engines and clients.
+ *
+ * @throws BeltError `engine.install` if the key is wrong, or the repository cannot be read.
+ */
+export async function addDockerRepository(
+  context: StepContext,
+  signal: AbortSignal,
+): Promise<readonly PackageVersion[]> {
+  const { machine, facts } = context;
+  const url = systemOf(machine.name, facts).dockerRepositoryUrl;
+  const args = [url, facts.codename, facts.architecture, dockerKeyFingerprint];
+  const result = await runApt(context, { title: "set up Docker's repository", text: repositoryScript, args }, signal);
+  if (result.code === 3) throw wrongKey(machine.name, result);
+  if (result.code !== 0) throw unreadable(machine.name, result);
+  return readMadison(result.output).filter(({ source }) => source.includes(url));
+}
+
+/**
+ * Lists the engines and clients in Docker's repository, and leaves the machine's apt as it is.
+ *
+ * @throws BeltError `engine.install` if the repository cannot be read.
+ */
+export async function listDockerRepository(
+  host: AptHost,
+  url: string,
+  signal: AbortSignal,
+): Promise<readonly PackageVersion[]> {
+  const result = await runApt(host, { title: "look into Docker's repository", text: listScript, args: [url] }, signal);
+  if (result.code !== 0) throw unreadable(host.connection.name, result);
+  return readMadison(result.output);
+}
+
+/** These lists need no key: nothing is installed from them, and they are gone afterwards. */
+const listScript = `${aptFunctions}
+work=$(mktemp -d /run/beltkit-lists.XXXXXX) && chmod 755 "$work" && mkdir -p "$work/lists/partial" || exit 1
+leave() { rm -rf "$work" "$log"; exit "$1"; }
+echo "deb [trusted=yes] $1 $(. /etc/os-release && echo "$VERSION_CODENAME") stable" >"$work/docker.list"
+set -- -o Dir::Etc::SourceList="$work/docker.list" -o Dir::Etc::SourceParts=- -o Dir::State::Lists="$work/lists" \\
+  -o Dir::Cache="$work"
+refresh "$@"
+apt-cache "$@" madison docker-ce docker-ce-cli 2>/dev/null | grep Packages || { tail -n 60 "$log"; leave 1; }
+leave 0`;
+
+function unreadable(name: string, result: ScriptResult): BeltError {
+  const hint = `Let it reach the repository, and run the same command again. "engine.install: distro" does without it, whatever faults the distribution's engine has.`;
+  return installFailed(name, "cannot read Docker's repository", result, hint);
+}
+
+/** Exits with 3 if the key is wrong, and reports its fingerprint. Nothing is installed or trusted then. */
+const repositoryScript = `${aptFunctions}
+url=$1 codename=$2 architecture=$3 fingerprint=$4
+missing= known=
+command -v curl >/dev/null 2>&1 || missing="$missing curl"
+command -v gpg >/dev/null 2>&1 || missing="$missing gpg"
+[ -e /etc/ssl/certs/ca-certificates.crt ] || missing="$missing ca-certificates"
+if [ -n "$missing" ]; then
+  repair
+  refresh
+  install_packages $missing || { tail -n 60 "$log"; rm -f "$log"; exit 1; }
+fi
+work=$(mktemp -d /run/beltkit-key.XXXXXX) || exit 1
+leave() { rm -rf "$work" "$log"; exit "$1"; }
+curl -fsSL --proto '=https' --retry 3 --connect-timeout 15 --max-time 120 -o "$work/key" "$url/gpg" || leave 1
+found=$(gpg --homedir "$work" --batch --show-keys --with-colons "$work/key" 2>>"$log" |
+  awk -F: '$1 == "pub" { key = 1 } $1 == "fpr" && key { printf "%s%s", sep, $10; sep = " "; key = 0 }')
+say fingerprint "$found"
+[ "$found" = "$fingerprint" ] || leave 3
+mkdir -p -m 755 /etc/apt/keyrings
+install -m 644 "$work/key" /etc/apt/keyrings/docker.asc
+printf 'Types: deb\\nURIs: %s\\nSuites: %s\\nComponents: stable\\nArchitectures: %s\\nSigned-By: /etc/apt/keyrings/docker.asc\\n' \\
+  "$url" "$codename" "$architecture" >"$work/source"
+[ ! -e /etc/apt/sources.list.d/beltkit-docker.sources ] || known=yes
+install -m 644 "$work/source" /etc/apt/sources.list.d/beltkit-docker.sources
+refresh
+if [ -z "$(apt-cache madison docker-ce 2>/dev/null)" ]; then
+  [ -n "$known" ] || rm -f /etc/apt/sources.list.d/beltkit-docker.sources
+  tail -n 60 "$log"
+  leave 1
+fi
+apt-cache madison docker-ce docker-ce-cli 2>/dev/null
+leave 0`;
+
+function wrongKey(name: string, result: ScriptResult): BeltError {
+  const found = field(result.fields, "fingerprint") || "no key at all";
+  return new BeltError(
+    "engine.install",
+    `${name}: Docker's repository has the wrong signing key: ${found}, expected ${dockerKeyFingerprint}`,
+    { hint: "nothing was installed; something between that machine and download.docker.com intercepts the connection" },
+  );
+}
+
+function notThere(context: StepContext, engines: readonly PackageVersion[]): BeltError {
+  const { machine, facts, engineSpec } = context;
+  const available = [...new Set(engines.map((engine) => engine.upstream))].slice(0, 12).join(", ");
+  const wanted = engineSpec.version === undefined ? " without a known fault" : ` ${engineSpec.version}`;
+  return new BeltError(
+    "engine.install",
+    `${machine.name}: Docker's repository has no engine${wanted} for ${facts.system} ${facts.codename}`,
+    { hint: available === "" ? 'use "engine.install: distro"' : `set engine.version to one of ${available}` },
+  );
+}

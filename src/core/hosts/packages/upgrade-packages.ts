@@ -1,0 +1,66 @@
+import { type Fields, field, type Script } from "../steps/script.ts";
+import { type AptHost, aptDeadlineMs, aptFunctions, installFailed, runApt } from "./apt.ts";
+
+/** What a host lacks to be up to date. */
+export interface HostUpgrade {
+  /** The packages that apt would install or finish installing. Held ones stay as they are. */
+  readonly packages: readonly string[];
+  /** Whether it needs a reboot for packages that were upgraded earlier. */
+  readonly needsReboot: boolean;
+}
+
+/**
+ * Asks apt on a machine, with fresh lists, what it would upgrade. Nothing is installed.
+ *
+ * @throws BeltError `engine.install` if apt fails, or is missing.
+ */
+export async function findHostUpgrade(host: AptHost, signal: AbortSignal): Promise<HostUpgrade> {
+  const script = { title: "look for newer packages", text: findScript };
+  const fields = await mustRunApt(host, script, signal);
+  return { packages: fields.get("package") ?? [], needsReboot: field(fields, "reboot") === "yes" };
+}
+
+/**
+ * Upgrades the packages of a machine and keeps its configuration files. Its node must not have tasks then.
+ *
+ * @returns whether the machine needs a reboot.
+ * @throws BeltError `engine.install` if apt fails.
+ */
+export async function upgradePackages(host: AptHost, signal: AbortSignal): Promise<boolean> {
+  const script = { title: "upgrade the packages", text: upgradeScript, deadlineMs: 3 * aptDeadlineMs };
+  return field(await mustRunApt(host, script, signal), "reboot") === "yes";
+}
+
+async function mustRunApt(host: AptHost, script: Script, signal: AbortSignal): Promise<Fields> {
+  const result = await runApt(host, script, signal);
+  if (result.code !== 0) throw installFailed(host.connection.name, `cannot ${script.title}`, result);
+  return result.fields;
+}
+
+/** A source that does not answer is an error: without its lists, a host would seem to be up to date. */
+const refreshAll = "refresh -o APT::Update::Error-Mode=any || fail 1";
+
+/** Not every system notes that a new kernel needs a reboot: look for one that was installed since the last. Containers have none. */
+const sayReboot = `
+new_kernel() {
+  ! systemd-detect-virt -qc &&
+    find /boot -maxdepth 1 -name 'vmlinuz-*' -newerct "@$(sed -n 's/^btime //p' /proc/stat)" | grep -q .
+}
+if [ -e /run/reboot-required ] || new_kernel; then say reboot yes; fi
+rm -f "$log"`;
+
+const findScript = `${aptFunctions}
+${refreshAll}
+unfinished=$(dpkg-query -W -f '\${db:Status-Status} \${Package}\\n' | sed -nE 's/^(half-|unpacked)[^ ]* //p')
+quietly apt-get -s -q --with-new-pkgs upgrade || [ -n "$unfinished" ] || fail 1
+for package in $({ echo "$unfinished"; sed -n 's/^Inst \\([^ ]*\\) .*/\\1/p' "$log"; } | sort -u); do say package "$package"; done
+${sayReboot}`;
+
+/** The machine has no tasks, so services with old libraries may restart, if needrestart is there to do it. */
+const upgradeScript = `${aptFunctions}
+unset NEEDRESTART_SUSPEND
+export NEEDRESTART_MODE=a
+${refreshAll}
+repair
+change_packages --with-new-pkgs upgrade || fail 1
+${sayReboot}`;

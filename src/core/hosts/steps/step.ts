@@ -1,0 +1,125 @@
+import type { HostSpec } from "../../../config/schema/host-settings.ts";
+import type { EngineSpec } from "../../../config/types.ts";
+import type { Authority } from "../../../pki/authority.ts";
+import type { FirewallSpec } from "../../../providers/firewall-spec.ts";
+import type { Machine } from "../../../providers/provider.ts";
+import type { Connection } from "../../../ssh/connection.ts";
+import type { Effect, Phase } from "../../../state/events.ts";
+import type { ClusterEngine } from "../../../state/journal/state.ts";
+import type { Engine, ManagerAddresses } from "../../../swarm/engine.ts";
+import type { Clock } from "../../../util/async/clock.ts";
+import type { HostFacts } from "../inspect/facts.ts";
+import type { Script } from "./script.ts";
+
+/** The firewall of a host that only beltkit protects. */
+export interface HostWall {
+  /** The firewall of the cluster file; absent if it has none: then ours is removed. */
+  readonly spec: FirewallSpec | undefined;
+  /** The source addresses of the cluster's machines. Resolves once every new machine has one. */
+  members(signal: AbortSignal): Promise<readonly string[]>;
+  /** Opens another connection to the host. @throws BeltError `ssh.*` */
+  reconnect(signal: AbortSignal): Promise<Connection>;
+}
+
+/** What a step needs to look at a connected machine. */
+export interface LookContext {
+  readonly machine: Machine;
+  readonly connection: Connection;
+  readonly engineSpec: EngineSpec;
+  /** `host` of the cluster file. */
+  readonly hostSpec?: HostSpec | undefined;
+  /** The cluster's certificate authority. Without one, as before the first `up`, any intact certificate is good. */
+  readonly authority?: Authority;
+  /** What the first step found. A step that learns or changes one of these facts updates it. */
+  facts: HostFacts;
+  /** Whether the machine is to be a node of the swarm. */
+  readonly isNode?: boolean | undefined;
+  /** Whether it is a manager that `belt recover` brings back if its swarm state is damaged. */
+  readonly canRecover?: boolean | undefined;
+  /** The UDP port of the swarm's overlay traffic, unless it is the usual one. */
+  readonly dataPathPort?: number | undefined;
+  /** The addresses or names of the file's other existing hosts; absent if there is no file. */
+  readonly otherHosts?: readonly string[] | undefined;
+  /** The addresses at which the swarm is to find the engine, if the host has moved. */
+  readonly swarmAddresses?: ((facts: HostFacts) => ManagerAddresses) | undefined;
+  /** Absent if the machine needs no firewall of its own. */
+  readonly wall?: HostWall | undefined;
+  readonly clock: Clock;
+}
+
+/** The engine that all machines of a cluster get. */
+export interface EngineChoice {
+  /** `undefined` if it is yet to be chosen. */
+  known(): Promise<ClusterEngine | undefined>;
+  /** Chooses it, unless another machine was first; resolves with the choice once that is recorded. */
+  settle(engine: ClusterEngine): Promise<ClusterEngine>;
+}
+
+/** What a step needs to change a connected machine. */
+export interface StepContext extends LookContext {
+  readonly authority: Authority;
+  /** The Engine API of this machine, over the same connection; opened at first use. */
+  readonly engine: Engine;
+  /** The host's facts of a moment ago, read when it was adopted; absent if they are yet to be read. */
+  readonly factsBefore?: HostFacts | undefined;
+  /** Whether this is the first contact with the host: its limitations are reported then, and until it has joined. */
+  readonly isNew: boolean;
+  /** Absent if the machine chooses for itself. */
+  readonly engineChoice?: EngineChoice | undefined;
+  readonly random: () => number;
+  /** Must be called before anything on the machine is changed: it writes the intent to disk. */
+  readonly beforeChange: () => Promise<void>;
+  /** Must be called before a running engine is restarted. @throws BeltError `guard.changed` if nobody agreed to that. */
+  readonly beforeRestart?: (() => void) | undefined;
+  /**
+   * Runs work that restarts a node's engine when it is its turn: one node at a time, managers under the quorum guard. Absent if
+   * no other node is affected.
+   */
+  readonly inTurn?: ((work: () => Promise<void>, signal: AbortSignal) => Promise<void>) | undefined;
+  /** Runs work that changes a node while it runs: on one node first, on the others once that has proven itself. */
+  readonly inPlace?: ((work: () => Promise<void>, signal: AbortSignal) => Promise<void>) | undefined;
+  /** Shows a note to the user: what happens or, `about` the host, what is true of it anyway. */
+  readonly note: (message: string, about?: "host") => void;
+}
+
+/** Whether a step changed anything, and the resulting state in a few words. */
+export interface StepResult {
+  readonly effect: Effect;
+  readonly detail: string;
+}
+
+/** What a step found on a machine. */
+export interface Look {
+  /** The state that the step leaves behind, in a few words. */
+  readonly detail: string;
+  /** What the step would change, each as a phrase after "would"; empty if the machine is as it should be. */
+  readonly changes: readonly string[];
+  /** Whether a running engine is restarted for that. */
+  readonly restarts?: boolean;
+  /** Does what is left to do, without looking again; absent if there is nothing. */
+  readonly act?: (context: StepContext, signal: AbortSignal) => Promise<StepResult>;
+}
+
+/** One idempotent step on a machine: it looks before it acts, so a second run changes nothing. */
+export interface Step {
+  readonly phase: Phase;
+  /** The title shown to the user: "Docker Engine". */
+  readonly title: string;
+  /** Whether it has anything to do with the machine, by its facts; if not, it is left out. Always, unless given. */
+  readonly isDue?: (context: LookContext) => boolean;
+  /** The script with which it looks, if that only reads: it is sent along with that of the first step. */
+  readonly reads?: Script;
+  /** Only reads. @throws BeltError for a machine on which the step cannot succeed. */
+  look(context: LookContext, signal: AbortSignal): Promise<Look>;
+  /** Makes the change if needed. */
+  run(context: StepContext, signal: AbortSignal): Promise<StepResult>;
+}
+
+/** A step that does what its look found to do. */
+export function lookingFirst(step: Omit<Step, "run">): Step {
+  const run: Step["run"] = async (context, signal) => {
+    const { act, detail } = await step.look(context, signal);
+    return act ? await act(context, signal) : { effect: "unchanged", detail };
+  };
+  return { ...step, run };
+}

@@ -1,0 +1,99 @@
+import path from "node:path";
+import { nameIn, parseSpec, type ValidSpec } from "../config/read/parse-spec.ts";
+import { argumentsInvalid, specInvalid } from "../config/read/problems.ts";
+import { convertBeltConfig } from "../config/read-belt-config.ts";
+import { clusterFileJsonSchema, type JsonSchema } from "../config/schema/json-schema.ts";
+import { readTemplate } from "../config/templates.ts";
+import type { ClusterSpec } from "../config/types.ts";
+import type { Dependencies, ProviderRegistry, SpecSource } from "../state/dependencies.ts";
+import { earlierConfig } from "../state/home/earlier-belt.ts";
+import { BeltError } from "../util/errors.ts";
+import { registryFor } from "./plugins/registry-for.ts";
+
+/** The text of a cluster file, and its name in messages. */
+export interface SpecText {
+  readonly file: string;
+  readonly text: string;
+  /** Where to look for third-party providers; the working folder by default. */
+  readonly folder?: string;
+  /** Whether the file is only checked: variables for the engines then need no permission from the user. */
+  readonly onlyChecked?: boolean;
+  /** Whether belt has just written it from a command's arguments: then they are wrong, and there is no file to show. */
+  readonly isOurs?: boolean;
+  /** What the user should know about the text, one sentence each. */
+  readonly notes?: readonly string[];
+}
+
+/** What reading a cluster file takes. */
+export type Reading = Pick<Dependencies, "env" | "cwd" | "clock" | "emit" | "providers" | "plugins" | "store">;
+
+/**
+ * Reads a cluster file or a built-in template.
+ *
+ * @param sets the words of `--set`, each `key=value`.
+ * @throws BeltError `spec.invalid` with every problem and its place, `usage.invalid` if the file does not exist.
+ */
+export async function loadSpec(source: SpecSource, sets: readonly string[], deps: Reading): Promise<ClusterSpec> {
+  return await parseText(await readSpecText(source, deps), sets, deps);
+}
+
+/** The name of the cluster in a file, whatever else is wrong with the file. @throws BeltError `usage.invalid` if it does not exist. */
+export async function nameOf(
+  source: SpecSource,
+  sets: readonly string[],
+  deps: Pick<Reading, "cwd" | "env" | "store">,
+): Promise<string | undefined> {
+  return nameIn({ ...(await readSpecText(source, deps)), env: deps.env, sets });
+}
+
+/** Reads a cluster file's text; emits what the user should know as notes. @throws BeltError `spec.invalid`, `usage.invalid` for text of ours */
+export async function parseText(text: SpecText, sets: readonly string[], deps: Reading): Promise<ClusterSpec> {
+  return (await readWith(text, sets, deps)).spec;
+}
+
+/** {@link parseText}, with the names of the file's variables. @throws BeltError `spec.invalid` */
+export async function readWith(
+  { file, text, folder, onlyChecked = false, isOurs = false, notes = [] }: SpecText,
+  sets: readonly string[],
+  deps: Reading,
+): Promise<ValidSpec> {
+  const findProviders = (paths: Readonly<Record<string, string>>): Promise<ProviderRegistry> =>
+    registryFor(deps, { folder: folder ?? deps.cwd, paths });
+  // A file that comes from elsewhere is only checked, and what it copies is not here.
+  const readBeside = onlyChecked
+    ? undefined
+    : (beside: string) => deps.store.specs.read(path.resolve(folder ?? deps.cwd, beside));
+  const own = { file, text, onlyChecked, readBeside };
+  const parsed = await parseSpec({ ...own, env: deps.env, sets, providers: deps.providers, findProviders });
+  if (parsed.kind === "problems") throw isOurs ? argumentsInvalid(parsed.problems) : specInvalid(parsed.problems);
+  for (const message of notes) deps.emit({ event: "note", at: deps.clock.now(), message });
+  return parsed;
+}
+
+/** The JSON Schema of a cluster file with the options of every provider, or of those in `names`. */
+export async function fullSchema(providers: ProviderRegistry, names?: readonly string[]): Promise<JsonSchema> {
+  const wanted = Object.entries(providers).filter(([name]) => names === undefined || names.includes(name));
+  const plugins = wanted.map(async ([name, load]) => [name, (await load()).options] as const);
+  return clusterFileJsonSchema(Object.fromEntries(await Promise.all(plugins)));
+}
+
+/**
+ * The text of a cluster file or template; if there is none, the configuration of an earlier belt next to it, converted.
+ *
+ * @throws BeltError `usage.invalid` if there is no such file.
+ */
+export async function readSpecText(
+  source: SpecSource,
+  { cwd, env, store }: Pick<Dependencies, "cwd" | "env" | "store">,
+): Promise<SpecText> {
+  if (source.kind === "template") return { file: `template ${source.name}`, text: readTemplate(source.name).text };
+  const text = await store.specs.read(source.path);
+  const folder = path.dirname(source.path);
+  if (text !== undefined) return { file: path.relative(cwd, source.path), text, folder };
+  const old = await earlierConfig(folder);
+  if (old)
+    return { file: path.relative(cwd, old.path), folder, ...convertBeltConfig(path.basename(folder), old.text, env) };
+  throw new BeltError("usage.invalid", `there is no file ${path.relative(cwd, source.path)}`, {
+    hint: "Name a cluster file or a template; `belt template ls` lists the templates.",
+  });
+}

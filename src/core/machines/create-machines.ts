@@ -1,0 +1,228 @@
+import type { CreateOutcome, KeyPair, Machine, MachineRequest } from "../../providers/provider.ts";
+import { generateKeyPair } from "../../ssh/keys.ts";
+import { noteMet, sawMade } from "../../state/attach-machine.ts";
+import type { SwarmNode } from "../../swarm/engine.ts";
+import type { Clock } from "../../util/async/clock.ts";
+import { mapBounded } from "../../util/async/concurrency.ts";
+import { digest } from "../../util/digest.ts";
+import { BeltError } from "../../util/errors.ts";
+import type { ClusterContext, ProviderAsker } from "../context.ts";
+import { nodeRole, optionsOf, type WantedMachine } from "../desired.ts";
+import type { OpenProvider } from "../fleet.ts";
+import type { HostReading } from "../hosts/read-ahead.ts";
+import { awaitLostCreates } from "./await-lost-create.ts";
+import type { Breaker } from "./breaker.ts";
+import { createOrReplace } from "./create-retrying.ts";
+
+/** Inputs to creating machines. */
+export interface Making {
+  readonly open: OpenProvider;
+  readonly breaker: Breaker;
+  /** Existing machines that are requested again, because they failed or are being removed. */
+  readonly taken: readonly Machine[];
+  /** The ids of failed machines that may be removed and recreated. */
+  readonly expendable: ReadonlySet<string>;
+  /** Asks for the nodes of the cluster's swarm; undefined if no manager answers. */
+  readonly nodes: (signal: AbortSignal) => Promise<readonly SwarmNode[] | undefined>;
+  /** Gets what was read from existing hosts before they were adopted, by name. */
+  readonly readings: Map<string, HostReading>;
+}
+
+/**
+ * Starts creating machines, in bulk calls of the provider's preferred size, and returns immediately: each machine's promise
+ * resolves when its own call returns. Intents and host keys are on disk before a call is made. Calls that may succeed later are
+ * retried after listing the existing machines: a reply may have been lost, and a second machine with the same name must never be
+ * requested.
+ */
+export function createMachines(
+  context: ProviderAsker & Pick<ClusterContext, "knownHosts">,
+  { open, breaker, taken, ...making }: Making,
+  wanted: readonly WantedMachine[],
+  signal: AbortSignal,
+): ReadonlyMap<string, Promise<Machine>> {
+  const made = new Map(wanted.map((machine) => [machine.name, Promise.withResolvers<Machine>()]));
+  const { batch, parallel } = open.plugin.pace;
+  const managersFirst = wanted.toSorted((a, b) => Number(b.role === "manager") - Number(a.role === "manager"));
+  const batches = batchesOf(managersFirst, taken, batch);
+  const turnOf = headStart(
+    { wanted, hasSwarm: context.journal.state.swarmId !== undefined },
+    context.deps.clock,
+    signal,
+  );
+  const fail = (machine: WantedMachine, error: unknown): void => {
+    breaker.failed(machine, error);
+    made.get(machine.name)?.reject(error);
+  };
+  void mapBounded(batches, parallel, async (some) => {
+    const begun = some.filter(({ name, group }) => {
+      const refusal = breaker.refusal(group);
+      if (refusal) made.get(name)?.reject(refusal);
+      return refusal === undefined;
+    });
+    try {
+      if (turnOf) await turnOf(begun);
+      signal.throwIfAborted();
+      const outcomes = begun.length === 0 ? [] : await createBatch(context, { open, ...making }, begun, signal);
+      for (const [index, machine] of begun.entries()) {
+        const outcome = outcomes[index];
+        if (outcome?.kind === "refused") fail(machine, refused(machine.name, outcome.error));
+        else if (outcome) made.get(machine.name)?.resolve(outcome.machine);
+      }
+    } catch (error) {
+      for (const machine of begun) fail(machine, error);
+    }
+  });
+  for (const { promise } of made.values()) promise.catch(() => {}); // handled by the caller that awaits it
+  return new Map([...made].map(([name, { promise }]) => [name, promise]));
+}
+
+/**
+ * One bulk call creates identical machines. Machines that may have to be removed first get their own calls, so that others do not
+ * wait.
+ */
+function batchesOf(
+  wanted: readonly WantedMachine[],
+  taken: readonly Machine[],
+  size: number,
+): readonly (readonly WantedMachine[])[] {
+  const names = new Set(taken.map(({ name }) => name));
+  return [false, true].flatMap((isTaken) => {
+    const some = wanted.filter(({ name }) => names.has(name) === isTaken);
+    const alike = Map.groupBy(some, ({ group, size: own, image }) => JSON.stringify([group, own, image]));
+    return [...alike.values()].flatMap((machines) => chunks(machines, size));
+  });
+}
+
+function chunks<T>(all: readonly T[], size: number): readonly (readonly T[])[] {
+  return Array.from({ length: Math.ceil(all.length / size) }, (_, index) =>
+    all.slice(index * size, (index + 1) * size),
+  );
+}
+
+async function createBatch(
+  context: ProviderAsker & Pick<ClusterContext, "knownHosts">,
+  { open, expendable, ...making }: Omit<Making, "breaker" | "taken">,
+  wanted: readonly WantedMachine[],
+  signal: AbortSignal,
+): Promise<readonly CreateOutcome[]> {
+  const authorizedKeys = await context.authorizedKeys();
+  const keyOf = hostKeysFor(open);
+  const requests = wanted.map((machine) =>
+    requestFor(context, machine, { authorizedKeys, hostKey: keyOf(machine), ...making }),
+  );
+  await Promise.all(requests.map((request) => pinBefore(context, open, request)));
+  const { journal } = context;
+  await awaitLostCreates(
+    context,
+    open,
+    wanted.map(({ name }) => name),
+    signal,
+  );
+  const known = new Set(requests.flatMap(({ name }) => (sawMade(journal.state, name) ? [name] : [])));
+  const closes = await Promise.all(requests.map((request) => journal.intend("create", request.name)));
+  try {
+    const outcomes = await createOrReplace(context, { open, expendable }, requests, signal);
+    for (const outcome of outcomes) {
+      await pinVouched(context, open, outcome);
+      // Another command may have just created it.
+      if (outcome.kind === "exists" && !known.has(outcome.machine.name)) await noteMet(journal, outcome.machine.name);
+    }
+    await Promise.all(
+      outcomes.map((outcome, index) => closes[index]?.(outcome.kind === "refused" ? outcome.error : undefined)),
+    );
+    return outcomes;
+  } catch (error) {
+    await Promise.all(closes.map((close) => close(error)));
+    throw error;
+  }
+}
+
+/** A key for each machine, or one for each call. */
+function hostKeysFor({ plugin }: OpenProvider): (machine: WantedMachine) => KeyPair {
+  if (plugin.hostKeys === "each") return ({ name }) => generateKeyPair(name);
+  const one = generateKeyPair("bootstrap");
+  return () => one;
+}
+
+/**
+ * Pins a machine's first host key before the machine is requested. The bootstrap keys of earlier calls stay pinned: one of those
+ * calls may have succeeded after all.
+ */
+async function pinBefore(
+  { knownHosts }: Pick<ClusterContext, "knownHosts">,
+  { plugin }: OpenProvider,
+  request: MachineRequest,
+) {
+  const { name, hostKey } = request;
+  if (plugin.hostKeys === "each") await knownHosts.pin(name, [hostKey.publicKey]);
+  if (plugin.hostKeys === "call")
+    await knownHosts.pin(name, [], [...(await knownHosts.bootstrapKeysOf(name)), hostKey.publicKey]);
+}
+
+/** An existing host keeps its host key, which its provider vouches for. */
+async function pinVouched(
+  context: Pick<ClusterContext, "knownHosts">,
+  { plugin }: OpenProvider,
+  outcome: CreateOutcome,
+): Promise<void> {
+  if (outcome.kind === "refused" || outcome.machine.hostKey === undefined) return;
+  if (outcome.kind === "exists" || plugin.hostKeys === "own")
+    await context.knownHosts.pin(outcome.machine.name, [outcome.machine.hostKey]);
+}
+
+function requestFor(
+  context: Pick<ClusterContext, "deps" | "id" | "journal" | "spec">,
+  machine: WantedMachine,
+  { nodes, readings, ...keys }: Pick<MachineRequest, "authorizedKeys" | "hostKey"> & Pick<Making, "nodes" | "readings">,
+): MachineRequest {
+  const options = optionsOf(context, machine);
+  const { name, group, role, host } = machine;
+  return {
+    ...keys,
+    ...(host && {
+      host: { ...host, name, group },
+      inspect: async (connection, at, inner) => {
+        const { requireFitting } = await import("../hosts/adopt/new-hosts.ts");
+        const reading = await requireFitting(context, { name, group, role, host, connection, at, nodes }, inner);
+        if (reading) readings.set(name, reading);
+      },
+    }),
+    ...{ name, group },
+    ...nodeRole(role),
+    clusterId: context.id,
+    clusterName: context.spec.name,
+    size: machine.size,
+    specHash: digest({ size: machine.size, options }),
+    options,
+  };
+}
+
+function refused(name: string, cause: Error): BeltError {
+  if (cause instanceof BeltError) return cause;
+  return new BeltError("provider.refused", `the provider refused to create ${name}: ${cause.message}`, { cause });
+}
+
+/** In milliseconds: less than the half second that an engine idles when it starts a swarm, which workers wait for in any case. */
+const headStartMs = 400;
+
+type Wanted = Pick<WantedMachine, "role" | "host">;
+
+/**
+ * Gives the managers of a new swarm of existing hosts a head start. Each login with OpenSSH takes processor time on this host: if all
+ * begin together, all end together, and nothing is left to do while the swarm starts.
+ *
+ * @returns a function that resolves when some of the wanted machines may begin; `undefined` if none has to wait.
+ */
+export function headStart(
+  { wanted, hasSwarm }: { readonly wanted: readonly Wanted[]; readonly hasSwarm: boolean },
+  clock: Clock,
+  signal: AbortSignal,
+): ((some: readonly Wanted[]) => Promise<void>) | undefined {
+  if (hasSwarm || !wanted.some(({ role, host }) => role === "manager" && host)) return undefined;
+  let over: Promise<void> | undefined;
+  return async (some) => {
+    if (some.some(({ role }) => role !== "worker")) return;
+    over ??= clock.sleep(headStartMs, signal);
+    await over;
+  };
+}

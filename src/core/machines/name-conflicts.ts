@@ -1,0 +1,34 @@
+import { requireJournal } from "../../state/keys/keys.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+import type { ClusterContext } from "../context.ts";
+import type { Finding } from "../plan/planned.ts";
+
+type Asker = Pick<ClusterContext, "fleet" | "folder" | "journal" | "spec">;
+
+/**
+ * Clusters of the same name that have machines at the providers, while this folder knows none: another folder's, or this folder's own
+ * whose `.belt` was lost, and that `up` would leave running beside the new one. Existing hosts are not asked: each that belongs to
+ * another cluster is refused when it is looked at or adopted.
+ *
+ * @throws BeltError `state.lost` if the cluster's keys are here, and only its journal was lost.
+ */
+export async function namesakes(context: Asker, signal: AbortSignal): Promise<readonly Finding[]> {
+  const { fleet, folder, journal, spec } = context;
+  if (journal.state.clusterId !== undefined) return [];
+  await requireJournal(folder, spec.name, journal.state);
+  const names = new Set(spec.machines.map(({ provider }) => provider));
+  const found = [...names].map(async (provider): Promise<readonly Finding[]> => {
+    const open = await fleet.open(provider);
+    if (open.plugin.machines === "taken") return [];
+    const ids = (await open.provider.clusters?.(spec.name, signal)) ?? [];
+    const others = ids.map(async (id): Promise<readonly Finding[]> => {
+      const machines = await fleet.list([provider], id, signal);
+      if (machines.length === 0) return [];
+      const what = `already has a cluster named ${spec.name}, of another folder: ${compressNames(machines.map(({ name }) => name))}`;
+      const fix = `if it is yours and its .belt was lost: belt refresh --id ${id}`;
+      return [{ kind: "namesake", name: provider, what, fix }];
+    });
+    return (await Promise.all(others)).flat();
+  });
+  return (await Promise.all(found)).flat();
+}

@@ -1,0 +1,231 @@
+import { isNodeSpec } from "../../config/types.ts";
+import type { Machine } from "../../providers/provider.ts";
+import { noteMet, sawMade } from "../../state/attach-machine.ts";
+import { requireAuthority } from "../../state/keys/keys.ts";
+import { BeltError } from "../../util/errors.ts";
+import { type ClusterContext, emit, type ProviderAsker, type SwarmAsker } from "../context.ts";
+import { optionsOf, providerSpec, type WantedMachine } from "../desired.ts";
+import type { OpenProvider } from "../fleet.ts";
+import { asItRuns } from "../observe/as-it-runs.ts";
+import { nodesByMachine } from "../observe/identity.ts";
+import { askSwarm, readingDeadlineMs } from "../observe/query-swarm.ts";
+import { guardCount } from "../plan/guards.ts";
+import type { PhaseResult } from "../run/results.ts";
+import { bakeImage } from "./bake.ts";
+import { Breaker } from "./breaker.ts";
+import { createMachines, type Making } from "./create-machines.ts";
+import { keepImage } from "./kept-image.ts";
+import { Poller } from "./poller.ts";
+import { withinPriceLimit } from "./price.ts";
+import { withReservedAddress } from "./reserved-addresses.ts";
+import type { ObtainedMachine } from "./task.ts";
+
+/** One requested machine. */
+export interface Obtained {
+  /** Resolves once the machine has an address: created, started, or already running. */
+  machine(): Promise<ObtainedMachine>;
+  /** Reports that the machine failed at a later step: after too many failures, no more machines of its group are started. */
+  failed(error: unknown): void;
+}
+
+/**
+ * Creates or starts every wanted machine that is not running yet. Shared resources (images, network) are created before the first
+ * machine; after that, each machine waits only for its own call.
+ *
+ * @returns a function that returns the requested machine for a name.
+ */
+export async function obtainMachines(
+  context: ProviderAsker & Pick<ClusterContext, "keys" | "knownHosts" | "sessions">,
+  wanted: readonly WantedMachine[],
+  existing: ReadonlyMap<string, Machine>,
+  signal: AbortSignal,
+): Promise<(name: string) => Obtained> {
+  guardCount(
+    context.spec,
+    existing,
+    wanted.map(({ name }) => name),
+  );
+  const missing = wanted.filter(({ name }) => isMissing(existing.get(name)));
+  if (missing.length > 0) await requireAuthority(context.keys);
+  const allowed = missing.length > 0 ? await withinPriceLimit(context, { missing, existing }, signal) : [];
+  const requested = [...new Map([...wanted, ...allowed].map((machine) => [machine.name, machine])).values()];
+  const providers = [...new Set(wanted.map(({ provider }) => provider))];
+  const parts = await Promise.all(
+    providers.map((provider) =>
+      obtainFrom(
+        context,
+        provider,
+        requested.filter((machine) => machine.provider === provider),
+        { existing, signal },
+      ),
+    ),
+  );
+  const all = new Map(parts.flatMap((part) => [...part]));
+  return (name) => {
+    const obtained = all.get(name);
+    if (!obtained) throw new BeltError("internal", `${name} was never asked for`);
+    return obtained;
+  };
+}
+
+interface Around {
+  readonly existing: ReadonlyMap<string, Machine>;
+  readonly signal: AbortSignal;
+}
+
+async function obtainFrom(
+  context: ProviderAsker & Pick<ClusterContext, "knownHosts" | "sessions">,
+  providerName: string,
+  wanted: readonly WantedMachine[],
+  { existing: listed, signal }: Around,
+): Promise<ReadonlyMap<string, Obtained>> {
+  const open = await context.fleet.open(providerName);
+  const names = wanted.map(({ name }) => name);
+  const existing = await lookAgain(context, open, { existing: listed, names }, signal);
+  const missing = wanted.filter(({ name }) => isMissing(existing.get(name)));
+  if (missing.length > 0) {
+    await context.journal.recordAssumed();
+    await ensureImages(context, open, missing, signal);
+    await ensureShared(context, providerName, missing, signal);
+  }
+  const noteImage = await keepImage(context, providerName, missing);
+  const breaker = new Breaker(context.spec.limits.maxFailures);
+  const taken = missing.flatMap(({ name }) => existing.get(name) ?? []);
+  const nodes: Making["nodes"] = async (inner) => {
+    const answer = await askSwarm(context, existing, inner, readingDeadlineMs);
+    return answer.kind === "answered" ? answer.nodes : undefined;
+  };
+  const readings: Making["readings"] = new Map();
+  const mayGo = await expendable(context, { existing, taken }, signal);
+  const making = { open, breaker, taken, expendable: mayGo, nodes, readings };
+  const made = createMachines(context, making, missing, signal);
+  const poller = new Poller(open, context.id, context.deps);
+  const atItsAddress = (one: WantedMachine, machine: Machine): Promise<Machine> =>
+    withReservedAddress(context, open, { wanted: one, machine }, signal);
+  const obtain = async (one: WantedMachine): ReturnType<Obtained["machine"]> => {
+    const { name } = one;
+    const there = existing.get(name);
+    if (there?.state.kind === "stopped") return await startStopped(context, there, signal);
+    if (there?.state.kind === "running") return { effect: "unchanged", machine: await atItsAddress(one, there) };
+    const machine = isMissing(there) ? await made.get(name) : there;
+    if (!machine) throw new BeltError("internal", `${name} was never asked for`);
+    await noteImage(one, machine);
+    const addressed = await atItsAddress(one, await poller.untilAddressed(machine, signal));
+    return { effect: "changed", machine: addressed, reading: readings.get(name) };
+  };
+  return new Map(
+    wanted.map((machine) => [
+      machine.name,
+      { machine: () => obtain(machine), failed: (error) => breaker.failed(machine, error) },
+    ]),
+  );
+}
+
+/**
+ * Whether to request a machine. A machine that is being created is only waited for, however slow its provider is. One that failed
+ * or is being removed is requested again: its provider may repair it; otherwise it is replaced.
+ */
+function isMissing(machine: Machine | undefined): boolean {
+  return machine === undefined || machine.state.kind === "failed" || machine.state.kind === "removing";
+}
+
+/** Builds the missing images for the machines, one at a time, if the provider builds its own. */
+async function ensureImages(
+  context: Pick<ClusterContext, "deps" | "journal" | "spec">,
+  open: OpenProvider,
+  missing: readonly WantedMachine[],
+  signal: AbortSignal,
+): Promise<void> {
+  const { images } = open.provider;
+  if (!images) return;
+  const names = new Set(missing.map((machine) => open.plugin.describe(optionsOf(context, machine)).image));
+  for (const name of names) await bakeImage({ open, images, name }, context.deps, signal);
+}
+
+async function ensureShared(
+  context: ProviderAsker,
+  providerName: string,
+  missing: readonly WantedMachine[],
+  signal: AbortSignal,
+): Promise<void> {
+  const { shared } = (await context.fleet.open(providerName)).provider;
+  if (!shared) return;
+  const spec = providerSpec(context, providerName, missing);
+  await context.journal.around("share", providerName, () => shared.ensure(spec, signal));
+}
+
+/** Starts a stopped machine, and reports it. */
+export async function startStopped(
+  context: Pick<ClusterContext, "deps" | "fleet" | "journal">,
+  machine: Machine,
+  signal: AbortSignal,
+): Promise<PhaseResult & { machine: Machine }> {
+  const { provider } = await context.fleet.open(machine.provider);
+  const { power } = provider;
+  if (!power) return { effect: "unchanged", machine };
+  await context.journal.around("power", machine.name, () => power.start(machine, signal));
+  emit(context, { event: "note", machine: machine.name, message: "was stopped; started" });
+  return { effect: "changed", machine: await asItRuns(context, machine, signal) };
+}
+
+/**
+ * The existing machines, completed by a second list if the first lacked one that was created here according to the journal: a list
+ * of several pages can miss a machine while others come and go, and this one would then be requested a second time.
+ */
+export async function lookAgain(
+  { id, journal }: Pick<ClusterContext, "id" | "journal">,
+  { provider }: OpenProvider,
+  { existing, names }: { readonly existing: ReadonlyMap<string, Machine>; readonly names: readonly string[] },
+  signal: AbortSignal,
+): Promise<ReadonlyMap<string, Machine>> {
+  const made = new Set(journal.state.made);
+  const doubtful = new Set(names.filter((name) => !existing.has(name) && made.has(name)));
+  if (doubtful.size === 0) return existing;
+  const listed = (await provider.list(id, signal)).filter(({ name }) => doubtful.has(name));
+  return new Map([...existing, ...listed.map((machine) => [machine.name, machine] as const)]);
+}
+
+/** The machines that exist before anything is created. */
+export interface Ground {
+  /** Every machine of the cluster, by name. */
+  readonly existing: ReadonlyMap<string, Machine>;
+  /** The machines among them that are about to be requested again. */
+  readonly taken: readonly Machine[];
+}
+
+/**
+ * The ids of failed machines that may be removed and recreated without asking: the file wants them in the swarm, the swarm has no
+ * node on them, and according to this journal they were created here and never answered. Any other machine may hold data and must
+ * be removed by the user.
+ *
+ * A machine that was not created according to this journal is recorded as such, because the following request would look like its
+ * creation.
+ */
+export async function expendable(
+  context: SwarmAsker & Pick<ClusterContext, "id" | "journal">,
+  { existing, taken }: Ground,
+  signal: AbortSignal,
+): Promise<ReadonlySet<string>> {
+  const { journal } = context;
+  for (const { name } of taken) if (!sawMade(journal.state, name)) await noteMet(journal, name);
+  const candidates = taken.filter((machine) => neverAnswered(context, machine));
+  if (candidates.length === 0) return new Set();
+  const answer = await askSwarm(context, existing, signal);
+  // If the swarm does not answer, it is unknown what is on them.
+  if (answer.kind === "none" && journal.state.swarmId !== undefined) return new Set();
+  const nodes = answer.kind === "answered" ? answer.nodes : [];
+  const known = nodesByMachine([...existing.values()], nodes, new Map());
+  return new Set(candidates.map(({ id }) => id).filter((id) => !known.has(id)));
+}
+
+function neverAnswered(
+  { id, spec, journal }: Pick<ClusterContext, "id" | "journal" | "spec">,
+  { name, clusterId, state }: Machine,
+): boolean {
+  if (state.kind !== "failed" || clusterId !== id) return false;
+  const wanted = spec.machines.find((machine) => machine.name === name);
+  // Whether a machine outside the swarm is in use is unknown here.
+  if (wanted === undefined || !isNodeSpec(wanted)) return false;
+  if (wanted.host !== undefined) return false; // not created by beltkit
+  return sawMade(journal.state, name) && !journal.state.met.has(name);
+}

@@ -1,0 +1,148 @@
+import type { Machine } from "../../providers/provider.ts";
+import type { LocalSwarm, SwarmNode } from "../../swarm/engine.ts";
+import { machineOf } from "../../swarm/identity.ts";
+import { isMember } from "../../swarm/members.ts";
+import { mapBounded } from "../../util/async/concurrency.ts";
+import { withDeadline } from "../../util/async/deadline.ts";
+import { isBeltError, messageOf } from "../../util/errors.ts";
+import { type EngineAsker, reach } from "../context.ts";
+import type { OwnWord } from "./observed.ts";
+
+/**
+ * Determines which node a machine is. Its engine's own answer decides (`GET /info`, Swarm.NodeID). Labels and host names are only
+ * hints: they become wrong when a machine leaves on its own, is copied, renamed, or has its state restored elsewhere.
+ */
+
+/** How long one machine may take to report its node. */
+const askDeadlineMs = 3000;
+/** How many machines are asked at a time. */
+const maxAtOnce = 32;
+
+/** Reads an engine's own node from its info. A locked manager cannot read which one it is. */
+export function wordOf({ state, nodeId }: LocalSwarm): OwnWord {
+  if (state === "locked") return { kind: "silent", why: "it waits for the unlock key" };
+  return state === "inactive" || nodeId === "" ? { kind: "none" } : { kind: "node", nodeId };
+}
+
+/** Asks a machine's own engine which node it is. A machine that is off, or does not answer within a few seconds, is `silent`. */
+export async function askOwn(context: EngineAsker, machine: Machine, signal: AbortSignal): Promise<OwnWord> {
+  if (machine.state.kind !== "running") return { kind: "silent", why: `${machine.name} is ${machine.state.kind}` };
+  const deadline = { ms: askDeadlineMs, what: `${machine.name} did not answer` };
+  try {
+    const { swarm } = await withDeadline(deadline, context.deps.clock, signal, async (inner) =>
+      (await reach(context, machine, inner)).engine.info(inner),
+    );
+    return wordOf(swarm);
+  } catch (error) {
+    signal.throwIfAborted();
+    return { kind: "silent", why: messageOf(error), hasOtherKey: isBeltError(error, "ssh.host-key") };
+  }
+}
+
+/** Asks only machines whose node is unclear from the list of nodes, to avoid connections. */
+export async function askDoubtful(
+  context: EngineAsker,
+  machines: readonly Machine[],
+  nodes: readonly SwarmNode[],
+  signal: AbortSignal,
+): Promise<ReadonlyMap<string, OwnWord>> {
+  const doubtful = machines.filter((machine) => isDoubtful(machine, machines, nodes));
+  const words = await mapBounded(doubtful, maxAtOnce, (machine) => askOwn(context, machine, signal));
+  signal.throwIfAborted();
+  return new Map(
+    words.flatMap((word, index) => {
+      const machine = doubtful[index];
+      return machine && word.status === "fulfilled" ? [[machine.id, word.value] as const] : [];
+    }),
+  );
+}
+
+/**
+ * Whether a running machine must be asked for its node: if the hints name several nodes, or one that is down or has the address
+ * of another machine, or if another node has the machine's address. Nodes that are `unknown` for a while after a change of leader
+ * are not a reason to ask. Pure.
+ */
+export function isDoubtful(machine: Machine, machines: readonly Machine[], nodes: readonly SwarmNode[]): boolean {
+  if (machine.state.kind !== "running") return false;
+  const [hint, ...more] = hintsFor(machine, nodes);
+  if (nodes.some((node) => node !== hint && isAt(node, machine)) || more.length > 0) return true;
+  if (!hint) return false;
+  if (hint.status === "down" || hint.status === "disconnected") return true;
+  return !isAt(hint, machine) && machines.some((other) => isAt(hint, other));
+}
+
+/** The node of each machine, by machine id: the engines' own answers first, then the hints, each node once. Pure. */
+export function nodesByMachine(
+  machines: readonly Machine[],
+  nodes: readonly SwarmNode[],
+  words: ReadonlyMap<string, OwnWord>,
+): ReadonlyMap<string, SwarmNode> {
+  const found = new Map<string, SwarmNode>();
+  const taken = new Set<string>();
+  const take = (machine: Machine, node: SwarmNode | undefined): void => {
+    if (!node || taken.has(node.id)) return;
+    taken.add(node.id);
+    found.set(machine.id, node);
+  };
+  const claims = machines.flatMap((machine) => {
+    const word = words.get(machine.id);
+    return word?.kind === "node" ? [{ machine, node: nodes.find(({ id }) => id === word.nodeId) }] : [];
+  });
+  // If two machines report the same node, one is a copy: the original has the label's machine id, else the node's address.
+  const rank = ({ machine, node }: (typeof claims)[number]): number =>
+    node && machineOf(node) === machine.id ? 0 : node && isAt(node, machine) ? 1 : 2;
+  for (const { machine, node } of claims.toSorted((left, right) => rank(left) - rank(right))) take(machine, node);
+  for (const machine of machines) {
+    const word = words.get(machine.id);
+    if (word && word.kind !== "silent") continue;
+    const hints = hintsFor(machine, nodes).filter(({ id }) => !taken.has(id));
+    take(machine, hints.find(({ status }) => status === "ready") ?? hints[0]);
+  }
+  return found;
+}
+
+/** The machines that report the node of another machine: copies, by machine id, each with that node's id. Pure. */
+export function copiesAmong(
+  words: ReadonlyMap<string, OwnWord>,
+  nodes: ReadonlyMap<string, SwarmNode>,
+): ReadonlyMap<string, string> {
+  const holders = new Set([...nodes.values()].map(({ id }) => id));
+  return new Map(
+    [...words].flatMap(([id, word]) =>
+      word.kind === "node" && nodes.get(id)?.id !== word.nodeId && holders.has(word.nodeId)
+        ? [[id, word.nodeId] as const]
+        : [],
+    ),
+  );
+}
+
+/**
+ * Whether a node is obsolete although the swarm may still list it as ready: its machine reports another node or none, and no
+ * other machine has the node's address. Pure.
+ */
+export function isLeftBehind(
+  node: SwarmNode,
+  machines: readonly Machine[],
+  words: ReadonlyMap<string, OwnWord>,
+): boolean {
+  const linked = machines.find(({ id }) => id === machineOf(node));
+  const word = linked && words.get(linked.id);
+  if (!linked || !word || word.kind === "silent") return false;
+  return (
+    (word.kind === "none" || word.nodeId !== node.id) && !machines.some((one) => one !== linked && isAt(node, one))
+  );
+}
+
+/** The nodes that may belong to a machine: by the machine label, else by the cluster file, else unlabeled ones by host name. */
+function hintsFor(machine: Machine, nodes: readonly SwarmNode[]): readonly SwarmNode[] {
+  const linked = nodes.filter((node) => machineOf(node) === machine.id);
+  if (linked.length > 0) return linked;
+  const written = nodes.filter(({ id }) => id === machine.given?.node);
+  if (written.length > 0) return written;
+  return nodes.filter((node) => machineOf(node) === undefined && node.hostname === machine.name);
+}
+
+function isAt(node: SwarmNode, { privateAddress, publicAddress }: Machine): boolean {
+  const addresses = [node.address, ...(isMember(node) ? [node.manager.address.replace(/:\d+$/, "")] : [])];
+  return addresses.some((one) => one !== "" && (one === privateAddress || one === publicAddress));
+}

@@ -1,0 +1,52 @@
+import type { Machine } from "../../providers/provider.ts";
+import type { Engine, LocalSwarm } from "../../swarm/engine.ts";
+import { foreign } from "../../swarm/join/trouble.ts";
+import { BeltError } from "../../util/errors.ts";
+import type { ClusterContext, SwarmAsker } from "../context.ts";
+import { askSwarm } from "./query-swarm.ts";
+
+/**
+ * {@link leaderAmong}, for machines that are to join its swarm: a manager may have been taken into another one.
+ *
+ * @throws BeltError `swarm.no-leader`, `swarm.foreign`
+ */
+export async function leaderToJoin(
+  context: SwarmAsker & Pick<ClusterContext, "journal">,
+  machines: ReadonlyMap<string, Machine>,
+  signal: AbortSignal,
+): Promise<Leader> {
+  const { swarmId, ...leader } = await leaderAmong(context, machines, signal);
+  const known = context.journal.state.swarmId;
+  if (known === undefined || swarmId === known) return leader;
+  throw foreign(leader.name, `it manages the swarm ${swarmId}, and the cluster has ${known}`);
+}
+
+/** A manager that answers, and the id of its swarm. @throws BeltError `swarm.no-leader` */
+export async function leaderAmong(
+  context: SwarmAsker,
+  machines: ReadonlyMap<string, Machine>,
+  signal: AbortSignal,
+): Promise<Leader & Pick<LocalSwarm, "swarmId">> {
+  const answer = await askSwarm(context, machines, signal);
+  if (answer.kind === "none") throw noManager(answer.why);
+  const { machine, engine } = answer.by;
+  const { nodeId, swarmId } = answer.local;
+  const address = answer.nodes.find(({ id }) => id === nodeId)?.manager?.address;
+  if (address !== undefined) return { name: machine.name, engine, address, swarmId };
+  throw new BeltError("swarm.no-leader", `${machine.name} is no longer a manager`, { retryable: true });
+}
+
+/** No manager answers, or none but `except`. */
+export function noManager(why: string, except = ""): BeltError {
+  return new BeltError("swarm.no-leader", `no ${except === "" ? "" : "other "}manager answers: ${why}`, {
+    hint: "More than half of the managers must be running. To see what is wrong: belt status",
+  });
+}
+
+/** A manager that can act for the swarm. */
+export interface Leader {
+  readonly name: string;
+  readonly engine: Engine;
+  /** The address to join: `host:port`. */
+  readonly address: string;
+}

@@ -1,0 +1,89 @@
+import type { Machine } from "../../providers/provider.ts";
+import type { Engine, SwarmNode } from "../../swarm/engine.ts";
+import { mayPass } from "../../swarm/managers.ts";
+import { type LiveCluster, machinesByName, type SwarmChanger } from "../context.ts";
+import { rememberNode } from "./former-node.ts";
+import { nodesByMachine } from "./identity.ts";
+import { noManager } from "./leader.ts";
+import { guardElection } from "./manager-state.ts";
+import { askSwarm, readingDeadlineMs } from "./query-swarm.ts";
+
+/** The managers of a swarm: one of them is asked, and another one once that does not answer. */
+export type Speaker = Pick<Engine, "name" | "nodes" | "services" | "tasks">;
+
+/**
+ * The managers among these machines, but not `except` (a name, or nothing): a manager cannot act on the swarm it is leaving. A call
+ * that fails is not repeated, but the next one goes to a manager that answers then. A node that is removed is remembered for the
+ * next node of that machine. The leader is demoted only if every follower is fit to lead.
+ *
+ * @throws BeltError `swarm.no-leader` if none answers, now or at a later call.
+ */
+export async function speakerAmong(
+  context: SwarmChanger,
+  among: ReadonlyMap<string, Machine>,
+  except: string,
+  signal: AbortSignal,
+): Promise<Speaker> {
+  const machines = new Map(among);
+  machines.delete(except);
+  let firstSeen: readonly SwarmNode[] | undefined; // before the caller drained any
+  const find = async (inner: AbortSignal, deadlineMs?: number): Promise<Engine> => {
+    const answer = await askSwarm(context, machines, inner, deadlineMs);
+    if (answer.kind === "none") throw noManager(answer.why, except);
+    await context.lock.meet(answer.by.engine, inner, answer.swarm);
+    firstSeen ??= answer.nodes;
+    return answer.by.engine;
+  };
+  let last = await find(signal);
+  let isSilent = false;
+  const ask = async <T>(inner: AbortSignal, call: (manager: Engine) => Promise<T>): Promise<T> => {
+    if (isSilent) last = await find(inner, readingDeadlineMs); // whoever calls again is patient
+    isSilent = false;
+    const asked = last;
+    try {
+      return await call(asked);
+    } catch (error) {
+      isSilent ||= asked === last && mayPass(error);
+      throw error;
+    }
+  };
+  const managers = async (inner: AbortSignal) => {
+    const own = nodesByMachine([...among.values()], await ask(inner, ({ nodes }) => nodes.list(inner)), new Map());
+    return [...among.values()].map((machine) => ({ machine, node: own.get(machine.id) }));
+  };
+  return {
+    get name() {
+      return last.name;
+    },
+    nodes: {
+      list: (inner) => ask(inner, ({ nodes }) => nodes.list(inner)),
+      get: (id, inner) => ask(inner, ({ nodes }) => nodes.get(id, inner)),
+      update: async (node, change, inner) => {
+        if (change.role === "worker") await guardElection(context, [{ node }], () => managers(inner), inner);
+        await ask(inner, ({ nodes }) => nodes.update(node, change, inner));
+      },
+      remove: async (id, force, inner) => {
+        const node = firstSeen?.find((one) => one.id === id);
+        if (node) await rememberNode(context, except || node.hostname, node);
+        await ask(inner, ({ nodes }) => nodes.remove(id, force, inner));
+      },
+    },
+    services: {
+      list: (inner) => ask(inner, ({ services }) => services.list(inner)),
+      specs: (id, inner) => ask(inner, ({ services }) => services.specs(id, inner)),
+      replaceSpec: (service, spec, inner) => ask(inner, ({ services }) => services.replaceSpec(service, spec, inner)),
+    },
+    tasks: {
+      list: (nodeId, inner) => ask(inner, ({ tasks }) => tasks.list(nodeId, inner)),
+      countByNode: (inner) => ask(inner, ({ tasks }) => tasks.countByNode(inner)),
+      countPending: (inner) => ask(inner, ({ tasks }) => tasks.countPending(inner)),
+      failed: (inner) => ask(inner, ({ tasks }) => tasks.failed(inner)),
+      lastError: (id, inner) => ask(inner, ({ tasks }) => tasks.lastError(id, inner)),
+    },
+  };
+}
+
+/** All managers of the cluster that exist now. */
+export async function managerNow(context: LiveCluster, signal: AbortSignal): Promise<Speaker> {
+  return await speakerAmong(context, await machinesByName(context, signal), "", signal);
+}

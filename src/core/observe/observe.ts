@@ -1,0 +1,132 @@
+import { isNodeSpec } from "../../config/types.ts";
+import type { Machine } from "../../providers/provider.ts";
+import type { SwarmNode } from "../../swarm/engine.ts";
+import { machineOf } from "../../swarm/identity.ts";
+import { naturalCompare } from "../../util/ranges/natural-compare.ts";
+import { type ClusterContext, type LiveCluster, machinesByName } from "../context.ts";
+import { optionsOf } from "../desired.ts";
+import { walledProviders } from "./host-firewall-providers.ts";
+import { askDoubtful, copiesAmong, isLeftBehind, nodesByMachine } from "./identity.ts";
+import type { MachineView, Observed, OwnWord, WantedMake } from "./observed.ts";
+import { onceClear } from "./once-clear.ts";
+import { askSwarm, type SwarmAnswer } from "./query-swarm.ts";
+
+/** Observes the cluster: the providers' machines joined with the swarm's nodes. `deadlineMs` is for each manager's answer. */
+export async function observe(
+  context: LiveCluster,
+  withSwarm: boolean,
+  signal: AbortSignal,
+  deadlineMs?: number,
+): Promise<Observed> {
+  const machines = await machinesByName(context, signal);
+  const at = context.deps.clock.now();
+  const answer: SwarmAnswer = withSwarm
+    ? await askSwarm(context, machines, signal, deadlineMs)
+    : { kind: "none", why: "the swarm was not asked", trouble: { kind: "silent" } };
+  if (answer.kind === "answered") await context.lock.meet(answer.by.engine, signal, answer.swarm);
+  const nodes = answer.kind === "answered" ? answer.nodes : undefined;
+  const words = nodes ? await askDoubtful(context, [...machines.values()], nodes, signal) : undefined;
+  const seen = { ...(await observedFrom(context, machines, { nodes, words })), at };
+  const swarmKnown = context.journal.state.swarmId !== undefined;
+  if (answer.kind === "answered")
+    return { ...seen, by: answer.by.machine.name, swarmKnown, swarm: answer.swarm.settings };
+  const swarmless = !swarmKnown && context.spec.machines.every(({ role }) => role !== "manager");
+  return { ...seen, swarmError: answer.why, trouble: answer.trouble, swarmKnown, swarmless };
+}
+
+/** {@link observe}, once the managers know the state of all running machines' nodes again: for choosing among them. */
+export async function observeClear(context: LiveCluster, signal: AbortSignal): Promise<Observed> {
+  const nodesOf = ({ machines }: Observed) =>
+    machines.flatMap(({ machine, node }) => (machine?.state.kind === "running" && node ? [node] : []));
+  return await onceClear(context, () => observe(context, true, signal), nodesOf, signal);
+}
+
+/** The swarm's nodes, and what engines reported about themselves, by machine id. */
+export interface Seen {
+  readonly nodes: readonly SwarmNode[] | undefined;
+  readonly words?: ReadonlyMap<string, OwnWord> | undefined;
+}
+
+/** Joins machines and nodes from existing lists. */
+export async function observedFrom(
+  context: Pick<ClusterContext, "fleet" | "journal" | "spec">,
+  machines: ReadonlyMap<string, Machine>,
+  { nodes: listed, words = new Map() }: Seen,
+): Promise<Observed> {
+  const [wanted, walled] = await Promise.all([wantedMakes(context), walledProviders(context)]);
+  const nodes = listed && withoutPower(machines, listed, words);
+  const own = nodesByMachine([...machines.values()], nodes ?? [], words);
+  const copies = copiesAmong(words, own);
+  const views = viewsOf(context, machines, own).map((view) =>
+    withFormer(view, { machines, nodes: nodes ?? [], own, words }),
+  );
+  return { machines: views, nodes, swarmError: undefined, words, copies, wanted, walled };
+}
+
+/** Marks nodes of stopped machines as down, because the list of nodes is late. */
+function withoutPower(
+  machines: ReadonlyMap<string, Machine>,
+  nodes: readonly SwarmNode[],
+  words: NonNullable<Seen["words"]>,
+): readonly SwarmNode[] {
+  const own = nodesByMachine([...machines.values()], nodes, words);
+  const stopped = [...machines.values()].filter(({ state }) => state.kind === "stopped");
+  const off = new Set(stopped.map(({ id }) => own.get(id)?.id));
+  return off.size === 0 ? nodes : nodes.map((node) => (off.has(node.id) ? { ...node, status: "down" } : node));
+}
+
+/** The file's settings for every machine, in its provider's terms. */
+async function wantedMakes(
+  context: Pick<ClusterContext, "fleet" | "journal" | "spec">,
+): Promise<ReadonlyMap<string, WantedMake>> {
+  const makes = context.spec.machines.map(async (machine) => {
+    const { plugin } = await context.fleet.open(machine.provider);
+    const { image, region, defaultSize, otherSizes = [] } = plugin.describe(optionsOf(context, machine));
+    const size = machine.size === undefined ? defaultSize : (plugin.sizeOf?.(machine.size) ?? machine.size);
+    return [machine.name, { image, region, size, ...(otherSizes.length > 0 && { otherSizes }) }] as const;
+  });
+  return new Map(await Promise.all(makes));
+}
+
+interface Joined {
+  readonly machines: ReadonlyMap<string, Machine>;
+  readonly nodes: readonly SwarmNode[];
+  readonly own: ReadonlyMap<string, SwarmNode>;
+  readonly words: ReadonlyMap<string, OwnWord>;
+}
+
+/** Adds a machine's old nodes that are still listed and that no engine runs as. */
+function withFormer(view: MachineView, { machines, nodes, own, words }: Joined): MachineView {
+  const word = view.machine && words.get(view.machine.id);
+  if (!word || word.kind === "silent") return view;
+  const taken = new Set([...own.values()].map(({ id }) => id));
+  const all = [...machines.values()];
+  const former = nodes.filter(
+    (node) =>
+      !taken.has(node.id) &&
+      machineOf(node) === view.machine?.id &&
+      (node.status === "down" || isLeftBehind(node, all, words)),
+  );
+  return former.length > 0 ? { ...view, former } : view;
+}
+
+function viewsOf(
+  context: Pick<ClusterContext, "spec">,
+  machines: ReadonlyMap<string, Machine>,
+  nodes: ReadonlyMap<string, SwarmNode>,
+): readonly MachineView[] {
+  const wanted = new Map(context.spec.machines.map((machine) => [machine.name, machine]));
+  const names = new Set([...wanted.keys(), ...machines.keys()]);
+  return [...names].sort(naturalCompare).map((name) => {
+    const machine = machines.get(name);
+    const spec = wanted.get(name);
+    return {
+      name,
+      group: spec?.group ?? machine?.group ?? "",
+      role: spec && isNodeSpec(spec) ? spec.role : undefined,
+      provider: machine?.provider ?? spec?.provider ?? context.spec.provider,
+      machine,
+      node: machine && nodes.get(machine.id),
+    };
+  });
+}

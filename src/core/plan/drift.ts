@@ -1,0 +1,42 @@
+import type { Machine } from "../../providers/provider.ts";
+import type { WantedMake } from "../observe/observed.ts";
+
+const keys = ["image", "size", "region"] as const;
+
+/** Whether this difference is one of the size, which a machine can change. */
+export function isOfSize(difference: string): boolean {
+  return difference.startsWith("size ");
+}
+
+/**
+ * How a machine differs from the cluster file, as phrases: `image is debian-12, should be debian-13`. Values that the provider
+ * does not report are not compared.
+ */
+export function driftOf(machine: Machine, wanted: WantedMake): readonly string[] {
+  return differing(machine, wanted).map((key) => `${key} is ${machine[key]}, should be ${wanted[key]}`);
+}
+
+/** What a machine is where it differs from the cluster file: `image debian-12 and size 1gb`. */
+export function formerMake(machine: Machine, wanted: WantedMake): string {
+  return differing(machine, wanted)
+    .map((key) => `${key} ${machine[key]}`)
+    .join(" and ");
+}
+
+/** The part of a {@link formerMake} that the machine of this name does not have now; empty if it has all of it. */
+export function missingMake(former: string, machine: WantedMake): string {
+  const now = keys.map((key) => `${key} ${machine[key]}`);
+  return former
+    .split(" and ")
+    .filter((part) => !now.includes(part))
+    .join(" and ");
+}
+
+function differing(machine: Machine, wanted: WantedMake): readonly (typeof keys)[number][] {
+  const has = {
+    image: machine.release === wanted.image ? wanted.image : machine.image,
+    size: wanted.otherSizes?.includes(machine.size) ? wanted.size : machine.size,
+    region: machine.region,
+  };
+  return keys.filter((key) => has[key] !== "" && wanted[key] !== "" && has[key] !== wanted[key]);
+}

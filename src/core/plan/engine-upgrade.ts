@@ -1,0 +1,98 @@
+import type { ClusterEngine } from "../../state/journal/state.ts";
+import { BeltError } from "../../util/errors.ts";
+import { engineIn, pickSound, withClient } from "./engine-choice.ts";
+import { isAtLeast, type PackageVersion, upstreamOf } from "./engine-versions.ts";
+import { isSound } from "./known-bad.ts";
+
+/** The engine's packages on a machine, and what apt could install instead. */
+export interface EnginePackages {
+  /** `docker-ce` or `docker.io`, and its installed version as apt knows it. */
+  readonly engine: string;
+  readonly installed: string;
+  /** Whether the engine that runs is a former one: an install that was cut off did not restart it. */
+  readonly isFormer: boolean;
+  /** The package of the client, if it is installed on its own. */
+  readonly client: string | undefined;
+  /** The version that apt would install. */
+  readonly candidate: string;
+  /** Every version of both packages that apt knows, and of Docker's own if the engine may move to those. */
+  readonly known: readonly PackageVersion[];
+}
+
+/** A version of the engine for one machine. */
+export interface EngineUpgrade {
+  /** As Docker counts them, such as `28.5.2`; as apt does, if only the package differs. */
+  readonly from: string;
+  readonly to: string;
+  readonly engine: ClusterEngine;
+  /** Whether apt has yet to learn of Docker's repository. */
+  readonly addsRepository?: boolean;
+  /** Whether that version is installed already, and no other one runs. */
+  readonly isInstalled: boolean;
+  /** What apt is to install, each `name=version`. */
+  readonly packages: readonly string[];
+  /** Whether they may be older than the installed ones: only to undo a rollout. */
+  readonly mayGoBack?: boolean;
+}
+
+/** The newest sound version that `wanted` means, else the one that apt prefers, from the engine's own source. */
+function ownChoice(
+  { engine, installed, candidate, known }: EnginePackages,
+  wanted: string | undefined,
+): PackageVersion | undefined {
+  const asPackage = (version: string) => ({ package: engine, version, source: "", upstream: upstreamOf(version) });
+  // Of packages with the same version of Docker, the first is taken. Apt may know the installed one only from the machine.
+  const [preferred, present] = [asPackage(candidate), asPackage(installed)];
+  const all = [preferred, present, ...known.filter((one) => one.package === engine)];
+  const later = all.filter(({ upstream }) => isAtLeast(upstream, present.upstream));
+  if (wanted !== undefined) return pickSound(later, wanted) ?? pickSound(all, wanted);
+  if (isSound(candidate) || engine !== "docker-ce") return preferred;
+  return pickSound(later, undefined) ?? preferred;
+}
+
+/** Whether Docker's repository may have what the distribution lacks: a newer version that is wanted, or a sound one. */
+export function outgrowsDistro(packages: EnginePackages, wanted: string | undefined): boolean {
+  if (packages.engine === "docker-ce") return false;
+  const own = ownChoice(packages, wanted);
+  if (!own) return isAtLeast(wanted ?? "", upstreamOf(packages.installed));
+  return !isSound(own.upstream) && isSound(wanted ?? "");
+}
+
+/**
+ * Chooses the version to install: see {@link ownChoice}; Docker's own packages take the place of the distribution's if only they have
+ * the wanted version, or a sound one.
+ *
+ * @throws BeltError `engine.install` if there is none, or only an older one than the installed: engines cannot go back.
+ */
+export function upgradeOf(machine: string, packages: EnginePackages, wanted?: string): EngineUpgrade {
+  const { engine, installed, isFormer, client = "", known } = packages;
+  const from = upstreamOf(installed);
+  const own = ownChoice(packages, wanted);
+  const dockers = known.filter((one) => one.package === "docker-ce" && isAtLeast(one.upstream, from));
+  const other = outgrowsDistro(packages, wanted) ? pickSound(dockers, wanted) : undefined;
+  const next = other && (!own || isSound(other.upstream)) ? other : own;
+  if (!next) {
+    const offered = [...new Set([from, ...known.map(({ upstream }) => upstream)])].slice(0, 12).join(", ");
+    const more = dockers.length > 0 ? "" : ` With "engine.install: auto", newer ones come from Docker's repository.`;
+    throw new BeltError("engine.install", `${machine}: apt has no ${engine} ${wanted}`, {
+      hint: `Choose a version that it has: ${offered}.${more}`,
+    });
+  }
+  if (!isAtLeast(next.upstream, from))
+    throw new BeltError(
+      "engine.install",
+      `${machine} has Docker Engine ${from}, which is newer than ${next.upstream}`,
+      {
+        hint: "Docker does not support going back to an older engine. To do it anyway, recreate the machine.",
+      },
+    );
+  const isRebuild = next.upstream === from && next.version !== installed;
+  return {
+    from: isRebuild ? installed : from,
+    to: isRebuild ? next.version : next.upstream,
+    engine: engineIn(next),
+    isInstalled: next.version === installed && !isFormer,
+    packages:
+      next === other ? [...withClient(next, known, "docker-ce-cli"), "containerd.io"] : withClient(next, known, client),
+  };
+}

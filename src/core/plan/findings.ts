@@ -1,0 +1,202 @@
+import { type ClusterSpec, isNodeSpec, type MachineSpec, type NodeSpec } from "../../config/types.ts";
+import type { SwarmNode } from "../../swarm/engine.ts";
+import { machineOf } from "../../swarm/identity.ts";
+import { isMember } from "../../swarm/members.ts";
+import { quoteCommand } from "../../util/process/shell.ts";
+import { naturalCompare } from "../../util/ranges/natural-compare.ts";
+import { isLeftBehind } from "../observe/identity.ts";
+import { type MachineView, machinesIn, type Observed } from "../observe/observed.ts";
+import { driftOf, isOfSize } from "./drift.ts";
+import { bareVersion, isAtLeast, matchesVersion } from "./engine-versions.ts";
+import { closingThem, exposuresOf } from "./exposure.ts";
+import { badEngineFindings } from "./known-bad.ts";
+import { mayHoldLastState } from "./last-state.ts";
+import { availabilityToSet } from "./owned-labels.ts";
+import type { Finding } from "./planned.ts";
+import { swarmFindings } from "./swarm-settings.ts";
+
+/**
+ * The mismatches between the cluster file, the provider's machines and the swarm's nodes: each once, with its kind, a
+ * description and one fix. Pure.
+ */
+export function findingsOf(spec: ClusterSpec, observed: Observed): readonly Finding[] {
+  const wanted = new Map(spec.machines.map((machine) => [machine.name, machine]));
+  const ofMachines = observed.machines.flatMap((view) => findingOf(view, wanted.get(view.name), spec, observed) ?? []);
+  const ofNodes = looseNodes(observed).map((node) => ofNode(node, wanted.has(node.hostname), observed));
+  const ofSwarm = observed.swarm ? swarmFindings(spec.swarm, observed.swarm) : [];
+  const ofProviders = [...required(observed), ...advised(observed), ...badEngineFindings(spec, observed)];
+  return [...ofMachines, ...ofNodes, ...exposed(spec, observed), ...ofProviders, ...ofSwarm].sort((left, right) =>
+    naturalCompare(left.name, right.name),
+  );
+}
+
+/** The nodes of the swarm without a machine. */
+export function looseNodes({ machines, nodes = [] }: Observed): readonly SwarmNode[] {
+  const linked = new Set(machines.flatMap(({ node }) => (node ? [node.id] : [])));
+  return nodes.filter(({ id }) => !linked.has(id));
+}
+
+/** The nodes of former cluster machines that are to be removed from the swarm once they are known to be dead. */
+export function ghostsIn({ machines: wanted }: ClusterSpec, observed: Observed): readonly SwarmNode[] {
+  const named = new Set(wanted.map(({ name }) => name));
+  return looseNodes(observed).filter((node) => {
+    if (!isGhost(node, named.has(node.hostname))) return false;
+    // A node that answers may run at a provider that the file does not use: check it only if the cluster cannot work with it.
+    return node.status !== "ready" || isDead(node, observed) || named.has(node.hostname) || isMember(node);
+  });
+}
+
+/** Whether no engine runs as this node: it is down, or its machine reports another node ID now. */
+export function isDead(node: SwarmNode, { machines, words = new Map() }: Observed): boolean {
+  const there = machines.flatMap(({ machine }) => machine ?? []);
+  return node.status === "down" || isLeftBehind(node, there, words);
+}
+
+/**
+ * The display name of a node: its machine's name. A node without a machine gets its ID added if another node has its name, and has
+ * only that if no engine ever reported as it.
+ */
+export function nodeName({ id, hostname }: SwarmNode, { machines, nodes = [] }: Observed): string {
+  const own = machines.find(({ node }) => node?.id === id);
+  if (own) return own.name;
+  if (hostname === "") return id;
+  const isTaken =
+    machines.some(({ name, node }) => node && name === hostname) ||
+    nodes.some((other) => other.id !== id && other.hostname === hostname);
+  return isTaken ? `${hostname} (${id})` : hostname;
+}
+
+/**
+ * Whether a node without a machine belonged to the cluster: it has the label of a machine, or a name in the cluster file. Without any
+ * name, it is left from a join that was tried again.
+ */
+function isGhost(node: SwarmNode, isNamed: boolean): boolean {
+  return machineOf(node) !== undefined || isNamed || node.hostname === "";
+}
+
+function exposed(spec: ClusterSpec, observed: Observed): readonly Finding[] {
+  return exposuresOf(spec, machinesIn(observed), observed.walled ?? new Set(), observed).map(({ name, what }) => ({
+    kind: "exposed",
+    name,
+    what,
+    fix: closingThem(spec),
+  }));
+}
+
+function required({ requirements = [] }: Observed): readonly Finding[] {
+  return requirements.map(({ provider, problem: { message, hint, fix } }) => ({
+    ...{ kind: "requirement", name: provider, what: message, fix: fix ? `belt up does it: ${fix.title}` : hint },
+    ...(fix ? { byUp: true } : {}),
+  }));
+}
+
+function advised({ advice = [] }: Observed): readonly Finding[] {
+  return advice.map(({ provider, problem: { message, hint } }) => ({
+    ...{ kind: "advice", name: provider, what: message, fix: hint },
+  }));
+}
+
+function findingOf(
+  view: MachineView,
+  wanted: MachineSpec | undefined,
+  spec: ClusterSpec,
+  observed: Observed,
+): Finding | undefined {
+  const { name, machine, node } = view;
+  if (!machine) return undefined;
+  const copied = observed.copies?.get(machine.id);
+  if (copied !== undefined)
+    return {
+      kind: "copy",
+      name,
+      what: `its engine reports node ID ${copied}, which is ${holderOf(copied, observed)}: one is a copy of the other`,
+      fix: `belt rm ${name}`,
+    };
+  const { maskedUnits } = machine.given ?? {};
+  if (maskedUnits && wanted && wanted.role !== "bare") return unmasking(name, maskedUnits);
+  const inNone = observed.nodes !== undefined && !node;
+  if (!wanted && mayHoldLastState(view, observed))
+    return { kind: "unnamed", name, what: "not in the cluster file", fix: "add it to the file: it may have the swarm" };
+  if (!wanted)
+    return inNone
+      ? { kind: "orphan", name, what: "neither in the swarm nor in the cluster file", fix: `belt rm ${name}` }
+      : { kind: "unnamed", name, what: "not in the cluster file", fix: `belt rm ${name}, or add it to the file` };
+  if (inNone && isNodeSpec(wanted))
+    return { kind: "orphan", name, what: "a machine that is not in the swarm", fix: "belt up joins it", byUp: true };
+  const drift = driftIn(view, wanted, spec, observed);
+  if (drift !== undefined) return drift;
+  const kept = node && isNodeSpec(wanted) ? (availabilityToSet(wanted, node) ?? node.availability) : undefined;
+  if (kept !== undefined && kept !== wanted.availability)
+    return {
+      kind: "held",
+      name,
+      what: `availability was set to ${kept} by hand, should be ${wanted.availability}`,
+      fix: setsAvailability[wanted.availability](name),
+    };
+  return undefined;
+}
+
+/** Its engine may still run, but would not start again. */
+function unmasking(name: string, units: readonly string[]): Finding {
+  const what = `${units.join(" and ")} ${units.length === 1 ? "is" : "are"} masked: systemd cannot start its engine`;
+  const fix = quoteCommand(["belt", "ssh", name, "--", "sudo", "systemctl", "unmask", ...units]);
+  return { kind: "requirement", name, what, fix };
+}
+
+const replacingFix = "belt up --allow-remove replaces it";
+const keepingFix = "belt resize keeps the machine and its data; belt up --allow-remove replaces it";
+
+function driftIn(
+  { name, machine, node }: MachineView,
+  wanted: MachineSpec,
+  { engine }: ClusterSpec,
+  observed: Observed,
+): Finding | undefined {
+  const make = observed.wanted?.get(name);
+  const made = machine && make ? driftOf(machine, make) : [];
+  if (made.length > 0)
+    return { kind: "drifted", name, what: made.join("; "), fix: made.every(isOfSize) ? keepingFix : replacingFix };
+  if (!node || !isNodeSpec(wanted)) return undefined;
+  const { version } = engine;
+  const runs = bareVersion(node.engineVersion);
+  if (version !== undefined && runs !== "" && !matchesVersion(runs, version)) {
+    const what = `Docker Engine is ${runs}, should be ${version}`;
+    const isOlder = !isAtLeast(version, runs);
+    const back = `engines cannot go back: set engine.version to ${runs}, or recreate the machine`;
+    const fix = isOlder ? { fix: back } : { fix: "belt up upgrades it", byUp: true };
+    return { kind: "drifted", name, what, ...fix };
+  }
+  if (node.role === wanted.role) return undefined;
+  return { kind: "drifted", name, what: `role is ${node.role}, should be ${wanted.role}`, fix: "belt up", byUp: true };
+}
+
+function holderOf(nodeId: string, { machines }: Observed): string {
+  return machines.find(({ node }) => node?.id === nodeId)?.name ?? "another machine";
+}
+
+function ofNode(node: SwarmNode, isNamed: boolean, observed: Observed): Finding {
+  const { id, status } = node;
+  const name = nodeName(node, observed);
+  if (!isGhost(node, isNamed))
+    return {
+      kind: "stranger",
+      name,
+      what: `a swarm node that beltkit did not create (${status})`,
+      fix: `keep it, or remove it: belt docker node rm ${id}`,
+    };
+  if (isDead(node, observed))
+    return { kind: "ghost", name, what: "a node whose machine is gone", fix: "belt up removes the node", byUp: true };
+  return {
+    kind: "ghost",
+    name,
+    what: `a node that is ${status}, but the provider has no machine for it`,
+    fix: `inspect it: belt docker node inspect ${id}`,
+  };
+}
+
+/** The command that sets a node's availability. */
+const setsAvailability: Readonly<Record<NodeSpec["availability"], (name: string) => string>> = {
+  active: (name) => `belt swarm activate ${name}`,
+  drain: (name) => `belt swarm drain ${name}`,
+  pause: (name) => `belt docker node update --availability pause ${name}`,
+};

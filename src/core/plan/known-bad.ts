@@ -1,0 +1,205 @@
+import type { ClusterSpec, EngineSpec } from "../../config/types.ts";
+import type { SwarmNode } from "../../swarm/engine.ts";
+import { BeltError } from "../../util/errors.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+import type { Observed } from "../observe/observed.ts";
+import { isAtLeast, upstreamOf } from "./engine-versions.ts";
+import type { Change, ChangeAction, Finding } from "./planned.ts";
+
+/** A fault of some releases of Docker Engine. */
+export interface EngineFault {
+  /**
+   * `refused`: it is not installed on request without consent. `snapshots`: a leader with it takes no new manager while its snapshot
+   * is large. `overlays`: an upgrade into or out of the range gets a warning. `warning`: only `doctor` names it.
+   */
+  readonly kind: "refused" | "snapshots" | "overlays" | "warning";
+  /** The first version with it, and the first one after those. */
+  readonly from: string;
+  readonly before: string;
+  readonly what: string;
+  /** A release without any fault of the table. */
+  readonly better: string;
+  readonly source: string;
+}
+
+const cutOverlays = {
+  kind: "overlays",
+  what: "encrypted overlay networks pass no traffic to or from older and newer engines",
+  source: "https://github.com/moby/moby/pull/51951",
+} as const;
+
+/** All known faults, the worst first. A version that has none of them is sound. */
+export const engineFaults: readonly EngineFault[] = [
+  {
+    kind: "refused",
+    from: "29.8.0",
+    before: "29.8.1",
+    what: "tasks cannot reach services through the address of their own node",
+    better: "29.7.2",
+    source: "https://github.com/moby/moby/issues/53713",
+  },
+  {
+    kind: "refused",
+    from: "29.0.0",
+    before: "29.0.1",
+    what: "on nodes of a swarm, containers on local networks do not find each other by name",
+    better: "29.7.2",
+    source: "https://github.com/moby/moby/issues/51491",
+  },
+  {
+    kind: "refused",
+    from: "28.2.0",
+    before: "28.3.0",
+    what: "on overlay networks, some containers cannot be reached from other nodes",
+    better: "28.3.0",
+    source: "https://github.com/moby/moby/issues/50129",
+  },
+  {
+    kind: "refused",
+    from: "23.0.0",
+    before: "23.0.3",
+    what: "encrypted overlay networks may send their traffic in clear",
+    better: "23.0.3",
+    source: "https://github.com/moby/moby/security/advisories/GHSA-33pg-m6jh-5237",
+  },
+  {
+    kind: "snapshots",
+    from: "29.1.0",
+    before: "29.5.0",
+    what: "a leader damages Raft snapshots over 4 MiB on their way to a new or lagging manager, which then lacks secrets and configs",
+    better: "29.7.2",
+    source: "https://github.com/moby/swarmkit/pull/3232",
+  },
+  { ...cutOverlays, from: "29.0.0", before: "29.2.1", better: "29.7.2" },
+  { ...cutOverlays, from: "25.0.13", before: "25.0.15", better: "25.0.15" },
+  {
+    kind: "warning",
+    from: "29.0.0",
+    before: "29.1.5",
+    what: "open connections through the routing mesh drop as soon as a task is told to stop",
+    better: "29.7.2",
+    source: "https://github.com/moby/moby/pull/51843",
+  },
+];
+
+/** The faults of a version as Docker or apt write it. The beginning of several, such as `29.1`, has those that all of them have. */
+export function faultsOf(version: string): readonly EngineFault[] {
+  const lowest = upstreamOf(version);
+  if (lowest.includes("~")) return []; // nothing is known of pre-releases
+  const highest = lowest.split(".").length < 3 ? `${lowest}.9999` : lowest;
+  return engineFaults.filter(({ from, before }) => isAtLeast(lowest, from) && !isAtLeast(highest, before));
+}
+
+/** Whether a version has no known fault. */
+export function isSound(version: string): boolean {
+  return faultsOf(version).length === 0;
+}
+
+/** The fault of one kind that a version has. */
+export function faultOf(version: string, kind: EngineFault["kind"]): EngineFault | undefined {
+  return faultsOf(version).find((fault) => fault.kind === kind);
+}
+
+/** The changes after which a machine may run another engine. */
+const installing: ReadonlySet<ChangeAction> = new Set(["create", "replace", "bootstrap", "restart-engine"] as const);
+
+/** What the user has agreed to. */
+export interface Allowing {
+  /** Install an engine, or add a manager, despite a known fault of Docker Engine. */
+  readonly allowBadEngine?: boolean | undefined;
+}
+
+/**
+ * Refuses versions of the engine that are known to break swarms, as Docker or apt write them.
+ *
+ * @throws BeltError `guard.bad-engine` for the first one, with its source.
+ */
+export function refuseBadEngines(versions: readonly string[], { allowBadEngine = false }: Allowing): void {
+  for (const version of allowBadEngine ? [] : versions.map(upstreamOf)) {
+    const bad = faultOf(version, "refused");
+    if (bad)
+      throw new BeltError("guard.bad-engine", `Docker Engine ${version} breaks swarms: ${bad.what}; nothing was done`, {
+        hint: `Choose ${bad.better}, or allow it with --allow-bad-engine. Source: ${bad.source}`,
+      });
+  }
+}
+
+/** {@link refuseBadEngines} for the version that the file pins, if these changes may install it. */
+export function refuseBadPin(
+  { engine }: Pick<ClusterSpec, "engine">,
+  changes: readonly Change[],
+  word: Allowing,
+): void {
+  if (engine.version !== undefined && changes.some(({ action }) => installing.has(action)))
+    refuseBadEngines([engine.version], word);
+}
+
+/** Whether the cluster file lets engines come from Docker's repository. */
+export function mayUseDocker({ install }: EngineSpec): boolean {
+  return install === "auto" || install === "docker";
+}
+
+/** The command that takes a cluster from a running version with this fault to a sound one. */
+export function wayOut(engine: EngineSpec, version: string, { better }: EngineFault): string {
+  const isNewer = isAtLeast(better, version); // engines cannot go back: otherwise, only a later release helps
+  const settings = [
+    ...(mayUseDocker(engine) ? [] : ["engine.install=auto"]),
+    ...(engine.version === undefined ? [] : [`engine.version=${isNewer ? better : version.split(".")[0]}`]),
+  ];
+  return [
+    ...(settings.length > 0 ? [`belt cluster update ${settings.join(" ")}`] : []),
+    ...(engine.version === undefined || !isNewer ? ["belt upgrade engine"] : []),
+  ].join(" && ");
+}
+
+const isGrave = ({ kind }: EngineFault): boolean => kind === "refused" || kind === "snapshots";
+
+/** The faults of the engines that run, each version and fault once. */
+function runningFaults(engine: EngineSpec, { machines }: Pick<Observed, "machines">) {
+  const nodes = machines.flatMap(({ name, node }) => (node ? [{ name, version: upstreamOf(node.engineVersion) }] : []));
+  return [...Map.groupBy(nodes, ({ version }) => version)].flatMap(([version, some]) =>
+    faultsOf(version).map((fault) => ({
+      fault,
+      version,
+      names: some.map(({ name }) => name),
+      fix: wayOut(engine, version, fault),
+    })),
+  );
+}
+
+/** The grave faults of the version that the file pins, or else of those that run. */
+export function badEngineFindings({ engine }: Pick<ClusterSpec, "engine">, observed: Observed): readonly Finding[] {
+  const { version: pin } = engine;
+  const advice = (name: string, version: string, { what }: EngineFault, fix: string): Finding => ({
+    kind: "advice",
+    name,
+    what: `Docker Engine ${version}: ${what}`,
+    fix,
+  });
+  if (pin !== undefined)
+    return faultsOf(pin)
+      .filter(isGrave)
+      .map((fault) => advice("docker", pin, fault, `set engine.version to ${fault.better}`));
+  return runningFaults(engine, observed)
+    .filter(({ fault }) => isGrave(fault))
+    .flatMap(({ fault, version, names, fix }) => names.map((name) => advice(name, version, fault, fix)));
+}
+
+/** The grave faults of the engines that run, or `all` of them, in words and with the way out. */
+export function engineRisks(
+  { engine }: Pick<ClusterSpec, "engine">,
+  observed: Pick<Observed, "machines">,
+  all: boolean,
+): readonly string[] {
+  return runningFaults(engine, observed)
+    .filter(({ fault }) => all || isGrave(fault))
+    .map(
+      ({ fault, version, names, fix }) =>
+        `Docker Engine ${version} on ${compressNames(names)}: ${fault.what}. To upgrade: ${fix}`,
+    );
+}
+
+/** Whether one of these nodes gets a version whose encrypted overlays do not work with its present one. */
+export function cutsOverlays(upgrades: readonly { readonly node: SwarmNode; readonly to: string }[]): boolean {
+  return upgrades.some(({ node, to }) => !faultOf(node.engineVersion, "overlays") !== !faultOf(to, "overlays"));
+}

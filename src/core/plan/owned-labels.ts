@@ -1,0 +1,99 @@
+import type { Availability, MachineSpec } from "../../config/types.ts";
+import type { SwarmNode } from "../../swarm/engine.ts";
+
+/** The label that stores the availability that the cluster file last asked for. */
+export const availabilityLabel = "belt.availability";
+
+/** The label that stores what a node was before a command put it aside for a moment: see {@link beforeAside}. */
+export const asideLabel = "belt.aside";
+
+/** The label that stores which label keys came from the cluster file, so that they can be removed when the file drops them. */
+export const ownedKeysLabel = "belt.labels";
+
+/** A node as far as a command changes it for a moment. */
+type Aside = Pick<SwarmNode, "availability" | "labels">;
+
+/** Whether a command paused or drained a node for a moment and has not restored it yet. */
+export function wasPutAside(node: Aside): boolean {
+  return beforeAside(node) !== undefined;
+}
+
+/** What a node was before a command put it aside; nothing if it was not, or if someone has activated it since. */
+export function beforeAside({ availability, labels }: Aside): Pick<SwarmNode, "availability" | "role"> | undefined {
+  const note = labels[asideLabel];
+  if (availability === "active" || note === undefined) return undefined;
+  const [before, role] = note.split(" ");
+  return {
+    availability: before === "pause" || before === "drain" ? before : "active",
+    role: role === "manager" ? role : "worker",
+  };
+}
+
+/** The value of {@link asideLabel} for a node that is about to be put aside: `active`, or `active manager`. */
+export function noteOf(now: Aside & Pick<SwarmNode, "role">): string {
+  const { availability } = beforeAside(now) ?? now;
+  return now.role === "manager" ? `${availability} manager` : availability;
+}
+
+/**
+ * The availability to set on a node, if any: only if the file asks for another one than last time, or if an interrupted command
+ * put the node aside. A node that was drained by hand since then stays drained.
+ */
+export function availabilityToSet(wanted: MachineSpec, node: Aside): Availability | undefined {
+  const before = beforeAside(node)?.availability;
+  if (before !== undefined) return before === "active" ? wanted.availability : before;
+  const lastAsked = node.labels[availabilityLabel];
+  return lastAsked === wanted.availability ? undefined : wanted.availability;
+}
+
+/** The label that stores a digest of the last known settings of a node's machine: see settings.ts. */
+export const settingsLabel = "belt.settings";
+
+/** The label with the zone of a machine, for placement across zones. */
+const zoneLabel = "belt.zone";
+
+/** What a node's labels store about its machine: its zone and a digest of its settings, if known. */
+interface Told {
+  readonly zone?: string | undefined;
+  readonly settings?: string | undefined;
+}
+
+/** The labels for a node: those of the file, those that beltkit uses itself, and those about its machine. */
+export function labelsFor(
+  wanted: MachineSpec,
+  node: SwarmNode | undefined,
+  { zone, settings }: Told = {},
+): Readonly<Record<string, string>> {
+  const keys = Object.keys(wanted.labels).sort().join(",");
+  const remember = keys !== "" || node?.labels[ownedKeysLabel] !== undefined;
+  return {
+    ...wanted.labels,
+    [availabilityLabel]: wanted.availability,
+    ...(zone === undefined ? {} : { [zoneLabel]: zone }),
+    ...(settings === undefined ? {} : { [settingsLabel]: settings }),
+    ...(remember ? { [ownedKeysLabel]: keys } : {}),
+  };
+}
+
+/** The label keys on a node that came from the file and are no longer in it. */
+export function keysToDrop(wanted: MachineSpec, node: SwarmNode): readonly string[] {
+  const owned = (node.labels[ownedKeysLabel] ?? "").split(",").filter((key) => key !== "");
+  return owned.filter((key) => !Object.hasOwn(wanted.labels, key) && Object.hasOwn(node.labels, key));
+}
+
+/** The label with the ids that a node's machine had in the swarm before, the latest first: constraints may still name them. */
+const formerIdsLabel = "belt.former-ids";
+const maxFormerIds = 8;
+
+/** The ids that a node's machine had before. */
+export function formerIdsOf({ labels }: Pick<SwarmNode, "labels">): readonly string[] {
+  return labels[formerIdsLabel]?.split(",") ?? [];
+}
+
+/** The labels that a new node takes over from the one before it: those that were set by hand, and its ids. */
+export function inheritedLabels(former: Pick<SwarmNode, "id" | "labels">): Readonly<Record<string, string>> {
+  const ofFile = new Set(former.labels[ownedKeysLabel]?.split(","));
+  const byHand = Object.entries(former.labels).filter(([key]) => !key.startsWith("belt.") && !ofFile.has(key));
+  const ids = [former.id, ...formerIdsOf(former)].slice(0, maxFormerIds);
+  return { ...Object.fromEntries(byHand), [formerIdsLabel]: ids.join(",") };
+}

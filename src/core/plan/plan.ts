@@ -1,0 +1,278 @@
+import { type ClusterSpec, isNodeSpec, type MachineSpec, type NodeSpec } from "../../config/types.ts";
+import type { Machine } from "../../providers/provider.ts";
+import type { SwarmNode } from "../../swarm/engine.ts";
+import { machineOf } from "../../swarm/identity.ts";
+import { isMember } from "../../swarm/members.ts";
+import type { MachineView, Observed, SettingsPart, SharedChange } from "../observe/observed.ts";
+import { driftOf } from "./drift.ts";
+import { ghostsIn, nodeName } from "./findings.ts";
+import { availabilityToSet, keysToDrop, wasPutAside } from "./owned-labels.ts";
+import type { Change, ChangeAction, Risk } from "./planned.ts";
+import { settingsToChange, wordsFor } from "./swarm-settings.ts";
+
+/** Every action in the order in which `up` runs it: additions before removals. */
+const order: readonly ChangeAction[] = [
+  "configure",
+  "create",
+  "start",
+  "bootstrap",
+  "firewall",
+  "tune",
+  "restart-engine",
+  "join",
+  "label",
+  "availability",
+  "promote",
+  "replace",
+  "drain",
+  "demote",
+  "leave",
+  "remove",
+  "destroy",
+];
+
+/**
+ * The changes that `up` would make, in order, each with its reason and its risk. A pure function of the cluster file and the
+ * observed state. `remove` removes a node from the swarm's list, `destroy` deletes a machine at its provider.
+ */
+export function plan(spec: ClusterSpec, observed: Observed): readonly Change[] {
+  const views = new Map(observed.machines.map((view) => [view.name, view]));
+  const named = new Set(spec.machines.map(({ name }) => name));
+  const changes = [
+    ...(observed.shared ?? []).map(configuring),
+    ...swarmWords(spec, observed).map((what) => configuring({ provider: "swarm", what })),
+    ...spec.machines.flatMap((wanted) => changesFor(wanted, views.get(wanted.name), observed)),
+    ...ghostsIn(spec, observed).flatMap((node) => forgetting(node, observed)),
+    ...observed.machines.filter(({ name, machine }) => machine && !named.has(name)).flatMap((view) => removal(view)),
+  ];
+  return changes
+    .map((change) => ({ change, rank: order.indexOf(change.action) * 2 + lateness(change) }))
+    .sort((left, right) => left.rank - right.rank)
+    .map(({ change }) => change);
+}
+
+/** The machines of the file that do not exist. */
+export function missing(spec: ClusterSpec, observed: Observed): readonly MachineSpec[] {
+  const there = new Set(observed.machines.filter(({ machine }) => machine).map(({ name }) => name));
+  return spec.machines.filter(({ name }) => !there.has(name));
+}
+
+/** The changes that restart a node's engine. */
+export function restarting(changes: readonly Change[]): readonly Change[] {
+  return changes.filter(({ action }) => action === "restart-engine");
+}
+
+/** The changes that destroy a machine. They need their own confirmation, because the file does not ask for them explicitly. */
+export function destructive(changes: readonly Change[]): readonly Change[] {
+  return changes.filter(({ action }) => action === "destroy" || action === "replace");
+}
+
+/** The machines that enter the managers' Raft group with these changes. */
+export function newManagers(changes: readonly Change[]): readonly string[] {
+  const entering = changes.filter(({ action }) => action === "join" || action === "promote" || action === "replace");
+  return [...new Set(entering.flatMap(({ role, machine }) => (role === "manager" ? [machine] : [])))];
+}
+
+/** How many changes there are of each kind. */
+export function countActions(changes: readonly Change[]): Readonly<Record<string, number>> {
+  const counts: Record<string, number> = {};
+  for (const { action } of changes) counts[action] = (counts[action] ?? 0) + 1;
+  return counts;
+}
+
+function configuring({ provider, what }: SharedChange): Change {
+  return { action: "configure", machine: provider, group: "", role: undefined, reason: what, risk: "none" };
+}
+
+function swarmWords({ swarm: wanted }: ClusterSpec, { swarm }: Observed): readonly string[] {
+  return swarm ? wordsFor(swarm, settingsToChange(wanted, swarm)) : [];
+}
+
+/** Managers join before workers, and leave after them. */
+function lateness({ action, role }: Change): number {
+  const early = order.indexOf(action) <= order.indexOf("join") ? "manager" : "worker";
+  return role === undefined || role === early ? 0 : 1;
+}
+
+type MakeChange = (action: ChangeAction, reason: string, risk?: Risk) => Change;
+
+function changesFor(wanted: MachineSpec, view: MachineView | undefined, observed: Observed): readonly Change[] {
+  const { name, group } = wanted;
+  const role = isNodeSpec(wanted) ? wanted.role : undefined;
+  const change: MakeChange = (action, reason, risk = "none") => ({
+    ...{ action, machine: name, group, role, reason, risk },
+    ...(action === "create" && wanted.host ? { adopts: true } : {}),
+  });
+  const enter = [
+    ...(wanted.role === "bare" ? [] : [change("bootstrap", "engine and certificates")]),
+    ...(role === undefined ? [] : [change("join", `as a ${role} of the swarm`)]),
+  ];
+  const machine = view?.machine;
+  if (!machine) {
+    if (wanted.host) return [change("create", `existing host, in group ${group}`), ...enter];
+    const make = makeWords(wanted, observed);
+    return [change("create", `in group ${group}, but does not exist yet${make}`), ...enter];
+  }
+  const make = observed.wanted?.get(name);
+  const drift = make ? driftOf(machine, make) : [];
+  const replace = () => change("replace", drift.join("; "), view?.node?.role === "manager" ? "quorum" : "data-loss");
+  switch (machine.state.kind) {
+    case "creating":
+      return [change("create", "its creation was not finished"), ...(view?.node ? [] : enter)];
+    case "failed":
+      return [change("create", whyFailed(machine)), ...(view?.node ? [] : enter)];
+    case "removing":
+      return [change("create", "its removal was not finished, but it is in the cluster file"), ...enter];
+    case "stopped":
+      return [
+        change("start", "it is stopped"),
+        ...settingsChanges(view, drift.length > 0 ? withoutVersion(observed) : observed, change),
+        ...(view?.node || observed.nodes === undefined ? [] : enter),
+        ...(drift.length > 0 ? [replace()] : []),
+      ];
+    case "running":
+      if (drift.length > 0)
+        return [
+          ...settingsChanges(view, withoutVersion(observed), change),
+          ...(view?.node && isNodeSpec(wanted) ? roleChange(wanted, view.node, change) : []),
+          replace(),
+        ];
+      if (!isNodeSpec(wanted)) return settingsChanges(view, observed, change); // whether it was joined by hand is not the file's business
+      if (view?.node)
+        return [...settingsChanges(view, observed, change), ...updates(wanted, { node: view.node, machine }, change)];
+      // The machine may be in a swarm that does not answer: what to do is unknown.
+      return observed.nodes === undefined && observed.swarmKnown === true ? [] : enter;
+  }
+}
+
+/** A machine that is replaced keeps the version of its engine until then. */
+function withoutVersion({ settings = new Map(), ...observed }: Observed): Observed {
+  const others = [...settings].map(([name, parts]) => [name, parts.filter((part) => part !== "version")] as const);
+  return { ...observed, settings: new Map(others) };
+}
+
+/** The settings that an engine reads when it starts. */
+const startingWords: Readonly<Partial<Record<SettingsPart, string>>> = {
+  version: "the file pins another version of Docker Engine",
+  engine: "its engine's configuration differs from the file",
+  daemon: "its daemon.json changes",
+  api: "the address of its API changes",
+  certificates: "its certificate changes",
+  proxy: "its proxy changes",
+};
+
+/** Whether the engine restarts for a change of this setting. */
+export function needsRestart(part: SettingsPart): boolean {
+  return part === "address" || part in startingWords;
+}
+
+/** Those that follow from the machine's addresses. */
+const ofAddresses: ReadonlySet<SettingsPart> = new Set(["api", "certificates"]);
+
+/** New firewall rules, logins and settings of the host take effect immediately; everything else needs an engine restart. */
+function settingsChanges(
+  view: MachineView | undefined,
+  { settings, nodes = [] }: Pick<Observed, "nodes" | "settings">,
+  change: MakeChange,
+): readonly Change[] {
+  const parts = settings?.get(view?.name ?? "") ?? [];
+  const moved = parts.includes("address");
+  const reasons = [
+    ...(moved ? [movedWords(view, nodes)] : []),
+    ...parts.flatMap((part) => (moved && ofAddresses.has(part) ? [] : (startingWords[part] ?? []))),
+  ];
+  return [
+    ...(parts.includes("firewall") ? [change("firewall", "the firewall of the file changed")] : []),
+    ...(parts.includes("host") ? [change("tune", "the host's settings or packages in the file changed")] : []),
+    ...(parts.includes("registries") ? [change("bootstrap", "its logins to registries change")] : []),
+    ...(reasons.length > 0 ? [change("restart-engine", reasons.join("; "), riskOf(view?.node))] : []),
+  ];
+}
+
+/** Overlay networks do not reach a node that the swarm knows at an address that its host no longer has. */
+function movedWords(view: MachineView | undefined, nodes: readonly SwarmNode[]): string {
+  const { given, privateAddress } = view?.machine ?? {};
+  const isDemoted = view?.node && isMember(view.node) && nodes.filter(isMember).length > 1;
+  const again = isDemoted ? "; it is demoted before that, and promoted again" : "";
+  return `the swarm knows it at ${given?.formerAddress}, but it is at ${privateAddress} now${again}`;
+}
+
+/** The image that it gets, and the provider's name for a size of the file, if it differs. */
+function makeWords({ name, size }: MachineSpec, { wanted }: Observed): string {
+  const { image = "", size: called } = wanted?.get(name) ?? {};
+  const isSame = size === undefined || called === undefined || called === size;
+  return `${image === "" ? "" : `; with ${image}`}${isSame ? "" : `; the size ${size} is ${called}`}`;
+}
+
+function whyFailed({ given, state }: Machine): string {
+  const reason = state.kind === "failed" ? state.reason : "no reason";
+  return given
+    ? `the host does not answer: ${reason}; if it has another address now, write that into the file`
+    : `its creation failed: ${reason}`;
+}
+
+function updates(
+  wanted: NodeSpec,
+  { node, machine }: { readonly node: SwarmNode; readonly machine: Machine },
+  change: MakeChange,
+): readonly Change[] {
+  const differing = Object.entries(wanted.labels).filter(([key, value]) => node.labels[key] !== value);
+  const reasons = [
+    ...differing.map(([key, value]) => `label ${key} should be "${value}"`),
+    ...keysToDrop(wanted, node).map((key) => `label ${key} is no longer in the cluster file`),
+    ...([undefined, machine.id].includes(machineOf(node)) ? [] : ["it is linked to another machine"]),
+  ];
+  const moves = availabilityToSet(wanted, node);
+  const since = wasPutAside(node) ? `an unfinished command set it to ${node.availability}, ` : "";
+  return [
+    ...(reasons.length > 0 ? [change("label", reasons.join("; "))] : []),
+    ...(moves === undefined || moves === node.availability
+      ? []
+      : [change("availability", `${since}should be ${moves}`, moves === "drain" ? "moves-work" : "none")]),
+    ...roleChange(wanted, node, change),
+  ];
+}
+
+function roleChange(wanted: NodeSpec, node: SwarmNode, change: MakeChange): readonly Change[] {
+  // After a swarm was re-formed, the managers that it cut off keep their role but have no vote.
+  if (wanted.role === "manager" && node.role === "manager" && !isMember(node))
+    return [change("promote", "role is manager, but it has no vote")];
+  if (wanted.role === "worker" && node.role === "worker" && isMember(node))
+    return [change("demote", "role is worker, but it still has a vote", "quorum")];
+  if (node.role === wanted.role) return [];
+  const reason = `role is ${node.role}, should be ${wanted.role}`;
+  return [wanted.role === "manager" ? change("promote", reason) : change("demote", reason, "quorum")];
+}
+
+/** Removes a node whose machine is gone for good; a Raft member is demoted first. */
+function forgetting(node: SwarmNode, observed: Observed): readonly Change[] {
+  const reason = "a node whose machine is gone";
+  const common = { machine: nodeName(node, observed), group: "", role: node.role, reason };
+  const demoted = { ...common, action: "demote", risk: "quorum" } as const;
+  const removed = { ...common, action: "remove", risk: "none" } as const;
+  return isMember(node) ? [demoted, removed] : [removed];
+}
+
+/** The changes that remove a machine that is not in the file. */
+function removal({ name, group, node, machine }: MachineView): readonly Change[] {
+  const role = node?.role;
+  const change = (action: ChangeAction, risk: Risk): Change => ({
+    ...{ action, machine: name, group, role, risk },
+    reason: "not in the cluster file",
+  });
+  const way = node
+    ? [
+        change("drain", "moves-work"),
+        ...(role === "manager" ? [change("demote", "quorum")] : []),
+        change("leave", "none"),
+        change("remove", "none"),
+      ]
+    : [];
+  return [...way, machine?.given ? { ...change("destroy", "none"), releases: true } : change("destroy", "data-loss")];
+}
+
+/** The risk of an engine that restarts. */
+function riskOf(node: SwarmNode | undefined): Risk {
+  if (node === undefined) return "none";
+  return node.role === "manager" ? "quorum" : "moves-work";
+}

@@ -1,0 +1,196 @@
+import type { Role } from "../../config/types.ts";
+
+/**
+ * Something that was found, by a plan or by a check.
+ *
+ * A ghost is a node without a machine, an orphan a cluster machine that is not in the swarm, a stranger a node that does not
+ * belong to the cluster, a copy a machine that runs the state of another machine's node. A drifted machine does not match the
+ * file, a held one was paused or drained by hand, an unnamed one is not in the file, an exposed one has unprotected ports. A
+ * requirement is something that a provider or a host lacks or would refuse: `up` stops there unless it can fix it itself. Advice stops
+ * nothing.
+ *
+ * A check of a host finds each thing `ok`, a `warning`, a `problem`, or `unknown` if it was not tried yet or cannot be seen from
+ * here. It is `advice` if it is missing only for local machines, and no cluster has any.
+ */
+export interface Finding {
+  readonly kind:
+    | "ghost"
+    | "orphan"
+    | "stranger"
+    | "copy"
+    | "drifted"
+    | "held"
+    | "unnamed"
+    | "exposed"
+    | "requirement"
+    | "advice"
+    | "namesake"
+    | "ok"
+    | "warning"
+    | "problem"
+    | "unknown";
+  /**
+   * The machine's name, the node's host name, or `swarm`; the provider's for its requirement, advice and a namesake; what was checked for
+   * a check.
+   */
+  readonly name: string;
+  readonly what: string;
+  /** One way to fix it, or the next step; absent if there is nothing to do. */
+  readonly fix?: string;
+  /** Whether `belt up` does that by itself. */
+  readonly byUp?: boolean;
+}
+
+/** The guard's verdict on a change to managers, with a reason for each of them. `ask` leaves the decision to the user. */
+export interface GuardReport {
+  /** Whether the whole cluster stops, and not only managers. */
+  readonly isOutage?: true;
+  readonly verdict: "allowed" | "ask" | "refused";
+  readonly reasons: readonly string[];
+  /** A safer way, where there is one. */
+  readonly offer: string | undefined;
+}
+
+/** A change of nodes in the swarm; the machines stay. */
+export type NodeChange =
+  | { readonly kind: "promote" | "demote" | "activate" | "drain" | "leave" }
+  /** Labels to set, and keys to remove. */
+  | { readonly kind: "label"; readonly set: Readonly<Record<string, string>>; readonly drop: readonly string[] };
+
+/**
+ * What is done to a machine or its node; `configure` is about the swarm, or what a provider's machines share, `firewall` about
+ * the rules on a host, `tune` about its kernel's settings and packages.
+ */
+export type ChangeAction =
+  | "configure"
+  | "create"
+  | "start"
+  | "bootstrap"
+  | "firewall"
+  | "tune"
+  | "restart-engine"
+  | "join"
+  | "label"
+  | "availability"
+  | "promote"
+  | "replace"
+  | "drain"
+  | "demote"
+  | "leave"
+  | "remove"
+  | "destroy";
+
+/** What a change may cost: tasks that move, the majority of the managers, or everything on a machine's disk. */
+export type Risk = "none" | "moves-work" | "quorum" | "data-loss";
+
+/** One change that `up` makes to match the cluster file. */
+export interface Change {
+  readonly action: ChangeAction;
+  /** Its name; for `configure` the provider's, or `swarm`. */
+  readonly machine: string;
+  readonly group: string;
+  /** Its current or planned role in the swarm. */
+  readonly role: Role | undefined;
+  readonly reason: string;
+  readonly risk: Risk;
+  /** Whether `create` takes in a host that exists already; absent for everything else. */
+  readonly adopts?: true;
+  /** Whether `destroy` releases a host that keeps running; absent for everything else. */
+  readonly releases?: true;
+}
+
+/** A change that removes something, for good or temporarily, and the ID of its machine; for `demote`, of its node. */
+export interface Disturbance {
+  readonly action: ChangeAction;
+  readonly name: string;
+  readonly id: string;
+}
+
+/** The changes of a plan that need confirmation, and the guard's verdict on the managers that it removes. */
+export interface Disturbances {
+  readonly actions: readonly Disturbance[];
+  readonly guard: GuardReport;
+}
+
+/** The changes that make the cluster match its file, and the mismatches found. */
+export interface Plan {
+  readonly changes: readonly Change[];
+  readonly findings: readonly Finding[];
+  /** The total price of all machines of the file for each currency, if their providers publish prices. */
+  readonly prices: readonly Price[];
+  /** The exact images that new machines would get now; absent if there are none, or their providers do not tell. */
+  readonly images?: readonly PlannedImage[];
+  /** What machines without an engine get; absent with `engine.install: never`. */
+  readonly engine?: PlannedEngine;
+  /** Why the swarm did not answer, if it did not: the plan may then be incomplete. */
+  readonly swarmError: string | undefined;
+  readonly swarm: SwarmHealth;
+  /** What needs confirmation. `agreementTo(plan)` in the options of `up` allows exactly these changes. */
+  readonly disturbs: Disturbances;
+}
+
+/** The Docker Engine for new machines. */
+export interface PlannedEngine {
+  /** The cluster's version, else the pinned one; absent if the first machine is yet to choose it. */
+  readonly version?: string;
+  /** `engine.install` of the cluster file. */
+  readonly install: "auto" | "docker" | "distro";
+}
+
+/** An image as the file names it, and its provider's own id for the build that it stands for now. */
+export interface PlannedImage {
+  readonly provider: string;
+  readonly image: string;
+  readonly id: string;
+}
+
+/** What machines cost together an hour, in one currency. */
+export interface Price {
+  /** ISO 4217. */
+  readonly currency: string;
+  readonly hourly: number;
+  /** The machines without a known price; they are not in the sum. */
+  readonly unknown: readonly string[];
+}
+
+/** The health of a cluster's swarm, as every command reports it. */
+export type SwarmHealth =
+  /** There is no swarm, and none is expected. */
+  | { readonly kind: "none" }
+  | {
+      readonly kind: "healthy" | "degraded";
+      /** Raft members: how many there are, how many of them answer, how many may still fail, and who is silent on a ready node. */
+      readonly managers: {
+        readonly count: number;
+        readonly answering: number;
+        readonly mayFail: number;
+        readonly silent: readonly string[];
+      };
+      /** Whether managers are missing that `belt recover` brings back. */
+      readonly isShort: boolean;
+      readonly nodes: { readonly count: number; readonly ready: number };
+      /** The names of managers that do not answer and of nodes that are not ready. */
+      readonly missing: readonly string[];
+    }
+  /** More than half of the managers must answer; these do. */
+  | {
+      readonly kind: "quorum-lost";
+      readonly managers: { readonly count: number; readonly answering: number };
+      readonly stopped: readonly string[];
+      /** Those that no longer have the addresses at which the managers know each other. */
+      readonly moved: readonly string[];
+      /** Those that did not answer in time, and may only be slow; absent if there are none. */
+      readonly late?: readonly string[];
+    }
+  | { readonly kind: "locked"; readonly machines: readonly string[] }
+  /** The managers of the file exist, but none of them answers. */
+  | {
+      readonly kind: "silent";
+      readonly why: string;
+      readonly stopped: readonly string[];
+      readonly moved: readonly string[];
+      /** Those that did not answer in time, and may only be slow; absent if there are none. */
+      readonly late?: readonly string[];
+      /** Those whose swarm certificates have expired; absent if there are none. */
+      readonly expired?: readonly string[];
+    };

@@ -1,0 +1,133 @@
+import type { MachineState } from "../../providers/provider.ts";
+import { isAlive, isMember, membersOf } from "../../swarm/members.ts";
+import { majorityOf, spareOf } from "../../swarm/quorum.ts";
+import { quoteWord } from "../../util/process/shell.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+import type { MachineView, Observed } from "../observe/observed.ts";
+import { nodeName } from "./findings.ts";
+import type { SwarmHealth } from "./planned.ts";
+
+/** Whether the swarm needs no attention. */
+export function isHealthy({ kind }: SwarmHealth): boolean {
+  return kind === "healthy" || kind === "none";
+}
+
+/** The health of the swarm in what was observed. Pure. */
+export function swarmHealth(observed: Observed): SwarmHealth {
+  const { nodes, trouble } = observed;
+  if (nodes) return healthOf(nodes, observed);
+  const managers = observed.machines.filter((view) => view.role === "manager" && view.machine);
+  const stopped = managers.filter(({ machine }) => machine?.state.kind === "stopped").map(({ name }) => name);
+  const moved = managers.filter(({ machine }) => machine?.given?.formerAddress !== undefined).map(({ name }) => name);
+  const late = managers.filter(({ machine }) => isLate(machine?.state)).map(({ name }) => name);
+  const away = { stopped, moved, ...(late.length > 0 && { late }) };
+  switch (trouble?.kind) {
+    case "locked":
+      return { kind: "locked", machines: trouble.machines };
+    case "no-quorum": {
+      const [count, answering] = [Math.max(trouble.managers, managers.length), trouble.machines.length];
+      // So many can elect a leader.
+      if (answering >= majorityOf(count))
+        return { kind: "silent", why: `no leader yet on ${compressNames(trouble.machines)}`, ...away };
+      return { kind: "quorum-lost", managers: { count, answering }, ...away };
+    }
+    case "expired": {
+      const why = `the swarm certificate of ${compressNames(trouble.machines)} has expired`;
+      return { kind: "silent", why, ...away, expired: trouble.machines };
+    }
+    case "outdated":
+      return { kind: "silent", why: observed.swarmError ?? "", ...away };
+    case "slow":
+    case "silent":
+    case "absent":
+      // Also if all managers' machines are gone: there was a swarm.
+      return observed.swarmKnown === true && observed.machines.some(({ role }) => role === "manager")
+        ? silent(managers, observed, away)
+        : { kind: "none" };
+    case undefined:
+      return { kind: "none" };
+  }
+}
+
+/** One line about the swarm for the user; `undefined` if there is none. */
+export function healthLine(health: SwarmHealth): string | undefined {
+  switch (health.kind) {
+    case "none":
+      return undefined;
+    case "healthy":
+    case "degraded": {
+      const { managers, nodes, missing } = health;
+      const not = (names: readonly string[]): string => (names.length === 0 ? "" : ` (not ${compressNames(names)})`);
+      const late = missing.filter((name) => !managers.silent.includes(name));
+      const fix = health.isShort ? ": belt recover" : "";
+      return `swarm: ${managers.answering} of ${managers.count} managers answer${not(managers.silent)}, ${managers.mayFail} may fail · ${nodes.ready} of ${nodes.count} nodes ready${not(late)}${fix}`;
+    }
+    case "quorum-lost": {
+      const { managers, stopped, moved, late } = health;
+      if (stopped.length === managers.count)
+        return `swarm: off, because all its managers are stopped: belt start ${quoteWord(compressNames(stopped))}`;
+      return `swarm: quorum lost (${managers.answering} of ${managers.count} managers answer, ${majorityOf(managers.count)} are needed)${movedWords(moved) ?? lateWords(late) ?? ": belt recover"}`;
+    }
+    case "locked":
+      return `swarm: locked: ${compressNames(health.machines)} waits for the unlock key: belt swarm unlock`;
+    case "silent":
+      if (health.expired) return `swarm: ${health.why}: belt recover`;
+      return `swarm: no manager answers (${health.why})${movedWords(health.moved) ?? lateWords(health.late) ?? "; if that stays so: belt recover"}`;
+  }
+}
+
+/** Managers that find each other again need no recovery. */
+function movedWords(names: readonly string[]): string | undefined {
+  if (names.length === 0) return undefined;
+  const have = names.length === 1 ? "has another address" : "have other addresses";
+  return `, and ${compressNames(names)} ${have} than before: belt plan`;
+}
+
+function isLate(state: MachineState | undefined): boolean {
+  return state?.kind === "failed" && state.waitedMs !== undefined;
+}
+
+/** Nothing is recovered before it is known whether they are lost. */
+function lateWords(names: readonly string[] = []): string | undefined {
+  if (names.length === 0) return undefined;
+  return `, but ${compressNames(names)} may only be slow. Ask again first: belt status. If that stays so: belt recover`;
+}
+
+function healthOf(nodes: NonNullable<Observed["nodes"]>, observed: Observed): SwarmHealth {
+  const members = membersOf(nodes);
+  const mayFail = spareOf(members);
+  const answering = members.filter(({ reachable }) => reachable).length;
+  if (mayFail < 0)
+    return { kind: "quorum-lost", managers: { count: members.length, answering }, stopped: [], moved: [] };
+  const late = nodes.filter(({ status }) => status !== "ready");
+  const bad = nodes.filter((node) => late.includes(node) || (isMember(node) && !isAlive(node)));
+  const namesOf = (some: typeof nodes) => some.map((node) => nodeName(node, observed));
+  return {
+    kind: bad.length === 0 ? "healthy" : "degraded",
+    managers: {
+      count: members.length,
+      answering,
+      mayFail,
+      silent: namesOf(bad.filter((node) => !late.includes(node))),
+    },
+    // A manager without a vote was lost when the swarm was rebuilt.
+    isShort:
+      answering < members.length ||
+      nodes.some((node) => node.role === "manager" && !isMember(node) && node.hostname !== ""),
+    nodes: { count: nodes.length, ready: nodes.length - late.length },
+    missing: namesOf(bad),
+  };
+}
+
+function silent(
+  managers: readonly MachineView[],
+  { swarmError }: Observed,
+  away: Pick<Extract<SwarmHealth, { kind: "silent" }>, "late" | "moved" | "stopped">,
+): SwarmHealth {
+  // A stopped manager does not answer: if a majority is stopped, the quorum is lost.
+  const count = managers.length;
+  const left = count - away.stopped.length;
+  if (count > 0 && left < majorityOf(count)) return { kind: "quorum-lost", managers: { count, answering: 0 }, ...away };
+  const why = count === 0 ? "their machines no longer exist" : (swarmError ?? "no manager was asked");
+  return { kind: "silent", why, ...away };
+}

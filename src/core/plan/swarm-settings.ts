@@ -1,0 +1,66 @@
+import type { SwarmSpec } from "../../config/types.ts";
+import type { LiveChange, LiveSettings, SwarmSettings } from "../../swarm/engine.ts";
+import type { Finding } from "./planned.ts";
+
+/** The settings that the file can change in a running swarm, each with a value in words. */
+const live = {
+  certExpiryHours: (value) => `certificates of nodes are valid for ${value}`,
+  taskHistory: (value) => `${value} ended tasks are kept for each slot`,
+  snapshotInterval: (value) => `managers take a snapshot every ${value} log entries`,
+  autolock: (value) => `autolock is ${value}`,
+} satisfies Record<keyof LiveSettings, (value: string) => string>;
+
+const keys = ["certExpiryHours", "taskHistory", "snapshotInterval", "autolock"] as const;
+
+/** The settings that the file sets and that a running swarm can change, where they differ. Pure. */
+export function settingsToChange(spec: SwarmSpec, actual: SwarmSettings): LiveChange {
+  return Object.fromEntries(
+    keys.flatMap((key) => (spec[key] === undefined || spec[key] === actual[key] ? [] : [[key, spec[key]]])),
+  );
+}
+
+/** {@link settingsToChange} in words, one sentence each. */
+export function wordsFor(actual: SwarmSettings, change: LiveChange): readonly string[] {
+  return keys.flatMap((key) => {
+    const wanted = change[key];
+    return wanted === undefined ? [] : [`${live[key](inWords(key, actual[key]))}, should be ${inWords(key, wanted)}`];
+  });
+}
+
+function inWords(key: keyof LiveSettings, value: number | boolean): string {
+  if (typeof value === "boolean") return value ? "on" : "off";
+  return key === "certExpiryHours" ? `${value}h` : `${value}`;
+}
+
+/** Where the file differs from its swarm in what only a new swarm can have, and what to know about a swarm made by others. Pure. */
+export function swarmFindings(spec: SwarmSpec, actual: SwarmSettings): readonly Finding[] {
+  const { dataPathPort, addressPools, subnetSize, externalCas } = actual;
+  const pools = `${addressPools.join(", ")} in subnets of /${subnetSize}`;
+  const wanted = spec.addressPools.map(({ base }) => base);
+  const finding = (kind: "drifted" | "warning") => (what: string, fix: string) => ({ kind, name: "swarm", what, fix });
+  const [drifted, warning] = [finding("drifted"), finding("warning")];
+  const hasOtherPools =
+    wanted.length > 0 &&
+    (wanted.toSorted().join() !== addressPools.toSorted().join() || spec.addressPools[0]?.size !== subnetSize);
+  return [
+    ...(spec.dataPathPort === undefined || spec.dataPathPort === dataPathPort
+      ? []
+      : [
+          drifted(
+            `overlay traffic uses port ${dataPathPort}, not ${spec.dataPathPort}: only a new swarm can have another`,
+            `set swarm.dataPathPort to ${dataPathPort}`,
+          ),
+        ]),
+    ...(hasOtherPools
+      ? [drifted(`its address pools are ${pools}: only a new swarm can have others`, "set swarm.addressPools to these")]
+      : []),
+    ...(externalCas.length > 0
+      ? [
+          warning(
+            `an external certificate authority (${externalCas.join(", ")}) signs the certificates of its nodes`,
+            "before nodes join, make sure that the managers reach it",
+          ),
+        ]
+      : []),
+  ];
+}

@@ -1,0 +1,38 @@
+import path from "node:path";
+import { isFileKey } from "../../config/schema/provider-paths.ts";
+import { providers as builtIn } from "../../providers/registry.ts";
+import type { Dependencies, ProviderRegistry, SpecSource } from "../../state/dependencies.ts";
+import type { OfferedProvider, PluginPlace } from "../../state/offered-provider.ts";
+
+/** Where to look for a cluster's third-party providers. */
+export function placeOf(
+  source: SpecSource,
+  spec: { readonly providerPaths?: PluginPlace["paths"] | undefined },
+  cwd: string,
+): PluginPlace {
+  const folder = source.kind === "file" ? path.dirname(source.path) : cwd;
+  return { folder, paths: spec.providerPaths ?? {} };
+}
+
+/** The available providers: the built-in ones, and the third-party ones that are {@link isUsed used}. Runs none. */
+export async function registryFor(
+  { providers, plugins }: Pick<Dependencies, "providers" | "plugins">,
+  place: PluginPlace,
+): Promise<ProviderRegistry> {
+  const registry = { ...providers };
+  for (const one of (await plugins?.find(place)) ?? [])
+    if (await isUsed(one, providers)) registry[one.name] = () => one.load();
+  return registry;
+}
+
+/**
+ * Whether a third-party provider gets its name. A release may add a built-in provider whose name a plug-in already has, and the
+ * plug-in's clusters must stay with it: so it wins if the cluster file names its path, or if it is a package that was trusted here
+ * before. A package that is merely installed replaces nothing.
+ */
+export async function isUsed(offered: OfferedProvider, providers: ProviderRegistry): Promise<boolean> {
+  const { name, kind } = offered;
+  if (isFileKey(name)) return false;
+  if (kind === "path" || !Object.hasOwn(providers, name)) return true;
+  return providers[name] === builtIn[name] && (await offered.standing().catch(() => "new")) !== "new";
+}

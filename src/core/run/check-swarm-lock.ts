@@ -1,0 +1,51 @@
+import type { Machine } from "../../providers/provider.ts";
+import { withDeadline } from "../../util/async/deadline.ts";
+import type { SwarmChanger } from "../context.ts";
+import { guardElection } from "../observe/manager-state.ts";
+import { type MachineView, machinesIn, type Observed } from "../observe/observed.ts";
+import { askSwarm, type SwarmAnswer } from "../observe/query-swarm.ts";
+
+/** How long a command waits for a manager before it continues without one: nobody can change a swarm that does not answer. */
+const deadlineMs = 5000;
+
+/**
+ * Checks, before anything is changed, whether a command in another folder or on another host is changing this cluster. Returns
+ * the manager's answer.
+ *
+ * @throws BeltError `guard.lock`, naming the holder.
+ */
+export async function checkSwarmLock(
+  context: SwarmChanger,
+  machines: ReadonlyMap<string, Machine>,
+  signal: AbortSignal,
+): Promise<SwarmAnswer | undefined> {
+  if (context.journal.state.swarmId === undefined) return undefined;
+  const deadline = { ms: deadlineMs, what: "no manager answered" };
+  const ask = (inner: AbortSignal): Promise<SwarmAnswer> => askSwarm(context, machines, inner);
+  const answer = await withDeadline(deadline, context.deps.clock, signal, ask).catch(() => {
+    signal.throwIfAborted();
+    return undefined;
+  });
+  if (answer?.kind === "answered") await context.lock.meet(answer.by.engine, signal, answer.swarm);
+  return answer;
+}
+
+/**
+ * Hands over what machines do for the swarm, before they are switched off. The leader needs followers that are fit to lead, and the
+ * lock in the swarm a manager that stays on, to renew and release it. If none does, the swarm is off, and keeps no lock.
+ *
+ * @throws BeltError `swarm.damaged`
+ */
+export async function keepLockBeyond(
+  context: SwarmChanger,
+  targets: readonly MachineView[],
+  observed: Observed,
+  signal: AbortSignal,
+): Promise<void> {
+  await guardElection(context, targets, async () => observed.machines, signal);
+  if (!targets.some(({ name }) => name === observed.by)) return;
+  const staying = new Map(machinesIn(observed));
+  for (const { name } of targets) staying.delete(name);
+  if (staying.size === 0) context.lock.leaveSwarm();
+  else await checkSwarmLock(context, staying, signal);
+}

@@ -1,0 +1,183 @@
+import { isDeepStrictEqual } from "node:util";
+import { makeHome, setCurrentCluster } from "../../state/home/home.ts";
+import { journalVersion } from "../../state/journal/records.ts";
+import { freeReserve, keepReserve } from "../../state/journal/reserve.ts";
+import { requireJournal } from "../../state/keys/keys.ts";
+import { takeClusterLock } from "../../state/lock/cluster-lock.ts";
+import type { Outcome } from "../../state/result.ts";
+import { storedDescription } from "../../state/stored-spec.ts";
+import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
+import { makeFolder } from "../../util/fs/files.ts";
+import { type ClusterContext, emit } from "../context.ts";
+import { type EditedFile, invert, withEdited, writeEdited } from "./file-edit.ts";
+import { refuseHalfRestored } from "./interrupted.ts";
+import { forgetInterrupted, noteInterrupted } from "./note-interrupted.ts";
+import { sourceName, upCommand } from "./outcome.ts";
+
+/** A command that changes the cluster, as shown in its first event and in the lock. */
+export interface ChangeCommand {
+  readonly command: string;
+  readonly machines: readonly string[];
+  /** The edited cluster file. */
+  readonly file?: EditedFile | undefined;
+  readonly signal: AbortSignal;
+}
+
+/** The state of a command while it holds the lock. */
+export interface Held {
+  /** The context with the edited cluster file. */
+  readonly context: ClusterContext;
+  /** Writes the file. Call it once the guards have allowed the command, before anything else is changed. */
+  readonly save: () => Promise<void>;
+  /** Writes the file as it was before, if nothing came of the change. */
+  readonly takeBack: () => Promise<void>;
+  /** The command's signal, which is also aborted if the lock is lost. */
+  readonly signal: AbortSignal;
+}
+
+/** What a command does under the lock. */
+export type Work = (held: Held) => Promise<Outcome>;
+
+/** The commands that complete an interrupted restore, or end its cluster. */
+const mayEndRestore: ReadonlySet<string> = new Set(["restore", "down", "release"]);
+
+/**
+ * The commands that exist to take machines away, and rely on the quorum guard. If the manager that it has heard cannot take the lock,
+ * its verdict is out of date. Others go on without that lock, because they may be the repair.
+ */
+const takingAway: ReadonlySet<string> = new Set([
+  "stop",
+  "restart",
+  "resize",
+  "rm",
+  "scale",
+  "swarm demote",
+  "swarm leave",
+]);
+
+/**
+ * Runs a command that changes the cluster under the lock. Records the current cluster file in the journal first, and emits a
+ * final event even if the command is interrupted or fails.
+ */
+export async function underLock(
+  before: ClusterContext,
+  { command, machines, file, signal }: ChangeCommand,
+  work: Work,
+): Promise<Outcome> {
+  const context = file ? withEdited(before, file) : before;
+  await makeHome(context.home);
+  await makeFolder(context.folder.path, 0o700);
+  if (command === "down") await freeReserve(context.folder);
+  await openKeys(context, command);
+  const { username: user, hostname: host, typed } = context.deps;
+  const claim = { command: `belt ${command}`, typed, after: context.journal.state.fence };
+  await using lock = await takeClusterLock(context.lock.place, claim, context.deps, takingAway.has(command));
+  context.lock.hold(lock);
+  const opened = context.journal.state.clusterId;
+  await context.journal.reload(); // no other command writes while we hold the lock
+  await requireIdentity(context, opened);
+  if (!mayEndRestore.has(command)) refuseHalfRestored(context.journal.state, context.spec.name);
+  context.journal.writeAs({ command: `belt ${command}`, typed, user, host, fence: lock });
+  const { spec } = context;
+  if (command !== "down") await keepReserve(context.folder, spec.machines.length);
+  await begin(before);
+  if (command === "up") await setCurrentCluster(context.home, spec.name);
+  emit(context, {
+    event: "started",
+    command,
+    cluster: spec.name,
+    provider: spec.provider,
+    machines,
+    source: sourceName(context),
+  });
+  let isFileChanged = false;
+  try {
+    const save = async (): Promise<void> => {
+      await remember(context, command);
+      if (!file) return;
+      // The swarm may refuse its lock only now: then the file must not have changed either.
+      if (file.change.before !== file.change.after) await lock.assertHeld();
+      await writeEdited(before, file);
+      isFileChanged = file.change.before !== file.change.after;
+      await begin(context);
+    };
+    const takeBack = async (): Promise<void> => {
+      if (!file || !isFileChanged) return;
+      await writeEdited(before, invert(file, before));
+      isFileChanged = false;
+      emit(context, { event: "note", message: `nothing was changed, so ${sourceName(context)} is as it was before` });
+      await begin({ ...context, spec: before.spec });
+    };
+    const outcome = await work({ context, save, takeBack, signal: AbortSignal.any([signal, lock.lost]) });
+    const isDone = outcome.kind === "done" || outcome.kind === "unchanged";
+    if (isDone && command !== "down") await forgetInterrupted(context.journal, command); // after `down` there is no journal
+    return outcome;
+  } catch (error) {
+    if (isFileChanged) tellUnapplied(context, command);
+    const outcome = (["interrupted", "partial"] as const).find((code) => isBeltError(error, code)) ?? "failed";
+    if (outcome === "interrupted")
+      await noteInterrupted(context.journal, { command, fence: lock.number }).catch(() => {}); // a lost lock or a full disk
+    emit(context, { event: "finished", outcome, failed: [] });
+    throw error;
+  }
+}
+
+function tellUnapplied(context: ClusterContext, command: string): void {
+  const again = command === "up" ? upCommand(context) : context.deps.typed;
+  const how = again === undefined ? "by running the same command again" : `with: ${again}`;
+  emit(context, { event: "note", message: `${sourceName(context)} was changed already. Apply the change ${how}` });
+}
+
+/**
+ * Asks for the passphrase of encrypted keys before taking the lock and showing progress. A lost passphrase does not prevent `down`:
+ * the machines of a cluster can be removed without connecting to them.
+ */
+async function openKeys({ vault, deps }: Pick<ClusterContext, "deps" | "vault">, command: string): Promise<void> {
+  if (!(await vault.isLocked())) return;
+  try {
+    await vault.identity();
+  } catch (error) {
+    if (command !== "down") throw error;
+    const message = `${messageOf(error)}: machines are removed without a connection to them`;
+    deps.emit({ event: "note", at: deps.clock.now(), message });
+  }
+}
+
+/**
+ * Refuses a changed or missing journal. If its id has changed since the cluster was opened, another command has created a new cluster in
+ * the meantime; if both journal and keys are gone, another command has removed the cluster.
+ */
+async function requireIdentity(
+  { journal, id, folder, spec }: Pick<ClusterContext, "folder" | "id" | "journal" | "spec">,
+  opened: string | undefined,
+): Promise<void> {
+  const { clusterId } = journal.state;
+  await requireJournal(folder, spec.name, journal.state);
+  if (opened !== undefined && clusterId === undefined)
+    throw new BeltError("guard.lock", `another command has just removed the cluster ${spec.name}`, {
+      hint: "Run the same command again to start from the current state.",
+      retryable: true,
+    });
+  if (clusterId !== undefined && clusterId !== id)
+    throw new BeltError("guard.lock", `another command has just created the cluster ${spec.name}`, {
+      hint: "Run the same command again.",
+      retryable: true,
+    });
+}
+
+async function begin({ journal, id, home, spec, source }: ClusterContext): Promise<void> {
+  if (journal.state.clusterId === undefined)
+    await journal.record({ kind: "cluster", version: journalVersion, id, name: spec.name });
+  const described = storedDescription(home, spec, source);
+  const known = JSON.stringify([journal.state.spec, journal.state.source]);
+  if (known !== JSON.stringify([described.spec, described.source])) await journal.record(described);
+}
+
+/** Records the defaults and, for `up`, the values that the file was read with, so that later commands read it the same way. */
+async function remember({ journal, given }: Pick<ClusterContext, "given" | "journal">, command: string): Promise<void> {
+  await journal.recordAssumed();
+  if (command === "up" && !isDeepStrictEqual(journal.state.given, given))
+    await journal.record({
+      ...{ kind: "given", sets: [...given.sets], env: given.env, hidden: [...given.hidden] },
+    });
+}

@@ -1,0 +1,143 @@
+import type { ValidSpec } from "../config/read/parse-spec.ts";
+import { isVariable } from "../config/read/sets.ts";
+import type { ClusterSpec } from "../config/types.ts";
+import type { SpecSource } from "../state/dependencies.ts";
+import type { Given } from "../state/journal/state.ts";
+import { isCredential, looksLikeCredential, saysCredential } from "../util/credentials.ts";
+import { BeltError, isBeltError } from "../util/errors.ts";
+import { quoteCommand } from "../util/process/shell.ts";
+import { type Reading, readSpecText, readWith } from "./load-spec.ts";
+
+export const nothingGiven: Given = { sets: [], env: {}, hidden: [] };
+
+/** The `--set` and `--unset` options of one command. */
+export interface Wishes {
+  readonly sets: readonly string[];
+  readonly unset?: readonly string[];
+}
+
+/** A cluster file, and the values that it was read with. */
+export interface ReadGiven {
+  readonly spec: ClusterSpec;
+  readonly given: Given;
+}
+
+/**
+ * Reads a cluster file with the values that its cluster was brought up with, so that it means the same in another shell. The
+ * command's own values have priority. If the environment differs, a note reports it, and the stored value is used.
+ *
+ * @throws BeltError `spec.invalid`, `usage.invalid`
+ */
+export async function readGiven(
+  source: SpecSource,
+  { sets, unset = [] }: Wishes,
+  remembered: Given,
+  deps: Reading,
+): Promise<ReadGiven> {
+  refuseUnknown(remembered, unset);
+  const kept = without(remembered, [...unset, ...sets.map(keyOf)]);
+  const own = paramsOf(kept, deps.env);
+  const words = [...own.sets, ...sets];
+  const text = await readSpecText(source, deps);
+  const read = await readWith(text, words, { ...deps, env: own.env }).catch((error: unknown) => {
+    throw withWayToForget(error, sets.length > 0 ? [] : own.sets);
+  });
+  const differing = [...differences(kept, deps.env, read), ...lacking(kept)];
+  for (const message of differing) deps.emit({ event: "note", at: deps.clock.now(), message });
+  return { spec: read.spec, given: givenOf([...kept.sets, ...sets], read, own.env) };
+}
+
+/** A value from an earlier command that no longer fits the file, such as one for a key that was removed, must be forgotten by name. */
+function withWayToForget(error: unknown, sets: readonly string[]): unknown {
+  if (!isBeltError(error, "spec.invalid") || sets.length === 0 || !error.message.includes("--set")) return error;
+  const forget = quoteCommand(["belt", "up", ...sets.flatMap((set) => ["--unset", keyOf(set)])]);
+  return new BeltError(error.code, error.message, {
+    hint: `Earlier commands gave these values, and the file may no longer have their keys. To forget them: ${forget}`,
+    cause: error,
+  });
+}
+
+/** The words of `--set` and the environment for reading a file again. */
+export function paramsOf(
+  given: Given,
+  env: Reading["env"],
+): { readonly sets: readonly string[]; readonly env: Reading["env"] } {
+  const fixed = Object.entries(given.env).map(([name, value]) => [name, value ?? undefined] as const);
+  // Not as --set words: a stored variable that the file no longer uses is not an error of this command.
+  const variables = given.sets.filter((set) => isVariable(keyOf(set))).map((set) => [keyOf(set), wordOf(set)] as const);
+  return {
+    sets: given.sets.filter((set) => !isVariable(keyOf(set))),
+    env: { ...env, ...Object.fromEntries(fixed), ...Object.fromEntries(variables) },
+  };
+}
+
+function givenOf(sets: readonly string[], { asked, passwords }: ValidSpec, env: Reading["env"]): Given {
+  const isHidden = (name: string, value = ""): boolean => {
+    // A value that only names a variable reveals nothing, and is needed to allow the file that variable's value.
+    const [reference, fallback = ""] = /^\$\{\w+(?::-([^}]*))?\}$/.exec(value) ?? [];
+    if (reference !== undefined) return looksLikeCredential(fallback);
+    return passwords.includes(name) || saysCredential(name) || isCredential(name, value, env);
+  };
+  const keys = new Set(sets.map(keyOf));
+  const fromEnv = asked.filter((name) => !keys.has(name));
+  return {
+    sets: sets.filter((set) => !isHidden(keyOf(set), wordOf(set))),
+    env: Object.fromEntries(
+      fromEnv.filter((name) => !isHidden(name, env[name])).map((name) => [name, env[name] ?? null]),
+    ),
+    hidden: [
+      ...sets.filter((set) => isHidden(keyOf(set), wordOf(set))).map(keyOf),
+      ...fromEnv.filter((name) => isHidden(name, env[name])),
+    ],
+  };
+}
+
+/** Keys that were set to a credential itself, which is never stored. */
+function lacking({ hidden }: Given): readonly string[] {
+  return hidden
+    .filter((key) => key.includes("."))
+    .map(
+      (key) =>
+        `--set ${key} had a credential, which is not stored, so belt up undoes it; to keep it: belt up --set '${key}=\${VARIABLE}'`,
+    );
+}
+
+function differences({ env }: Given, now: Reading["env"], { asked, passwords }: ValidSpec): readonly string[] {
+  return Object.entries(env).flatMap(([name, value]) => {
+    const here = now[name];
+    if (!asked.includes(name) || here === undefined || here === (value ?? undefined)) return [];
+    if (passwords.includes(name) || isCredential(name, here, now))
+      return [
+        `${name} differs here from the value that the cluster was brought up with, which is kept; to change it: --set ${name}=…`,
+      ];
+    const before = value === null ? "without it" : `with ${value}`;
+    return [
+      `${name} is ${here} here, but the cluster was brought up ${before}, which is kept; to change it: belt up --set ${name}=${here}`,
+    ];
+  });
+}
+
+function without({ sets, env, hidden }: Given, names: readonly string[]): Given {
+  return {
+    sets: sets.filter((set) => !names.includes(keyOf(set))),
+    env: Object.fromEntries(Object.entries(env).filter(([name]) => !names.includes(name))),
+    hidden: hidden.filter((name) => !names.includes(name)),
+  };
+}
+
+function refuseUnknown({ sets, env, hidden }: Given, unset: readonly string[]): void {
+  const known = [...sets.map(keyOf), ...Object.keys(env), ...hidden];
+  const unknown = unset.find((name) => !known.includes(name));
+  if (unknown === undefined) return;
+  throw new BeltError("usage.invalid", `--unset ${unknown}: no such value is stored`, {
+    hint: known.length === 0 ? "No values are stored: remove --unset." : `Stored values: ${known.join(", ")}`,
+  });
+}
+
+function keyOf(set: string): string {
+  return set.split("=", 1)[0] ?? set;
+}
+
+function wordOf(set: string): string {
+  return set.slice(keyOf(set).length + 1);
+}

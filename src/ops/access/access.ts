@@ -1,0 +1,74 @@
+import type { ClusterContext } from "../../core/context.ts";
+import { underLock } from "../../core/run/under-lock.ts";
+import { type ClientCertificates, ensureClientCertificates } from "../../state/keys/keys.ts";
+import type { Outcome } from "../../state/result.ts";
+import { BeltError } from "../../util/errors.ts";
+import { removePath } from "../../util/fs/files.ts";
+import type { Secret } from "../../util/secret.ts";
+import type { Operator, WantedAccess } from "./operators.ts";
+
+/** The operators' own access: each has an SSH key and a certificate for the engines, both with an expiry date. */
+export interface Access {
+  /** The operators who have access. The cluster's own key is not in the list. */
+  list(): Promise<readonly Operator[]>;
+  /**
+   * Adds an operator's key to all machines, and returns everything the operator needs for the cluster, encrypted with the
+   * passphrase.
+   *
+   * @throws BeltError `usage.invalid`, `state.no-authority`
+   */
+  give(
+    wanted: WantedAccess,
+    passphrase: Secret,
+    signal: AbortSignal,
+  ): Promise<{ readonly outcome: Outcome; readonly sealed: string }>;
+  /** The client certificate for the plain docker command; issued if it is missing or no longer valid. */
+  clientCertificates(): Promise<ClientCertificates>;
+  /**
+   * Removes an operator's key from all machines; the certificate stays valid until it expires.
+   *
+   * @throws BeltError `usage.invalid` for an unknown name.
+   */
+  end(name: string, signal: AbortSignal): Promise<Outcome>;
+}
+
+/** The access operations of an open cluster, loaded at first use. */
+export function accessOn(context: ClusterContext): Access {
+  const machines = context.spec.machines.map(({ name }) => name);
+  return {
+    list: async () => {
+      const { readOperators } = await import("./operators.ts");
+      const nowMs = context.deps.clock.now();
+      const all = await readOperators(context.folder, nowMs);
+      return all.filter(({ ended, until }) => !ended && Date.parse(until) > nowMs);
+    },
+    give: async (wanted, passphrase, outer) => {
+      const { giveAccess } = await import("./change-access.ts");
+      let sealed = "";
+      const outcome = await underLock(
+        context,
+        { command: "access add", machines, signal: outer },
+        async ({ signal }) => {
+          const given = await giveAccess(context, { wanted, passphrase }, signal);
+          sealed = given.sealed;
+          return given.outcome;
+        },
+      );
+      return { outcome, sealed };
+    },
+    clientCertificates: async () => {
+      const made = await ensureClientCertificates(context.folder, (await context.keys()).authority);
+      if (!(await context.vault.isLocked())) return made;
+      await removePath(made.folder); // the keys were encrypted in the meantime
+      throw new BeltError("state.locked", `the keys of ${context.spec.name} have just been encrypted`, {
+        hint: "Use belt docker, or decrypt the keys: belt keys decrypt",
+      });
+    },
+    end: async (name, outer) => {
+      const { endAccess } = await import("./change-access.ts");
+      return await underLock(context, { command: "access rm", machines, signal: outer }, ({ signal }) =>
+        endAccess(context, name, signal),
+      );
+    },
+  };
+}

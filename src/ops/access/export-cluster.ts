@@ -1,0 +1,150 @@
+import path from "node:path";
+import type { ClusterContext } from "../../core/context.ts";
+import { readSpecText } from "../../core/load-spec.ts";
+import { copyOfTemplate } from "../../core/run/file-edit.ts";
+import { type Credential, withoutKey } from "../../pki/authority.ts";
+import { readPublicKeys } from "../../ssh/keys.ts";
+import type { Bundle, keyFiles } from "../../state/bundle.ts";
+import { takenHostsFile } from "../../state/home/home.ts";
+import type { Given } from "../../state/journal/state.ts";
+import { seal } from "../../state/seal.ts";
+import { BeltError } from "../../util/errors.ts";
+import { kindOf } from "../../util/fs/file-contents.ts";
+import { readTextIfThere } from "../../util/fs/files.ts";
+import { readPrivateFile } from "../../util/fs/private-file.ts";
+import type { Secret } from "../../util/secret.ts";
+
+/** What is exported of a cluster. */
+type Exporting = Pick<ClusterContext, "deps" | "folder" | "journal" | "keys" | "source" | "spec">;
+
+/** Exports a cluster, encrypted with a passphrase. @throws BeltError as {@link bundleOf} */
+export async function exportCluster(
+  context: Exporting & Pick<ClusterContext, "vault">,
+  passphrase: Secret,
+  withAuthority: boolean,
+): Promise<string> {
+  return await seal(JSON.stringify(await bundleOf(context, withAuthority)), passphrase);
+}
+
+/**
+ * Everything that another operator needs for a cluster: its file, keys, certificates and known hosts, and the identity of its
+ * machines and swarm. Nothing is read from the clouds, and no cloud credentials are included. The key of the certificate
+ * authority, which is needed to create machines, is included only on request.
+ *
+ * @throws BeltError `usage.no-cluster` if the cluster was never created, `state.no-authority` if the key is requested but not
+ *   here.
+ */
+export async function bundleOf(
+  context: Exporting & Pick<ClusterContext, "vault">,
+  withAuthority: boolean,
+): Promise<Bundle> {
+  const { folder, vault } = context;
+  const [ssh, sshPublic, authority, authorityKey, unlockKey] = await Promise.all([
+    vault.read(path.join(folder.keys, "ssh")),
+    readTextIfThere(path.join(folder.keys, "ssh.pub")),
+    readTextIfThere(path.join(folder.keys, "ca.pem")),
+    vault.read(path.join(folder.keys, "ca-key.pem")),
+    vault.read(path.join(folder.keys, "unlock-key")),
+  ]);
+  if (withAuthority && authority !== undefined && authorityKey === undefined) throw withoutKey();
+  const keys = { ssh, "ssh.pub": sshPublic, "ca.pem": authority, "unlock-key": unlockKey };
+  if (withAuthority) {
+    const operators = await readTextIfThere(folder.operators);
+    return await bundleWith(context, { keys: { ...keys, "ca-key.pem": authorityKey }, operators });
+  }
+  const client = authority === undefined ? undefined : await clientFor(context);
+  return await bundleWith(context, { keys, client });
+}
+
+/**
+ * Everything that an operator with their own access needs for a cluster, encrypted, without the keys of the cluster and its
+ * authority.
+ */
+export async function sealAccess(
+  context: Exporting,
+  own: { readonly publicKey: string; readonly privateKey?: Secret; readonly client: Credential },
+  passphrase: Secret,
+): Promise<string> {
+  const { authority } = await context.keys();
+  const { certificatePem: certificate, keyPem } = own.client;
+  const keys = {
+    ...{ ssh: own.privateKey?.reveal(), "ssh.pub": `${own.publicKey}\n` },
+    "ca.pem": authority.certificatePem,
+  };
+  const bundle = await bundleWith(context, { keys, client: { certificate, key: keyPem.reveal() } });
+  return await seal(JSON.stringify(bundle), passphrase);
+}
+
+/** A certificate for the recipient of the bundle; our own if none can be issued here. */
+async function clientFor(context: Pick<ClusterContext, "folder" | "keys">): Promise<Bundle["client"]> {
+  const { authority } = await context.keys();
+  if (authority.canIssue) {
+    const { certificatePem: certificate, keyPem } = authority.issueClient("beltkit operator");
+    return { certificate, key: keyPem.reveal() };
+  }
+  const [certificate, key] = await Promise.all([
+    readTextIfThere(path.join(context.folder.clientCertificates, "cert.pem")),
+    readPrivateFile(path.join(context.folder.clientCertificates, "key.pem")),
+  ]);
+  return certificate && key ? { certificate, key } : undefined;
+}
+
+interface Credentials {
+  readonly keys: Readonly<Partial<Record<(typeof keyFiles)[number], string | undefined>>>;
+  readonly client?: Bundle["client"];
+  readonly operators?: string | undefined;
+}
+
+async function bundleWith(context: Exporting, credentials: Credentials): Promise<Bundle> {
+  const { folder, spec, source, deps } = context;
+  const { keys, client, operators } = credentials;
+  const { clusterId, swarmId, made, given, images, defaults, engine } = context.journal.state;
+  if (clusterId === undefined)
+    throw new BeltError("usage.no-cluster", `the cluster ${spec.name} does not exist yet`, {
+      hint: "Create it: belt up",
+    });
+  const { text } = await readSpecText(source, deps);
+  const activeNode = await readTextIfThere(folder.activeNode);
+  const takenHosts = await readTextIfThere(takenHostsFile(folder));
+  return {
+    version: 2,
+    name: spec.name,
+    id: clusterId,
+    ...(swarmId === undefined ? {} : { swarmId }),
+    clusterFile: source.kind === "template" ? copyOfTemplate(source.name) : text,
+    keys: Object.fromEntries(Object.entries(keys).filter(([, content]) => content !== undefined)),
+    ...(client === undefined ? {} : { client }),
+    ...(operators === undefined ? {} : { operators }),
+    ...(given && { given: withoutReferences(given) }),
+    knownHosts: (await readTextIfThere(folder.knownHosts)) ?? "",
+    ...(activeNode === undefined ? {} : { activeNode }),
+    ...(takenHosts === undefined ? {} : { takenHosts }),
+    operatorKeys: await operatorKeys(context),
+    images: Object.fromEntries([...images].map(([provider, { image }]) => [provider, image])),
+    defaults: Object.fromEntries(defaults),
+    ...(engine && { engine }),
+    made: [...made],
+  };
+}
+
+function withoutReferences({ sets, env, hidden }: Given): Bundle["given"] {
+  return { sets: sets.filter((word) => !word.includes("${")), env: { ...env }, hidden: [...hidden] };
+}
+
+/**
+ * The public keys that the file names and that exist here.
+ *
+ * @throws BeltError `usage.invalid` for a file that contains anything else: it is not exported.
+ */
+async function operatorKeys({ spec, source, folder, deps }: Exporting): Promise<Bundle["operatorKeys"]> {
+  const from = source.kind === "file" ? path.dirname(source.path) : folder.path;
+  const found = await Promise.all(
+    spec.ssh.authorizedKeys.map(async (name, index) => {
+      const file = path.resolve(from, name.replace(/^~(?=\/)/, deps.homeFolder));
+      if ((await kindOf(file)) === undefined) return [];
+      const keys = await readPublicKeys([name], { homeFolder: deps.homeFolder, folder: from });
+      return [{ index, text: keys.map((key) => `${key}\n`).join("") }];
+    }),
+  );
+  return found.flat();
+}

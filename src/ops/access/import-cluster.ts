@@ -1,0 +1,196 @@
+import path from "node:path";
+import { setInClusterFile } from "../../config/edit/edit.ts";
+import { parseText } from "../../core/load-spec.ts";
+import { fingerprint, parsePublicKey } from "../../ssh/public-key.ts";
+import { noteMet } from "../../state/attach-machine.ts";
+import { type Bundle, parseBundle } from "../../state/bundle.ts";
+import type { Dependencies } from "../../state/dependencies.ts";
+import {
+  type ClusterFolder,
+  clusterFolder,
+  clusterNames,
+  currentCluster,
+  type Home,
+  makeHome,
+  setCurrentCluster,
+  takenHostsFile,
+} from "../../state/home/home.ts";
+import { journalFile } from "../../state/journal/file.ts";
+import { openJournal } from "../../state/journal/journal.ts";
+import { journalVersion } from "../../state/journal/records.ts";
+import { writeClientFiles } from "../../state/keys/keys.ts";
+import { unseal } from "../../state/seal.ts";
+import { BeltError } from "../../util/errors.ts";
+import { makeFolder, movePath, ownerOf, readTextIfThere, removePath, writeFileAtomic } from "../../util/fs/files.ts";
+import { linkOnce } from "../../util/fs/host-files.ts";
+import { readPrivateFile } from "../../util/fs/private-file.ts";
+import { randomHex } from "../../util/random.ts";
+import type { Secret } from "../../util/secret.ts";
+
+/** The imported cluster, and the path of its cluster file. */
+export interface Imported {
+  readonly name: string;
+  readonly file: string;
+}
+
+/** An exported cluster, and its passphrase. */
+export interface Sealed {
+  readonly sealed: string;
+  readonly passphrase: Secret;
+  /** The file of the operator's own private SSH key, if access was given to that key. */
+  readonly identity?: string | undefined;
+}
+
+/**
+ * Unpacks an exported cluster into a home, atomically. The cluster can be used immediately.
+ *
+ * @throws BeltError `usage.invalid` for a wrong passphrase, a damaged file, or a cluster name that exists;
+ *   `spec.invalid` for a cluster file that this version cannot read, `state.newer`.
+ */
+export async function importCluster(
+  home: Home,
+  { sealed, passphrase, identity }: Sealed,
+  deps: Dependencies,
+): Promise<Imported> {
+  return await importBundle(home, parseBundle(await unseal(sealed, passphrase)), deps, identity);
+}
+
+/**
+ * Unpacks a bundle into a home, atomically.
+ *
+ * @param identity the file of the operator's own private SSH key, if access was given to that key.
+ * @throws BeltError like {@link importCluster}.
+ */
+export async function importBundle(
+  home: Home,
+  bundle: Bundle,
+  deps: Dependencies,
+  identity?: string | undefined,
+): Promise<Imported> {
+  const ownKey = await ownKeyFor(bundle, identity, deps);
+  const { name } = bundle;
+  const text = await ownText(bundle, deps);
+  await refuseKnown(home, { bundle, text }, deps);
+  const { path: folder } = clusterFolder(home, name);
+  await parseText({ file: `the file of ${name}`, text, folder, onlyChecked: true }, [], deps);
+  await makeHome(home);
+  const hadNone = (await currentCluster(home)) === undefined;
+  const aside = path.join(home.path, `.${name}.${randomHex(4)}`);
+  try {
+    await unpack(clusterFolder(home, path.basename(aside)), { bundle, text, ownKey }, deps);
+    await removePath(clusterFolder(home, name).path); // at most the same cluster file
+    if (!(await movePath(aside, clusterFolder(home, name).path)))
+      throw new BeltError("internal", `${aside} was removed while it was being written`);
+  } finally {
+    await removePath(aside);
+  }
+  if (hadNone) await setCurrentCluster(home, name);
+  return { name, file: clusterFolder(home, name).ownFile };
+}
+
+/**
+ * Refuses a cluster whose name or id already exists here: with two names for the same machines, `belt down` on one would destroy
+ * the machines of the other.
+ */
+async function refuseKnown(
+  home: Home,
+  { bundle: { name, id }, text }: { readonly bundle: Bundle; readonly text: string },
+  { clock }: Dependencies,
+): Promise<void> {
+  const names = await clusterNames(home);
+  const hint = "Import into another folder, or move the existing one away.";
+  if (names.includes(name))
+    throw new BeltError("usage.invalid", `cluster ${name} already exists in ${home.path}`, { hint });
+  const { path: folder, ownFile, journal, keys } = clusterFolder(home, name);
+  // `down` leaves the cluster file, which is the same if the same backup was restored under this name before.
+  const isEnded = (await ownerOf(journal)) === undefined && (await ownerOf(keys)) === undefined;
+  if ((await ownerOf(folder)) !== undefined && !(isEnded && (await readTextIfThere(ownFile)) === text))
+    throw new BeltError("usage.invalid", `${folder} already exists, left by a cluster that was removed`, { hint });
+  for (const other of names) {
+    const journal = await openJournal(journalFile(clusterFolder(home, other).journal), clock).catch(() => undefined);
+    if (journal?.state.clusterId === id)
+      throw new BeltError("usage.invalid", `its machines already belong to cluster ${other} in ${home.path}`, { hint });
+  }
+}
+
+async function unpack(
+  folder: ClusterFolder,
+  { bundle, text, ownKey }: { readonly bundle: Bundle; readonly text: string; readonly ownKey: string | undefined },
+  deps: Dependencies,
+): Promise<void> {
+  await makeFolder(folder.path, 0o700);
+  await makeFolder(folder.keys, 0o700);
+  for (const [name, content] of Object.entries(bundle.keys))
+    await writeFileAtomic(
+      path.join(folder.keys, name),
+      content,
+      name.endsWith(".pub") || name === "ca.pem" ? 0o644 : 0o600,
+    );
+  if (ownKey !== undefined) await linkOnce(ownKey, path.join(folder.keys, "ssh"));
+  if (bundle.client) await writeClientFiles(folder, { ...bundle.client, authority: bundle.keys["ca.pem"] ?? "" });
+  if (bundle.operators !== undefined) await writeFileAtomic(folder.operators, bundle.operators, 0o600);
+  await writeFileAtomic(folder.ownFile, text, 0o600);
+  await writeFileAtomic(folder.knownHosts, bundle.knownHosts, 0o600);
+  if (bundle.activeNode !== undefined) await writeFileAtomic(folder.activeNode, bundle.activeNode, 0o600);
+  if (bundle.takenHosts !== undefined) await writeFileAtomic(takenHostsFile(folder), bundle.takenHosts, 0o600);
+  for (const { index, text: key } of bundle.operatorKeys)
+    await writeFileAtomic(path.join(folder.path, "operators", `${index}.pub`), key, 0o644);
+  const journal = await openJournal(journalFile(folder.journal), deps.clock);
+  await journal.record({ kind: "cluster", version: journalVersion, id: bundle.id, name: bundle.name });
+  if (bundle.given) await journal.record({ kind: "given", ...bundle.given });
+  for (const [provider, image] of Object.entries(bundle.images ?? {}))
+    await journal.record({ kind: "image", provider, image });
+  for (const [provider, values] of Object.entries(bundle.defaults ?? {}))
+    await journal.record({ kind: "defaults", provider, values });
+  if (bundle.engine) await journal.record({ kind: "engine", ...bundle.engine });
+  for (const machine of bundle.made) {
+    await noteMet(journal, machine); // its progress is unknown here
+    await journal.around("create", machine, async () => {});
+  }
+  if (bundle.swarmId !== undefined) await journal.record({ kind: "swarm", swarmId: bundle.swarmId });
+}
+
+/** The path of the operator's own private key, if the bundle has only the public one. @throws BeltError `usage.invalid` */
+async function ownKeyFor(
+  { keys }: Bundle,
+  identity: string | undefined,
+  { cwd }: Dependencies,
+): Promise<string | undefined> {
+  const publicKey = parsePublicKey(keys["ssh.pub"] ?? "");
+  if (!publicKey || keys.ssh !== undefined) return undefined;
+  if (identity === undefined)
+    throw new BeltError("usage.invalid", "this access needs your own SSH key, which is not in the file", {
+      hint: "Pass the key's path: belt import FILE --key ~/.ssh/id_ed25519",
+    });
+  const file = path.resolve(cwd, identity);
+  const beside = parsePublicKey((await readTextIfThere(`${file}.pub`)) ?? "");
+  if ((await readPrivateFile(file)) !== undefined && (!beside || beside.blob.equals(publicKey.blob))) return file;
+  throw new BeltError("usage.invalid", `access was not given to the key ${identity}`, {
+    hint: `Use the private key of ${fingerprint(publicKey.blob)}; ssh-keygen -lf FILE shows the fingerprint of a key file.`,
+  });
+}
+
+/**
+ * The cluster file for its new place: public keys that are missing on this host are replaced by the exported ones, and provider
+ * paths, which are not exported, are resolved from the working folder.
+ */
+async function ownText({ clusterFile, operatorKeys }: Bundle, deps: Dependencies): Promise<string> {
+  const exported = { file: "the exported file", text: clusterFile, onlyChecked: true };
+  const spec = await parseText(exported, [], { ...deps, emit: () => {} });
+  const missing = await Promise.all(
+    operatorKeys.map(async ({ index }) => {
+      const name = spec.ssh.authorizedKeys[index] ?? "";
+      const isThere = path.isAbsolute(name) || name.startsWith("~/");
+      const file = name.replace(/^~(?=\/)/, deps.homeFolder);
+      return isThere && (await readTextIfThere(file)) !== undefined ? [] : [index];
+    }),
+  );
+  const keys = missing
+    .flat()
+    .map((index) => [["ssh", "authorizedKeys", String(index)], `operators/${index}.pub`] as const);
+  const providers = Object.entries(spec.providerPaths ?? {}).map(
+    ([name, file]) => [["providers", name], path.resolve(deps.cwd, file)] as const,
+  );
+  const changes = [...keys, ...providers];
+  return changes.length === 0 ? clusterFile : setInClusterFile(clusterFile, changes);
+}

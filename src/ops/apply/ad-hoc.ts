@@ -1,0 +1,234 @@
+import type { NodeSpec, Role } from "../../config/types.ts";
+import { ungroupedMachines } from "../../config/types.ts";
+import { type ClusterContext, type LiveCluster, machinesByName } from "../../core/context.ts";
+import { obtainMachines, startStopped } from "../../core/machines/obtain.ts";
+import { refuseUnmakeable } from "../../core/machines/provider-check.ts";
+import type { Task } from "../../core/machines/task.ts";
+import { observe } from "../../core/observe/observe.ts";
+import { guardCount } from "../../core/plan/guards.ts";
+import type { Allowing } from "../../core/plan/known-bad.ts";
+import { pickViews } from "../../core/plan/pick.ts";
+import { checkSwarmLock } from "../../core/run/check-swarm-lock.ts";
+import { conclude } from "../../core/run/outcome.ts";
+import { Tally } from "../../core/run/results.ts";
+import type { Machine } from "../../providers/provider.ts";
+import { requireAuthority } from "../../state/keys/keys.ts";
+import type { Outcome, Saving } from "../../state/result.ts";
+import { BeltError } from "../../util/errors.ts";
+import { quoteCommand } from "../../util/process/shell.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+import { verify } from "../membership/verify.ts";
+import { bringUp } from "./bring-up.ts";
+
+interface CreateOptions extends Saving {
+  readonly size: string | undefined;
+  readonly bare: boolean;
+  readonly noWait?: boolean;
+}
+
+/**
+ * Creates machines by name, outside the swarm; with engine and certificates unless `bare`. With `noWait`, nothing connects to them.
+ *
+ * @throws BeltError `usage.invalid` if one exists with another size than requested.
+ */
+export async function createNamed(
+  context: ClusterContext,
+  names: readonly string[],
+  options: CreateOptions,
+  signal: AbortSignal,
+): Promise<Outcome> {
+  const tally = new Tally(context);
+  const machines = await makeNamed(context, names, { ...options, tally }, signal);
+  return conclude(context, tally, machines, `belt create ${options.size ?? "SIZE"} ${failedNames(tally)}`);
+}
+
+/** Does the work of {@link createNamed} as a part of another command. Resolves with the machines that were made. */
+export async function makeNamed(
+  context: ClusterContext,
+  names: readonly string[],
+  { tally, ...options }: CreateOptions & { readonly tally: Tally },
+  signal: AbortSignal,
+): Promise<readonly Machine[]> {
+  const { spec } = context;
+  const inFile = new Map(spec.machines.map((machine) => [machine.name, machine]));
+  const wanted = names.map((name) => ({
+    name,
+    group: inFile.get(name)?.group ?? ungroupedMachines(options.bare).group,
+    provider: inFile.get(name)?.provider ?? spec.provider,
+    role: inFile.get(name)?.role,
+    size: options.size ?? inFile.get(name)?.size,
+    image: inFile.get(name)?.image,
+    zones: inFile.get(name)?.zones,
+    host: inFile.get(name)?.host,
+  }));
+  const existing = await machinesByName(context, signal);
+  guardCount(spec, existing, names);
+  if (options.size !== undefined) await refuseOtherSize(context, names, existing, options.size);
+  if (names.some((name) => !existing.has(name))) await requireAuthority(context.keys);
+  await checkSwarmLock(context, existing, signal);
+  await refuseUnmakeable(context, wanted, signal);
+  await options.save();
+  const obtain = await obtainMachines(context, wanted, existing, signal);
+  const tasks = names.map(
+    (name): Task => ({
+      name,
+      node: undefined,
+      bootstrap: !options.bare,
+      existed: existing.has(name),
+      ...obtain(name),
+    }),
+  );
+  return options.noWait
+    ? await made(tally, tasks, signal)
+    : (await bringUp({ context, tally }, tasks, signal)).machines;
+}
+
+/** Waits until the machines have addresses, and for nothing on them. */
+async function made(tally: Tally, tasks: readonly Task[], signal: AbortSignal): Promise<readonly Machine[]> {
+  const results = await Promise.allSettled(
+    tasks.map(async (task) => {
+      try {
+        return (await tally.phase(task.name, "create", task.machine)).machine;
+      } catch (error) {
+        task.failed?.(error);
+        throw error;
+      }
+    }),
+  );
+  signal.throwIfAborted();
+  return results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
+}
+
+async function refuseOtherSize(
+  { fleet }: Pick<ClusterContext, "fleet">,
+  names: readonly string[],
+  existing: ReadonlyMap<string, Machine>,
+  size: string,
+): Promise<void> {
+  const there = names.flatMap((name) => existing.get(name) ?? []);
+  for (const { name, provider, size: has, state } of there) {
+    const { plugin } = await fleet.open(provider);
+    if (has === "" || has === (plugin.sizeOf?.(size) ?? size) || state.kind === "failed") continue;
+    throw new BeltError("usage.invalid", `${name} already exists, with size ${has} instead of ${size}`, {
+      hint: quoteCommand(["belt", "resize", name, size]),
+    });
+  }
+}
+
+/** Installs or repairs the engine and certificates on machines; engines restart one at a time. */
+export async function bootstrapNamed(
+  context: ClusterContext,
+  { names, acceptPause }: { readonly names: readonly string[]; readonly acceptPause: boolean },
+  signal: AbortSignal,
+): Promise<Outcome> {
+  const tally = new Tally(context);
+  const tasks = await tasksFor(context, names, () => undefined, signal);
+  const { machines } = await bringUp({ context, tally, acceptPause, outsideWindow: true }, tasks, signal);
+  return conclude(context, tally, machines, `belt bootstrap ${failedNames(tally)}`);
+}
+
+/** Starts a swarm on one machine, whatever its role in the cluster file. */
+export async function initOn(context: ClusterContext, name: string, signal: AbortSignal): Promise<Outcome> {
+  const goOn = () => quoteCommand(["belt", "swarm", "init", name]);
+  return await enter(context, { members: [{ name, role: "manager" }], goOn }, signal);
+}
+
+/** Joins machines to the swarm that `leader` manages; that swarm becomes the cluster's. */
+export async function joinNamed(
+  context: ClusterContext,
+  {
+    leader,
+    names,
+    role,
+    allowBadEngine,
+  }: Allowing & { readonly leader: string; readonly names: readonly string[]; readonly role: Role },
+  signal: AbortSignal,
+): Promise<Outcome> {
+  const others = names.filter((name) => name !== leader).map((name) => ({ name, role }));
+  const how = role === "manager" ? ["--manager"] : [];
+  const goOn = (failed: readonly string[]) => {
+    const left = failed.filter((name) => name !== leader);
+    const joining = left.length > 0 ? left : others.map(({ name }) => name);
+    return quoteCommand(["belt", "swarm", "join", leader, compressNames(joining), ...how]);
+  };
+  return await enter(
+    context,
+    { members: [{ name: leader, role: "manager" }, ...others], leader, goOn, allowBadEngine },
+    signal,
+  );
+}
+
+interface Entrance extends Allowing {
+  readonly members: readonly { readonly name: string; readonly role: Role }[];
+  readonly leader?: string;
+  /** The command that continues if these machines failed. */
+  readonly goOn: (failed: readonly string[]) => string;
+}
+
+async function enter(
+  context: ClusterContext,
+  { members, leader, goOn, allowBadEngine }: Entrance,
+  signal: AbortSignal,
+): Promise<Outcome> {
+  const roles = new Map(members.map(({ name, role }) => [name, role]));
+  const tally = new Tally(context);
+  const tasks = await tasksFor(
+    context,
+    [...roles.keys()],
+    (name) => nodeSpec(context, name, roles.get(name) ?? "worker"),
+    signal,
+  );
+  const result = await bringUp(
+    { context, tally, allowBadEngine, ...(leader === undefined ? {} : { leader }) },
+    tasks,
+    signal,
+  );
+  if (result.members.length > 0)
+    await verify(context, { members: result.members, leader: await result.formation.leader }, tally, signal);
+  return conclude(context, tally, result.machines, goOn(failedMachines(tally)));
+}
+
+async function tasksFor(
+  context: LiveCluster,
+  names: readonly string[],
+  node: (name: string) => NodeSpec | undefined,
+  signal: AbortSignal,
+): Promise<readonly Task[]> {
+  const { machines } = await observe(context, false, signal);
+  const there = machines.flatMap(({ name, machine }) => (machine ? [[name, machine] as const] : []));
+  await checkSwarmLock(context, new Map(there), signal);
+  return pickViews(names, machines).map(({ name, machine }) => ({
+    name,
+    node: node(name),
+    bootstrap: true,
+    existed: true,
+    machine: async () =>
+      machine.state.kind === "stopped"
+        ? await startStopped(context, machine, signal)
+        : { effect: "unchanged", machine },
+  }));
+}
+
+/** The node settings for a role given on the command line: those of the file with that role. */
+function nodeSpec({ spec }: Pick<ClusterContext, "spec">, name: string, role: Role): NodeSpec {
+  const inFile = spec.machines.find((machine) => machine.name === name);
+  if (inFile) return { ...inFile, role };
+  return {
+    name,
+    group: ungroupedMachines(false).group,
+    role,
+    provider: spec.provider,
+    size: undefined,
+    image: undefined,
+    availability: "active",
+    labels: {},
+  };
+}
+
+function failedMachines(tally: Tally): readonly string[] {
+  return [...new Set(tally.failures.map(({ machine }) => machine))];
+}
+
+function failedNames(tally: Tally): string {
+  return failedMachines(tally).join(" ");
+}

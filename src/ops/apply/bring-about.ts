@@ -1,0 +1,97 @@
+import { isNodeSpec, type MachineSpec } from "../../config/types.ts";
+import type { ClusterContext } from "../../core/context.ts";
+import { obtainMachines } from "../../core/machines/obtain.ts";
+import type { Task } from "../../core/machines/task.ts";
+import type { Leader } from "../../core/observe/leader.ts";
+import { leaderAmong } from "../../core/observe/leader.ts";
+import type { Leniency } from "../../core/run/overrides.ts";
+import type { Tally } from "../../core/run/results.ts";
+import type { Machine } from "../../providers/provider.ts";
+import { lastRollout } from "../../state/journal/rollouts.ts";
+import { endInterrupted } from "../drain/move-tasks.ts";
+import { reconcileRoles } from "../membership/reconcile-roles.ts";
+import { tellClash } from "../membership/swarm-pools.ts";
+import { keepSwarmSettings } from "../membership/swarm-settings.ts";
+import { verify } from "../membership/verify.ts";
+import type { RestartWord } from "../rollout/engine-restarts.ts";
+import { type Paused, pausedError } from "../rollout/pauses.ts";
+import { closeRollout } from "../rollout/roll.ts";
+import { bringUp } from "./bring-up.ts";
+import { proveOverlay } from "./prove-overlay.ts";
+
+/** The existing machines, and a manager to join if only some of the file's machines are brought up. */
+export interface Found extends Pick<RestartWord, "replaced" | "waiting"> {
+  readonly existing: ReadonlyMap<string, Machine>;
+  readonly through?: Leader | undefined;
+  readonly unasked?: ReadonlySet<string> | undefined;
+}
+
+/** Where failures go, and what the user accepted. */
+export interface Work {
+  readonly tally: Tally;
+  readonly leniency: Leniency;
+}
+
+/** Creates or finds these machines of the file and joins them to the swarm in their roles, verified by a manager. */
+export async function bringAbout(
+  context: ClusterContext,
+  wanted: readonly MachineSpec[],
+  { tally, leniency, existing, through, ...rest }: Work & Found,
+  signal: AbortSignal,
+): Promise<readonly Machine[]> {
+  const obtain = await obtainMachines(context, wanted, existing, signal);
+  const tasks = wanted.map(
+    (node): Task => ({
+      name: node.name,
+      node: isNodeSpec(node) ? node : undefined,
+      bootstrap: node.role !== "bare",
+      existed: existing.has(node.name),
+      ...obtain(node.name),
+    }),
+  );
+  const { acceptPause, outsideWindow, allowBadEngine } = leniency;
+  const word = { ...rest, acceptPause, outsideWindow, allowBadEngine };
+  const result = await bringUp({ context, tally, through, ...word }, tasks, signal);
+  if (result.members.length === 0) return result.machines;
+  const machines = new Map([...existing, ...result.machines.map((machine) => [machine.name, machine] as const)]);
+  const leader = await result.formation.leader;
+  const words = new Map(
+    result.members.flatMap(({ name, nodeId }) => {
+      const machine = machines.get(name);
+      return machine ? [[machine.id, { kind: "node", nodeId } as const]] : [];
+    }),
+  );
+  const { nodes: seen } = await reconcileRoles(context, { tally, leader, machines, leniency, words }, signal);
+  const failed = new Set(tally.failures.map(({ machine }) => machine));
+  const members = result.members.filter(({ name }) => !failed.has(name));
+  const stays = context.spec.machines.some(({ name, role }) => name === leader.name && role === "manager");
+  const speaker = stays ? leader : await leaderAmong(context, machines, signal);
+  const { swarm, isChanged } = await keepSwarmSettings(context, speaker, signal);
+  const hadLeftovers = await endInterrupted(context, { manager: speaker.engine, seen }, signal); // also on nodes that are not in the file
+  if (isChanged || hadLeftovers) tally.changed = true;
+  if (tally.changed) tellClash(context, swarm.settings, result.networks);
+  await verify(context, { members, leader: speaker }, tally, signal);
+  await proveOverlay(context, { members, machines, leader: speaker, swarm }, tally, signal);
+  if (result.paused) {
+    await closeStarted(context, result.machines, result.paused);
+    throw pausedError(result.paused);
+  }
+  return result.machines;
+}
+
+/** An engine that did not start after its change, and does with corrected settings, had no turn for that: it was off. */
+async function closeStarted(
+  { journal }: Pick<ClusterContext, "journal">,
+  machines: readonly Machine[],
+  { by, left }: Paused,
+): Promise<void> {
+  const begin = journal.records.findLastIndex(({ kind }) => kind === "command");
+  const before = lastRollout(journal.records.slice(0, begin));
+  const failed = before?.failed.filter(({ code }) => code === "engine.unreachable") ?? [];
+  const started = failed.filter(
+    ({ machine }) => machines.some(({ name }) => name === machine) && !left.includes(machine),
+  );
+  if (started.length === 0) return;
+  await closeRollout({ journal }, "belt up", (name) => started.some(({ machine }) => machine === name));
+  await journal.record({ kind: "paused", by }); // still, after these turns
+}

@@ -1,0 +1,259 @@
+import type { Role } from "../../config/types.ts";
+import { bootDeadlineMs, type ClusterContext, emit, machinesByName } from "../../core/context.ts";
+import { swarmAddresses } from "../../core/hosts/advertise.ts";
+import { engineChoiceFor } from "../../core/hosts/cluster-engine.ts";
+import { CopiedHosts } from "../../core/hosts/copied-hosts.ts";
+import { ownHostKey } from "../../core/hosts/host-key.ts";
+import type { HostFacts } from "../../core/hosts/inspect/facts.ts";
+import { type HostAtWork, runSteps } from "../../core/hosts/run-steps.ts";
+import { settingsDigests } from "../../core/hosts/settings-drift.ts";
+import { bootstrapSteps, walledSteps } from "../../core/hosts/steps/index.ts";
+import type { EngineChoice } from "../../core/hosts/steps/step.ts";
+import type { Task } from "../../core/machines/task.ts";
+import { type Leader, leaderToJoin } from "../../core/observe/leader.ts";
+import type { NetworksByMachine } from "../../core/plan/address-pools.ts";
+import type { Allowing } from "../../core/plan/known-bad.ts";
+import type { PhaseResult, Tally } from "../../core/run/results.ts";
+import type { Session } from "../../core/sessions.ts";
+import type { Machine } from "../../providers/provider.ts";
+import { noteReached } from "../../state/attach-machine.ts";
+import type { ExpectedNode } from "../../swarm/join/verify.ts";
+import { Mutex, mapBounded } from "../../util/async/concurrency.ts";
+import { letOperatorsIn } from "../access/let-operators-in.ts";
+import { guardNewManagers } from "../membership/engine-guard.ts";
+import { type Entry, enterSwarm } from "../membership/enter-swarm.ts";
+import { Formation, type Why } from "../membership/formation.ts";
+import { requirePoolsBeside } from "../membership/swarm-pools.ts";
+import { EngineRestarts, type RestartWord } from "../rollout/engine-restarts.ts";
+import { faultSinceChange } from "../rollout/healthy.ts";
+import type { Paused } from "../rollout/pauses.ts";
+import { type Walls, wallsAround } from "./firewalls.ts";
+
+/** The options for bringing machines up. */
+export interface BringUpOptions extends RestartWord, Allowing {
+  readonly context: ClusterContext;
+  readonly tally: Tally;
+  /** The manager that the user named: the machines join its swarm, and no new one is started. */
+  readonly leader?: string;
+  /** A manager of the existing swarm, if the tasks cover only some of the cluster's machines. */
+  readonly through?: Leader | undefined;
+}
+
+/** The machines that were brought up. */
+export interface BroughtUp {
+  readonly machines: readonly Machine[];
+  readonly members: readonly ExpectedNode[];
+  readonly formation: Formation;
+  /** The networks of every machine that was inspected. */
+  readonly networks: NetworksByMachine;
+  /** The engines that were not restarted for new settings, if that was paused. */
+  readonly paused: Paused | undefined;
+}
+
+/** How many machines are brought up at a time: limits memory and sockets, and is far above the size of usual clusters. */
+const maxPipelines = 64;
+
+/**
+ * Brings machines up, each in its own pipeline without barriers: machines only wait for a manager to join, and managers for one
+ * another. One machine's failure never stops the others.
+ */
+export async function bringUp(
+  { context, tally, leader, through, allowBadEngine, ...word }: BringUpOptions,
+  given: readonly Task[],
+  signal: AbortSignal,
+): Promise<BroughtUp> {
+  const { walls, tasks } = await wallsAround(context, tally, given);
+  const managers = tasks.filter((task) => task.node?.role === "manager");
+  const { lacking } = context.journal.state; // those are repaired first, managers too
+  const early = tasks.filter(
+    (task) => task.existed && (task.node?.role === "worker" || (task.node && lacking.has(task.name))),
+  );
+  const formation = new Formation({
+    managers: managers.map(({ name }) => name),
+    existing: new Set(managers.filter(({ existed }) => existed).map(({ name }) => name)),
+    mayNotFound: whyNoSwarm(context, leader),
+    leader: through,
+    stillLeading:
+      leader === undefined && context.journal.state.swarmId !== undefined
+        ? async () => await leaderToJoin(context, await machinesByName(context, signal), signal)
+        : undefined,
+  });
+  // A swarm that this command starts has no snapshot yet. One on adopted hosts may be years old.
+  const hadSwarm =
+    context.journal.state.swarmId !== undefined || managers.some(({ existed, node }) => existed || node?.host);
+  let digests: ReturnType<typeof settingsDigests> | undefined;
+  const shared: Shared = {
+    context,
+    tally,
+    formation,
+    managersInTurn: new Mutex(),
+    copies: new CopiedHosts(),
+    networks: new Map(),
+    digests: () => (digests ??= settingsDigests(context)),
+    adopt: leader,
+    engineChoice: engineChoiceFor(context, signal),
+    guardManager: async (name, swarm) => {
+      if (hadSwarm) await guardNewManagers(context, { names: [name], swarm }, { allowBadEngine }, signal);
+    },
+    walls,
+    restarts: new EngineRestarts(
+      context,
+      word,
+      early.map(({ name }) => name),
+    ),
+  };
+  // Managers first: all other machines wait for one of them.
+  const ordered = [...managers, ...tasks.filter((task) => task.node?.role !== "manager")];
+  const results = await mapBounded(ordered, maxPipelines, (task) => runPipeline(shared, task, signal));
+  signal.throwIfAborted();
+  const done = results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
+  return {
+    machines: done.map(({ machine }) => machine),
+    members: done.flatMap(({ membership }) => (membership ? [membership] : [])),
+    formation,
+    networks: shared.networks,
+    paused: shared.restarts.paused,
+  };
+}
+
+interface Shared {
+  readonly context: ClusterContext;
+  readonly tally: Tally;
+  /** The manager whose swarm the user chose for the cluster. */
+  readonly adopt: string | undefined;
+  readonly engineChoice: EngineChoice;
+  readonly guardManager: Entry["guardManager"];
+  readonly formation: Formation;
+  readonly managersInTurn: Mutex;
+  readonly copies: CopiedHosts;
+  readonly networks: Map<string, readonly string[]>;
+  /** Read once, after the first bootstrap: the cluster has its keys by then. */
+  readonly digests: () => ReturnType<typeof settingsDigests>;
+  readonly walls: Walls;
+  readonly restarts: EngineRestarts;
+}
+
+function whyNoSwarm(
+  { journal, spec }: Pick<ClusterContext, "journal" | "spec">,
+  leader: string | undefined,
+): Why | undefined {
+  if (leader !== undefined)
+    return { why: `${leader} is not a swarm manager`, hint: `Start a swarm: belt swarm init ${leader}` };
+  if (journal.state.swarmId === undefined) return undefined;
+  return {
+    why: `none of the managers of ${spec.name} is in its swarm any more`,
+    hint: "If they are lost, also if a restore was interrupted: belt restore BACKUP. Otherwise: belt recover",
+  };
+}
+
+interface PipelineResult {
+  readonly machine: Machine;
+  readonly membership: ExpectedNode | undefined;
+}
+
+async function runPipeline(shared: Shared, task: Task, signal: AbortSignal): Promise<PipelineResult> {
+  const { context, tally, formation } = shared;
+  const isNew = !context.journal.state.met.has(task.name);
+  try {
+    const { machine, reading } = await tally.phase(task.name, "create", task.machine);
+    const { session } = await tally.phase(task.name, "reach", async () => reachBooting(context, machine, signal));
+    await noteReached(context.journal, task.name);
+    const canRecover = task.node?.role === "manager" && wasInSwarm(context, machine);
+    const facts = task.bootstrap
+      ? await bootstrap(shared, { session, isNew, role: task.node?.role, canRecover, before: reading }, signal)
+      : await shared.walls.keepOnly(session, signal);
+    shared.restarts.passed(task.name);
+    const { node, existed } = task;
+    if (node) await shared.walls.others(signal);
+    const settings = node && facts && (await settingsOf(shared, session, facts));
+    const entry = node &&
+      facts && { ...shared, session, node, facts, existed, canRecover, settings, before: reading?.outside };
+    const membership = entry && (await enterSwarm(entry, signal));
+    await rememberPlace(context, machine);
+    if (!(await faultSinceChange(context, machine, signal))) await tally.ready(task.name);
+    return { machine, membership };
+  } catch (error) {
+    formation.failed(task.name);
+    shared.restarts.passed(task.name);
+    task.failed?.(error);
+    throw error;
+  }
+}
+
+/** Whether a swarm state on a machine can only be of this cluster's swarm. A host of the user's may have been in another. */
+function wasInSwarm({ journal }: Pick<ClusterContext, "journal">, { name, given }: Machine): boolean {
+  const hasJoined = journal.records.some(
+    (one) => one.kind === "intent" && (one.operation === "join" || one.operation === "init") && one.on === name,
+  );
+  return journal.state.swarmId !== undefined && (!given || hasJoined);
+}
+
+/** For a host that may have moved. */
+async function rememberPlace({ fleet }: Pick<ClusterContext, "fleet">, machine: Machine): Promise<void> {
+  if (machine.given?.taken) await (await fleet.open(machine.provider)).provider.remember?.(machine);
+}
+
+/** The digest of the settings that the machine's bootstrap has just verified or applied; `undefined` if its engine was left as it is. */
+async function settingsOf(
+  { digests, restarts }: Shared,
+  { machine }: Session,
+  { engineVersion = "", certificateRenewal }: HostFacts,
+): Promise<string | undefined> {
+  if (restarts.paused?.left.includes(machine.name)) return undefined;
+  const digest = await digests();
+  return digest?.(machine, engineVersion, certificateRenewal);
+}
+
+async function reachBooting(
+  context: Pick<ClusterContext, "deps" | "folder" | "journal" | "knownHosts" | "sessions">,
+  machine: Machine,
+  signal: AbortSignal,
+): Promise<PhaseResult & { session: Session }> {
+  const session = await context.sessions.open(machine, bootDeadlineMs, signal);
+  const reached = await ownHostKey(context, session, signal);
+  const changed = await letOperatorsIn(context, reached.session.connection, signal);
+  return changed ? { ...reached, effect: "changed" } : reached;
+}
+
+interface Bootstrapped extends Pick<HostAtWork, "session" | "before" | "canRecover"> {
+  readonly isNew: boolean;
+  readonly role: Role | undefined;
+}
+
+async function bootstrap(
+  { context, tally, walls, restarts, copies, networks, engineChoice }: Shared,
+  { session, isNew, role, canRecover, before }: Bootstrapped,
+  signal: AbortSignal,
+): Promise<HostFacts> {
+  const { machine } = session;
+  const wall = walls.around(machine);
+  let wasActive: boolean | undefined;
+  const host: HostAtWork = {
+    ...{ session, operation: "bootstrap", isNew, before, isNode: role !== undefined, canRecover, wall },
+    ...(role && { swarmAddresses: (facts) => swarmAddresses(context.spec.swarm, machine, facts) }),
+    engineChoice,
+    beforeRestart: () => {
+      if (wasActive) restarts.requireAgreed(machine); // one that this command has started ran nothing before
+    },
+    inTurn: (work, inner) => restarts.run(machine, work, inner),
+    inPlace: (work, inner) => restarts.inPlace(machine, work, inner),
+    through: (step, work) => tally.phase(machine.name, step.phase, work),
+    learned: (facts) => {
+      wasActive ??= facts.engineActive;
+      requirePoolsBeside(context, machine.name, facts);
+      networks.set(machine.name, facts.networks);
+    },
+  };
+  const { spec } = context;
+  const engine = (await restarts.keepsVersion(machine, signal)) ? { ...spec.engine, version: undefined } : spec.engine;
+  const steps = wall ? walledSteps : bootstrapSteps;
+  const { facts } = await runSteps({ ...context, spec: { ...spec, engine } }, host, steps, signal);
+  if (restarts.isFirst(machine.name))
+    await tally.phase(machine.name, "host", async () => {
+      await restarts.prove(machine, signal);
+      return { effect: "unchanged", detail: "all services run as before" };
+    });
+  const copy = copies.note(machine.name, facts.machineId);
+  if (copy) emit(context, { event: "note", machine: machine.name, message: `${copy.what}; ${copy.fix}` });
+  return facts;
+}

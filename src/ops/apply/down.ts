@@ -1,0 +1,102 @@
+import { type ClusterContext, emit, machinesByName, providerNames } from "../../core/context.ts";
+import { refuseUnseen } from "../../core/plan/missing-machines.ts";
+import { templateHeader } from "../../core/run/file-edit.ts";
+import { conclude } from "../../core/run/outcome.ts";
+import { Tally } from "../../core/run/results.ts";
+import { requireShown, type Shown } from "../../core/run/shown.ts";
+import { putOutOfUse } from "../../state/home/home.ts";
+import type { Outcome } from "../../state/result.ts";
+import { BeltError } from "../../util/errors.ts";
+import { removePath } from "../../util/fs/files.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+import { removeMachines } from "../membership/destroy.ts";
+import { letGo } from "../membership/let-go.ts";
+import { refuseProtected } from "./protection.ts";
+
+/** The options of `down`. */
+export interface DownOptions {
+  /** The machines that the user confirmed; all existing machines by default. */
+  readonly shown?: Shown | undefined;
+  /** Whether to forget a cluster of which the provider lists no machine, though there were some. */
+  readonly forget?: boolean;
+}
+
+/**
+ * Removes everything that `up` created and nothing else: the machines, then shared resources, then the keys. The swarm ends with
+ * its machines. At the end, the provider must confirm that it lists no machine with the cluster's tag.
+ *
+ * @throws BeltError `guard.protected` if the cluster file protects the cluster, `guard.changed` if the machines differ from those
+ *   shown, `guard.unseen` if all its machines seem gone.
+ */
+export async function down(context: ClusterContext, options: DownOptions, signal: AbortSignal): Promise<Outcome> {
+  const { shown, forget: mayForget = false } = options;
+  refuseProtected(context.spec);
+  const tally = new Tally(context);
+  const existing = await machinesByName(context, signal);
+  const machines = [...existing.values()];
+  const { plugin } = await context.fleet.open(context.spec.provider);
+  if (!mayForget) refuseUnseen(context.spec, context.journal.state, { listed: machines.length, plugin });
+  if (shown)
+    requireShown(
+      shown,
+      machines.map((machine) => ({ name: machine.name, machine })),
+    );
+  if (await letGo(context, existing, tally, signal)) await removeMachines(context, machines, tally, signal);
+  if (tally.failures.length === 0) {
+    await removeShared(context, tally, signal);
+    await provenGone(context, signal);
+    tally.changed = true; // the cluster is forgotten, even if nothing else was left of it
+  }
+  const outcome = conclude(context, tally, machines, `belt down ${context.spec.name}`);
+  if (outcome.failures.length === 0) await forget(context);
+  return outcome;
+}
+
+async function removeShared(
+  context: Pick<ClusterContext, "deps" | "fleet" | "id" | "journal" | "spec">,
+  tally: Tally,
+  signal: AbortSignal,
+): Promise<void> {
+  for (const name of providerNames(context.spec)) {
+    const { shared } = (await context.fleet.open(name)).provider;
+    if (!shared) continue;
+    const removed = await context.journal.around("unshare", name, () => shared.remove(context.id, signal));
+    if (!Array.isArray(removed) || removed.length === 0) continue;
+    tally.changed = true;
+    emit(context, { event: "note", message: `${name}: removed ${removed.join(", ")}` });
+  }
+}
+
+async function provenGone(
+  context: Pick<ClusterContext, "fleet" | "id" | "journal" | "spec">,
+  signal: AbortSignal,
+): Promise<void> {
+  const machines = [...(await machinesByName(context, signal)).values()];
+  // The file still names hosts that were nodes before; they have nothing of ours on them.
+  const left = machines.filter(({ given }) => given?.taken !== false).map(({ name }) => name);
+  if (left.length === 0) return;
+  throw new BeltError("machine.failed", `not removed yet: ${compressNames(left)}`, {
+    hint: `Run \`belt down ${context.spec.name}\` again.`,
+  });
+}
+
+/**
+ * Removes the cluster's state: its keys are useless now. A cluster file in the folder belongs to the user and stays, unless it
+ * came from a template; otherwise the whole folder is removed.
+ */
+async function forget({ folder, home, spec, journal, deps }: ClusterContext): Promise<void> {
+  await putOutOfUse(home, spec.name);
+  for (const file of [
+    folder.keys,
+    folder.knownHosts,
+    folder.activeNode,
+    folder.log,
+    folder.operators,
+    folder.providers,
+    folder.reserve,
+  ])
+    await removePath(file);
+  await journal.remove();
+  const own = await deps.store.specs.read(folder.ownFile);
+  if (own === undefined || own.startsWith(templateHeader)) await removePath(folder.path);
+}

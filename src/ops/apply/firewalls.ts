@@ -1,0 +1,100 @@
+import { type ClusterContext, machinesByName } from "../../core/context.ts";
+import {
+  type FirewallKeeper,
+  keepFirewall,
+  keepFirewallsOf,
+  type Membership,
+  wallOf,
+} from "../../core/hosts/firewall/host-firewall.ts";
+import type { HostWall } from "../../core/hosts/steps/step.ts";
+import type { Task } from "../../core/machines/task.ts";
+import { isWalled, walledProviders } from "../../core/observe/host-firewall-providers.ts";
+import type { Tally } from "../../core/run/results.ts";
+import type { Session } from "../../core/sessions.ts";
+import type { Machine } from "../../providers/provider.ts";
+
+/** The firewalls that beltkit manages on one command's hosts. */
+export interface Walls {
+  /** The firewall for a machine's bootstrap; `undefined` if beltkit does not manage one on the machine. */
+  around(machine: Machine): HostWall | undefined;
+  /** Updates only the firewall of a machine. */
+  keepOnly(session: Session, signal: AbortSignal): Promise<undefined>;
+  /** Resolves once the cluster's other hosts accept the new machines, which cannot join before. */
+  others(signal: AbortSignal): Promise<void>;
+}
+
+/**
+ * The firewalls for a command's machines, and its tasks, changed so that each machine is requested only once, however many
+ * callers wait for it: a firewall that lists members waits for the addresses of all machines.
+ */
+export async function wallsAround(
+  context: FirewallKeeper & Pick<ClusterContext, "id">,
+  tally: Tally,
+  given: readonly Task[],
+): Promise<{ readonly walls: Walls; readonly tasks: readonly Task[] }> {
+  const walled = await walledProviders(context);
+  if (walled.size === 0) return { walls: noWalls, tasks: given };
+  const tasks = given.map((task) => ({ ...task, machine: once(task.machine) }));
+  let known: ReturnType<Membership> | undefined;
+  const membership: Membership = (signal) => {
+    known ??= membersAfter(context, tasks, signal);
+    return known;
+  };
+  let kept: Promise<void> | undefined;
+  const around = (machine: Machine) => (isWalled(machine, walled) ? wallOf(context, machine, membership) : undefined);
+  const walls: Walls = {
+    around,
+    keepOnly: async (session, signal) => {
+      const { machine } = session;
+      if (!around(machine)) return;
+      await tally.phase(machine.name, "firewall", () => keepFirewall(context, session, membership, signal));
+    },
+    others: (signal) => {
+      kept ??= keepOthers(context, { tasks, membership, tally }, signal);
+      return kept;
+    },
+  };
+  return { walls, tasks };
+}
+
+const noWalls: Walls = {
+  around: () => undefined,
+  keepOnly: async () => undefined,
+  others: async () => {},
+};
+
+async function membersAfter(
+  context: Pick<ClusterContext, "fleet" | "id" | "journal" | "spec">,
+  tasks: readonly Task[],
+  signal: AbortSignal,
+): Promise<readonly Machine[]> {
+  const made = await Promise.allSettled(tasks.map((task) => task.machine()));
+  signal.throwIfAborted();
+  const all = new Map(await machinesByName(context, signal));
+  for (const one of made) if (one.status === "fulfilled") all.set(one.value.machine.name, one.value.machine);
+  return [...all.values()];
+}
+
+async function keepOthers(
+  context: FirewallKeeper,
+  {
+    tasks,
+    membership,
+    tally,
+  }: { readonly tasks: readonly Task[]; readonly membership: Membership; readonly tally: Tally },
+  signal: AbortSignal,
+): Promise<void> {
+  if (!context.spec.firewall) return;
+  const members = await membership(signal);
+  const names = new Set(tasks.map(({ name }) => name));
+  const hosts = members.filter(({ name }) => !names.has(name));
+  if (await keepFirewallsOf(context, { members, hosts }, signal)) tally.changed = true;
+}
+
+function once<T>(make: () => Promise<T>): () => Promise<T> {
+  let made: Promise<T> | undefined;
+  return () => {
+    made ??= make();
+    return made;
+  };
+}

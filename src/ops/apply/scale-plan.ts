@@ -1,0 +1,235 @@
+import { type ClusterSpec, isNodeSpec } from "../../config/types.ts";
+import type { ClusterContext, SwarmAsker } from "../../core/context.ts";
+import { observeClear } from "../../core/observe/observe.ts";
+import { type MachineView, machinesIn, type Observed } from "../../core/observe/observed.ts";
+import { askSwarm } from "../../core/observe/query-swarm.ts";
+import { looseNodes } from "../../core/plan/findings.ts";
+import { guardCount, guardSize, judgeChange } from "../../core/plan/guards.ts";
+import { isPresent } from "../../core/plan/pick.ts";
+import { plan } from "../../core/plan/plan.ts";
+import type { ChangeAction, GuardReport } from "../../core/plan/planned.ts";
+import { type EditedFile, editFile, groupNames } from "../../core/run/file-edit.ts";
+import { idsOf, type Shown } from "../../core/run/shown.ts";
+import type { Shortage } from "../../swarm/tasks/shortage.ts";
+import { BeltError } from "../../util/errors.ts";
+import { nearestName } from "../../util/text/nearest.ts";
+import { boundVolumes } from "../drain/data-guard.ts";
+import { serviceShortages } from "../drain/shortages.ts";
+import { type Choice, chooseLeaving, nextNames } from "./scale-choice.ts";
+
+/** The wanted size of a group: a number of machines, or exactly these. */
+export interface ScaleTarget {
+  readonly group: string;
+  readonly to: { readonly count: number } | { readonly names: readonly string[] };
+}
+
+/** The effects of a new size: the machines to bring up and to remove, the edited file, and the guards' verdicts. */
+export interface ScalePlan {
+  readonly targets: readonly ScaleTarget[];
+  readonly coming: readonly string[];
+  /** Those of them that exist, but are not what the file says yet: they are off, for example. */
+  readonly unfinished: readonly string[];
+  readonly going: readonly Choice[];
+  /** The machines to remove, at the time of planning. */
+  readonly shown: Shown;
+  /** The groups whose existing machines would all be replaced. This needs its own confirmation. */
+  readonly replaced: readonly string[];
+  readonly file: EditedFile;
+  /** The verdict on removing managers, once the new ones have joined. */
+  readonly guard: GuardReport;
+  /** The local data on machines to remove: a sentence for each that has some, or that cannot be asked. */
+  readonly bound: readonly string[];
+  /** The services that will lack replicas afterwards. */
+  readonly shortages: readonly Shortage[];
+}
+
+/**
+ * Plans new group sizes, and changes nothing. Machines that are being created, and existing machines that are not in the file,
+ * count as machines of their group.
+ *
+ * @throws BeltError `usage.invalid` for an unknown group; `guard.limit`; `spec.invalid` if the file would not be valid.
+ */
+export async function planScale(
+  context: ClusterContext,
+  targets: readonly ScaleTarget[],
+  signal: AbortSignal,
+): Promise<ScalePlan> {
+  const observed = await observeClear(context, signal);
+  const groups = groupsOf(context);
+  const taken = new Set([...groups.values()].flat().concat(observed.machines.map(({ name }) => name)));
+  const scene: Scene = { observed, taken, spec: context.spec, tasks: await taskCounts(context, observed, signal) };
+  const wanted = new Map<string, readonly string[]>();
+  const going: Choice[] = [];
+  const replaced: string[] = [];
+  for (const target of targets) {
+    const names = groups.get(target.group);
+    if (!names) throw noGroup(target.group, [...groups.keys()]);
+    const scaled = scaleGroup(target, names, scene);
+    wanted.set(target.group, scaled.names);
+    going.push(...scaled.going);
+    if (scaled.isReplaced) replaced.push(target.group);
+  }
+  const after = new Map([...groups, ...wanted]);
+  requireManager(context.spec, after, targets);
+  guardNewcomers(context, observed, after);
+  const file = await editFile(context, { kind: "groups", groups: wanted });
+  const coming = toBringUp(file.spec, observed, new Set([...wanted.values()].flat()));
+  const existing = machinesIn(observed);
+  const leaving = leaversIn(observed, going);
+  const joining = file.spec.machines.filter(({ name }) => coming.includes(name));
+  const guard = judgeChange("remove", leaving, { ...observed, joining });
+  return {
+    targets,
+    coming,
+    unfinished: coming.filter((name) => existing.has(name)),
+    going,
+    shown: idsOf(leaving),
+    replaced,
+    file,
+    guard,
+    bound: await boundVolumes(context, { observed, targets: leaving, removed: true }, signal),
+    shortages: await serviceShortages(context, { observed, targets: leaving, joining }, signal),
+  };
+}
+
+/**
+ * The machines to remove that exist, and nodes of these names whose machines are gone, even if they are no longer in the file.
+ */
+export function leaversIn(observed: Observed, going: readonly Choice[]): readonly MachineView[] {
+  const names = new Set(going.map(({ name }) => name));
+  const ghosts = looseNodes(observed).filter(({ hostname }) => names.has(hostname));
+  return [
+    ...observed.machines.filter((view) => isPresent(view) && names.has(view.name)),
+    ...ghosts.map(({ hostname: name, role }) => ({
+      ...{ name, role, group: "", provider: "" },
+      ...{ machine: undefined, node: undefined },
+    })),
+  ];
+}
+
+interface Scene {
+  readonly observed: Observed;
+  readonly spec: ClusterSpec;
+  /** How many tasks run on each node, by its id; absent if no manager answers. */
+  readonly tasks: ReadonlyMap<string, number> | undefined;
+  /** Names that are in use; new names are added. */
+  readonly taken: Set<string>;
+}
+
+interface ScaledGroup {
+  readonly names: readonly string[];
+  readonly going: readonly Choice[];
+  readonly isReplaced: boolean;
+}
+
+/**
+ * The new names of a group, and the machines to remove. Existing machines of the group count even if its range does not include
+ * them.
+ */
+function scaleGroup(target: ScaleTarget, names: readonly string[], scene: Scene): ScaledGroup {
+  const { group, to } = target;
+  if ("count" in to) guardSize(scene.spec, to.count);
+  const present = scene.observed.machines.filter((view) => isPresent(view) && view.group === group);
+  const members = [...new Set([...names, ...present.map(({ name }) => name)])];
+  const going = leavingOf(target, { members, names }, scene);
+  if ("names" in to) {
+    const isReplaced =
+      to.names.length > 0 && present.length > 0 && present.every(({ name }) => !to.names.includes(name));
+    return { names: to.names, going, isReplaced };
+  }
+  const gone = new Set(going.map(({ name }) => name));
+  const stay = members.filter((name) => !gone.has(name));
+  const missing = to.count - stay.length;
+  const coming = missing > 0 ? nextNames(group, members, missing, scene.taken) : [];
+  for (const name of coming) scene.taken.add(name);
+  return { names: [...stay, ...coming], going, isReplaced: false };
+}
+
+function leavingOf(
+  { group, to }: ScaleTarget,
+  { members, names }: { readonly members: readonly string[]; readonly names: readonly string[] },
+  { observed, tasks, spec }: Scene,
+): readonly Choice[] {
+  if ("names" in to)
+    return members
+      .filter((name) => !to.names.includes(name))
+      .map((name) => ({ name, why: names.includes(name) ? "not in the new range" : "not in the file" }));
+  const joins = spec.machines.some((machine) => machine.group === group && isNodeSpec(machine));
+  const candidates = observed.machines
+    .filter(({ name }) => members.includes(name))
+    .map((view) => ({
+      view,
+      tasks: tasks && (tasks.get(view.node?.id ?? "") ?? 0),
+      isNamed: names.includes(view.name),
+      isExpected: joins && observed.nodes !== undefined,
+    }));
+  return chooseLeaving(candidates, Math.max(0, members.length - to.count));
+}
+
+/**
+ * Refuses more machines than the file allows, counting new and old ones together while both exist.
+ *
+ * @throws BeltError `guard.limit`
+ */
+function guardNewcomers(
+  { spec }: Pick<ClusterContext, "spec">,
+  observed: Observed,
+  groups: ReadonlyMap<string, readonly string[]>,
+): void {
+  const existing = machinesIn(observed);
+  const wanted = [...groups.values()].flat();
+  if (wanted.some((name) => !existing.has(name))) guardCount(spec, existing, wanted);
+}
+
+/** Refuses sizes that leave workers without a manager. @throws BeltError `usage.invalid` */
+function requireManager(
+  { machines }: ClusterSpec,
+  after: ReadonlyMap<string, readonly string[]>,
+  targets: readonly ScaleTarget[],
+): void {
+  const roles = new Map(machines.map(({ group, role }) => [group, role]));
+  const left = [...after].flatMap(([group, names]) => (names.length > 0 ? [roles.get(group)] : []));
+  // The role of a group that was empty is unknown here; the edited file is checked anyway.
+  if (!left.includes("worker") || left.includes("manager") || left.includes(undefined)) return;
+  const emptied = targets.flatMap(({ group }) => (roles.get(group) === "manager" ? [group] : []));
+  throw new BeltError("usage.invalid", `${emptied.join(", ")}: 0 is too few, a swarm needs at least one manager`, {
+    hint: `Write belt scale ${emptied[0]}=1. To remove the whole cluster: belt down`,
+  });
+}
+
+/** Which of these machines do not exist yet or were left unfinished. */
+function toBringUp(spec: ClusterSpec, observed: Observed, names: ReadonlySet<string>): readonly string[] {
+  const changes = plan(spec, observed).filter(({ action }) => adding.has(action));
+  return [...new Set(changes.map(({ machine }) => machine))].filter((name) => names.has(name));
+}
+
+const adding: ReadonlySet<ChangeAction> = new Set([
+  "create",
+  "start",
+  "bootstrap",
+  "join",
+  "label",
+  "availability",
+  "promote",
+]);
+
+async function taskCounts(
+  context: SwarmAsker,
+  observed: Observed,
+  signal: AbortSignal,
+): Promise<ReadonlyMap<string, number> | undefined> {
+  const answer = await askSwarm(context, machinesIn(observed), signal);
+  return answer.kind === "answered" ? await answer.by.engine.tasks.countByNode(signal) : undefined;
+}
+
+/** The groups of the file with their machines, including empty groups. */
+function groupsOf({ spec }: Pick<ClusterContext, "spec">): ReadonlyMap<string, readonly string[]> {
+  return new Map([...spec.groups.map((group) => [group, []] as const), ...groupNames(spec)]);
+}
+
+function noGroup(group: string, groups: readonly string[]): BeltError {
+  const near = nearestName(group, groups);
+  return new BeltError("usage.invalid", `the cluster file has no group "${group}"`, {
+    hint: near === undefined ? `Existing groups: ${groups.join(", ") || "none"}` : `Did you mean ${near}?`,
+  });
+}

@@ -1,0 +1,53 @@
+import { emit, type LiveCluster } from "../../core/context.ts";
+import { leaderAmong } from "../../core/observe/leader.ts";
+import { observe } from "../../core/observe/observe.ts";
+import { machinesIn } from "../../core/observe/observed.ts";
+import { nodeName } from "../../core/plan/findings.ts";
+import type { Tally } from "../../core/run/results.ts";
+import type { FailedTask } from "../../swarm/engine.ts";
+import { isAlive } from "../../swarm/members.ts";
+import { BeltError } from "../../util/errors.ts";
+
+/**
+ * Names the services whose tasks keep failing since the swarm was restored, with the engine's reason. One failure says nothing: the
+ * restored manager's own tasks have no containers. If the containers of a service fail on a manager only, that machine is at fault,
+ * and the failure goes to the tally.
+ *
+ * @param earlier the tasks that had failed when the swarm was started.
+ */
+export async function tellFailing(
+  context: LiveCluster,
+  { earlier, tally }: { readonly earlier: readonly FailedTask[]; readonly tally: Tally },
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const observed = await observe(context, true, signal);
+  const { engine } = await leaderAmong(context, machinesIn(observed), signal);
+  const known = new Set(earlier.map(({ id }) => id));
+  const failed = (await engine.tasks.failed(signal)).filter(({ id }) => !known.has(id));
+  if (failed.length === 0) return [];
+  const failing = new Set<string>();
+  for (const { id, name, running, desired } of await engine.services.list(signal)) {
+    const own = failed.filter(({ serviceId }) => serviceId === id);
+    const byNode = Map.groupBy(own, ({ nodeId }) => nodeId);
+    for (const node of observed.nodes ?? []) {
+      const tasks = byNode.get(node.id) ?? [];
+      const started = tasks.filter(({ isRejected }) => !isRejected);
+      const loops = new Set(started.map(({ slot }) => slot)).size < started.length;
+      if (!loops && (tasks.length === 0 || running >= desired)) continue;
+      failing.add(name);
+      const machine = nodeName(node, observed);
+      const message = `the tasks of ${name} keep failing on ${machine}: ${(started[0] ?? tasks[0])?.error}`;
+      const runsElsewhere =
+        byNode.size === 1 &&
+        (await engine.tasks.list(undefined, signal)).some(
+          (task) => task.serviceId === id && task.nodeId !== node.id && task.state === "running",
+        );
+      if (loops && runsElsewhere && isAlive(node)) {
+        const hint = `The swarm is restored, and ${name} runs on other machines. See why: belt docker service logs ${name}`;
+        const fail = () => Promise.reject(new BeltError("swarm.unverified", message, { hint }));
+        await tally.phase(machine, "verify", fail).catch(() => {});
+      } else emit(context, { event: "note", message });
+    }
+  }
+  return [...failing];
+}

@@ -1,0 +1,97 @@
+import { type ClusterContext, reach } from "../../core/context.ts";
+import { redirectManagers } from "../../core/hosts/redirect-managers.ts";
+import { readNodeCertificate, usualRoot } from "../../core/hosts/swarm-state.ts";
+import { until } from "../../core/run/node-wait.ts";
+import type { PhaseResult, Tally } from "../../core/run/results.ts";
+import type { Machine } from "../../providers/provider.ts";
+import type { Connection } from "../../ssh/connection.ts";
+import type { LocalSwarm, SwarmNode } from "../../swarm/engine.ts";
+import { hostIn } from "../../swarm/ports.ts";
+import { mapBounded } from "../../util/async/concurrency.ts";
+
+/** How many workers are led at a time. */
+const sideBySide = 32;
+
+/** How long a worker may take to answer, in milliseconds. */
+const answerMs = 60_000;
+
+/** The swarm that workers are to find. */
+export interface Restored {
+  /** The address of its manager: `host:port`. */
+  readonly manager: string;
+  readonly swarmId: string;
+  readonly nodes: readonly Pick<SwarmNode, "id">[];
+}
+
+/**
+ * Leads the workers of a restored swarm to its manager, if they know only managers that are gone. Their engines and containers keep
+ * running, and their nodes keep their ids. Those that joined after the backup leave, since no manager knows them; they can join anew.
+ * Failures go to the tally.
+ */
+export async function leadWorkers(
+  context: Leading,
+  {
+    machines,
+    tally,
+    swarm,
+  }: { readonly machines: readonly Machine[]; readonly tally: Tally; readonly swarm: Restored },
+  signal: AbortSignal,
+): Promise<void> {
+  await mapBounded(machines, sideBySide, (machine) =>
+    tally.phase(machine.name, "node", () => leadWorker(context, machine, swarm, signal)),
+  );
+  signal.throwIfAborted();
+}
+
+type Leading = Pick<ClusterContext, "deps" | "journal" | "sessions">;
+
+/**
+ * Points workers to the manager that is about to start the swarm again, instead of all former ones: it takes a worker that does not
+ * come back within 30 seconds for lost, and its containers are then replaced. Whatever fails is left to {@link leadWorkers}.
+ */
+export async function pointWorkers(
+  context: Pick<ClusterContext, "deps" | "sessions">,
+  { machines, manager }: { readonly machines: readonly Machine[]; readonly manager: string },
+  signal: AbortSignal,
+): Promise<void> {
+  await mapBounded(machines, sideBySide, async (machine) => {
+    const { connection, engine } = await reach(context, machine, signal);
+    const { swarm } = await engine.info(signal);
+    if (isWorker(swarm)) await pointWorker(connection, swarm, manager, signal);
+  });
+  signal.throwIfAborted();
+}
+
+function isWorker({ state, isManager }: LocalSwarm): boolean {
+  return state !== "inactive" && !isManager;
+}
+
+async function pointWorker(
+  connection: Connection,
+  { managers }: LocalSwarm,
+  manager: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const former = managers.filter((one) => one !== manager).map(hostIn);
+  if (former.length > 0) await redirectManagers(connection, { former, to: hostIn(manager) }, signal);
+}
+
+async function leadWorker(
+  context: Leading,
+  machine: Machine,
+  { manager, swarmId, nodes }: Restored,
+  signal: AbortSignal,
+): Promise<PhaseResult> {
+  const { connection, engine } = await reach(context, machine, signal, answerMs);
+  const { rootFolder = usualRoot, swarm } = await engine.info(signal);
+  const isListed = swarm.nodeId === "" || nodes.some(({ id }) => id === swarm.nodeId);
+  if (!isListed && (await readNodeCertificate(connection, rootFolder, signal))?.swarmId === swarmId) {
+    await context.journal.around("leave", machine.name, () => engine.swarm.leave(true, signal));
+    return { effect: "changed", detail: "joined after the backup, and joins again" };
+  }
+  if (!isWorker(swarm) || swarm.managers.includes(manager)) return { effect: "unchanged", detail: "" };
+  await pointWorker(connection, swarm, manager, signal);
+  const what = `${machine.name} did not find the restored manager at ${manager}`;
+  await until(context, what, signal, async (inner) => (await engine.info(inner)).swarm.managers.includes(manager));
+  return { effect: "changed", detail: "found the restored manager" };
+}

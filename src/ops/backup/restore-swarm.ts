@@ -1,0 +1,322 @@
+import { type ClusterSpec, isNodeSpec } from "../../config/types.ts";
+import {
+  answerDeadlineMs,
+  bootDeadlineMs,
+  type ClusterContext,
+  emit,
+  machinesByName,
+  reach,
+} from "../../core/context.ts";
+import { swarmAddresses } from "../../core/hosts/advertise.ts";
+import { recordRunning } from "../../core/hosts/cluster-engine.ts";
+import { readHostFacts } from "../../core/hosts/inspect/host-facts.ts";
+import { hasSecondEngine } from "../../core/hosts/second-engine.ts";
+import { openNodeKey, placeSwarmState, swarmTraces, usualRoot } from "../../core/hosts/swarm-state.ts";
+import { parseText } from "../../core/load-spec.ts";
+import { leaderAmong } from "../../core/observe/leader.ts";
+import type { Allowing } from "../../core/plan/known-bad.ts";
+import { isRestore } from "../../core/run/interrupted.ts";
+import { conclude } from "../../core/run/outcome.ts";
+import { cautious } from "../../core/run/overrides.ts";
+import { type PhaseResult, Tally } from "../../core/run/results.ts";
+import { stoppedInstead } from "../../core/run/stopped-instead.ts";
+import type { Session } from "../../core/sessions.ts";
+import type { Machine } from "../../providers/provider.ts";
+import type { Backup } from "../../state/bundle.ts";
+import type { Outcome } from "../../state/result.ts";
+import { despiteConflicts } from "../../swarm/conflict.ts";
+import { clusterLabel } from "../../swarm/identity.ts";
+import { BeltError, isBeltError } from "../../util/errors.ts";
+import { quoteCommand } from "../../util/process/shell.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+import { Secret } from "../../util/secret.ts";
+import { makeNamed } from "../apply/ad-hoc.ts";
+import { applyFile } from "../apply/up.ts";
+import { markRebuilt } from "../membership/mark-rebuilt.ts";
+import { claimMachines } from "../recovery/claim.ts";
+import { requireManagers } from "../recovery/plan.ts";
+import { type Watching, watchSwarm } from "../recovery/watch-swarm.ts";
+import { upgradeSender } from "../rollout/upgrade-engine.ts";
+import { tellFailing } from "./after-restore.ts";
+import { leadWorkers, pointWorkers } from "./lead-workers.ts";
+import { renewAddress } from "./renew-address.ts";
+
+type SwarmBackup = Backup["swarm"];
+
+/** A restore does not edit the cluster file. */
+const save = async (): Promise<void> => {};
+
+/** The backup, how the end is watched, and the command that goes on after an interruption. */
+interface Restoring extends Allowing {
+  readonly backup: Backup;
+  readonly watching: Watching;
+  readonly again: string;
+  /** Managers that are off for good, as the user says: they are neither waited for nor brought up. */
+  readonly lost: readonly string[];
+}
+
+/** How a restore ended. */
+export interface RestoreOutcome extends Outcome {
+  /** The services whose tasks keep failing since. */
+  readonly failing?: readonly string[];
+}
+
+/**
+ * Brings back the swarm of a cluster that has no manager left: creates the missing machines, starts the swarm on one manager from
+ * the backup, leads the workers that still run to it, and brings up the rest of the cluster as `up` does. Finds out anew what is
+ * left to do, so an interrupted restore continues with the same command.
+ *
+ * @throws BeltError `guard.quorum` before anything is done, if a manager may still have the swarm; `guard.lock` if somebody else
+ *   restores it.
+ */
+export async function restoreSwarm(
+  cluster: ClusterContext,
+  restoring: Restoring,
+  signal: AbortSignal,
+): Promise<RestoreOutcome> {
+  const { backup: whole, again, lost, allowBadEngine = false } = restoring;
+  const holders = [...managersOf(cluster.spec), ...(await formerManagers(cluster, whole))];
+  const givenUp = new Set(lost);
+  requireManagers(givenUp, holders);
+  const context = {
+    ...cluster,
+    spec: { ...cluster.spec, machines: cluster.spec.machines.filter(({ name }) => !givenUp.has(name)) },
+  };
+  const { swarm: backup } = whole;
+  const managers = managersOf(context.spec);
+  if (managers.length === 0) throw noManagerLeft();
+  const running = (all: ReadonlyMap<string, Machine>) =>
+    [...all.values()].filter(({ name, state }) => state.kind === "running" && !givenUp.has(name));
+  const there = await machinesByName(context, signal);
+  await using _ = await claimMachines(context, running(there), signal);
+  const begun = await findBegun(context, { managers: present(holders, there), givenUp, again }, backup, signal);
+  const tally = new Tally(context);
+  if (!begun?.hasOthers) await context.journal.intend("init", again); // stays open if the restore fails or is killed
+  if (!begun) {
+    await recordRunning(context.journal, backup.engineVersion); // the state needs that engine, and so may living workers
+    const made = await makeNamed(context, managers, { size: undefined, bare: false, save, tally }, signal);
+    if (tally.failures.length > 0) return conclude(context, tally, made, again);
+  }
+  const machines = await machinesByName(context, signal);
+  await using __ = await claimMachines(
+    context,
+    running(machines).filter(({ name }) => !there.has(name)),
+    signal,
+  );
+  const outside = context.spec.machines.filter((one) => !isNodeSpec(one)).map(({ name }) => name);
+  const notWorkers = new Set([...holders, ...outside]);
+  const workers = running(machines).filter(({ name }) => !notWorkers.has(name));
+  if (!begun?.hasOthers) {
+    const machine = begun?.machine ?? choose(present(managers, machines), backup);
+    await tally.phase(machine.name, "join", () =>
+      startFrom(context, { machine, workers, backup, allowBadEngine }, signal),
+    );
+  }
+  await context.journal.closeOpen(isRestore);
+  return await bringUpRest(context, { machines, workers, tally }, restoring, signal);
+}
+
+/** Leads the workers to the restored swarm, brings up the rest of the cluster, and watches it. */
+async function bringUpRest(
+  context: ClusterContext,
+  {
+    machines,
+    workers,
+    tally,
+  }: { readonly machines: ReadonlyMap<string, Machine>; readonly workers: readonly Machine[]; readonly tally: Tally },
+  { backup, watching, again, lost, allowBadEngine = false }: Restoring,
+  signal: AbortSignal,
+): Promise<RestoreOutcome> {
+  const { engine, address: manager, name: first } = await leaderAmong(context, machines, signal);
+  const earlier = await engine.tasks.failed(signal);
+  const { id: swarmId } = await engine.swarm.inspect(signal);
+  const swarm = { manager, swarmId, nodes: await engine.nodes.list(signal) };
+  await leadWorkers(context, { machines: workers, tally, swarm }, signal);
+  // What failed so far may be put right now.
+  const end = new Tally(context, stoppedInstead(context, signal));
+  const members = await applyFile(
+    context,
+    { ...cautious, allowRemove: false, onlyAdds: true, allowBadEngine, save },
+    end,
+    signal,
+  );
+  if (tally.changed) end.changed = true;
+  const [machine] = present([first], machines);
+  const mayReturn = lost.filter((name) => machines.has(name));
+  if (machine && mayReturn.length > 0) {
+    await markRebuilt(context, { machine, lost: mayReturn, restored: true }, signal);
+    const message = `keep ${compressNames(mayReturn)} off until it is removed or wiped: it would run the swarm from before`;
+    emit(context, { event: "note", message });
+  }
+  const watch = { ...watching, tally: end, givenUp: new Set(lost), kept: backup.swarm.stored };
+  if (end.failures.length === 0) await watchSwarm(context, watch, signal);
+  const failing = end.failures.length === 0 ? await tellFailing(context, { earlier, tally: end }, signal) : [];
+  return { ...conclude(context, end, members, again), failing };
+}
+
+/**
+ * The managers of the backup's cluster file that the present one does not name: they may still have the swarm.
+ *
+ * @throws BeltError `guard.quorum` if the file has other providers for its managers: nobody would look whether the former ones live.
+ */
+async function formerManagers({ id, spec, folder, deps }: ClusterContext, backup: Backup): Promise<readonly string[]> {
+  if (id !== backup.id) return []; // a copy is beside whatever lives
+  const text = { file: "the backup", text: backup.clusterFile, folder: folder.path, onlyChecked: true };
+  const former = await parseText(text, [], { ...deps, emit: () => {} });
+  const now = managersAt(spec);
+  const left = [...managersAt(former)].filter((provider) => !now.has(provider));
+  if (left.length === 0) return managersOf(former).filter((name) => spec.machines.every((one) => one.name !== name));
+  const message = `the managers in the backup are at ${left.join(", ")}, where the cluster file has none now`;
+  throw new BeltError("guard.quorum", message, {
+    hint: "To restore a copy onto other machines, give the file another name: and run belt restore BACKUP --onto FILE",
+  });
+}
+
+function managersAt({ machines }: ClusterSpec): ReadonlySet<string> {
+  return new Set(machines.filter(({ role }) => role === "manager").map(({ provider }) => provider));
+}
+
+function managersOf({ machines }: ClusterSpec): readonly string[] {
+  return machines.filter(({ role }) => role === "manager").map(({ name }) => name);
+}
+
+function present(names: readonly string[], machines: ReadonlyMap<string, Machine>): readonly Machine[] {
+  return names.flatMap((name) => machines.get(name) ?? []);
+}
+
+/** A restore that was interrupted: where the swarm was started, and whether other managers have joined it since. */
+interface Begun {
+  readonly machine: Machine;
+  readonly hasOthers: boolean;
+}
+
+/** The machines that may have the swarm. */
+interface Holders {
+  readonly managers: readonly Machine[];
+  readonly givenUp: ReadonlySet<string>;
+  readonly again: string;
+}
+
+/**
+ * Looks for what an interrupted restore of this backup has done. A manager that was given up is asked, too, if it answers.
+ *
+ * @throws BeltError `guard.quorum` if a manager may have the swarm that was not restored: there would be two.
+ */
+async function findBegun(
+  context: ClusterContext,
+  { managers, givenUp, again }: Holders,
+  { at }: SwarmBackup,
+  signal: AbortSignal,
+): Promise<Begun | undefined> {
+  const off = managers.filter(({ name, state }) => state.kind !== "running" && !givenUp.has(name));
+  if (off.length > 0) throw mayHaveSwarm(off, again);
+  const look = async (machine: Machine) => {
+    const isLost = givenUp.has(machine.name);
+    try {
+      const connection = await context.sessions.connect(machine, isLost ? answerDeadlineMs : bootDeadlineMs, signal);
+      return [{ machine, ...(await swarmTraces(connection, signal)) }];
+    } catch (error) {
+      if (!isBeltError(error, "timeout", "ssh.unreachable", "ssh.closed", "ssh.deadline")) throw error;
+      if (isLost) return [];
+      throw mayHaveSwarm([machine], again);
+    }
+  };
+  const looked = (await Promise.all(managers.filter(({ state }) => state.kind === "running").map(look))).flat();
+  const back = looked.filter(({ machine, isIn }) => isIn && givenUp.has(machine.name));
+  // Such a one is not among those that joined the restored swarm.
+  const ours = back.length > 0 ? undefined : looked.find(({ restoredFrom }) => restoredFrom === at);
+  const others = looked.filter((one) => one !== ours && one.isIn).map(({ machine }) => machine.name);
+  if (ours) return { machine: ours.machine, hasOthers: others.length > 0 };
+  if (others.length === 0) return undefined;
+  const message = `${compressNames(others)} still has the swarm; a restore would start a second one`;
+  throw new BeltError("guard.quorum", message, {
+    hint: "See what is wrong with belt status. To try the backup beside this cluster: belt restore FILE --as NAME",
+  });
+}
+
+function mayHaveSwarm(off: readonly Machine[], again: string): BeltError {
+  const names = compressNames(off.map(({ name }) => name));
+  // An adopted host has no provider that could start it.
+  const canStart = off.every(({ given, state }) => !given && state.kind !== "running");
+  const start = canStart ? `Start it: ${quoteCommand(["belt", "start", names])}.` : "Switch it on.";
+  return new BeltError("guard.quorum", `${names} is off and may still have the swarm`, {
+    hint: `${start} If it is lost, make sure that it stays off, and then: ${again} ${quoteCommand(["--lost", names])}`,
+  });
+}
+
+function noManagerLeft(): BeltError {
+  return new BeltError("usage.invalid", "the cluster file has no manager to restore the swarm on", {
+    hint: "Add one that is not lost to the file, under a new name.",
+  });
+}
+
+/** The machine with the address of the backup's manager, else the one with its name, else the first. */
+function choose(managers: readonly Machine[], { address, machine: name }: SwarmBackup): Machine {
+  const at = managers.find((one) => one.privateAddress === address || one.publicAddress === address);
+  const chosen = at ?? managers.find((one) => one.name === name) ?? managers[0];
+  if (chosen) return chosen;
+  throw noManagerLeft();
+}
+
+/** What to start a swarm from, and the workers that will look for it. */
+interface Start extends Allowing {
+  readonly machine: Machine;
+  readonly workers: readonly Machine[];
+  readonly backup: SwarmBackup;
+}
+
+/** Starts the swarm from the backup on one manager, at its own address. */
+async function startFrom(
+  context: ClusterContext,
+  { machine, workers, backup, allowBadEngine }: Start,
+  signal: AbortSignal,
+): Promise<PhaseResult> {
+  const session = await reach(context, machine, signal);
+  const { connection, engine } = session;
+  const { rootFolder = usualRoot } = await engine.info(signal);
+  const addresses = swarmAddresses(
+    context.spec.swarm,
+    machine,
+    await readHostFacts(connection, context.deps.clock, signal),
+  );
+  const work = async (): Promise<void> => {
+    if (!(await hasSecondEngine(connection, rootFolder, signal)) && !(await leads(session, signal))) {
+      if ((await engine.info(signal)).swarm.state === "inactive") {
+        const archive = Buffer.from(backup.archive, "base64");
+        const isMoved = backup.address !== addresses.advertiseAddress; // then it sends its snapshot to a second engine
+        if (isMoved && !allowBadEngine) await upgradeSender(context, session, archive, signal);
+        await placeSwarmState(connection, { rootFolder, archive, at: backup.at }, signal);
+      }
+      const unlockKeys = backup.unlockKey === undefined ? [] : [new Secret(backup.unlockKey)];
+      const autolock = unlockKeys.length > 0;
+      if (autolock) await openNodeKey(connection, { rootFolder, unlockKeys }, signal);
+      await engine.swarm.startAlone({ ...addresses, autolock }, signal);
+    }
+    await renewAddress(context, { session, rootFolder, addresses, former: backup.address }, signal);
+    await claim(context, session, signal);
+  };
+  await pointWorkers(context, { machines: workers, manager: addresses.listenAddress }, signal);
+  await context.journal.around("init", machine.name, work);
+  return { effect: "changed", detail: `restored from ${backup.at}` };
+}
+
+/** Whether a manager can act for its swarm. */
+async function leads({ engine }: Session, signal: AbortSignal): Promise<boolean> {
+  const { swarm } = await engine.info(signal);
+  if (!swarm.isManager) return false;
+  return await engine.nodes.list(signal).then(
+    () => true,
+    () => {
+      signal.throwIfAborted();
+      return false;
+    },
+  );
+}
+
+/** The copy of a cluster has another id than the cluster that its swarm was copied from. */
+async function claim({ id }: ClusterContext, { engine }: Session, signal: AbortSignal): Promise<void> {
+  await despiteConflicts(async () => {
+    const { labels, version } = await engine.swarm.inspect(signal);
+    if (labels[clusterLabel] !== id) await engine.swarm.setLabels({ ...labels, [clusterLabel]: id }, version, signal);
+  });
+}

@@ -1,0 +1,30 @@
+import type { Finding } from "../../core/plan/planned.ts";
+import { mapBounded } from "../../util/async/concurrency.ts";
+import { messageOf } from "../../util/errors.ts";
+import type { Check, CheckContext } from "./check.ts";
+import { clientCheck, nodeCheck, stateCheck } from "./client.ts";
+import { kernelCheck } from "./kernel.ts";
+import { localMachinesCheck } from "./local-machines.ts";
+
+/** All checks of this host, in the order of their findings. */
+const checks: readonly Check[] = [nodeCheck, stateCheck, clientCheck, localMachinesCheck, kernelCheck];
+
+/** What this host supports, what it lacks, and what is unknown. A check that fails is a finding too. Changes nothing. */
+export async function checkHost(context: CheckContext): Promise<readonly Finding[]> {
+  const providers = await context.providers().catch(() => new Set<string>());
+  const hasOnlyOthers = providers.size > 0 && !providers.has("local");
+  const results = await mapBounded(checks, checks.length, (check) => check.look(context));
+  return results.flatMap((result, index): readonly Finding[] => {
+    const check = checks[index];
+    if (result.status === "rejected")
+      return [{ kind: "unknown", name: check?.title ?? "", what: messageOf(result.reason) }];
+    return check?.isLocal && hasOnlyOthers ? result.value.map(asNote) : result.value;
+  });
+}
+
+/** What is missing for machines that nobody has: there is nothing to do. */
+function asNote(finding: Finding): Finding {
+  const { kind, name, what } = finding;
+  if (kind === "ok") return finding;
+  return { kind: "advice", name, what: `${what} (matters only for local machines; no cluster here has any)` };
+}

@@ -1,0 +1,269 @@
+import { type LiveCluster, machinesByName, type SwarmAsker } from "../../core/context.ts";
+import { nodesByMachine } from "../../core/observe/identity.ts";
+import { type MachineView, machinesIn, type Observed } from "../../core/observe/observed.ts";
+import { askSwarm } from "../../core/observe/query-swarm.ts";
+import type { Leniency } from "../../core/run/overrides.ts";
+import { sawMade } from "../../state/attach-machine.ts";
+import type { Engine, SwarmNode } from "../../swarm/engine.ts";
+import { election } from "../../swarm/managers.ts";
+import { dataLabel, movingOf, type SwarmWork, type TaskData } from "../../swarm/tasks/moving.ts";
+import { mapBounded } from "../../util/async/concurrency.ts";
+import { retry } from "../../util/async/retry.ts";
+import { BeltError } from "../../util/errors.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+import { describeHolding, type Holding, keepsData, titleOf, type User } from "./data.ts";
+import { dataOn, type FoundData, maxAskedAtOnce } from "./local-volumes.ts";
+import { lookAtWork } from "./move-tasks.ts";
+
+/** How many volumes and bind mounts of one machine a refusal names. */
+const maxNamed = 30;
+
+type Consent = Pick<Leniency, "moveLocalVolumes">;
+type Manager = Pick<Engine, "nodes" | "services" | "tasks">;
+
+/** What happens to machines once their tasks have left. By default they stay, without tasks. */
+interface Fate {
+  /** Whether they come back: tasks that fit on no other node then wait for them. */
+  readonly returns?: boolean | undefined;
+  /** Whether they leave the cluster. That destroys their disks, unless they are existing hosts, which are only released. */
+  readonly removed?: boolean | undefined;
+}
+
+/** Machines that are about to lose their tasks, and the observed state. */
+export interface Leaving extends Fate {
+  readonly observed: Observed;
+  readonly targets: readonly MachineView[];
+}
+
+/** Refuses to destroy data, or to move tasks away from it, before anything is done to these machines. @throws BeltError `guard.data` */
+export async function guardVolumes(
+  context: SwarmAsker,
+  leaving: Leaving,
+  consent: Consent,
+  signal: AbortSignal,
+): Promise<void> {
+  if (!consent.moveLocalVolumes) refuseBound(await boundVolumes(context, leaving, signal));
+}
+
+/**
+ * The data that these machines or their tasks would lose: a sentence for each machine that has some, or that cannot be asked. Empty
+ * if the cluster file allows the loss.
+ */
+export async function boundVolumes(
+  context: SwarmAsker,
+  { observed, targets: all, ...fate }: Leaving,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const targets = all.filter(({ machine }) => machine && machine.state.kind !== "removing");
+  if (context.spec.drain.localVolumes === "move" || targets.length === 0) return [];
+  const answer = observed.nodes && (await askSwarm(context, machinesIn(observed), signal));
+  const manager = answer?.kind === "answered" ? answer.by.engine : undefined;
+  const nodes = targets.filter(({ role }) => role !== undefined).map(({ name }) => name);
+  if (!manager && nodes.length > 0 && context.journal.state.swarmId !== undefined)
+    return [
+      `no manager answers, so it is unknown whether tasks keep data on ${compressNames(nodes)}; bring one back first`,
+    ];
+  const work = manager ? await lookAtWork(context, manager, signal) : { services: [], tasks: [], nodes: [] };
+  return sentencesOf(await risksOf(context, { work, targets, ...fate }, signal));
+}
+
+/**
+ * Refuses to power machines off if that is known to part tasks from their data. What does not answer may be stopped: that is how
+ * a broken machine is fenced.
+ *
+ * @throws BeltError `guard.data`
+ */
+export async function guardStop(
+  context: SwarmAsker,
+  { observed, targets }: Leaving,
+  signal: AbortSignal,
+): Promise<void> {
+  const ready = targets.filter(({ node }) => node?.status === "ready");
+  const bound = await boundVolumes(context, { observed, targets: ready, returns: true }, signal);
+  refuseBound(bound.filter((sentence) => !isUnknown(sentence)));
+}
+
+function isUnknown(sentence: string): boolean {
+  return /^(no manager answers, so )?it is unknown /.test(sentence);
+}
+
+/** Refuses what {@link boundVolumes} found, if it found anything. @throws BeltError `guard.data` */
+export function refuseBound(bound: readonly string[]): void {
+  if (bound.length === 0) return;
+  const unknown = bound.filter(isUnknown);
+  const isMove = bound.some((sentence) => sentence.startsWith("tasks on "));
+  const waysOut = [
+    ...(unknown.length > 0 ? ["Start or repair what does not answer, so that it can be asked."] : []),
+    ...(isMove
+      ? [
+          "If the machine comes back, a task with a constraint on its node waits for it, and keeps named volumes and bind mounts.",
+        ]
+      : []),
+    ...(unknown.length < bound.length
+      ? [
+          "To move the data, copy it elsewhere, then delete it there.",
+          `If a service can do without its data: belt docker service update --label-add ${dataLabel}=disposable SERVICE.`,
+        ]
+      : []),
+    "To go on and accept the loss: --move-local-volumes",
+  ];
+  throw new BeltError("guard.data", bound.join("; "), { hint: waysOut.join(" ") });
+}
+
+/** Nodes that lose their tasks now, and a manager to ask. */
+interface Draining extends Pick<Fate, "returns"> {
+  readonly manager: Manager;
+  readonly nodes: readonly SwarmNode[];
+}
+
+/**
+ * Refuses to move the tasks of these nodes away from their data, as it is at this moment.
+ *
+ * @returns the data that they leave with consent: such tasks stop before they start elsewhere.
+ * @throws BeltError `guard.data`
+ */
+export async function guardMove(
+  context: LiveCluster,
+  { manager, nodes, returns }: Draining,
+  consent: Consent,
+  signal: AbortSignal,
+): Promise<TaskData> {
+  const work = await lookAtWork(context, manager, signal);
+  const isAllowed = allows(context, consent);
+  const risks = await risksOn(context, { work, nodes, returns, measures: !isAllowed }, signal);
+  if (!isAllowed) refuseBound(sentencesOf(risks));
+  return taskDataOf(risks);
+}
+
+/** The data of the tasks on these nodes, without those that cannot be asked. */
+export async function dataOfTasks(
+  context: LiveCluster,
+  { work, nodes }: { readonly work: SwarmWork; readonly nodes: readonly SwarmNode[] },
+  signal: AbortSignal,
+): Promise<TaskData> {
+  return taskDataOf(await risksOn(context, { work, nodes, measures: false }, signal));
+}
+
+/** Refuses to destroy machines that have got data since they were asked: tasks often write as they stop. @throws BeltError `guard.data` */
+export async function guardDrained(
+  context: SwarmAsker,
+  { manager, views }: { readonly manager: Manager; readonly views: readonly MachineView[] },
+  consent: Consent,
+  signal: AbortSignal,
+): Promise<void> {
+  const targets = views.filter(({ machine }) => machine && !machine.given && machine.state.kind !== "removing");
+  if (allows(context, consent) || targets.length === 0) return;
+  const services = await retry(election, context.deps, signal, () => manager.services.list(signal));
+  const work = { services, tasks: [], nodes: [] };
+  refuseBound(sentencesOf(await risksOf(context, { work, targets, removed: true }, signal)));
+}
+
+function allows({ spec }: Pick<SwarmAsker, "spec">, { moveLocalVolumes }: Consent): boolean {
+  return moveLocalVolumes || spec.drain.localVolumes === "move";
+}
+
+/** A machine or a node; one of the swarm may have no machine in the cluster. */
+type Target = Pick<MachineView, "name" | "machine" | "node">;
+
+interface Question extends Fate {
+  readonly work: SwarmWork;
+  readonly targets: readonly Target[];
+  readonly measures?: boolean;
+}
+
+/** The data that is lost with one machine, or that its tasks leave behind. */
+interface Risk extends Target, FoundData {
+  readonly isDestroyed: boolean;
+}
+
+/** {@link risksOf} for nodes. Their machines are only looked for if there are tasks. */
+async function risksOn(
+  context: LiveCluster,
+  { nodes, ...question }: Omit<Question, "targets"> & { readonly nodes: readonly SwarmNode[] },
+  signal: AbortSignal,
+): Promise<readonly Risk[]> {
+  const busy = nodes.filter(({ id }) => question.work.tasks.some(({ nodeId, isEnding }) => nodeId === id && !isEnding));
+  if (busy.length === 0) return [];
+  const machines = [...(await machinesByName(context, signal)).values()];
+  const nodeOf = nodesByMachine(machines, busy, new Map());
+  const targets = busy.map((node) => {
+    const machine = machines.find(({ id }) => nodeOf.get(id)?.id === node.id);
+    return { name: machine?.name ?? node.hostname, machine, node };
+  });
+  return await risksOf(context, { ...question, targets }, signal);
+}
+
+/** Asks all machines at once; not those whose disk stays and whose tasks have nothing to lose. */
+async function risksOf(context: SwarmAsker, question: Question, signal: AbortSignal): Promise<readonly Risk[]> {
+  const { work, targets, removed = false, measures = true } = question;
+  const { services } = work;
+  const { stopped, moved } = servicesLeaving(question);
+  const results = await mapBounded(targets, maxAskedAtOnce, async (target): Promise<Risk> => {
+    const { name, machine, node } = target;
+    const isDestroyed = removed && machine?.given === undefined;
+    const [stopping, moving] = [stopped.get(node?.id ?? ""), moved.get(node?.id ?? "")];
+    // An anonymous volume ends with its task, even if the next one starts on the same node.
+    const leaves = ({ kind }: Holding, { serviceId = "", isRunning }: User) =>
+      kind === "anonymous" ? isRunning && stopping?.has(serviceId) : moving?.has(serviceId);
+    const only = isDestroyed
+      ? undefined
+      : (one: Holding) => one.users.some((user) => keepsData(user) && leaves(one, user));
+    if (!isDestroyed && !stopping) return { ...target, isDestroyed, data: [] };
+    const found = machine
+      ? await dataOn(context, { machine, node, services, only, measures }, signal)
+      : { data: [], unknown: `${name} is no machine of this cluster` };
+    const mayLose = isDestroyed ? !neverAnswered(context, target) : moving !== undefined;
+    return { ...target, isDestroyed, ...(mayLose ? found : { data: found.data }) };
+  });
+  return results.map((result) => {
+    if (result.status === "rejected") throw result.reason;
+    return result.value;
+  });
+}
+
+/** The ids of the services whose tasks stop on each node, and of those among them that do not come back there; by node id. */
+function servicesLeaving({ work, targets, returns, removed }: Question) {
+  const leaving = new Set(targets.flatMap(({ node }) => node?.id ?? []));
+  const endsSwarm = removed && work.nodes.every(({ id }) => leaving.has(id));
+  const [stopped, moved] = [new Map<string, Set<string>>(), new Map<string, Set<string>>()];
+  const add = (to: typeof moved, nodeId: string, id: string) => to.set(nodeId, (to.get(nodeId) ?? new Set()).add(id));
+  // Nodes that return do so one by one, so a task may move to another one of them.
+  for (const some of returns ? [...leaving].map((id) => new Set([id])) : [leaving])
+    for (const { service, moving, fitting } of movingOf(work, some)) {
+      if (service.dataLabel === "disposable") continue;
+      const stays = service.isGlobal || endsSwarm || (returns && fitting.length === 0);
+      for (const { nodeId } of moving) {
+        add(stopped, nodeId, service.id);
+        if (!stays) add(moved, nodeId, service.id);
+      }
+    }
+  return { stopped, moved };
+}
+
+/** Whether a machine was created here and failed before it ever answered: then nothing can be on it. */
+function neverAnswered({ journal: { state } }: SwarmAsker, { name, machine, node }: Target): boolean {
+  const hasFailed = state.failures.has(name) || machine?.state.kind === "creating" || machine?.state.kind === "failed";
+  return hasFailed && !node && sawMade(state, name) && !state.met.has(name);
+}
+
+function sentencesOf(risks: readonly Risk[]): readonly string[] {
+  return risks.flatMap(({ name, isDestroyed, data, unknown }) => {
+    if (unknown !== undefined) return [`it is unknown whether ${name} holds data: ${unknown}`];
+    if (data.length === 0) return [];
+    const more = data.length > maxNamed ? [`and ${data.length - maxNamed} smaller ones`] : [];
+    const list = [...data.slice(0, maxNamed).map(describeHolding), ...more].join(", ");
+    return [isDestroyed ? `data on ${name} would be destroyed: ${list}` : `tasks on ${name} keep data there: ${list}`];
+  });
+}
+
+function taskDataOf(risks: readonly Risk[]): TaskData {
+  const known = risks.flatMap(({ node, data, unknown }) => (node && unknown === undefined ? [{ node, data }] : []));
+  return new Map(
+    known.map(({ node, data }) => [
+      node.id,
+      data.flatMap((holding) =>
+        holding.users.filter(keepsData).map(({ serviceId = "" }) => ({ serviceId, name: titleOf(holding) })),
+      ),
+    ]),
+  );
+}

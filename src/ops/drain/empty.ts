@@ -1,0 +1,51 @@
+import type { LiveCluster } from "../../core/context.ts";
+import { asideLabel, availabilityLabel } from "../../core/plan/owned-labels.ts";
+import type { Leniency } from "../../core/run/overrides.ts";
+import type { NodeUpdate, SwarmNode } from "../../swarm/engine.ts";
+import { guardMove } from "./data-guard.ts";
+import { changeEach, type Evacuation, evacuate } from "./move-tasks.ts";
+
+/** How to drain nodes. */
+interface Emptying extends Pick<Leniency, "force" | "moveLocalVolumes"> {
+  /** Whether the nodes get tasks again after the change. */
+  readonly returns?: boolean;
+  /** What drains a node as it is now; nothing if it can stay as it is. */
+  readonly drained: (now: SwarmNode) => NodeUpdate | undefined;
+}
+
+/**
+ * Drains nodes before a change, the way the cluster file wants it: evacuated, or at once.
+ *
+ * @throws BeltError `guard.data` before anything is done; `timeout` if new tasks do not start elsewhere; see {@link evacuate}.
+ */
+export async function emptyNodes(
+  context: LiveCluster,
+  { manager, nodes }: Pick<Evacuation, "manager" | "nodes">,
+  { force, drained, returns, moveLocalVolumes }: Emptying,
+  signal: AbortSignal,
+): Promise<void> {
+  const data = await guardMove(context, { manager, nodes, returns }, { moveLocalVolumes }, signal);
+  const drain = () => changeEach(context, { manager, nodes }, drained, signal);
+  if (context.spec.drain.how === "at-once") await drain();
+  else await evacuate(context, { manager, nodes, force, data, drain }, signal);
+}
+
+/** Drains a node for good. This counts as requested by the file: a machine that is added to it again becomes active again. */
+export function drainedToLeave(now: SwarmNode): NodeUpdate | undefined {
+  const { [asideLabel]: _, ...labels } = now.labels;
+  if (now.availability === "drain" && labels[availabilityLabel] === "drain") return undefined;
+  return { availability: "drain", labels: { ...labels, [availabilityLabel]: "drain" } };
+}
+
+/** Drains a node until someone activates it. */
+export function drainedByHand({
+  availability,
+  labels: { [asideLabel]: _, ...labels },
+}: SwarmNode): NodeUpdate | undefined {
+  return availability === "drain" ? undefined : { availability: "drain", labels };
+}
+
+/** Lets tasks onto a node again, whoever kept them off. */
+export function activated({ labels: { [asideLabel]: _, ...labels } }: SwarmNode): NodeUpdate {
+  return { availability: "active", labels };
+}

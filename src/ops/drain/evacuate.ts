@@ -1,0 +1,130 @@
+import type { LiveCluster } from "../../core/context.ts";
+import { speakerAmong } from "../../core/observe/manager-client.ts";
+import { observe } from "../../core/observe/observe.ts";
+import { machinesIn, type Observed } from "../../core/observe/observed.ts";
+import { judgeChange, stopsAll, withOutage } from "../../core/plan/guards.ts";
+import { requireNodes } from "../../core/plan/no-swarm.ts";
+import { type PresentView, pickViews } from "../../core/plan/pick.ts";
+import type { GuardReport } from "../../core/plan/planned.ts";
+import { conclude } from "../../core/run/outcome.ts";
+import { flagsOf, type Leniency } from "../../core/run/overrides.ts";
+import { Tally } from "../../core/run/results.ts";
+import type { Outcome } from "../../state/result.ts";
+import { type Move, movesOf } from "../../swarm/tasks/moves.ts";
+import { type SwarmWork, withData } from "../../swarm/tasks/moving.ts";
+import { isOpen } from "../../swarm/tasks/placement.ts";
+import { mapBounded } from "../../util/async/concurrency.ts";
+import { BeltError } from "../../util/errors.ts";
+import { quoteCommand } from "../../util/process/shell.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+import { boundVolumes, dataOfTasks, guardMove } from "./data-guard.ts";
+import { untilIdle } from "./drain.ts";
+import { drainedByHand } from "./empty.ts";
+import { changeEach, evacuate, lookAtWork } from "./move-tasks.ts";
+
+/** How many nodes are watched at a time while their last tasks stop. */
+const maxAtOnce = 8;
+
+/** How to evacuate nodes. */
+export interface EvacuateOptions extends Pick<Leniency, "moveLocalVolumes" | "force"> {
+  /** How long new tasks may take to run elsewhere, in milliseconds. */
+  readonly deadlineMs: number;
+}
+
+/**
+ * Drains machines' nodes, all at once; tasks start elsewhere before they stop, where that is possible.
+ *
+ * @throws BeltError `guard.data` before anything is done.
+ */
+export async function evacuateNamed(
+  context: LiveCluster,
+  { names, ...options }: EvacuateOptions & { readonly names: readonly string[] },
+  signal: AbortSignal,
+): Promise<Outcome> {
+  const observed = await observe(context, true, signal);
+  requireNodes(observed);
+  const targets = pickViews(names, observed.machines);
+  const nodes = targets.map(nodeOf);
+  const manager = await speakerAmong(context, machinesIn(observed), "", signal);
+  const data = await guardMove(context, { manager, nodes }, options, signal);
+  const tally = new Tally(context);
+  const drain = () => changeEach(context, { manager, nodes }, drainedByHand, signal);
+  const moving = evacuate(context, { ...options, manager, nodes, data, drain }, signal);
+  await mapBounded(targets, maxAtOnce, (view) =>
+    tally.phase(view.name, "node", async () => {
+      await moving;
+      const node = nodeOf(view);
+      await untilIdle(context, { manager, node }, signal);
+      return { effect: node.availability === "drain" ? "unchanged" : "changed", detail: "is drained" };
+    }),
+  );
+  signal.throwIfAborted();
+  const failed = tally.failures.map(({ machine }) => machine);
+  if (failed.length === 0)
+    await context.journal.closeOpen(({ operation, on }) => operation === "update" && names.includes(on));
+  const done = targets.filter(({ name }) => !failed.includes(name)).map(({ machine }) => machine);
+  return conclude(
+    context,
+    tally,
+    done,
+    quoteCommand(["belt", "evacuate", compressNames(failed), ...flagsOf(options, true)]),
+  );
+}
+
+/** What evacuating machines means. */
+export interface EvacuationPlan {
+  /** What happens to each service with tasks there. */
+  readonly moves: readonly Move[];
+  /** The local data for which it is refused unless `moveLocalVolumes` is set: a sentence for each node. */
+  readonly bound: readonly string[];
+  /** Whether no other node takes tasks: all services end then. */
+  readonly isOutage: boolean;
+}
+
+/** What {@link evacuateNamed} would do. Changes nothing. */
+export async function planEvacuation(
+  context: LiveCluster,
+  names: readonly string[],
+  signal: AbortSignal,
+): Promise<EvacuationPlan> {
+  const observed = await observe(context, true, signal);
+  requireNodes(observed);
+  const targets = pickViews(names, observed.machines);
+  const nodes = targets.map(nodeOf);
+  const work = await workOf(context, observed, signal);
+  const [bound, data] = await Promise.all([
+    boundVolumes(context, { observed, targets }, signal),
+    dataOfTasks(context, { work, nodes }, signal),
+  ]);
+  return { ...movesFrom(withData(work, data), new Set(nodes.map(({ id }) => id))), bound };
+}
+
+/** The guard's verdict on machines that leave the swarm, or are out of it already. Changes nothing. */
+export async function judgeLeaving(
+  context: LiveCluster,
+  targets: readonly PresentView[],
+  observed: Observed,
+  signal: AbortSignal,
+): Promise<GuardReport> {
+  const report = judgeChange("demote", targets, observed);
+  const leaving = new Set(targets.flatMap(({ node }) => node?.id ?? []));
+  if (report.verdict === "refused" || leaving.size === 0) return report;
+  const { isOutage } = movesFrom(await workOf(context, observed, signal), leaving);
+  return isOutage ? withOutage(report, stopsAll) : report;
+}
+
+async function workOf(context: LiveCluster, observed: Observed, signal: AbortSignal): Promise<SwarmWork> {
+  return await lookAtWork(context, await speakerAmong(context, machinesIn(observed), "", signal), signal);
+}
+
+function movesFrom(work: SwarmWork, leaving: ReadonlySet<string>): Omit<EvacuationPlan, "bound"> {
+  const moves = movesOf(work, leaving);
+  return { moves, isOutage: moves.length > 0 && !work.nodes.some((node) => isOpen(node) && !leaving.has(node.id)) };
+}
+
+function nodeOf({ name, node }: PresentView): NonNullable<PresentView["node"]> {
+  if (node) return node;
+  throw new BeltError("usage.invalid", `${name} is not a node of the swarm`, {
+    hint: "List the nodes: belt swarm status",
+  });
+}

@@ -1,0 +1,149 @@
+import { emit, type LiveCluster, machinesByName } from "../../core/context.ts";
+import { managerNow, speakerAmong } from "../../core/observe/manager-client.ts";
+import { conclude } from "../../core/run/outcome.ts";
+import { Tally } from "../../core/run/results.ts";
+import type { Outcome } from "../../state/result.ts";
+import { election } from "../../swarm/managers.ts";
+import { type SwarmWork, type TaskData, whyNeverTwice, withData } from "../../swarm/tasks/moving.ts";
+import { retry } from "../../util/async/retry.ts";
+import { BeltError } from "../../util/errors.ts";
+import { quoteCommand } from "../../util/process/shell.ts";
+import { nearestName } from "../../util/text/nearest.ts";
+import { dataOfTasks } from "./data-guard.ts";
+import { changeEach, type Evacuation, endInterrupted, evacuate, lookAtWork, unpaused } from "./move-tasks.ts";
+import { planRebalance, type Shift } from "./rebalance-plan.ts";
+
+/** What to spread evenly, and how fast. */
+export interface RebalanceOptions {
+  /** The names of services; all if there are none. */
+  readonly services: readonly string[];
+  /** How many tasks of a service move at a time. */
+  readonly atOnce: number;
+}
+
+/**
+ * Spreads services' tasks evenly over the nodes that may run them, each new one running before its old one stops. The plan is made
+ * anew after each step, because the scheduler chooses the nodes.
+ *
+ * @throws BeltError `timeout` if a new task does not start: its old one runs on.
+ */
+export async function rebalance(
+  context: LiveCluster,
+  options: RebalanceOptions,
+  signal: AbortSignal,
+): Promise<Outcome> {
+  const machines = await machinesByName(context, signal);
+  const manager = await speakerAmong(context, machines, "", signal);
+  await endInterrupted(context, { manager }, signal);
+  const tally = new Tally(context);
+  await spread(context, { ...options, manager, tally }, signal);
+  await context.journal.closeOpen(({ operation }) => operation === "update");
+  return conclude(context, tally, [...machines.values()], quoteCommand(["belt", "rebalance", ...options.services]));
+}
+
+/**
+ * Does the work of {@link rebalance} at the end of a command whose new nodes have joined, if the cluster file says so. A failure goes to
+ * the tally.
+ */
+export async function spreadAfterJoin(context: LiveCluster, tally: Tally, signal: AbortSignal): Promise<void> {
+  if (context.spec.rebalance !== "after-join") return;
+  const manager = await managerNow(context, signal);
+  await spread(context, { services: [], atOnce: 1, manager, tally }, signal).catch((error: unknown) => {
+    signal.throwIfAborted();
+    if (tally.failures.length === 0) throw error;
+  });
+}
+
+async function spread(
+  context: LiveCluster,
+  { services, atOnce, manager, tally }: RebalanceOptions & Pick<Evacuation, "manager"> & { readonly tally: Tally },
+  signal: AbortSignal,
+): Promise<void> {
+  const data: KnownData = new Map();
+  const planned = await planNow(context, { manager, services, data }, signal);
+  for (const message of planned.staying) emit(context, { event: "note", message });
+  let next = planned.shifts;
+  for (let moved = 0; moved < planned.shifts.length && next[0]; ) {
+    const [{ id, fromId, from, service }] = next;
+    const same = next.filter((shift) => shift.id === id && shift.fromId === fromId).slice(0, atOnce);
+    const all = await retry(election, context.deps, signal, () => manager.nodes.list(signal));
+    const nodes = all.filter(({ id }) => id === fromId);
+    await tally.phase(from, "node", async () => {
+      const only = { id, tasks: same.length };
+      await evacuate(context, { manager, nodes, only, data, force: false, drain: async () => {} }, signal);
+      await changeEach(context, { manager, nodes }, unpaused, signal);
+      return { effect: "changed", detail: `${same.length} of ${service} moved` };
+    });
+    moved += same.length;
+    next = (await planNow(context, { manager, services, data }, signal)).shifts;
+  }
+}
+
+/** The tasks that {@link rebalance} would move now. Changes nothing. */
+export async function shiftsFor(
+  context: LiveCluster,
+  services: readonly string[],
+  signal: AbortSignal,
+): Promise<readonly Shift[]> {
+  const manager = await speakerAmong(context, await machinesByName(context, signal), "", signal);
+  return (await planNow(context, { manager, services, data: new Map() }, signal)).shifts;
+}
+
+/** What nodes have told about their data so far. */
+type KnownData = Map<string, NonNullable<ReturnType<TaskData["get"]>>>;
+
+/** Plans until every node that is to lose a task has been asked for its data; the first of them is asked anew. */
+async function planNow(
+  context: LiveCluster,
+  {
+    manager,
+    services: names,
+    data,
+  }: Pick<Evacuation, "manager"> & Pick<RebalanceOptions, "services"> & { readonly data: KnownData },
+  signal: AbortSignal,
+): Promise<{ readonly shifts: readonly Shift[]; readonly staying: readonly string[] }> {
+  const work = await lookAtWork(context, manager, signal);
+  const ids = names.map((name) => {
+    const service = work.services.find((one) => one.name === name);
+    if (service) return service.id;
+    const near = nearestName(
+      name,
+      work.services.map((one) => one.name),
+    );
+    throw new BeltError("usage.invalid", `the swarm has no service ${name}`, {
+      hint: near === undefined ? "List the services: belt docker service ls" : `Did you mean ${near}?`,
+    });
+  });
+  const only = ids.length === 0 ? undefined : new Set(ids);
+  const unasked = { ...work, tasks: work.tasks.map((task) => ({ ...task, localVolumes: [] })) };
+  const fresh = new Set<string>();
+  for (;;) {
+    const shifts = planRebalance(withData(unasked, data), only);
+    const due = new Set(shifts.flatMap(({ fromId }, index) => (index === 0 || !data.has(fromId) ? [fromId] : [])));
+    const nodes = work.nodes.filter(({ id }) => due.has(id) && !fresh.has(id));
+    if (nodes.length === 0) return { shifts, staying: stayingOf(work, data, only) };
+    const told = await dataOfTasks(context, { work, nodes }, signal);
+    for (const { id } of nodes) {
+      const unknown = work.tasks
+        .filter(({ nodeId }) => nodeId === id)
+        .map(({ serviceId }) => ({ serviceId, name: "" }));
+      data.set(id, told.get(id) ?? unknown);
+      fresh.add(id);
+    }
+  }
+}
+
+/** A sentence for each service that is not moved because of its data or its label. */
+function stayingOf(work: SwarmWork, data: TaskData, only: ReadonlySet<string> | undefined): readonly string[] {
+  const services = work.services.filter(({ id, isReplicated }) => isReplicated && (only?.has(id) ?? true));
+  return services.flatMap((service) => {
+    const reasons = work.nodes.flatMap(({ id, hostname }) => {
+      const own = data.get(id)?.filter(({ serviceId }) => serviceId === service.id) ?? [];
+      return own.map(({ name }) =>
+        name === "" ? `${hostname} cannot be asked for its data` : `it keeps data on ${hostname}: ${name}`,
+      );
+    });
+    const why = whyNeverTwice(service) ?? (service.dataLabel === "disposable" ? "" : [...new Set(reasons)].join("; "));
+    return why === "" ? [] : [`${service.name} stays where it is: ${why}`];
+  });
+}

@@ -1,0 +1,38 @@
+import { isNodeSpec, type MachineSpec } from "../../config/types.ts";
+import type { LiveCluster } from "../../core/context.ts";
+import { machinesIn } from "../../core/observe/observed.ts";
+import { askSwarm } from "../../core/observe/query-swarm.ts";
+import { withData } from "../../swarm/tasks/moving.ts";
+import type { PlacementNode } from "../../swarm/tasks/placement.ts";
+import { type Shortage, shortagesOf } from "../../swarm/tasks/shortage.ts";
+import { dataOfTasks, type Leaving } from "./data-guard.ts";
+
+/** Machines that are about to lose their tasks, and those that join first. */
+export interface LeavingAndComing extends Leaving {
+  readonly joining?: readonly MachineSpec[];
+}
+
+/** The services that will lack replicas once these machines have lost their tasks. Empty if no manager answers. */
+export async function serviceShortages(
+  context: LiveCluster,
+  { observed, targets, joining = [] }: LeavingAndComing,
+  signal: AbortSignal,
+): Promise<readonly Shortage[]> {
+  const leaving = new Set(targets.flatMap(({ node }) => node?.id ?? []));
+  if (observed.nodes === undefined || leaving.size === 0) return [];
+  const answer = await askSwarm(context, machinesIn(observed), signal);
+  if (answer.kind === "none") return [];
+  const { engine } = answer.by;
+  const [services, tasks] = await Promise.all([engine.services.list(signal), engine.tasks.list(undefined, signal)]);
+  const nodes = [...answer.nodes, ...joining.flatMap(comingNode)];
+  const work = { services, tasks, nodes };
+  const data = await dataOfTasks(context, { work, nodes: targets.flatMap(({ node }) => node ?? []) }, signal);
+  return shortagesOf(withData(work, data), leaving, context.spec.drain.how);
+}
+
+/** The future node of a machine of the file. */
+function comingNode(machine: MachineSpec): readonly PlacementNode[] {
+  if (!isNodeSpec(machine)) return [];
+  const { name, role, labels, availability } = machine;
+  return [{ id: `joining ${name}`, hostname: name, role, labels, availability, status: "ready" }];
+}

@@ -1,0 +1,237 @@
+import { type EngineAsker, type LiveCluster, reach } from "../../core/context.ts";
+import { lookAtDisk, requireRoom } from "../../core/hosts/disk-risks.ts";
+import { readNodeCertificate, usualRoot } from "../../core/hosts/swarm-state.ts";
+import { askOwn } from "../../core/observe/identity.ts";
+import { speakerAmong } from "../../core/observe/manager-client.ts";
+import { observe } from "../../core/observe/observe.ts";
+import { machinesIn, type Observed } from "../../core/observe/observed.ts";
+import { enforce, judgeChange } from "../../core/plan/guards.ts";
+import type { Allowing } from "../../core/plan/known-bad.ts";
+import { requireNodes } from "../../core/plan/no-swarm.ts";
+import { managersInOrder, type PresentView, pickAgain, pickViews } from "../../core/plan/pick.ts";
+import type { GuardReport, NodeChange } from "../../core/plan/planned.ts";
+import { demotionEnds, nodeNow, until, untilItLeads } from "../../core/run/node-wait.ts";
+import { conclude } from "../../core/run/outcome.ts";
+import type { Leniency } from "../../core/run/overrides.ts";
+import { type PhaseResult, Tally } from "../../core/run/results.ts";
+import type { Operation } from "../../state/journal/records.ts";
+import type { Outcome } from "../../state/result.ts";
+import { despiteConflicts } from "../../swarm/conflict.ts";
+import { election } from "../../swarm/managers.ts";
+import { isManager, isMember } from "../../swarm/members.ts";
+import { retry } from "../../util/async/retry.ts";
+import { BeltError } from "../../util/errors.ts";
+import { quoteCommand } from "../../util/process/shell.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+import { untilIdle } from "../drain/drain.ts";
+import { activated, drainedByHand, emptyNodes } from "../drain/empty.ts";
+import { changeEach } from "../drain/move-tasks.ts";
+import { restoreSpecs } from "../drain/service-specs.ts";
+import { guardNewManagers } from "./engine-guard.ts";
+import { demote, type Leaving, leaveSwarm, type NodeAtHand, settled } from "./leave.ts";
+import { setRole } from "./set-role.ts";
+
+/** The operations of these commands: the next command completes one that was cut off. */
+const ofNodes: ReadonlySet<Operation> = new Set(["update", "leave"] as const);
+
+/** What to change on which nodes. */
+interface ChangeNodes extends Leniency {
+  readonly change: NodeChange;
+  readonly names: readonly string[];
+}
+
+/**
+ * Changes nodes of the swarm one at a time: workers first, then managers, the leader last. The guard judges managers again before
+ * each step, and the first failure ends the command: the remaining changes were confirmed under other conditions.
+ */
+export async function changeNodes(context: LiveCluster, wanted: ChangeNodes, signal: AbortSignal): Promise<Outcome> {
+  const observed = await observe(context, true, signal);
+  const targets = pickViews(wanted.names, observed.machines);
+  enforce(report(wanted.change, targets, observed), wanted.acceptNoSpare);
+  if (wanted.change.kind !== "leave") requireNodes(observed);
+  const rising = targets.filter(({ node }) => wanted.change.kind === "promote" && node?.role === "worker");
+  await guardNewManagers(
+    context,
+    { names: rising.map(({ name }) => name), swarm: observed.nodes ?? [] },
+    wanted,
+    signal,
+  );
+  const tally = new Tally(context);
+  const done = await changeInTurn(
+    context,
+    targets,
+    { wanted: { ...wanted, among: machinesIn(observed) }, tally },
+    signal,
+  );
+  const left = targets.filter((view) => !done.includes(view)).map(({ name }) => name);
+  if (tally.failures.length === 0 && left.length === 0)
+    await context.journal.closeOpen(({ operation, on }) => ofNodes.has(operation) && wanted.names.includes(on));
+  const goOn = quoteCommand(["belt", "swarm", wanted.change.kind, compressNames(left)]);
+  return conclude(
+    context,
+    tally,
+    done.map(({ machine }) => machine),
+    goOn,
+  );
+}
+
+/** A change, and the machines as they were last listed: a manager among them is asked. */
+type Changing = ChangeNodes & Leaving;
+
+/** Applies the change to observed nodes; failures go to the tally, and the first one ends it. Returns the changed nodes. */
+export async function changeInTurn(
+  context: LiveCluster,
+  targets: readonly PresentView[],
+  { wanted, tally }: { readonly wanted: Changing; readonly tally: Tally },
+  signal: AbortSignal,
+): Promise<readonly PresentView[]> {
+  const managers = managersInOrder(targets);
+  const workers = targets.filter((view) => !managers.includes(view));
+  const done: PresentView[] = [];
+  for (const view of [...workers, ...managers]) {
+    const settled = await tally
+      .phase(view.name, "node", () => changeNode(context, view, wanted, signal))
+      .catch(() => signal.throwIfAborted());
+    if (!settled) break;
+    done.push(view);
+  }
+  return done;
+}
+
+function report(change: NodeChange, targets: readonly PresentView[], observed: Observed): GuardReport {
+  if (change.kind === "promote" || change.kind === "demote") return judgeChange(change.kind, targets, observed);
+  if (change.kind === "leave") return judgeChange("demote", targets, observed);
+  return { verdict: "allowed", reasons: [], offer: undefined };
+}
+
+async function changeNode(
+  context: LiveCluster,
+  view: PresentView,
+  wanted: Changing,
+  signal: AbortSignal,
+): Promise<PhaseResult> {
+  const { node } = view;
+  if (wanted.change.kind === "leave") return await leaveSwarm(context, view, wanted, signal); // writes its own journal records
+  if (!node) {
+    throw new BeltError("usage.invalid", `${view.name} is not a node of the swarm`, {
+      hint: "List the nodes: belt swarm status",
+    });
+  }
+  // A manager that is being demoted must not be asked itself.
+  const manager = await speakerAmong(context, wanted.among, wanted.change.kind === "demote" ? view.name : "", signal);
+  const at: NodeAtHand = { manager, node: await nodeNow(manager, node, signal), view };
+  return await context.journal.around("update", view.name, () => apply(context, at, wanted, signal));
+}
+
+async function apply(
+  context: LiveCluster,
+  at: NodeAtHand,
+  wanted: Changing,
+  signal: AbortSignal,
+): Promise<PhaseResult> {
+  const { manager, node } = at;
+  const { change } = wanted;
+  switch (change.kind) {
+    case "promote":
+      if (isMember(node) && node.role === "manager") return { effect: "unchanged", detail: "is already a manager" };
+      await promote(context, { ...at, allowBadEngine: wanted.allowBadEngine }, signal);
+      return { effect: "changed", detail: "is a manager" };
+    case "demote":
+      if (!isManager(node)) return { effect: "unchanged", detail: "is already a worker" };
+      await judgeAgain(context, at, wanted, signal);
+      await demote(context, at, signal);
+      if (node.status === "ready") await untilCertified(context, at.view, signal);
+      return { effect: "changed", detail: "is a worker" };
+    case "drain":
+      await emptyNodes(context, { manager, nodes: [node] }, { ...wanted, drained: drainedByHand }, signal);
+      await untilIdle(context, { manager, node }, signal);
+      return { effect: node.availability === "drain" ? "unchanged" : "changed", detail: "is drained" };
+    case "activate":
+      if (node.availability === "active") return { effect: "unchanged", detail: "is already active" };
+      await restoreSpecs(context, { manager }, signal); // otherwise an active node would lose tasks that are still moving
+      await changeEach(context, { manager, nodes: [node] }, activated, signal);
+      return { effect: "changed", detail: "is active" };
+    case "leave":
+      return await leaveSwarm(context, at.view, wanted, signal);
+    case "label":
+      return await despiteConflicts(() => setLabels(at, change, signal));
+  }
+}
+
+/**
+ * Waits until a demoted node has a worker's certificate, about ten seconds. An engine that restarts before that becomes a voter
+ * again that the other managers cannot reach.
+ */
+export async function untilCertified(
+  context: EngineAsker,
+  { machine, name }: Pick<PresentView, "machine" | "name">,
+  signal: AbortSignal,
+): Promise<void> {
+  const { connection, engine } = await reach(context, machine, signal);
+  const { rootFolder = usualRoot } = await engine.info(signal);
+  const what = `${name} was demoted, but still has a manager's certificate; do not restart it yet`;
+  await until(context, what, signal, async (inner) => {
+    return !(await readNodeCertificate(connection, rootFolder, inner))?.isManager;
+  });
+}
+
+/** Makes a node a manager, and waits until the others reach it and its own engine can act for the swarm. */
+export async function promote(
+  context: LiveCluster,
+  { manager, node, view, allowBadEngine }: NodeAtHand & Allowing,
+  signal: AbortSignal,
+): Promise<void> {
+  const word = await askOwn(context, view.machine, signal);
+  if (word.kind === "none" || (word.kind === "node" && word.nodeId !== node.id))
+    throw new BeltError("swarm.not-in", `${view.name} has left the swarm on its own: it is no longer node ${node.id}`, {
+      hint: "belt up joins it again.",
+    });
+  // A manager without a vote cannot be demoted; its engine rejoins the managers by itself.
+  const now = node.role === "manager" ? await settled(context, { manager, node, view }, signal) : node;
+  // A promotion in the middle of an interrupted demotion may get lost.
+  if (now.role === "worker" && isMember(now) && (await demotionEnds(context, { manager, node }, signal)))
+    await untilCertified(context, view, signal);
+  if (now.role === "worker") {
+    await guardNewManagers(context, { names: [view.name], swarm: manager }, { allowBadEngine }, signal);
+    const { connection } = await reach(context, view.machine, signal);
+    requireRoom(view.name, (await lookAtDisk(connection, { measures: false }, signal)).freeMiB);
+    await retry(election, context.deps, signal, () => setRole(manager, node.id, "manager", signal));
+  }
+  await until(
+    context,
+    `${view.name} was promoted, but the other managers could not reach it`,
+    signal,
+    async (inner) => {
+      const now = await nodeNow(manager, node, inner);
+      return now.manager?.reachability === "reachable";
+    },
+  );
+  await untilItLeads(context, view, signal);
+}
+
+async function setLabels(
+  { manager, node: before }: NodeAtHand,
+  { set, drop }: Extract<NodeChange, { kind: "label" }>,
+  signal: AbortSignal,
+): Promise<PhaseResult> {
+  const node = await nodeNow(manager, before, signal);
+  const kept = Object.entries(node.labels).filter(([key]) => !drop.includes(key));
+  const labels = { ...Object.fromEntries(kept), ...set };
+  const same = Object.keys(labels).length === Object.keys(node.labels).length;
+  if (same && Object.entries(labels).every(([key, value]) => node.labels[key] === value))
+    return { effect: "unchanged" };
+  await manager.nodes.update(node, { labels }, signal);
+  return { effect: "changed", detail: "labels set" };
+}
+
+/** Looks again, at the machines too: a manager may have failed or been switched off since the command began. */
+async function judgeAgain(
+  context: LiveCluster,
+  { view }: NodeAtHand,
+  wanted: ChangeNodes,
+  signal: AbortSignal,
+): Promise<void> {
+  const observed = await observe(context, true, signal);
+  const targets = pickAgain([view.machine], observed.machines);
+  enforce(judgeChange("demote", targets, observed), wanted.acceptNoSpare);
+}

@@ -1,0 +1,285 @@
+import type { NodeSpec } from "../../config/types.ts";
+import type { ClusterContext, SwarmChanger } from "../../core/context.ts";
+import { advertiseAddress, swarmAddresses } from "../../core/hosts/advertise.ts";
+import { requireRoom } from "../../core/hosts/disk-risks.ts";
+import type { HostFacts } from "../../core/hosts/inspect/facts.ts";
+import { predecessorOf } from "../../core/observe/former-node.ts";
+import type { Leader } from "../../core/observe/leader.ts";
+import type { NetworksByMachine } from "../../core/plan/address-pools.ts";
+import { asideLabel, availabilityToSet, inheritedLabels, keysToDrop, labelsFor } from "../../core/plan/owned-labels.ts";
+import { canLead, until } from "../../core/run/node-wait.ts";
+import type { PhaseResult, Tally } from "../../core/run/results.ts";
+import type { Session } from "../../core/sessions.ts";
+import type { LocalSwarm, ManagerAddresses, SwarmNode } from "../../swarm/engine.ts";
+import { clusterLabel, formerNodes } from "../../swarm/identity.ts";
+import { initSwarm } from "../../swarm/join/init.ts";
+import { joinSwarm } from "../../swarm/join/join.ts";
+import { applyNodeSettings, hasNodeSettings } from "../../swarm/join/label.ts";
+import { poll } from "../../swarm/join/poll.ts";
+import type { ExpectedNode } from "../../swarm/join/verify.ts";
+import { election, throughElection } from "../../swarm/managers.ts";
+import { hostAndPort, managementPort } from "../../swarm/ports.ts";
+import type { Mutex } from "../../util/async/concurrency.ts";
+import { retry } from "../../util/async/retry.ts";
+import { restoreSpecs } from "../drain/service-specs.ts";
+import { expiredAs } from "./expired.ts";
+import type { Formation } from "./formation.ts";
+import { choosePools } from "./swarm-pools.ts";
+import { rememberUnlockKey, unlocked } from "./unlock.ts";
+
+/** How long an engine that has joined may take to report to the managers. */
+const reportDeadlineMs = 30_000;
+
+/** One machine that joins the swarm, with the state that it shares with the others. */
+export interface Entry {
+  readonly context: SwarmChanger & Pick<ClusterContext, "id">;
+  readonly tally: Tally;
+  readonly formation: Formation;
+  /** Managers join one at a time. */
+  readonly managersInTurn: Mutex;
+  /** The networks of the machines that were inspected so far. */
+  readonly networks: NetworksByMachine;
+  /** The manager whose swarm the user chose for the cluster. */
+  readonly adopt: string | undefined;
+  /** Called before a machine joins as a manager. @throws BeltError `guard.bad-engine` */
+  readonly guardManager: (name: string, swarm: Leader["engine"]) => Promise<void>;
+  readonly session: Session;
+  readonly facts: HostFacts;
+  readonly node: NodeSpec;
+  /** The value of the node's settings label, for the settings that were just verified or applied. */
+  readonly settings: string | undefined;
+  readonly existed: boolean;
+  /** Whether it is a manager that `belt recover` brings back if its swarm state is damaged. */
+  readonly canRecover: boolean;
+  /** What the engine of an existing host said when it was adopted, if it was in no swarm. */
+  readonly before?: LocalSwarm | undefined;
+}
+
+type Joined = PhaseResult & { readonly nodeId: string; readonly leader: Leader };
+
+/**
+ * Joins one machine to the swarm and sets its labels and availability. A machine that is already in the swarm is only checked.
+ */
+export async function enterSwarm(entry: Entry, signal: AbortSignal): Promise<ExpectedNode> {
+  const { name, role } = entry.node;
+  const { nodeId, leader } =
+    role === "manager" ? await enterAsManager(entry, signal) : await enterAsWorker(entry, signal);
+  const { clock, random } = entry.context.deps;
+  // The engine of another manager may be restarting: the swarm then elects a leader.
+  const labelled = () => retry(election, { clock, random }, signal, () => label(entry, leader, nodeId, signal));
+  await entry.tally.phase(name, "label", labelled);
+  return { name, nodeId, role };
+}
+
+async function enterAsWorker(entry: Entry, signal: AbortSignal): Promise<Joined> {
+  const swarm = entry.before ?? (await entry.session.engine.info(signal)).swarm;
+  // The file may demote this manager: until then it can act for the swarm like any other.
+  if (swarm.state === "active" && swarm.isManager)
+    return await entry.tally.phase(entry.node.name, "join", () => lead(entry, swarm, signal));
+  // The wait for a leader is not this machine's own work: it stays outside its phase.
+  await entry.formation.leader.catch(() => {});
+  return await entry.tally.phase(entry.node.name, "join", async () =>
+    join(entry, await entry.formation.leader, signal, swarm),
+  );
+}
+
+async function enterAsManager(entry: Entry, signal: AbortSignal): Promise<Joined> {
+  const { formation, tally, session, node } = entry;
+  await untilDemoted(entry, signal);
+  const swarm = await sinceItMoved(entry, await unlocked(entry.context, session.engine, signal), signal);
+  if (isNoMore(entry, swarm)) {
+    formation.failed(node.name); // it cannot act for its swarm
+    return await enterAsWorker(entry, signal);
+  }
+  if (swarm.state !== "inactive") return await tally.phase(node.name, "join", () => leadAgain(entry, swarm, signal));
+  const decision = await formation.decide(node.name).catch((error: unknown) => ({ kind: "refused" as const, error }));
+  // Like the wait for a leader, the wait for its turn is not this machine's own work: it stays outside its phase.
+  if (decision.kind === "join")
+    return await entry.managersInTurn.run(() =>
+      tally.phase(node.name, "join", () => join(entry, decision.leader, signal, swarm)),
+    );
+  return await tally.phase(node.name, "join", async () => {
+    if (decision.kind === "refused") throw decision.error;
+    return await entry.context.journal.around("init", node.name, () => lead(entry, swarm, signal));
+  });
+}
+
+/**
+ * Waits until a manager that an interrupted command has just demoted knows that itself: it cannot act for its swarm much longer.
+ */
+async function untilDemoted({ context, node, session: { engine } }: Entry, signal: AbortSignal): Promise<void> {
+  if (!context.journal.state.open.some(({ operation, on }) => operation === "update" && on === node.name)) return;
+  const isNow = async (inner: AbortSignal): Promise<boolean> => {
+    const { swarm } = await engine.info(inner);
+    const nodes = swarm.isManager ? await engine.nodes.list(inner).catch(() => []) : [];
+    return nodes.every(({ id, role }) => id !== swarm.nodeId || role === "manager");
+  };
+  const what = `${node.name} was demoted, but its own engine did not notice`;
+  await until(context, what, signal, isNow).catch(() => signal.throwIfAborted());
+}
+
+/** An engine's own swarm. A manager that moved was demoted before, and learns that only some seconds after its start. */
+async function sinceItMoved(
+  { context, node, session: { engine, machine } }: Entry,
+  local: LocalSwarm,
+  signal: AbortSignal,
+): Promise<LocalSwarm> {
+  if (machine.given?.formerAddress === undefined) return local;
+  const hasSettled = async (inner: AbortSignal): Promise<boolean> => {
+    const { state, isManager } = (await engine.info(inner)).swarm;
+    return state === "inactive" || (state === "active" && !isManager) || (await canLead(engine, inner));
+  };
+  await until(context, `${node.name} did not return to the swarm from its new address`, signal, hasSettled);
+  return (await engine.info(signal)).swarm;
+}
+
+/** Whether an engine is no longer a manager: it says so itself, or it was off while it was removed from the swarm. */
+function isNoMore(entry: Entry, { state, isManager }: LocalSwarm): boolean {
+  return state === "active" ? !isManager : state === "pending" && wasTakenOut(entry);
+}
+
+/** Whether this machine's removal from the swarm was started or completed, and it has not joined again. */
+function wasTakenOut({ context, node }: Entry): boolean {
+  const { left, open } = context.journal.state;
+  return left.has(node.name) || open.some(({ operation, on }) => operation === "leave" && on === node.name);
+}
+
+/**
+ * Finds the swarm on a manager that was in one. Its engine may only now learn that the others demoted it; or it looks for a
+ * leader forever, because the others no longer list it.
+ */
+async function leadAgain(entry: Entry, local: LocalSwarm, signal: AbortSignal): Promise<Joined> {
+  try {
+    return await lead(entry, local, signal);
+  } catch (error) {
+    signal.throwIfAborted();
+    const { swarm } = await entry.session.engine.info(signal);
+    if (swarm.state === "active" && swarm.isManager) throw error;
+    entry.formation.failed(entry.node.name);
+    const leader = await entry.formation.leader.catch(() => undefined);
+    const isDropped = async ({ engine }: Leader) =>
+      (await engine.nodes.list(signal)).every(({ id }) => id !== swarm.nodeId);
+    if (!leader || !(swarm.state === "active" || (await isDropped(leader)))) throw error;
+    return await join(entry, leader, signal);
+  }
+}
+
+/** Starts the swarm on this manager, or finds it there; all other machines then join it. */
+async function lead(entry: Entry, local: LocalSwarm, signal: AbortSignal): Promise<Joined> {
+  const { context, session, node } = entry;
+  const address = addressOf(entry);
+  const { advertise: _, dataPathAddr: __, ...settings } = context.spec.swarm;
+  const addressPools = local.state === "inactive" ? choosePools(context, entry.networks) : [];
+  const request = {
+    ...settings,
+    addressPools,
+    ...addressesOf(entry),
+    labels: { [clusterLabel]: context.id },
+  };
+  const swarmId = await knownSwarm(entry, local, signal);
+  const { clock, random } = context.deps;
+  const init = { request, swarmId, canRecover: entry.canRecover, clock };
+  // Managers that just started take a few seconds to elect a leader.
+  const result = await retry(election, { clock, random }, signal, (attempt) =>
+    initSwarm(session.engine, attempt === 1 ? { ...init, local } : init, signal),
+  );
+  if (context.journal.state.swarmId !== result.swarmId)
+    await context.journal.record({ kind: "swarm", swarmId: result.swarmId });
+  await context.lock.meet(session.engine, signal);
+  if (result.effect === "changed" && settings.autolock) await rememberUnlockKey(context, session.engine, signal);
+  const leader: Leader = { name: node.name, engine: session.engine, address: hostAndPort(address, managementPort) };
+  entry.formation.offer(leader);
+  return { effect: result.effect, detail: "manager", nodeId: result.nodeId, leader };
+}
+
+/** The id that this manager's swarm must have, if anything other than the swarm's own label determines it. */
+async function knownSwarm(entry: Entry, local: LocalSwarm, signal: AbortSignal): Promise<string | undefined> {
+  const { state } = entry.context.journal;
+  if (state.swarmId !== undefined && entry.adopt === undefined) return state.swarmId;
+  const begunHere = state.open.some(({ operation, on }) => operation === "init" && on === entry.node.name);
+  const isNamed = local.nodeId !== "" && entry.node.host?.node === local.nodeId; // the file was written from this swarm
+  if (local.state !== "active" || !(begunHere || isNamed || entry.adopt === entry.node.name)) return undefined;
+  const { engine } = entry.session;
+  return (await throughElection(entry.context.deps.clock, signal, () => engine.swarm.inspect(signal))).id;
+}
+
+/**
+ * @param before what the engine said before the wait for a leader. It is asked again if it was on its way into a swarm; one that was in
+ *   none still is, because only this command may change that.
+ */
+async function join(entry: Entry, leader: Leader, signal: AbortSignal, before?: LocalSwarm): Promise<Joined> {
+  const { context, session, node } = entry;
+  const { state } = context.journal;
+  const begun = state.open.some(({ operation, on }) => operation === "join" && on === node.name);
+  const isSettled = before?.state === "active" || before?.state === "inactive";
+  const local = isSettled ? before : (await session.engine.info(signal)).swarm;
+  if (node.role === "manager" && local.state === "inactive") requireRoom(node.name, entry.facts.freeDiskMiB);
+  if (node.role === "manager" && local.state !== "active") await entry.guardManager(node.name, leader.engine);
+  const enter = () =>
+    joinSwarm(
+      {
+        engine: session.engine,
+        local,
+        managers: [leader.engine],
+        role: node.role,
+        request: {
+          ...addressesOf(entry),
+          managers: [leader.address],
+        },
+        swarmId: state.swarmId,
+        canRecover: entry.canRecover,
+        isExpiredWorker: async () => (await expiredAs(context, session.machine, signal)) === "worker",
+        repair: begun || !entry.existed || wasTakenOut(entry),
+        clock: context.deps.clock,
+      },
+      signal,
+    );
+  const { nodeId, effect } =
+    local.state === "inactive" ? await context.journal.around("join", node.name, enter) : await enter();
+  return { effect, detail: node.role, nodeId, leader };
+}
+
+async function label(entry: Entry, leader: Leader, nodeId: string, signal: AbortSignal): Promise<PhaseResult> {
+  const { node, session, context } = entry;
+  const { nodes, present } = await untilListed(entry, leader, nodeId, signal);
+  const { id: machineId, privateAddress, publicAddress } = session.machine;
+  const former = formerNodes(nodes, { machineId, nodeId, addresses: [privateAddress, publicAddress] });
+  const before = present && predecessorOf(context, { node: present, machine: session.machine }, nodes);
+  const availability = before
+    ? (availabilityToSet(node, before) ?? before.availability)
+    : present && availabilityToSet(node, present);
+  // On an active node, tasks that an interrupted command was moving would stop.
+  if (availability === "active" && present?.availability !== "active")
+    await restoreSpecs(context, { manager: leader.engine }, signal);
+  const { zone } = session.machine;
+  const inherited = before && { ...inheritedLabels(before), ...present?.labels };
+  const labels = { ...inherited, ...labelsFor(node, present, { zone, settings: entry.settings }) };
+  const ownedLabelKeys = present ? [...keysToDrop(node, present), asideLabel] : [];
+  const settings = { machineId, labels, ownedLabelKeys, availability };
+  const apply = () => applyNodeSettings(leader.engine, nodeId, settings, signal);
+  const isSo = present !== undefined && hasNodeSettings(present, settings);
+  const effect = isSo ? "unchanged" : await context.journal.around("update", node.name, apply);
+  // Only now: until the new node has their labels, they are the only copy.
+  for (const { id } of former)
+    await context.journal.around("update", node.name, () => leader.engine.nodes.remove(id, true, signal));
+  return { effect: former.length > 0 ? "changed" : effect, detail: node.availability };
+}
+
+/** The swarm's nodes, once this one is among them: an engine that has just joined may not have reported to the managers yet. */
+async function untilListed({ context }: Entry, { engine }: Leader, nodeId: string, signal: AbortSignal) {
+  const time = { clock: context.deps.clock, deadlineMs: reportDeadlineMs };
+  let nodes: readonly SwarmNode[] = [];
+  const present = await poll(time, signal, async () => {
+    nodes = await engine.nodes.list(signal);
+    return nodes.find(({ id }) => id === nodeId);
+  });
+  return { nodes, present };
+}
+
+function addressOf({ context, session, facts }: Entry): string {
+  return advertiseAddress(context.spec.swarm.advertise, session.machine, facts);
+}
+
+function addressesOf({ context, session, facts }: Entry): ManagerAddresses {
+  return swarmAddresses(context.spec.swarm, session.machine, facts);
+}

@@ -1,0 +1,250 @@
+import { type ClusterContext, type EngineAsker, emit, type LiveCluster, reach } from "../../core/context.ts";
+import { askOwn } from "../../core/observe/identity.ts";
+import { type Speaker, speakerAmong } from "../../core/observe/manager-client.ts";
+import { observe } from "../../core/observe/observe.ts";
+import type { OwnWord } from "../../core/observe/observed.ts";
+import { enforce, judgeNode } from "../../core/plan/guards.ts";
+import type { PresentView } from "../../core/plan/pick.ts";
+import { demotionEnds, nodeNow, until, untilItLeads } from "../../core/run/node-wait.ts";
+import type { Leniency } from "../../core/run/overrides.ts";
+import type { PhaseResult } from "../../core/run/results.ts";
+import type { Machine } from "../../providers/provider.ts";
+import type { Engine, SwarmNode } from "../../swarm/engine.ts";
+import { election } from "../../swarm/managers.ts";
+import { isManager, isMember } from "../../swarm/members.ts";
+import { retry } from "../../util/async/retry.ts";
+import { BeltError, isBeltError } from "../../util/errors.ts";
+import { guardDrained } from "../drain/data-guard.ts";
+import { untilIdle } from "../drain/drain.ts";
+import { drainedToLeave, emptyNodes } from "../drain/empty.ts";
+import { setRole } from "./set-role.ts";
+
+/** How to leave, and the machines as they were last listed: a manager among them is asked. */
+export interface Leaving extends Leniency {
+  readonly among: ReadonlyMap<string, Machine>;
+  /** Whether the machines are removed afterwards. */
+  readonly removes?: boolean;
+}
+
+/**
+ * Removes one machine from the swarm in the safe order: drain, wait until no task is left, demote a manager and wait until that
+ * is visible, leave, remove the node. The machine's own engine decides, not the list of nodes, which may be outdated: if the
+ * machine has already left, only its node is removed. The guards check again with the current state.
+ *
+ * @throws BeltError `guard.*`, `timeout`, naming what it waited for. Completed steps stay, and the same command continues.
+ */
+export async function leaveSwarm(
+  context: LiveCluster,
+  view: PresentView,
+  leniency: Leaving,
+  signal: AbortSignal,
+): Promise<PhaseResult> {
+  const { node, former = [] } = view;
+  const word = node && (await askOwn(context, view.machine, signal));
+  const isOut = node && word && !isSilent(word) && !isNode(word, node);
+  const behind = isOut ? [node, ...former] : former;
+  if (behind.length === 0 && !node) return { effect: "unchanged", detail: "is not in a swarm" };
+  for (const one of node ? [node, ...former] : former)
+    if (isMember(one)) await judgeNow(context, one, leniency, signal);
+  const manager = await speakerAmong(context, leniency.among, view.name, signal);
+  for (const one of behind) await forgetFormer(context, { manager, node: one, view }, signal);
+  if (!node || isOut) return { effect: "changed", detail: "had already left the swarm; its node was removed" };
+  return await leaveAlive(context, { manager, node: await nodeNow(manager, node, signal), view }, leniency, signal);
+}
+
+/** One node, the machine that it is, and a manager to ask. */
+export interface NodeAtHand {
+  readonly manager: Speaker;
+  readonly node: SwarmNode;
+  readonly view: PresentView;
+}
+
+async function leaveAlive(
+  context: LiveCluster,
+  at: NodeAtHand,
+  leniency: Leaving,
+  signal: AbortSignal,
+): Promise<PhaseResult> {
+  const { manager, node, view } = at;
+  return await context.journal.around("leave", view.name, async () => {
+    if (drainedToLeave(node))
+      await emptyNodes(context, { manager, nodes: [node] }, { ...leniency, drained: drainedToLeave }, signal);
+    if (isOn(view)) await idle(context, { manager, node }, leniency, signal);
+    // Before it leaves: then the engine deletes the containers of its tasks, and with them what is known of their mounts.
+    if (leniency.removes) await guardDrained(context, { manager, views: [view] }, leniency, signal);
+    // A manager without a vote needs no demotion.
+    if (isManager(node) && isMember(await settled(context, at, signal))) {
+      await judgeNow(context, node, leniency, signal); // another one may have failed in the meantime
+      await demote(context, at, signal);
+    }
+    await depart(context, at, signal);
+    return { effect: "changed", detail: "drained and left the swarm" };
+  });
+}
+
+/** Removes an old node of a machine from the list. */
+async function forgetFormer(
+  context: Pick<ClusterContext, "deps" | "journal">,
+  { manager, node, view }: NodeAtHand,
+  signal: AbortSignal,
+): Promise<void> {
+  const now = await manager.nodes.get(node.id, signal);
+  if (!now) return;
+  const forget = () => forgetNode(context, { manager, node: now, name: view.name }, signal);
+  await context.journal.around("leave", view.name, forget);
+}
+
+/** A node that no engine runs as any more, its display name, and a manager to ask. */
+interface DeadNode {
+  readonly manager: Speaker;
+  readonly node: SwarmNode;
+  readonly name: string;
+}
+
+/** Removes a dead node from the list. A Raft member is demoted first, or it would count against the majority. */
+export async function forgetNode(
+  context: Pick<ClusterContext, "deps">,
+  { manager, node, name }: DeadNode,
+  signal: AbortSignal,
+): Promise<void> {
+  if (isMember(node)) await makeWorker(context, { manager, node, name }, signal);
+  await takeOff(context, { manager, node }, signal);
+}
+
+/** Demotes a manager, and waits until the others and its own engine know: a promotion or a leave before that would fail. */
+export async function demote(context: EngineAsker, at: NodeAtHand, signal: AbortSignal): Promise<void> {
+  const { manager, node, view } = at;
+  const isAlive = isNode(await askOwn(context, view.machine, signal), node);
+  if (isAlive && node.role === "manager") await settled(context, at, signal);
+  await makeWorker(context, { manager, node, name: view.name }, signal);
+  if (isAlive) await untilWorker(context, view, signal);
+}
+
+/**
+ * Waits until a machine's own engine is not a manager, and returns that engine. The managers know of a demotion slightly earlier.
+ */
+async function untilWorker(context: EngineAsker, view: PresentView, signal: AbortSignal): Promise<Engine> {
+  const { engine } = await reach(context, view.machine, signal);
+  await until(context, `${view.name} was demoted, but its own engine did not notice`, signal, async (inner) => {
+    const { swarm } = await engine.info(inner);
+    return !swarm.isManager;
+  });
+  return engine;
+}
+
+/** Demotes a manager, and waits until the others know: its own engine need not answer. */
+export async function makeWorker(
+  context: Pick<ClusterContext, "deps">,
+  { manager, node, name }: DeadNode,
+  signal: AbortSignal,
+): Promise<void> {
+  const isOne = async (inner: AbortSignal): Promise<boolean> => {
+    const seen = await manager.nodes.get(node.id, inner);
+    return !seen || (seen.role === "worker" && !isMember(seen));
+  };
+  const giveRole = (role: SwarmNode["role"]) =>
+    retry(election, context.deps, signal, () => setRole(manager, node.id, role, signal));
+  const what = `${name} was demoted, but the managers did not notice`;
+  const now = await nodeNow(manager, node, signal);
+  if (now.role === "worker" && isMember(now)) {
+    if (await demotionEnds(context, { manager, node }, signal)) return;
+    // Promoting and demoting the node again removes the vote.
+    await giveRole("manager");
+  }
+  await giveRole("worker");
+  await until(context, what, signal, isOne);
+}
+
+/**
+ * The state of a manager once it has fully become one. A manager that is not a Raft member gets time to become one: after a swarm
+ * was re-formed, its engine gives up and rejoins after two pauses of 16 s.
+ */
+export async function settled(
+  context: EngineAsker,
+  { manager, node, view }: NodeAtHand,
+  signal: AbortSignal,
+): Promise<SwarmNode> {
+  if (!isNode(await askOwn(context, view.machine, signal), node)) return node;
+
+  if (!isMember(node)) {
+    const message = "role is manager, but it has no vote: waiting until its engine joins the managers";
+    emit(context, { event: "note", machine: view.name, message });
+  }
+  await untilItLeads(context, view, signal).catch((error: unknown) => {
+    if (signal.aborted || isMember(node) || !isBeltError(error, "timeout")) throw error;
+  });
+  return await nodeNow(manager, node, signal);
+}
+
+/** Waits until the last task has stopped; with force, no longer than the drain timeout. */
+async function idle(
+  context: Pick<ClusterContext, "deps">,
+  { manager, node }: Pick<NodeAtHand, "manager" | "node">,
+  { force }: Leniency,
+  signal: AbortSignal,
+): Promise<void> {
+  await untilIdle(context, { manager, node }, signal).catch((error: unknown) => {
+    if (signal.aborted || !isBeltError(error, "timeout")) throw error;
+    if (!force)
+      throw new BeltError("timeout", error.message, {
+        hint: `${error.hint ?? ""} Nothing was removed. Run the same command again to continue, or remove it anyway: belt rm ${node.hostname} --force`,
+        cause: error,
+      });
+    emit(context, { event: "note", machine: node.hostname, message: `${error.message}; removing it anyway` });
+  });
+}
+
+/**
+ * The machine leaves by itself if it answers; it may only have been busy when it was asked first. If the provider lists it as off, it
+ * counts as gone; otherwise the managers decide. With another host key than the pinned one, nothing may be sent to it, and it would
+ * never go down by itself: its empty node is removed.
+ */
+async function depart(context: EngineAsker, { manager, node, view }: NodeAtHand, signal: AbortSignal): Promise<void> {
+  let word = await askOwn(context, view.machine, signal);
+  if (word.kind === "silent" && !word.hasOtherKey && isOn(view)) {
+    const what = `${view.name} does not answer, but the managers did not see it go down`;
+    await until(context, what, signal, async (inner) => {
+      if ((await nodeNow(manager, node, inner)).status === "down") return true;
+      word = await askOwn(context, view.machine, inner);
+      return !isSilent(word);
+    });
+  }
+  if (isNode(word, node)) await (await untilWorker(context, view, signal)).swarm.leave(false, signal);
+  else if (word.kind === "silent" && word.hasOtherKey) {
+    const message = "its host key is not the one pinned here, so only the managers were told that it leaves";
+    emit(context, { event: "note", machine: view.name, message });
+  }
+  // The managers see a node that has left as down only some heartbeats later; its own answer is enough.
+  await takeOff(context, { manager, node }, signal);
+}
+
+/** After the leader's own demotion, nodes cannot be removed until there is a new leader. */
+async function takeOff(
+  { deps }: Pick<ClusterContext, "deps">,
+  { manager, node }: Pick<NodeAtHand, "manager" | "node">,
+  signal: AbortSignal,
+): Promise<void> {
+  await retry(election, deps, signal, () => manager.nodes.remove(node.id, true, signal));
+}
+
+/** Looks again, at the machines too: a manager may have failed or been switched off since the command began. */
+async function judgeNow(
+  context: LiveCluster,
+  node: SwarmNode,
+  { acceptNoSpare }: Leniency,
+  signal: AbortSignal,
+): Promise<void> {
+  enforce(judgeNode("remove", node, await observe(context, true, signal)), acceptNoSpare);
+}
+
+function isOn({ machine }: PresentView): boolean {
+  return machine.state.kind === "running";
+}
+
+function isSilent(word: OwnWord): boolean {
+  return word.kind === "silent";
+}
+
+function isNode(word: OwnWord, { id }: SwarmNode): boolean {
+  return word.kind === "node" && word.nodeId === id;
+}

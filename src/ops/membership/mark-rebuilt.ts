@@ -1,0 +1,94 @@
+import { type ClusterContext, type EngineAsker, type LiveCluster, reach } from "../../core/context.ts";
+import type { Damage } from "../../core/observe/manager-state.ts";
+import type { Observed } from "../../core/observe/observed.ts";
+import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
+import { canLead, until } from "../../core/run/node-wait.ts";
+import type { Machine } from "../../providers/provider.ts";
+import { despiteConflicts } from "../../swarm/conflict.ts";
+import { rebuiltLabel } from "../../swarm/identity.ts";
+import { withDeadline } from "../../util/async/deadline.ts";
+import { BeltError } from "../../util/errors.ts";
+import { quoteCommand } from "../../util/process/shell.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+
+/**
+ * Tells the swarm that was rebuilt on this manager from the one that lost managers still have: switched on without it, they may be the
+ * majority of that.
+ */
+export async function markRebuilt(
+  context: EngineAsker & Pick<ClusterContext, "journal">,
+  {
+    machine,
+    lost,
+    restored,
+  }: { readonly machine: Machine; readonly lost: readonly string[]; readonly restored?: true },
+  signal: AbortSignal,
+): Promise<void> {
+  const { engine } = await reach(context, machine, signal);
+  await until(context, `${machine.name} does not lead the swarm`, signal, (inner) => canLead(engine, inner));
+  const mark = new Date(context.deps.clock.now()).toISOString();
+  await despiteConflicts(async () => {
+    const { labels, version } = await engine.swarm.inspect(signal);
+    await engine.swarm.setLabels({ ...labels, [rebuiltLabel]: mark }, version, signal);
+  });
+  await context.journal.record({ kind: "rebuilt", machine: machine.name, mark, outdated: [...lost], restored });
+}
+
+/** Notes that all managers have the current swarm, except these. */
+export async function allCurrent(
+  { journal }: Pick<ClusterContext, "journal">,
+  except: ReadonlySet<string> = new Set(),
+): Promise<void> {
+  const { rebuilt } = journal.state;
+  if (!rebuilt) return;
+  const { machine, mark, restored } = rebuilt;
+  const outdated = [...rebuilt.outdated].filter((name) => except.has(name));
+  if (outdated.length < rebuilt.outdated.size)
+    await journal.record({ kind: "rebuilt", machine, mark, outdated, restored });
+}
+
+/** The managers that were given up, and lead the swarm from before it was rebuilt. Those that do not answer are left out. */
+export async function strayManagers(
+  context: LiveCluster,
+  { machines, nodes }: Observed,
+  signal: AbortSignal,
+): Promise<readonly Damage[]> {
+  const { rebuilt } = context.journal.state;
+  if (!rebuilt || !nodes) return []; // without the present swarm, theirs may be the only one
+  const asked = await Promise.allSettled(
+    machines.map(async ({ name, machine }): Promise<readonly Damage[]> => {
+      if (machine?.state.kind !== "running" || !rebuilt.outdated.has(name)) return [];
+      const deadline = { ms: readingDeadlineMs, what: `${name} did not answer` };
+      const { labels } = await withDeadline(deadline, context.deps.clock, signal, async (inner) =>
+        (await reach(context, machine, inner)).engine.swarm.inspect(inner),
+      );
+      if ((labels[rebuiltLabel] ?? "") >= rebuilt.mark) return [];
+      const what = `${name} was given up, but is back and runs the swarm from before, with copies of its services`;
+      const fix = `It may hold changes that the present swarm lacks. Once you have those: belt ssh ${name} -- docker swarm leave --force`;
+      return [{ name, what, fix }];
+    }),
+  );
+  signal.throwIfAborted();
+  return asked.flatMap((one) => (one.status === "fulfilled" ? one.value : []));
+}
+
+/**
+ * The error for a manager of the file that a restore gave up. It knows nothing of the restored swarm, so it runs its own as soon as it
+ * is on. `undefined` if there is none.
+ */
+export async function secondSwarm(
+  context: LiveCluster,
+  observed: Observed,
+  signal: AbortSignal,
+): Promise<BeltError | undefined> {
+  const { rebuilt } = context.journal.state;
+  if (!rebuilt?.restored) return undefined;
+  const machines = observed.machines.filter(({ name, role }) => role !== undefined && rebuilt.outdated.has(name));
+  const off = compressNames(machines.flatMap(({ name, machine }) => (machine?.state.kind === "stopped" ? [name] : [])));
+  if (off !== "")
+    return new BeltError("guard.quorum", `${off} was given up by a restore, and would start the swarm from before`, {
+      hint: `To replace it, with the loss of its disk: ${quoteCommand(["belt", "rm", off, "--no-file", "--move-local-volumes"])}, then belt up`,
+    });
+  const [stray] = await strayManagers(context, { ...observed, machines }, signal);
+  return stray && new BeltError("guard.quorum", stray.what, { hint: stray.fix });
+}

@@ -1,0 +1,107 @@
+import type { ClusterContext, HostKeeper, LiveCluster } from "../../core/context.ts";
+import { observe } from "../../core/observe/observe.ts";
+import { enforce, judgeChange } from "../../core/plan/guards.ts";
+import { type PresentView, pickViews } from "../../core/plan/pick.ts";
+import { keepLockBeyond } from "../../core/run/check-swarm-lock.ts";
+import { conclude } from "../../core/run/outcome.ts";
+import { type PhaseResult, Tally } from "../../core/run/results.ts";
+import type { Outcome } from "../../state/result.ts";
+import { mapBounded } from "../../util/async/concurrency.ts";
+import { BeltError, isBeltError } from "../../util/errors.ts";
+import { quoteCommand } from "../../util/process/shell.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+import { guardStop } from "../drain/data-guard.ts";
+import { type Certified, noteCertificates, type Returning, reachAgain } from "./reach-again.ts";
+import { holdUnlockKey, unlockAgain } from "./unlock.ts";
+
+/** What can be done with a machine's power. */
+export type PowerAction = "start" | "stop" | "restart";
+
+/** How many machines change their power at a time. */
+export const maxPowerAtOnce = 16;
+
+/** The machines to start or stop. */
+export interface PowerChange {
+  readonly action: "start" | "stop";
+  readonly names: readonly string[];
+  readonly acceptNoSpare: boolean;
+  /** Whether to stop machines although tasks would leave their data. */
+  readonly moveLocalVolumes?: boolean;
+}
+
+/** Starts or stops machines. Those that are already in the wanted state are left alone. @throws BeltError `guard.*` */
+export async function changePower(
+  context: LiveCluster & HostKeeper,
+  { action, names, acceptNoSpare, moveLocalVolumes = false }: PowerChange,
+  signal: AbortSignal,
+): Promise<Outcome> {
+  const observed = await observe(context, action === "stop", signal);
+  const targets = pickViews(names, observed.machines);
+  await requirePower(context, action, targets);
+  if (action === "stop") {
+    enforce(judgeChange(action, targets, observed), acceptNoSpare);
+    if (!moveLocalVolumes) await guardStop(context, { observed, targets }, signal);
+    await keepLockBeyond(context, targets, observed, signal);
+  }
+  const tally = new Tally(context);
+  const certified: Certified[] = [];
+  await mapBounded(targets, maxPowerAtOnce, async (view) => {
+    const result = await tally.phase(view.name, "power", () => applyPower(context, action, view, signal));
+    if (result.certified) certified.push(result.certified);
+  });
+  signal.throwIfAborted();
+  await noteCertificates(context, certified, signal);
+  const failed = new Set(tally.failures.map(({ machine }) => machine));
+  await context.journal.closeOpen(
+    ({ operation, on }) => operation === "power" && names.includes(on) && !failed.has(on),
+  );
+  const done = targets.filter(({ name }) => !failed.has(name)).map(({ machine }) => machine);
+  return conclude(context, tally, done, quoteCommand(["belt", action, compressNames([...failed])]));
+}
+
+/** Refuses machines whose provider has no power switch. @throws BeltError `usage.invalid` with what to do instead. */
+export async function requirePower(
+  { fleet }: Pick<ClusterContext, "fleet">,
+  action: PowerAction,
+  targets: readonly PresentView[],
+): Promise<void> {
+  for (const { machine } of targets)
+    if (!(await fleet.open(machine.provider)).provider.power) throw powerless(machine, action);
+}
+
+/** Changes one machine's power; after a start, waits until it answers. Does nothing if it is in that state already. */
+export async function applyPower(
+  context: Returning & Pick<ClusterContext, "unlockKeys">,
+  action: PowerAction,
+  { machine, node }: Pick<PresentView, "machine"> & Partial<Pick<PresentView, "node">>,
+  signal: AbortSignal,
+): Promise<PhaseResult & { readonly certified?: Certified | undefined }> {
+  const { power } = (await context.fleet.open(machine.provider)).provider;
+  if (!power) throw powerless(machine, action);
+  const stopped = machine.state.kind === "stopped";
+  if (action === "start" && machine.state.kind === "running")
+    return { effect: "unchanged", detail: "is already running" };
+  if (action === "stop" && stopped) return { effect: "unchanged", detail: "is already stopped" };
+  const verb = action === "restart" && stopped ? "start" : action;
+  await holdUnlockKey(context, { machine, node }, signal);
+  await context.journal.around("power", machine.name, async () => {
+    await context.sessions.drop(machine); // only now: the lock in the swarm may have been taken over this connection
+    await power[verb](machine, signal);
+  });
+  if (action === "stop") return { effect: "changed", detail: "stopped" };
+  const { engine, certified } = await reachAgain(context, machine, signal);
+  await unlockAgain(context, engine, signal).catch((error: unknown) => {
+    // A machine that was never set up has no engine yet.
+    if (context.journal.state.bootstrapped.has(machine.name) || !isBeltError(error, "engine.unreachable")) throw error;
+  });
+  return { effect: "changed", detail: "runs and answers", certified };
+}
+
+function powerless({ name, provider }: PresentView["machine"], action: PowerAction): BeltError {
+  const hint = {
+    start: `Switch ${name} on by hand.`,
+    stop: `Log in and switch it off: belt ssh ${name} -- systemctl poweroff`,
+    restart: `Log in and reboot it: belt ssh ${name} -- systemctl reboot`,
+  }[action];
+  return new BeltError("usage.invalid", `the provider ${provider} cannot ${action} machines`, { hint });
+}

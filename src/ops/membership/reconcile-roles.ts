@@ -1,0 +1,147 @@
+import { type ClusterContext, emit, type LiveCluster, type SwarmAsker } from "../../core/context.ts";
+import { rememberOrphan } from "../../core/observe/former-node.ts";
+import { askDoubtful } from "../../core/observe/identity.ts";
+import type { Leader } from "../../core/observe/leader.ts";
+import { observedFrom } from "../../core/observe/observe.ts";
+import type { Observed, OwnWord } from "../../core/observe/observed.ts";
+import { ghostsIn, isDead, nodeName } from "../../core/plan/findings.ts";
+import { enforce, judgeNode } from "../../core/plan/guards.ts";
+import { isPresent } from "../../core/plan/pick.ts";
+import { plan } from "../../core/plan/plan.ts";
+import type { ChangeAction } from "../../core/plan/planned.ts";
+import type { Leniency } from "../../core/run/overrides.ts";
+import type { PhaseResult, Tally } from "../../core/run/results.ts";
+import type { Machine } from "../../providers/provider.ts";
+import type { SwarmNode } from "../../swarm/engine.ts";
+import { throughElection } from "../../swarm/managers.ts";
+import { isMember } from "../../swarm/members.ts";
+import { changeInTurn } from "./change-nodes.ts";
+import { forgetNode } from "./leave.ts";
+
+/** The state after all wanted machines have been brought up. */
+export interface Reconciling {
+  readonly tally: Tally;
+  readonly leader: Leader;
+  readonly machines: ReadonlyMap<string, Machine>;
+  readonly leniency: Leniency;
+  /** What engines have just reported about themselves, by machine id; other machines are asked if in doubt. */
+  readonly words?: ReadonlyMap<string, OwnWord>;
+}
+
+/** How long a node may still be listed as ready after its machine is gone, and as `unknown` after a change of leader. */
+const lateMs = { ready: 20_000, unclear: 90_000 };
+const pollMs = 1000;
+
+/**
+ * Sets the nodes' roles and removes nodes whose machines are gone, according to the leader's list of nodes: one request if
+ * everything matches the file. Promotions come first, so that managers are added before any is removed; failures go to the tally.
+ *
+ * @returns the state from before.
+ */
+export async function reconcileRoles(
+  context: LiveCluster,
+  reconciling: Reconciling,
+  signal: AbortSignal,
+): Promise<Observed> {
+  const observed = await look(context, reconciling, signal);
+  await changeRoles(context, observed, { reconciling, kind: "promote" }, signal);
+  await forgetAll(context, observed, reconciling, signal);
+  await changeRoles(context, observed, { reconciling, kind: "demote" }, signal);
+  return observed;
+}
+
+/** Only removes nodes whose machines are gone; failures go to the tally. */
+export async function forgetGhosts(
+  context: SwarmAsker & Pick<ClusterContext, "fleet" | "journal">,
+  reconciling: Reconciling,
+  signal: AbortSignal,
+): Promise<void> {
+  await forgetAll(context, await look(context, reconciling, signal), reconciling, signal);
+}
+
+async function look(
+  context: SwarmAsker & Pick<ClusterContext, "fleet" | "journal">,
+  reconciling: Reconciling,
+  signal: AbortSignal,
+): Promise<Observed> {
+  const { leader, machines, words: said = new Map<string, OwnWord>() } = reconciling;
+  const nodes = await throughElection(context.deps.clock, signal, () => leader.engine.nodes.list(signal));
+  const others = [...machines.values()].filter(({ id }) => !said.has(id));
+  const asked = await askDoubtful(context, others, nodes, signal);
+  return await observedFrom(context, machines, { nodes, words: new Map([...asked, ...said]) });
+}
+
+async function changeRoles(
+  context: LiveCluster,
+  observed: Observed,
+  { reconciling, kind }: { readonly reconciling: Reconciling; readonly kind: "promote" | "demote" },
+  signal: AbortSignal,
+): Promise<void> {
+  const names = namesFor(context, observed, kind);
+  const targets = observed.machines.filter(isPresent).filter(({ name, node }) => node && names.has(name));
+  if (targets.length === 0) return;
+  const wanted = { ...reconciling.leniency, change: { kind }, names: [...names], among: reconciling.machines };
+  await changeInTurn(context, targets, { wanted, tally: reconciling.tally }, signal);
+}
+
+/** The machines whose nodes need this change, without the plan's changes to nodes that have no machine. */
+function namesFor(
+  { spec }: Pick<ClusterContext, "spec">,
+  observed: Observed,
+  action: ChangeAction,
+): ReadonlySet<string> {
+  const changes = plan(spec, { ...observed, nodes: observed.machines.flatMap(({ node }) => node ?? []) });
+  return new Set(changes.filter((change) => change.action === action).map(({ machine }) => machine));
+}
+
+/** Removes dead nodes whose machines no provider lists any more. */
+async function forgetAll(
+  context: Pick<ClusterContext, "deps" | "fleet" | "journal" | "spec">,
+  observed: Observed,
+  reconciling: Reconciling,
+  signal: AbortSignal,
+): Promise<void> {
+  for (const ghost of ghostsIn(context.spec, observed))
+    await reconciling.tally
+      .phase(nodeName(ghost, observed), "leave", () => forget(context, { ghost, observed }, reconciling, signal))
+      .catch(() => signal.throwIfAborted());
+}
+
+async function forget(
+  context: Pick<ClusterContext, "deps" | "fleet" | "journal" | "spec">,
+  { ghost, observed }: { readonly ghost: SwarmNode; readonly observed: Observed },
+  { leader: { engine }, machines }: Reconciling,
+  signal: AbortSignal,
+): Promise<PhaseResult> {
+  const name = nodeName(ghost, observed);
+  const node = isDead(ghost, observed) ? ghost : await untilClear(context, { engine, ghost, name }, signal);
+  if (!node) return { effect: "unchanged", detail: "is no longer listed" };
+  if (node.status === "ready" && !isDead(node, observed))
+    return { effect: "unchanged", detail: "is still running elsewhere: left alone" };
+  if (isMember(node)) {
+    const nodes = await throughElection(context.deps.clock, signal, () => engine.nodes.list(signal));
+    const now = { nodes, words: observed.words };
+    enforce(judgeNode("demote", node, await observedFrom(context, machines, now)), true); // already dead: no spare manager is lost
+  }
+  return await context.journal.around("leave", name, async () => {
+    await rememberOrphan(context, node, observed);
+    await forgetNode(context, { manager: engine, node, name }, signal);
+    return { effect: "changed", detail: "its machine is gone; the node was removed" };
+  });
+}
+
+/** Waits until the managers know whether a node is dead: their list is late after a failure and after a change of leader. */
+async function untilClear(
+  context: Pick<ClusterContext, "deps">,
+  { engine, ghost, name }: { readonly engine: Leader["engine"]; readonly ghost: SwarmNode; readonly name: string },
+  signal: AbortSignal,
+): Promise<SwarmNode | undefined> {
+  const { clock } = context.deps;
+  const message = `waiting to remove a node that has no machine in this cluster: the swarm lists it as ${ghost.status}, not yet as down`;
+  emit(context, { event: "note", machine: name, message });
+  const patienceMs = ghost.status === "ready" ? lateMs.ready : lateMs.unclear;
+  for (const end = clock.elapsed() + patienceMs; ; await clock.sleep(pollMs, signal)) {
+    const node = await throughElection(clock, signal, () => engine.nodes.get(ghost.id, signal));
+    if (!node || node.status === "down" || clock.elapsed() >= end) return node;
+  }
+}

@@ -1,0 +1,104 @@
+import { type ClusterContext, type LiveCluster, machinesByName } from "../../core/context.ts";
+import type { FirewallKeeper } from "../../core/hosts/firewall/host-firewall.ts";
+import { releaseAddresses } from "../../core/machines/reserved-addresses.ts";
+import { managerNow } from "../../core/observe/manager-client.ts";
+import { observe } from "../../core/observe/observe.ts";
+import { machinesIn, type Observed } from "../../core/observe/observed.ts";
+import { enforce, judgeChange } from "../../core/plan/guards.ts";
+import { areAll, isPresent, type PresentView, pickViews } from "../../core/plan/pick.ts";
+import type { EditedFile } from "../../core/run/file-edit.ts";
+import { conclude } from "../../core/run/outcome.ts";
+import { flagsOf, type Leniency } from "../../core/run/overrides.ts";
+import { Tally } from "../../core/run/results.ts";
+import { requireShown, type Shown } from "../../core/run/shown.ts";
+import type { Machine } from "../../providers/provider.ts";
+import type { Outcome, Saving } from "../../state/result.ts";
+import { quoteCommand } from "../../util/process/shell.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+import { guardDrained, guardVolumes } from "../drain/data-guard.ts";
+import { removeMachines } from "./destroy.ts";
+import type { Leaving } from "./leave.ts";
+import { leaveInOrder } from "./leave-in-order.ts";
+import { letGo } from "./let-go.ts";
+import { abandoned } from "./release.ts";
+
+/**
+ * Removes machines. Nodes leave the swarm first: workers in parallel, then managers one at a time, the leader last. Only machines
+ * that have left are destroyed. If all machines are removed, none has to leave first: the swarm ends with them.
+ */
+export async function removeNamed(
+  context: LiveCluster & Pick<ClusterContext, "keys">,
+  { names, file, save }: { readonly names: readonly string[]; readonly file: EditedFile | undefined } & Saving,
+  { shown, ...leniency }: Leniency & { readonly shown?: Shown | undefined },
+  signal: AbortSignal,
+): Promise<Outcome> {
+  const observed = await observe(context, true, signal);
+  const targets = pickViews(names, observed.machines);
+  if (shown) requireShown(shown, targets);
+  enforce(judgeChange("remove", targets, observed), leniency.acceptNoSpare);
+  await guardVolumes(context, { observed, targets, removed: true }, leniency, signal);
+  await save();
+  const tally = new Tally(context);
+  if (file && file.change.before !== file.change.after) tally.changed = true;
+  const removed = await removeViews(
+    context,
+    { targets, whole: areAll(targets, observed), among: machinesIn(observed) },
+    { leniency, tally },
+    signal,
+  );
+  if (tally.failures.length === 0) await closeRemovals(context, names, observed);
+  const failed = new Set(tally.failures.map(({ machine }) => machine));
+  const gone = new Set(removed.map(({ name }) => name).filter((name) => !failed.has(name)));
+  const left = names.filter((name) => !gone.has(name));
+  const goOn = ["belt", "rm", compressNames(left), ...flagsOf(leniency, file !== undefined)];
+  return conclude(context, tally, removed, quoteCommand(goOn));
+}
+
+/** Closes open intents for these machines, and for removals that were killed after their machines were gone. */
+async function closeRemovals(
+  { journal }: Pick<ClusterContext, "journal">,
+  names: readonly string[],
+  { machines }: Observed,
+): Promise<void> {
+  const there = new Set(machines.filter(isPresent).map(({ name }) => name));
+  await journal.closeOpen(({ operation, on }) => names.includes(on) || (operation === "remove" && !there.has(on)));
+}
+
+/** Machines to remove. */
+interface Removal extends Pick<Leaving, "among"> {
+  readonly targets: readonly PresentView[];
+  /** Whether the swarm ends with them. */
+  readonly whole: boolean;
+}
+
+/** The removal itself; failures go to the tally. Returns the machines that had left the swarm, or all if the whole swarm ends. */
+export async function removeViews(
+  context: LiveCluster & Pick<ClusterContext, "keys">,
+  { targets, whole, among }: Removal,
+  { leniency, tally }: { readonly leniency: Leniency; readonly tally: Tally },
+  signal: AbortSignal,
+): Promise<readonly Machine[]> {
+  const left = whole
+    ? targets
+    : await leaveInOrder(context, targets, { leniency: { ...leniency, among, removes: true }, tally }, signal);
+  signal.throwIfAborted();
+  // Nodes were asked again after their drains; the other machines have waited for those.
+  const views = left.filter(({ node }) => !node);
+  if (!whole && views.length > 0 && targets.some(({ node }) => node))
+    await guardDrained(context, { manager: await managerNow(context, signal), views }, leniency, signal);
+  if (whole && !(await letGo(context, among, tally, signal))) return [];
+  const machines = left.map(({ machine }) => (leniency.force ? abandoned(machine) : machine));
+  await removeMachines(context, machines, tally, signal);
+  await releaseAddresses(context, signal);
+  if (!whole) await shutOut(context, signal);
+  return machines;
+}
+
+/** Removes the addresses of removed machines from the firewalls of the remaining hosts. */
+async function shutOut(context: FirewallKeeper & Pick<ClusterContext, "id">, signal: AbortSignal): Promise<void> {
+  if (!context.spec.firewall) return;
+  const { keepFirewallsOf } = await import("../../core/hosts/firewall/host-firewall.ts");
+  // Asked again: a machine whose removal failed must keep its access.
+  const left = [...(await machinesByName(context, signal)).values()];
+  await keepFirewallsOf(context, { members: left, hosts: left }, signal);
+}

@@ -1,0 +1,69 @@
+import { type ClusterContext, emit, type SwarmAsker } from "../../core/context.ts";
+import type { Leader } from "../../core/observe/leader.ts";
+import { askSwarm, readingDeadlineMs, type SwarmAnswer } from "../../core/observe/query-swarm.ts";
+import { settingsToChange, wordsFor } from "../../core/plan/swarm-settings.ts";
+import type { Machine } from "../../providers/provider.ts";
+import type { SwarmObject, SwarmSettings } from "../../swarm/engine.ts";
+import { throughElection } from "../../swarm/managers.ts";
+import { defaultDataPathPort } from "../../swarm/ports.ts";
+import { BeltError } from "../../util/errors.ts";
+import { rememberUnlockKey } from "./unlock.ts";
+
+/**
+ * Reads the settings of the swarm that the machines form, or were found in, before anything is changed. The journal keeps the
+ * port of its overlay traffic, so that no firewall closes it.
+ *
+ * @param answer what the cluster's own swarm answered; absent if none is known.
+ * @throws BeltError `spec.invalid` if the file has another port: a firewall would follow it.
+ */
+export async function learnSwarm(
+  context: SwarmAsker & Pick<ClusterContext, "journal">,
+  { machines, answer }: { readonly machines: ReadonlyMap<string, Machine>; readonly answer: SwarmAnswer | undefined },
+  signal: AbortSignal,
+): Promise<SwarmSettings | undefined> {
+  const { spec, journal } = context;
+  const mayBeFound = spec.firewall !== undefined && journal.state.swarmId === undefined && machines.size > 0;
+  const found = answer ?? (mayBeFound ? await askSwarm(context, machines, signal, readingDeadlineMs) : undefined);
+  if (found?.kind !== "answered") return undefined;
+  const { settings } = found.swarm;
+  const port = settings.dataPathPort;
+  if (spec.swarm.dataPathPort !== undefined && spec.swarm.dataPathPort !== port)
+    throw new BeltError(
+      "spec.invalid",
+      `the swarm's overlay traffic uses port ${port}, the file says ${spec.swarm.dataPathPort}; only a new swarm can have another port`,
+      { hint: `Set swarm.dataPathPort to ${port}, or remove it.` },
+    );
+  await remember(context, settings);
+  return settings;
+}
+
+async function remember(
+  { journal }: Pick<ClusterContext, "journal">,
+  { dataPathPort: port }: SwarmSettings,
+): Promise<void> {
+  if ((journal.state.dataPathPort ?? defaultDataPathPort) !== port) await journal.record({ kind: "data-path", port });
+}
+
+/**
+ * Changes what the file sets and a running swarm can change, and reports it in a note.
+ *
+ * @returns the swarm as it was before.
+ */
+export async function keepSwarmSettings(
+  context: Pick<ClusterContext, "deps" | "journal" | "spec" | "unlockKeys">,
+  { name, engine }: Leader,
+  signal: AbortSignal,
+): Promise<{ readonly swarm: SwarmObject; readonly isChanged: boolean }> {
+  const patiently = <T>(call: () => Promise<T>): Promise<T> => throughElection(context.deps.clock, signal, call);
+  const swarm = await patiently(() => engine.swarm.inspect(signal));
+  const { settings } = swarm;
+  await remember(context, settings);
+  const change = settingsToChange(context.spec.swarm, settings);
+  const words = wordsFor(settings, change);
+  if (words.length > 0)
+    await context.journal.around("update", name, () => patiently(() => engine.swarm.configure(change, signal)));
+  if (change.autolock ?? settings.autolock) await rememberUnlockKey(context, engine, signal);
+  if (words.length === 0) return { swarm, isChanged: false };
+  emit(context, { event: "note", message: `the swarm is changed: ${words.join("; ")}` });
+  return { swarm, isChanged: true };
+}

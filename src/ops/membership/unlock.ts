@@ -1,0 +1,88 @@
+import { answerDeadlineMs, type ClusterContext, type EngineAsker, reach } from "../../core/context.ts";
+import { readNodeKey } from "../../core/hosts/node-credentials.ts";
+import { usualRoot } from "../../core/hosts/swarm-state.ts";
+import type { Machine } from "../../providers/provider.ts";
+import type { Engine, LocalSwarm, SwarmNode } from "../../swarm/engine.ts";
+import { unlockedNodeKey } from "../../swarm/node-key.ts";
+import { withDeadline } from "../../util/async/deadline.ts";
+import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
+import type { Secret } from "../../util/secret.ts";
+
+type KeyHolder = Pick<ClusterContext, "unlockKeys">;
+
+/**
+ * Unlocks a manager if it waits for the unlock key, as it does after a restart in a swarm with autolock.
+ *
+ * @returns what its engine tells of its swarm then.
+ * @throws BeltError `swarm.locked` if no key is known that fits.
+ */
+export async function unlocked(context: KeyHolder, engine: Engine, signal: AbortSignal): Promise<LocalSwarm> {
+  const { swarm } = await engine.info(signal);
+  if (swarm.state !== "locked") return swarm;
+  for (const key of await context.unlockKeys.read())
+    try {
+      await engine.swarm.unlock(key, signal);
+      return (await engine.info(signal)).swarm;
+    } catch (error) {
+      if (!isBeltError(error, "swarm.locked")) throw error; // it needs the key before this one
+    }
+  throw new BeltError("swarm.locked", `${engine.name} waits for an unlock key that is not known here`, {
+    hint: `Type the key yourself: belt ssh ${engine.name} -- docker swarm unlock`,
+  });
+}
+
+/** The same after a restart; the engine is not asked if the swarm has no unlock key, as far as is known here. */
+export async function unlockAgain(context: KeyHolder, engine: Engine, signal: AbortSignal): Promise<void> {
+  if ((await context.unlockKeys.read()).length > 0) await unlocked(context, engine, signal);
+}
+
+/** Remembers the unlock key of a swarm, if it has one, and returns it. */
+export async function rememberUnlockKey(
+  { unlockKeys }: KeyHolder,
+  engine: Engine,
+  signal: AbortSignal,
+): Promise<Secret | undefined> {
+  const key = await engine.swarm.unlockKey(signal);
+  if (key) await unlockKeys.keep(key);
+  return key;
+}
+
+/**
+ * Makes sure that a manager can be unlocked after it stops; whatever stops or restarts an engine calls this first. Autolock may have
+ * been turned on, or its key rotated, without beltkit, so the swarm is asked. If it has no leader, the manager's own key tells. An
+ * engine that cannot be reached, or is locked already, has nothing to lose by a restart.
+ *
+ * @throws BeltError `swarm.locked` if it would wait for a key that cannot be had.
+ */
+export async function holdUnlockKey(
+  context: KeyHolder & EngineAsker & Pick<ClusterContext, "spec">,
+  { machine, node }: { readonly machine: Machine; readonly node?: SwarmNode | undefined },
+  signal: AbortSignal,
+): Promise<void> {
+  const { name } = machine;
+  const { role } = node ?? context.spec.machines.find((one) => one.name === name) ?? { role: "manager" };
+  if (machine.state.kind !== "running" || role !== "manager") return;
+  const soon = <T>(ask: (inner: AbortSignal) => Promise<T>): Promise<T> =>
+    withDeadline({ ms: answerDeadlineMs, what: `${name} did not answer` }, context.deps.clock, signal, ask);
+  const session = await reach(context, machine, signal).catch(() => signal.throwIfAborted());
+  if (!session) return;
+  const { connection, engine } = session;
+  let root = usualRoot;
+  try {
+    const { swarm, rootFolder = root } = await soon((inner) => engine.info(inner));
+    if (!swarm.isManager) return;
+    root = rootFolder;
+    await soon((inner) => rememberUnlockKey(context, engine, inner));
+  } catch (cause) {
+    signal.throwIfAborted();
+    if (isBeltError(cause, "engine.unreachable", "ssh.closed", "ssh.unreachable")) return;
+    const key = await readNodeKey(connection, root, signal);
+    await unlockedNodeKey(key, await context.unlockKeys.read()).catch(() => {
+      const message = `${name} would wait for an unlock key that is not known here, and cannot be fetched`;
+      throw new BeltError("swarm.locked", `${message}: ${messageOf(cause)}`, {
+        hint: `${name} was not stopped. Once most managers answer, fetch the key with belt swarm unlock-key, then run the same command again.`,
+        cause,
+      });
+    });
+  }
+}

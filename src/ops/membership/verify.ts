@@ -1,0 +1,83 @@
+import { type ClusterContext, emit } from "../../core/context.ts";
+import { type StalePin, stalePins } from "../../core/observe/former-node.ts";
+import type { Leader } from "../../core/observe/leader.ts";
+import type { PhaseResult, Tally } from "../../core/run/results.ts";
+import type { SwarmNode } from "../../swarm/engine.ts";
+import { machineOf } from "../../swarm/identity.ts";
+import { type ExpectedNode, verifySwarm } from "../../swarm/join/verify.ts";
+import { throughElection } from "../../swarm/managers.ts";
+import { isAlive, isManager, isMember, membersOf } from "../../swarm/members.ts";
+import { spareOf } from "../../swarm/quorum.ts";
+import { BeltError } from "../../util/errors.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+
+/** How long the swarm may take to list every node as ready after the last join. */
+const verifyDeadlineMs = 90_000;
+
+/**
+ * Verifies with a manager every node that was brought up, by its id, and reports all nodes of the swarm. Nodes that are not
+ * confirmed count as failed, and so do those with a service that waits for their former id.
+ */
+export async function verify(
+  context: Pick<ClusterContext, "deps" | "spec">,
+  { members, leader }: { readonly members: readonly ExpectedNode[]; readonly leader: Leader },
+  tally: Tally,
+  signal: AbortSignal,
+): Promise<void> {
+  if (members.length === 0) return;
+  const limits = { deadlineMs: verifyDeadlineMs, clock: context.deps.clock };
+  let nodes: readonly SwarmNode[] = [];
+  let dead: readonly SwarmNode[] = [];
+  let pins: readonly StalePin[] = [];
+  const names = new Map(members.map(({ nodeId, name }) => [nodeId, name]));
+  const confirm = async (): Promise<PhaseResult> => {
+    nodes = await verifySwarm(leader.engine, members, limits, signal);
+    emit(context, {
+      event: "verified",
+      nodes: nodes.map((node) => ({
+        name: names.get(node.id) ?? node.hostname,
+        id: node.id,
+        role: isManager(node) ? "manager" : "worker",
+        status: node.status,
+      })),
+    });
+    dead = deadVoters(context, nodes, names);
+    const ours = nodes.filter(({ id }) => names.has(id));
+    pins = await throughElection(limits.clock, signal, () => stalePins(leader.engine, ours, signal));
+    return { effect: "unchanged", detail: compressNames(members.map(({ name }) => name)) };
+  };
+  // Failures are in the tally, so the command ends as partly done.
+  const phase = (name: string, work: () => Promise<PhaseResult>): Promise<unknown> =>
+    tally.phase(name, "verify", work).catch(() => signal.throwIfAborted());
+  await phase(leader.name, confirm);
+  for (const node of dead) await phase(node.hostname, () => Promise.reject(deadVoter(node, nodes)));
+  for (const { nodeId, isStuck, error } of pins) {
+    const machine = names.get(nodeId) ?? nodeId;
+    if (isStuck) await phase(machine, () => Promise.reject(error));
+    else emit(context, { event: "note", machine, message: `${error.message}. ${error.hint}` });
+  }
+}
+
+/** Dead managers of the cluster, which count against the majority until they are removed. */
+function deadVoters(
+  { spec }: Pick<ClusterContext, "spec">,
+  nodes: readonly SwarmNode[],
+  members: ReadonlyMap<string, string>,
+): readonly SwarmNode[] {
+  const named = new Set(spec.machines.map(({ name }) => name));
+  return nodes.filter(
+    (node) =>
+      isMember(node) &&
+      !isAlive(node) &&
+      !members.has(node.id) &&
+      (machineOf(node) !== undefined || named.has(node.hostname)),
+  );
+}
+
+function deadVoter({ hostname, id }: SwarmNode, nodes: readonly SwarmNode[]): BeltError {
+  const spare = spareOf(membersOf(nodes));
+  const left = spare > 0 ? `managers that may still fail: ${spare}` : "no failure to spare";
+  return new BeltError("swarm.unverified", `${hostname} (${id}) is still a manager and does not answer; ${left}`, {
+    hint: "Run the same command again once belt status shows it as down.",
+  });
+}

@@ -1,0 +1,130 @@
+import { isNodeSpec, type NodeSpec } from "../../config/types.ts";
+import { type ClusterContext, machinesByName } from "../../core/context.ts";
+import { obtainMachines } from "../../core/machines/obtain.ts";
+import type { Task } from "../../core/machines/task.ts";
+import { rememberOrphan } from "../../core/observe/former-node.ts";
+import type { Leader } from "../../core/observe/leader.ts";
+import { leaderAmong } from "../../core/observe/leader.ts";
+import { observe } from "../../core/observe/observe.ts";
+import { machinesIn, type Observed } from "../../core/observe/observed.ts";
+import { nodeName } from "../../core/plan/findings.ts";
+import type { Allowing } from "../../core/plan/known-bad.ts";
+import { isPresent } from "../../core/plan/pick.ts";
+import { cautious } from "../../core/run/overrides.ts";
+import type { PhaseResult, Tally } from "../../core/run/results.ts";
+import { membersOf } from "../../swarm/members.ts";
+import { spareOf } from "../../swarm/quorum.ts";
+import { mapBounded } from "../../util/async/concurrency.ts";
+import { bringUp } from "../apply/bring-up.ts";
+import { changeInTurn } from "../membership/change-nodes.ts";
+import { expiredAs } from "../membership/expired.ts";
+import { forgetGhosts } from "../membership/reconcile-roles.ts";
+import { verify } from "../membership/verify.ts";
+import { isElsewhere, lostForGood, missingManagers } from "./repair.ts";
+
+/** A swarm that has too few managers, and the managers that cannot come back now. */
+export interface Incomplete extends Allowing {
+  readonly tally: Tally;
+  readonly givenUp: ReadonlySet<string>;
+}
+
+/**
+ * Gives a swarm all managers of the file again, after one of them was started alone or some were lost: removes the nodes whose
+ * machines are gone, then starts or creates the managers that are missing, and joins them one at a time. A manager that advertises
+ * an address which its machine does not have is demoted and promoted again, once others can spare it. Workers whose
+ * certificates have expired join again. Failures go to the tally.
+ *
+ * The nodes of lost managers whose machines still exist stay in the list. When such a machine is switched on, the leader tells it
+ * that it was removed, and it becomes a manager again by itself. Without its node in the list nobody would tell it: two of them
+ * would go on as a second swarm.
+ *
+ * @throws BeltError `swarm.no-leader` if no manager answers.
+ */
+export async function completeManagers(
+  context: ClusterContext,
+  { tally, givenUp, allowBadEngine = false }: Incomplete,
+  signal: AbortSignal,
+): Promise<void> {
+  const observed = await observe(context, true, signal);
+  const machines = machinesIn(observed);
+  const leader = await leaderAmong(context, machines, signal);
+  const wanted = [
+    ...missingManagers(context.spec, observed, givenUp),
+    ...(await expiredWorkers(context, observed, signal)),
+  ];
+  const obtain = await obtainMachines(context, wanted, machines, signal);
+  const tasks = wanted.map((node): Task => {
+    const { name } = node;
+    return { name, node, bootstrap: true, existed: machines.has(name), ...obtain(name) };
+  });
+  const { members } = await bringUp({ context, tally, through: leader, allowBadEngine }, tasks, signal);
+  await forgetLost(context, { tally, leader }, signal);
+  const now = await machinesByName(context, signal);
+  await forgetGhosts(context, { tally, leader, machines: now, leniency: cautious }, signal);
+  await verify(context, { members, leader }, tally, signal);
+  await correctAddresses(context, { tally, allowBadEngine }, signal);
+}
+
+/** How many workers are asked at a time. */
+const atOnce = 32;
+
+/** The workers that cannot return by themselves. Those that are ready, or do not answer, are left alone. */
+async function expiredWorkers(
+  context: ClusterContext,
+  { machines }: Observed,
+  signal: AbortSignal,
+): Promise<readonly NodeSpec[]> {
+  const away = machines
+    .filter(isPresent)
+    .filter(
+      ({ role, machine, node }) => role === "worker" && machine.state.kind === "running" && node?.status !== "ready",
+    );
+  const expired = new Set<string>();
+  await mapBounded(away, atOnce, async ({ name, machine }) => {
+    if (await expiredAs(context, machine, signal)) expired.add(name);
+  });
+  signal.throwIfAborted();
+  return context.spec.machines.filter(isNodeSpec).filter(({ name }) => expired.has(name));
+}
+
+/** Removes the nodes of lost managers that no machine can come back as. */
+async function forgetLost(
+  context: ClusterContext,
+  { tally, leader }: { readonly tally: Tally; readonly leader: Leader },
+  signal: AbortSignal,
+): Promise<void> {
+  const observed = await observe(context, true, signal);
+  for (const node of lostForGood(observed)) {
+    const name = nodeName(node, observed);
+    const forget = async (): Promise<PhaseResult> => {
+      await rememberOrphan(context, node, observed);
+      await leader.engine.nodes.remove(node.id, true, signal);
+      return { effect: "changed", detail: "its old node was removed" };
+    };
+    await tally.phase(name, "leave", () => context.journal.around("leave", name, forget));
+  }
+}
+
+/** A manager keeps the address that it had when it joined: the others would look for it there. */
+async function correctAddresses(
+  context: ClusterContext,
+  { tally, allowBadEngine }: { readonly tally: Tally; readonly allowBadEngine: boolean },
+  signal: AbortSignal,
+): Promise<void> {
+  const observed = await observe(context, true, signal);
+  const targets = observed.machines.filter(isPresent).filter(({ node, machine }) => node && isElsewhere(node, machine));
+  const members = membersOf(observed.nodes ?? []);
+  if (targets.length === 0 || spareOf(members) < 1) return;
+  const among = machinesIn(observed);
+  for (const kind of ["demote", "promote"] as const) {
+    const wanted = {
+      ...cautious,
+      acceptNoSpare: true,
+      allowBadEngine,
+      change: { kind },
+      names: targets.map(({ name }) => name),
+      among,
+    };
+    await changeInTurn(context, targets, { wanted, tally }, signal);
+  }
+}

@@ -1,0 +1,159 @@
+import {
+  answerDeadlineMs,
+  type ClusterContext,
+  type EngineAsker,
+  type LiveCluster,
+  reach,
+} from "../../core/context.ts";
+import { readLastWords } from "../../core/hosts/engine/engine-log.ts";
+import { loadState } from "../../core/hosts/load-state.ts";
+import { haveSameSnapshot } from "../../core/observe/manager-state.ts";
+import type { Machine } from "../../providers/provider.ts";
+import { countsOf, countsText, without } from "../../swarm/inventory.ts";
+import { hostIn } from "../../swarm/ports.ts";
+import { mapBounded } from "../../util/async/concurrency.ts";
+import { withDeadline } from "../../util/async/deadline.ts";
+import { isBeltError, messageOf } from "../../util/errors.ts";
+import { expiredAs } from "../membership/expired.ts";
+import { isSurvivor, type ManagerSight } from "./plan.ts";
+import { readRaftPosition } from "./raft-position.ts";
+
+/** How long a machine may take to answer before it counts as hanging, and may be restarted: some are only busy. */
+const silentMs = 60_000;
+/** What a connection to a machine that is off or hangs ends with. Any other error has an answer behind it, or a fault of ours. */
+const silence = ["timeout", "ssh.unreachable", "ssh.closed", "ssh.deadline"] as const;
+/** How many machines are asked at a time. */
+const atOnce = 16;
+
+/** The managers of a swarm without a leader: those that the answering ones list, else those of the file. */
+export async function lookAtManagers(
+  context: LiveCluster,
+  machines: ReadonlyMap<string, Machine>,
+  signal: AbortSignal,
+): Promise<readonly ManagerSight[]> {
+  const named = context.spec.machines.filter(({ role }) => role === "manager").map(({ name }) => name);
+  const sights = await lookAtAll(context, machines, named, signal);
+  const listed = new Set(sights.flatMap(({ swarm }) => (swarm?.isManager ? swarm.managers.map(hostIn) : [])));
+  if (listed.size === 0)
+    return sights.some(({ isExpired }) => isExpired) ? await withLogs(context, sights, signal) : sights;
+  const at = [...machines.values()].filter((machine) => addressesOf(machine).some((address) => listed.has(address)));
+  const others = at.map(({ name }) => name).filter((name) => !named.includes(name));
+  const known = [...sights, ...(await lookAtAll(context, machines, others, signal))];
+  const members = known.filter(({ name }) => at.some((machine) => machine.name === name));
+  const taken = new Set(at.flatMap(addressesOf));
+  const rest = known.filter((one) => !members.includes(one));
+  // The address of a machine that is gone is known to nobody: it counts as that of a missing manager.
+  const unknown = [...listed].filter((address) => !taken.has(address));
+  return await withLogs(
+    context,
+    [...members, ...unknown.map((address, index) => rest[index] ?? stranger(address))],
+    signal,
+  );
+}
+
+async function lookAtAll(
+  context: LiveCluster,
+  machines: ReadonlyMap<string, Machine>,
+  names: readonly string[],
+  signal: AbortSignal,
+): Promise<readonly ManagerSight[]> {
+  const seen = await mapBounded(names, atOnce, (name) => lookAt(context, name, machines.get(name), signal));
+  signal.throwIfAborted();
+  return seen.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
+}
+
+async function lookAt(
+  context: LiveCluster,
+  name: string,
+  machine: Machine | undefined,
+  signal: AbortSignal,
+): Promise<ManagerSight> {
+  const hasPower = machine !== undefined && (await context.fleet.open(machine.provider)).provider.power !== undefined;
+  const sight = { name, machine, isStranger: false, hasPower, answers: false, swarm: undefined };
+  if (machine?.state.kind !== "running") return sight;
+  const { clock } = context.deps;
+  const deadline = { ms: silentMs, what: `${name} did not answer` };
+  let refusal: string | undefined;
+  const within = <T>(ask: (inner: AbortSignal) => Promise<T>): Promise<T | undefined> =>
+    withDeadline(deadline, clock, signal, ask).catch((error) => {
+      signal.throwIfAborted();
+      if (!isBeltError(error, ...silence)) refusal = messageOf(error);
+      return undefined;
+    });
+  if (!(await within((inner) => context.sessions.connect(machine, silentMs, inner)))) return { ...sight, refusal };
+  const info = await within(async (inner) => (await reach(context, machine, inner, silentMs)).engine.info(inner));
+  if (info) {
+    // Its disk is asked: a locked engine does not know yet, and one that an interrupted recovery restarted is in no swarm.
+    const isExpired =
+      !info.swarm.isManager && (await within((inner) => expiredAs(context, machine, inner))) === "manager";
+    return { ...sight, answers: true, swarm: info.swarm, isExpired };
+  }
+  const last = await within(async (inner) =>
+    readLastWords(await context.sessions.connect(machine, silentMs, inner), inner),
+  );
+  return { ...sight, answers: true, damage: last?.isAboutSwarm ? last.text : undefined };
+}
+
+/** Adds the ends of the managers' logs: there may be a choice among them, and an engine also runs without any log. */
+async function withLogs(
+  context: LiveCluster,
+  managers: readonly ManagerSight[],
+  signal: AbortSignal,
+): Promise<readonly ManagerSight[]> {
+  return await Promise.all(
+    managers.map(async (one) => {
+      if (!one.machine || !(isSurvivor(one) || one.isExpired)) return one;
+      const connection = await context.sessions.connect(one.machine, answerDeadlineMs, signal);
+      return { ...one, log: await readRaftPosition(connection, signal) };
+    }),
+  );
+}
+
+function stranger(address: string): ManagerSight {
+  return { name: address, machine: undefined, isStranger: true, hasPower: false, answers: false, swarm: undefined };
+}
+
+function addressesOf({ privateAddress, publicAddress }: Machine): readonly string[] {
+  return [privateAddress, publicAddress].flatMap((address) => address ?? []);
+}
+
+/** How many entries at the end of a log its manager may not know to be agreed on. */
+const unagreed = 5;
+
+/**
+ * The managers of a swarm without a leader, of which those with a damaged state no longer count as survivors. Sound states differ by what one has seen and
+ * another has not, but by no more objects than their logs differ in entries.
+ */
+export async function withDamage(
+  context: EngineAsker & Pick<ClusterContext, "unlockKeys">,
+  managers: readonly ManagerSight[],
+  signal: AbortSignal,
+): Promise<readonly ManagerSight[]> {
+  const there = managers
+    .filter(isSurvivor)
+    .flatMap(({ machine, log }) => (machine ? [{ machine, index: log?.index ?? Number.NaN }] : []));
+  const machines = there.map(({ machine }) => machine);
+  if (there.length < 2 || (await haveSameSnapshot(context, machines, signal))) return managers;
+  const loading = { unlockKeys: await context.unlockKeys.read(), clock: context.deps.clock };
+  const tried = await Promise.allSettled(
+    there.map(async ({ machine, index }) => {
+      const connection = await context.sessions.connect(machine, answerDeadlineMs, signal);
+      return { name: machine.name, index, ...(await loadState(connection, loading, signal)) };
+    }),
+  );
+  signal.throwIfAborted();
+  const states = tried.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
+  const loaded = states.filter((one) => "items" in one);
+  const found = states.flatMap((one): (readonly [string, string])[] => {
+    if ("fault" in one) return loaded.length > 0 ? [[one.name, `it does not load (${one.fault})`]] : [];
+    return loaded.flatMap(({ name, index, items }) => {
+      const lacks = without(items, one.items);
+      const isDamaged = items.length - one.items.length > Math.abs(index - one.index) + unagreed;
+      return isDamaged ? [[one.name, `it lacks ${countsText(countsOf(lacks))} that ${name} has`] as const] : [];
+    });
+  });
+  const damages = new Map(found);
+  return managers.map((one) =>
+    damages.has(one.name) ? { ...one, swarm: undefined, damage: damages.get(one.name) } : one,
+  );
+}

@@ -1,0 +1,204 @@
+import { type ClusterContext, emit, type LiveCluster, machinesByName, reach } from "../../core/context.ts";
+import { leaderAmong } from "../../core/observe/leader.ts";
+import { observe } from "../../core/observe/observe.ts";
+import { machinesIn, type Observed } from "../../core/observe/observed.ts";
+import { canLead } from "../../core/run/node-wait.ts";
+import type { PhaseResult, Tally } from "../../core/run/results.ts";
+import type { Machine } from "../../providers/provider.ts";
+import type { StoredObject } from "../../swarm/engine.ts";
+import { mayPass } from "../../swarm/managers.ts";
+import { BeltError } from "../../util/errors.ts";
+import { unlockManager } from "../membership/unlock-swarm.ts";
+import { tellLost } from "./kept.ts";
+import { demotedManagers, extraManagers, faultsAfter, wantedManagers } from "./repair.ts";
+
+/** How the end of a recovery is watched. */
+export interface Watching {
+  /** How long the swarm may take to be complete, in milliseconds. */
+  readonly verifyMs: number;
+  /** How long it must then stay complete, if anything was changed, in milliseconds. */
+  readonly steadyMs: number;
+  /** Called once the swarm is complete. Aborting the signal ends the watching, and nothing else. */
+  readonly onComplete?: (() => Disposable & { readonly signal: AbortSignal }) | undefined;
+}
+
+/** What to watch. */
+export interface Watch extends Watching {
+  readonly tally: Tally;
+  /** Managers that are not expected back. */
+  readonly givenUp: ReadonlySet<string>;
+  /** The secrets and configs that the swarm had before; absent if nobody knows. */
+  readonly kept: readonly StoredObject[] | undefined;
+}
+
+const pollMs = 2000;
+
+/**
+ * Watches a swarm until it is complete: every manager of the file has a vote and its machine's address, every running machine's node
+ * is ready, and every service has its tasks. If anything was changed, it must also stay so for a while. A failure goes to the tally.
+ * Missing tasks, secrets and configs, and managers that the file does not have, are only reported: another try would not help.
+ */
+export async function watchSwarm(context: LiveCluster, watch: Watch, signal: AbortSignal): Promise<void> {
+  const [first] = wantedManagers(context.spec, watch.givenUp);
+  if (!first) return;
+  await watch.tally
+    .phase(first.name, "verify", () => untilSteady(context, watch, signal))
+    .catch(() => signal.throwIfAborted());
+}
+
+async function untilSteady(context: LiveCluster, watch: Watch, signal: AbortSignal): Promise<PhaseResult> {
+  const { clock } = context.deps;
+  const { changed } = watch.tally;
+  const end = clock.elapsed() + watch.verifyMs;
+  let seen = await untilComplete(context, watch, { end, waitsForTasks: changed }, signal);
+  if (changed && watch.steadyMs > 0) seen = await staysComplete(context, watch, seen, signal);
+  for (const message of seen.notes) emit(context, { event: "note", message });
+  if (watch.kept) await tellLost(context, watch.kept, signal);
+  return { effect: "unchanged", detail: "all nodes are ready" };
+}
+
+/** Looks until nothing is wrong. @throws BeltError `swarm.unverified` at the end of the time. */
+async function untilComplete(
+  context: LiveCluster,
+  { givenUp }: Pick<Watch, "givenUp">,
+  { end, waitsForTasks }: { readonly end: number; readonly waitsForTasks: boolean },
+  signal: AbortSignal,
+): Promise<Look> {
+  const { clock } = context.deps;
+  using waiting = new ShownWait(context);
+  for (;;) {
+    const seen = await look(context, givenUp, signal);
+    const isLate = clock.elapsed() >= end;
+    if (seen.faults.length === 0 && (isLate || !waitsForTasks || seen.short.length === 0)) return seen;
+    if (isLate) throw unverified(seen.faults.join("; "));
+    waiting.show(seen.faults.length > 0 ? `wait: ${seen.faults.join("; ")}` : `wait for the tasks of ${namesOf(seen)}`);
+    if (seen.faults.length > 0) await unlockWaiting(context, givenUp, signal);
+    await clock.sleep(pollMs, signal);
+  }
+}
+
+/** Services in a few words. */
+function namesOf({ short }: Pick<Look, "short">): string {
+  return short.length > 3 ? `${short.length} services` : short.join(", ");
+}
+
+/** Watches a complete swarm until nothing has changed for a while, or until the user has seen enough. */
+async function staysComplete(context: LiveCluster, watch: Watch, first: Look, outer: AbortSignal): Promise<Look> {
+  const { clock } = context.deps;
+  using watching = watch.onComplete?.();
+  const signal = watching ? AbortSignal.any([outer, watching.signal]) : outer;
+  let [seen, since] = [first, clock.elapsed()];
+  const end = since + watch.verifyMs + watch.steadyMs;
+  try {
+    while (clock.elapsed() - since < watch.steadyMs) {
+      await clock.sleep(pollMs, signal);
+      const next = await untilComplete(context, watch, { end, waitsForTasks: false }, signal);
+      if (next.state !== seen.state) since = clock.elapsed();
+      if (since + watch.steadyMs > end) throw unverified("the nodes' states keep changing");
+      seen = next;
+    }
+    return seen;
+  } catch (error) {
+    outer.throwIfAborted();
+    if (!watching?.signal.aborted) throw error;
+    return await untilComplete(context, watch, { end: clock.elapsed(), waitsForTasks: false }, outer);
+  }
+}
+
+function unverified(message: string): BeltError {
+  const hint = "Run the same command again, or look for the cause: belt status";
+  return new BeltError("swarm.unverified", message, { hint, retryable: true });
+}
+
+/** A lost manager that returns is locked once more, after the leader has told it that it was removed. */
+async function unlockWaiting(context: LiveCluster, givenUp: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
+  if ((await context.unlockKeys.read()).length === 0) return;
+  const managers = runningManagers(context, givenUp, await machinesByName(context, signal));
+  await Promise.allSettled(managers.map((machine) => unlockManager(context, machine, signal)));
+  signal.throwIfAborted();
+}
+
+function runningManagers(
+  { spec }: LiveCluster,
+  givenUp: ReadonlySet<string>,
+  machines: ReadonlyMap<string, Machine>,
+): readonly Machine[] {
+  const managers = wantedManagers(spec, givenUp).flatMap(({ name }) => machines.get(name) ?? []);
+  return managers.filter(({ state }) => state.kind === "running");
+}
+
+interface Look {
+  readonly faults: readonly string[];
+  /** What another look would not change: services without all of their tasks, and managers that differ from the file. */
+  readonly notes: readonly string[];
+  /** The names of the services without all of their tasks. */
+  readonly short: readonly string[];
+  /** The same text as long as nothing changes. */
+  readonly state: string;
+}
+
+async function look(context: LiveCluster, givenUp: ReadonlySet<string>, signal: AbortSignal): Promise<Look> {
+  try {
+    const observed = await observe(context, true, signal);
+    if (observed.trouble?.kind === "expired")
+      throw new BeltError("swarm.half-joined", observed.swarmError ?? "", { hint: "To renew it: belt recover" });
+    const { engine } = await leaderAmong(context, machinesIn(observed), signal);
+    const services = await engine.services.list(signal);
+    const short = services.filter(({ running, desired }) => running < desired);
+    const nodes = (observed.nodes ?? []).map(({ id, status, manager }) => `${id} ${status} ${manager?.reachability}`);
+    const faults = faultsAfter(context.spec, observed, givenUp);
+    return {
+      faults: faults.length > 0 ? faults : await cutOff(context, givenUp, observed, signal),
+      notes: [
+        ...demotedManagers(context.spec, new Map(observed.machines.map((view) => [view.name, view]))),
+        ...short.map(({ name, running, desired }) => `service ${name}: ${running} of ${desired} tasks run`),
+        ...extraManagers(context.spec, observed).map(
+          (name) => `${name} is a manager, but not in the cluster file: see what belt up would do with belt plan`,
+        ),
+      ],
+      short: short.map(({ name }) => name),
+      state: nodes.toSorted().join("\n"),
+    };
+  } catch (error) {
+    if (signal.aborted || !mayPass(error)) throw error;
+    return { faults: [error.message], notes: [], short: [], state: error.message };
+  }
+}
+
+/** The managers that have no leader by their own word: the list of nodes may still be from before they were off. */
+async function cutOff(
+  context: LiveCluster,
+  givenUp: ReadonlySet<string>,
+  observed: Observed,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const workers = new Set(observed.machines.filter(({ node }) => node?.role === "worker").map(({ name }) => name));
+  const managers = runningManagers(context, givenUp, machinesIn(observed)).filter(({ name }) => !workers.has(name));
+  const words = await Promise.all(
+    managers.map(async (machine) => canLead((await reach(context, machine, signal)).engine, signal)),
+  );
+  return managers.filter((_, index) => !words[index]).map(({ name }) => `${name} has not found a leader yet`);
+}
+
+/** Shows what a command waits for, for as long as it does. */
+export class ShownWait implements Disposable {
+  readonly #context: Pick<ClusterContext, "deps">;
+  #shown: string | undefined;
+
+  constructor(context: Pick<ClusterContext, "deps">) {
+    this.#context = context;
+  }
+
+  /** Shows this instead of what was shown before. */
+  show(work: string | undefined): void {
+    if (work === this.#shown) return;
+    if (this.#shown !== undefined)
+      emit(this.#context, { event: "work-finished", work: this.#shown, effect: "unchanged" });
+    if (work !== undefined) emit(this.#context, { event: "work-started", work });
+    this.#shown = work;
+  }
+
+  [Symbol.dispose](): void {
+    this.show(undefined);
+  }
+}

@@ -1,0 +1,265 @@
+import { type ClusterContext, emit, type HostKeeper, type LiveCluster } from "../../core/context.ts";
+import type { WantedMachine } from "../../core/desired.ts";
+import { startStopped } from "../../core/machines/obtain.ts";
+import { guardPrice } from "../../core/machines/price.ts";
+import { refuseUnmakeable } from "../../core/machines/provider-check.ts";
+import { observe } from "../../core/observe/observe.ts";
+import { type MachineView, machinesIn, type Observed } from "../../core/observe/observed.ts";
+import { enforce, type Foreseen, judgeChange } from "../../core/plan/guards.ts";
+import { beforeAside, wasPutAside } from "../../core/plan/owned-labels.ts";
+import { areAll, isPresent, managersInOrder, type PresentView, pickViews } from "../../core/plan/pick.ts";
+import type { GuardReport } from "../../core/plan/planned.ts";
+import type { EditedFile } from "../../core/run/file-edit.ts";
+import { conclude, sourceName } from "../../core/run/outcome.ts";
+import { flagsOf, type Leniency } from "../../core/run/overrides.ts";
+import { type PhaseResult, Tally } from "../../core/run/results.ts";
+import type { Held } from "../../core/run/under-lock.ts";
+import type { ResizeControl } from "../../providers/provider.ts";
+import type { Outcome, Saving } from "../../state/result.ts";
+import { isMember } from "../../swarm/members.ts";
+import { mapBounded } from "../../util/async/concurrency.ts";
+import { BeltError } from "../../util/errors.ts";
+import { quoteCommand } from "../../util/process/shell.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+import { guardVolumes } from "../drain/data-guard.ts";
+import { aside } from "./cordon.ts";
+
+/** How many machines are resized at a time, if they keep running. */
+const maxAtOnce = 16;
+
+/** The machines to resize, and their new size. */
+export interface Resizing extends Leniency {
+  readonly names: readonly string[];
+  readonly size: string;
+}
+
+/**
+ * Changes the size of machines. If the provider has to stop them, they are resized one at a time, evacuated before and restored
+ * after; managers last, under the quorum guard, demoted in the meantime, the leader last, each only while all others are back.
+ *
+ * If no machine gets the new size, the cluster file is as it was before.
+ *
+ * @throws BeltError `guard.*`, `provider.requirements` for a size that the provider does not have, `provider.refused` for one that a
+ *   machine cannot have now, and `usage.invalid` if the provider cannot resize machines, all before anything is done.
+ */
+export async function resize(
+  context: LiveCluster & HostKeeper & Pick<ClusterContext, "authorizedKeys" | "source">,
+  wanted: Resizing & Saving & Pick<Held, "takeBack"> & { readonly file: EditedFile | undefined },
+  signal: AbortSignal,
+): Promise<Outcome> {
+  const { file } = wanted;
+  const observed = await observe(context, true, signal);
+  const targets = pickViews(wanted.names, observed.machines);
+  const sizes = await sizesCalled(context, targets, wanted.size);
+  const inTurn = await stoppedFor(context, targets, sizes);
+  const whole = areAll(targets, observed);
+  enforce(judgeStopped(context, { targets, inTurn }, observed), wanted.acceptNoSpare);
+  await guardVolumes(context, { observed, targets: inTurn, returns: true }, wanted, signal);
+  await refuseUnmakeable(context, asWanted(context, targets, wanted.size), signal);
+  await refuseUnfit(context, targets, sizes, signal);
+  const others = [...machinesIn(observed)].filter(([name]) => !wanted.names.includes(name));
+  await guardPrice(context, new Map(others), signal);
+  await wanted.save();
+  const tally = new Tally(context);
+  if (file && file.change.before !== file.change.after) tally.changed = true;
+  const live = targets.filter((view) => !inTurn.includes(view));
+  const sized = new Set<string>();
+  await resizeAll(context, { wanted, sizes, sized, tally, inTurn, live, whole }, signal);
+  signal.throwIfAborted();
+  const asBefore = targets.filter(({ name }) => !sized.has(name));
+  if (sized.size === 0) await wanted.takeBack();
+  else if (file && file.change.before !== file.change.after) tellUnsized(context, asBefore, wanted.size);
+  const failed = new Set(tally.failures.map(({ machine }) => machine));
+  if (failed.size === 0) await context.journal.closeOpen(({ on }) => wanted.names.includes(on)); // of interrupted commands
+  const done = targets.filter(({ name }) => sized.has(name) && !failed.has(name)).map(({ machine }) => machine);
+  const goOn = [compressNames(wanted.names), wanted.size, ...flagsOf(wanted, file !== undefined)];
+  return conclude(context, tally, done, quoteCommand(["belt", "resize", ...goOn]));
+}
+
+/** The guard's verdict on a new size. It considers only machines that are stopped for the change. */
+export async function judgeResize(
+  context: Pick<ClusterContext, "fleet" | "spec">,
+  targets: readonly MachineView[],
+  size: string | undefined,
+  observed: Observed,
+): Promise<GuardReport> {
+  const present = targets.filter(isPresent);
+  const sizes: Sizes = size === undefined ? new Map() : await sizesCalled(context, present, size);
+  const inTurn = await stoppedFor(context, present, sizes);
+  return judgeStopped(context, { targets: present, inTurn }, observed);
+}
+
+function judgeStopped(
+  context: Pick<ClusterContext, "spec">,
+  { targets, inTurn }: { readonly targets: readonly PresentView[]; readonly inTurn: readonly PresentView[] },
+  observed: Observed,
+): GuardReport {
+  const isWhole = inTurn.length > 0 && areAll(targets, observed);
+  return judgeChange("resize", isWhole ? targets : inTurn, foresee(context, targets, observed));
+}
+
+/** Managers that an interrupted command demoted are managers again before others are stopped. */
+function foresee(
+  { spec }: Pick<ClusterContext, "spec">,
+  targets: readonly PresentView[],
+  observed: Observed,
+): Foreseen {
+  const demoted = targets.filter(({ node }) => node && !isMember(node) && beforeAside(node)?.role === "manager");
+  return { ...observed, joining: spec.machines.filter((one) => demoted.some(({ name }) => name === one.name)) };
+}
+
+/** The wanted size in each provider's own terms. */
+type Sizes = ReadonlyMap<string, string>;
+
+interface Work {
+  readonly wanted: Resizing;
+  readonly sizes: Sizes;
+  /** The machines that have the new size. Each is added once it does. */
+  readonly sized: Set<string>;
+  readonly tally: Tally;
+  /** The machines that are stopped for the change, one at a time. */
+  readonly inTurn: readonly PresentView[];
+  readonly live: readonly PresentView[];
+  /** Whether these are all machines of the cluster. */
+  readonly whole: boolean;
+}
+
+async function sizesCalled(
+  context: Pick<ClusterContext, "fleet">,
+  views: readonly PresentView[],
+  size: string,
+): Promise<Sizes> {
+  const names = [...new Set(views.map(({ machine }) => machine.provider))];
+  const called = names.map(async (name) => {
+    const { plugin } = await context.fleet.open(name);
+    return [name, plugin.sizeOf?.(size) ?? size] as const;
+  });
+  return new Map(await Promise.all(called));
+}
+
+/**
+ * Failures go to the tally. If a machine that has to be stopped fails, no further one is touched: conditions have changed since
+ * confirmation.
+ */
+async function resizeAll(context: LiveCluster & HostKeeper, work: Work, signal: AbortSignal): Promise<void> {
+  const { tally, inTurn, live } = work;
+  const act = (view: PresentView) => tally.phase(view.name, "power", () => resizeOne(context, view, work, signal));
+  await mapBounded(live, maxAtOnce, act);
+  const managers = managersInOrder(inTurn);
+  for (const view of [...inTurn.filter((one) => !managers.includes(one)), ...managers]) {
+    const done = await act(view).catch(() => signal.throwIfAborted());
+    if (!done) return;
+  }
+}
+
+async function resizeOne(
+  context: LiveCluster & HostKeeper,
+  view: PresentView,
+  { wanted, sizes, sized, whole }: Pick<Work, "wanted" | "sizes" | "sized" | "whole">,
+  signal: AbortSignal,
+): Promise<PhaseResult> {
+  const { machine, name } = view;
+  const size = sizes.get(machine.provider) ?? wanted.size;
+  if (machine.size === size) sized.add(name);
+  if (isDone(view, sizes)) return { effect: "unchanged", detail: `is already ${size}` };
+  const control = await controlOf(context, machine.provider);
+  const change = async (): Promise<void> => {
+    if (machine.size !== size)
+      await context.journal.around("resize", name, () => control.resize(machine, size, signal));
+    sized.add(name);
+  };
+  const changeAndStart = async (): Promise<void> => {
+    await change();
+    if (machine.state.kind === "stopped") await startStopped(context, machine, signal);
+  };
+  if (!control.restarts || !isInService(view)) await change();
+  else {
+    const stops = machine.size !== size || machine.state.kind === "stopped";
+    await aside(context, view, { leniency: wanted, change: "resize", whole, stops, work: changeAndStart }, signal);
+  }
+  return { effect: "changed", detail: `is ${size}` };
+}
+
+/** Whether nothing is left to do: an earlier command may have resized the machine without restoring its node. */
+function isDone({ machine, node }: PresentView, sizes: Sizes): boolean {
+  return machine.size === sizes.get(machine.provider) && !(node && wasPutAside(node));
+}
+
+/** Whether a machine runs, or is off only because an earlier command was interrupted. */
+function isInService({ machine, node }: PresentView): boolean {
+  return machine.state.kind === "running" || (node !== undefined && wasPutAside(node));
+}
+
+/** The running machines whose provider stops them for a new size, without those that have it. */
+async function stoppedFor(
+  context: Pick<ClusterContext, "fleet">,
+  views: readonly PresentView[],
+  sizes: Sizes,
+): Promise<readonly PresentView[]> {
+  const providers = [...new Set(views.map(({ machine }) => machine.provider))];
+  const controls = new Map(
+    await Promise.all(providers.map(async (one) => [one, await controlOf(context, one)] as const)),
+  );
+  return views.filter(
+    (view) => isInService(view) && controls.get(view.machine.provider)?.restarts && !isDone(view, sizes),
+  );
+}
+
+function asWanted(
+  { spec }: Pick<ClusterContext, "spec">,
+  views: readonly PresentView[],
+  size: string,
+): readonly WantedMachine[] {
+  const inFile = new Map(spec.machines.map((machine) => [machine.name, machine]));
+  return views.map(({ name, group, provider }) => {
+    const { image, zones, role } = inFile.get(name) ?? {};
+    return { name, group, provider, role, size, image, zones };
+  });
+}
+
+/** How a provider changes sizes. @throws BeltError `usage.invalid` if it cannot. */
+export async function controlOf(context: Pick<ClusterContext, "fleet">, provider: string): Promise<ResizeControl> {
+  const { resize: control } = (await context.fleet.open(provider)).provider;
+  if (control) return control;
+  throw new BeltError("usage.invalid", `the provider ${provider} cannot change the size of a machine`, {
+    hint: "Change the size in the cluster file, then recreate the machine: belt up --allow-remove",
+  });
+}
+
+/**
+ * Refuses a size that some of the machines cannot have now. `sizes` has it in each provider's own terms.
+ *
+ * @throws BeltError `provider.refused` with every problem.
+ */
+export async function refuseUnfit(
+  context: Pick<ClusterContext, "fleet">,
+  views: readonly PresentView[],
+  sizes: ReadonlyMap<string, string>,
+  signal: AbortSignal,
+): Promise<void> {
+  const checks = views.map(async ({ machine }) => {
+    const size = sizes.get(machine.provider) ?? machine.size;
+    if (machine.size === size) return undefined;
+    const control = await controlOf(context, machine.provider);
+    return await control.check?.(machine, size, signal);
+  });
+  const problems = (await Promise.all(checks)).filter((problem) => problem !== undefined);
+  const [first] = problems;
+  if (!first) return;
+  const message = `${problems.map((problem) => problem.message).join("; ")}; no size was changed`;
+  throw new BeltError("provider.refused", message, { hint: first.hint, retryable: true });
+}
+
+/** Says which machines have another size than the cluster file now, and what to type if they are to keep it. */
+export function tellUnsized(
+  context: Pick<ClusterContext, "deps" | "source">,
+  views: readonly PresentView[],
+  size: string,
+): void {
+  for (const [old, some] of Map.groupBy(views, ({ machine }) => machine.size)) {
+    const names = compressNames(some.map(({ name }) => name));
+    const keep = quoteCommand(["belt", "resize", names, old]);
+    const message = `${sourceName(context)} says ${size} for ${names}, but the size is still ${old}. To keep ${old}: ${keep}`;
+    emit(context, { event: "note", message });
+  }
+}

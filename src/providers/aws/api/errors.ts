@@ -1,0 +1,246 @@
+import { BeltError, type ErrorCode } from "../../../util/errors.ts";
+import type { Fault } from "../../cloud/fault.ts";
+import { type Answer, type Callee, errorFrom, type Words, wordsWithoutAnswer } from "../../cloud/words.ts";
+
+/** What a call does, for messages. */
+export interface About {
+  /** The end of "EC2 could not …": `create node[1:10]`. */
+  readonly doing: string;
+  /** The action, without the service: `RunInstances`. */
+  readonly action: string;
+  /** How many instances it covers, for actions whose limit counts instances; 1 by default. */
+  readonly instances?: number;
+  /** Whether a second call would have the effect twice. */
+  readonly once?: true;
+}
+
+/** A call that was never sent, because credentials or the region are missing. */
+interface Unsigned {
+  readonly kind: "unsigned";
+  readonly reason: string;
+}
+
+/** The page where higher quotas are requested. */
+export const quotasPage = "https://console.aws.amazon.com/servicequotas/home/services/ec2/quotas";
+const otherHint = "Correct the cluster file, then run the same command again.";
+const statusHint = "Check https://health.aws.amazon.com, then run the same command again.";
+/** The hint for missing capacity. */
+export const roomHint =
+  "Allow more zones (groups.*.zones) or other sizes (aws.otherSizes) in the cluster file, or try again later.";
+const credentialsHint =
+  "Sign in with aws configure or aws sso login, or export AWS_PROFILE=…, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. `belt policy aws` prints the permissions they need.";
+
+/** Whether a fault reports too many calls. */
+export function isThrottled(fault: Fault): boolean {
+  return (
+    fault.kind === "answer" && /^(RequestLimitExceeded|Throttl|RequestThrottled|EC2ThrottledException)/.test(fault.id)
+  );
+}
+
+/** Whether a fault reports that there is no capacity now, for that zone and type. */
+export function isCapacity(fault: Fault): boolean {
+  return (
+    fault.kind === "answer" &&
+    /^(Insufficient(Instance|Host|)Capacity|InsufficientFreeAddressesInSubnet|Unsupported|SpotMaxPriceTooLow)$/.test(
+      fault.id,
+    )
+  );
+}
+
+/** A failed call in the user's words: what could not be done, and what to do about it. The fault stays as the cause. */
+export function explain(fault: Fault | Unsigned, about: About): BeltError {
+  if (fault.kind === "unsigned") return unsigned(fault);
+  const words = fault.kind === "answer" ? wordsOfAnswer(fault, about) : wordsWithoutAnswer(fault, about.doing, callee);
+  return errorFrom(fault, words);
+}
+
+function unsigned({ reason }: Unsigned): BeltError {
+  if (/region/i.test(reason))
+    return new BeltError("provider.requirements", "no AWS region is set", {
+      hint: "Set region in the aws block of the cluster file, or: export AWS_REGION=us-east-1",
+    });
+  const message = /expired/i.test(reason)
+    ? `the AWS credentials have expired: ${reason}`
+    : `no AWS credentials found: ${reason}`;
+  return new BeltError("provider.requirements", message.replace(/\.$/, ""), { hint: credentialsHint });
+}
+
+const callee: Callee = {
+  name: "EC2",
+  reach: "this host's network, the region",
+  endpointVariable: "AWS_ENDPOINT_URL_EC2",
+};
+
+interface Known {
+  readonly id: RegExp;
+  readonly code: ErrorCode;
+  /** What EC2 could not do, or why. */
+  readonly what: (fault: Answer, about: About) => string;
+  readonly hint: string;
+  readonly retryable?: boolean;
+}
+
+const refused =
+  (what: string) =>
+  (_: Answer, { doing }: About) =>
+    `EC2 did not ${doing}: ${what}`;
+const saying =
+  (what: string) =>
+  (fault: Answer, { doing }: About) =>
+    `EC2 did not ${doing}: ${what}: ${said(fault)}`;
+
+/** EC2's replies by error code. Source: EC2's API reference, error codes. */
+const known: readonly Known[] = [
+  {
+    id: /^(RequestLimitExceeded|Throttl|RequestThrottled|EC2ThrottledException)/,
+    code: "provider.unavailable",
+    what: (_, { action }) => `this account has reached EC2's rate limit for ${action}`,
+    hint: "Run the same command again in a minute. All users of the account in this region share its limits.",
+    retryable: true,
+  },
+  {
+    id: /^(ExpiredToken|RequestExpired|ExpiredTokenException)$/,
+    code: "provider.requirements",
+    what: (fault) => `the AWS credentials have expired, or this host's clock is wrong: ${said(fault)}`,
+    hint: credentialsHint,
+  },
+  {
+    id: /^(AuthFailure|InvalidClientTokenId|SignatureDoesNotMatch|UnrecognizedClientException|MissingAuthenticationToken|IncompleteSignature)$/,
+    code: "provider.requirements",
+    what: (fault) => `AWS rejected the credentials: ${said(fault)}`,
+    hint: credentialsHint,
+  },
+  {
+    id: /ServiceLinkedRoleCreationNotPermitted$/,
+    code: "provider.requirements",
+    what: refused("the account has never used spot instances, and the credentials may not create the role for them"),
+    hint: "Create it once: aws iam create-service-linked-role --aws-service-name spot.amazonaws.com; or attach the policy that `belt policy aws` prints.",
+  },
+  {
+    id: /^(UnauthorizedOperation|AccessDenied|AccessDeniedException)$/,
+    code: "provider.requirements",
+    what: (_, { doing, action }) => `the AWS credentials do not allow belt to ${doing}: ec2:${action} is missing`,
+    hint: "Attach the policy that `belt policy aws` prints to the user or role.",
+  },
+  {
+    id: /^(OptInRequired|Blocked|PendingVerification)$/,
+    code: "provider.requirements",
+    what: (fault) => `the AWS account cannot be used yet: ${said(fault)}`,
+    hint: "Sign in at https://console.aws.amazon.com and follow the instructions there.",
+  },
+  {
+    id: /^(InsufficientInstanceCapacity|InsufficientHostCapacity|InsufficientCapacity)$/,
+    code: "provider.capacity",
+    what: refused("it has no more capacity for this size there now"),
+    hint: roomHint,
+  },
+  {
+    id: /^Unsupported$/,
+    code: "provider.capacity",
+    what: saying("this size is not available there"),
+    hint: "Choose another size or other zones in the cluster file.",
+  },
+  {
+    id: /^SpotMaxPriceTooLow$/,
+    code: "provider.capacity",
+    what: refused("spot instances there cost more than on-demand instances now"),
+    hint: "Set aws.spot to false, allow other zones or sizes, or try again later.",
+  },
+  {
+    id: /^InsufficientFreeAddressesInSubnet$/,
+    code: "provider.capacity",
+    what: refused("the subnet has no free address"),
+    hint: "Use a larger subnet, or more zones.",
+  },
+  {
+    id: /LimitExceeded$|CountExceeded$/,
+    code: "provider.capacity",
+    what: (fault, { doing }) => `EC2 did not ${doing}: that exceeds the account's quota: ${said(fault)}`,
+    hint: `Ask for a higher quota at ${quotasPage}, or name fewer or smaller machines in the cluster file.`,
+  },
+  {
+    id: /^InvalidAMIID/,
+    code: "provider.refused",
+    what: refused("no such image in this region"),
+    hint: "Set image in the aws block of the cluster file to ubuntu-24.04, debian-13, or the id of an AMI in this region.",
+  },
+  {
+    id: /^InvalidInstanceType$/,
+    code: "provider.refused",
+    what: saying("no such size"),
+    hint: "https://aws.amazon.com/ec2/instance-types lists them all.",
+  },
+  {
+    id: /^InvalidBlockDeviceMapping$/,
+    code: "provider.refused",
+    what: saying("the disk does not fit"),
+    hint: "Set aws.disk in the cluster file to at least the size of the image.",
+  },
+  {
+    id: /^(InvalidGroup|InvalidSecurityGroupID|InvalidKeyPair|InvalidSubnetID|InvalidVpcID)\.NotFound$/,
+    code: "provider.refused",
+    what: saying("a shared part of the cluster is missing"),
+    hint: "Run belt up to create it, or check vpc and subnets in the aws block of the cluster file.",
+  },
+  {
+    id: /^(InvalidVpc\.Range|InvalidSubnet\.(Range|Conflict)|InvalidVpcRange)$/,
+    code: "provider.refused",
+    what: saying("this address range is not possible"),
+    hint: "Set another ipRange in the aws block of the cluster file, or leave it out.",
+  },
+  {
+    id: /^DependencyViolation$/,
+    code: "provider.unavailable",
+    what: saying("something still uses it"),
+    hint: "Remove what still uses it, then run the same command again.",
+    retryable: true,
+  },
+  {
+    id: /^(IncorrectInstanceState|IncorrectState|ResourceInUse)$/,
+    code: "provider.unavailable",
+    what: refused("the instance is busy with another action"),
+    hint: "Run the same command again in a minute.",
+    retryable: true,
+  },
+  {
+    id: /^UnsupportedOperation$/,
+    code: "provider.refused",
+    what: saying("this instance does not support that"),
+    hint: "Spot instances cannot be stopped or resized. Set aws.spot to false for machines that need it.",
+  },
+];
+
+function wordsOfAnswer(fault: Answer, about: About): Words {
+  const row = known.find(({ id }) => id.test(fault.id));
+  if (row) {
+    const { code, what, hint, retryable = false } = row;
+    return { code, message: what(fault, about), hint, retryable };
+  }
+  const details = fault.id.startsWith("Unknown")
+    ? `no reason given (status ${fault.status}${requestOf(fault)})`
+    : `${said(fault)} (${fault.id}${requestOf(fault)})`;
+  if (fault.status >= 500)
+    return {
+      code: "provider.unavailable",
+      message: `EC2 could not ${about.doing}: ${details}`,
+      hint: statusHint,
+      retryable: true,
+    };
+  const isGone = /NotFound$/.test(fault.id);
+  return {
+    code: "provider.refused",
+    message: `EC2 did not ${about.doing}: ${details}`,
+    hint: isGone ? "It may have been removed. Check with: belt refresh" : otherHint,
+  };
+}
+
+function said({ message }: Answer): string {
+  return message
+    .trim()
+    .replace(/\s*Encoded authorization failure message:.*$/s, "")
+    .replace(/\.$/, "");
+}
+
+function requestOf({ requestId }: Answer): string {
+  return requestId === undefined ? "" : `, request ${requestId}`;
+}

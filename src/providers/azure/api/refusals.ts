@@ -1,0 +1,138 @@
+import type { ErrorCode } from "../../../util/errors.ts";
+
+/** One kind of refusal by Azure, and what it means to the user. */
+export interface Refusal {
+  /** Azure's error code. */
+  readonly id: RegExp;
+  /** What the message must also contain, if the code has several meanings. */
+  readonly says?: RegExp;
+  readonly code: ErrorCode;
+  /** The end of "Azure did not create node1: …", from Azure's own message. */
+  readonly what: (said: string) => string;
+  readonly hint: string;
+  readonly retryable?: boolean;
+}
+
+/** Refusals for missing capacity: another zone or size may have some. */
+export const capacityCodes =
+  /^(SkuNotAvailable|AllocationFailed|ZonalAllocationFailed|OverconstrainedAllocationRequest|OverconstrainedZonalAllocationRequest|SpotVMsNotAvailable)$/;
+
+/**
+ * Azure's refusals by error code. OperationNotAllowed is used for quotas (409) and for too many calls (429); the latter never
+ * gets here. Source: Azure's documentation, "Resolve errors", and the errors that users report.
+ */
+export const refusals: readonly Refusal[] = [
+  {
+    id: /^(OperationNotAllowed|QuotaExceeded)$/,
+    says: /quota/i,
+    code: "provider.capacity",
+    what: quotaWords,
+    hint: "Ask for a higher quota under Quotas at https://portal.azure.com, choose another size or location, or remove machines you do not need.",
+  },
+  {
+    id: /^(PublicIPCountLimitReached|PublicIPAddressCountLimitReached)$/,
+    code: "provider.capacity",
+    what: () => "the subscription has reached its limit of public addresses there",
+    hint: "Ask for a higher quota under Quotas at https://portal.azure.com, or set publicAddress: false in the azure block.",
+  },
+  {
+    id: /^SkuNotAvailable$/,
+    code: "provider.capacity",
+    what: () => "its size is not available there in any zone that the file allows",
+    hint: "Choose another size, zone or location, or add sizes to azure.otherSizes; `az vm list-skus --location … -o table` lists them all.",
+  },
+  {
+    id: capacityCodes,
+    code: "provider.capacity",
+    what: () => "Azure has no capacity for its size there now, in any zone that the file allows",
+    hint: "Run the same command again later, or allow more zones or sizes: azure.zones, azure.otherSizes.",
+  },
+  {
+    id: /^(SubscriptionNotFound|InvalidSubscriptionId)$/,
+    code: "provider.requirements",
+    what: () => "the subscription does not exist, or your account has no access to it",
+    hint: "`az account list -o table` lists your subscriptions; set AZURE_SUBSCRIPTION_ID to the id of one.",
+  },
+  {
+    id: /^(ReadOnlyDisabledSubscription|SubscriptionDisabled|DisabledSubscription)$/,
+    code: "provider.requirements",
+    what: () => "the subscription is disabled",
+    hint: "Follow the instructions at https://portal.azure.com, under Subscriptions.",
+  },
+  {
+    id: /^MissingSubscriptionRegistration$/,
+    code: "provider.requirements",
+    what: (said) => `the subscription is not registered for ${/namespace '([^']+)'/.exec(said)?.[1] ?? "this service"}`,
+    hint: "Register it once: az provider register --namespace Microsoft.Compute; then the same with Microsoft.Network.",
+  },
+  {
+    id: /^RequestDisallowedByPolicy$/,
+    code: "provider.refused",
+    what: (said) => `a policy of your organization forbids it: ${said}`,
+    hint: "Correct the cluster file, or ask whoever manages the policies.",
+  },
+  {
+    id: /^ScopeLocked$/,
+    code: "provider.refused",
+    what: () => "a lock on the resource group prevents changes",
+    hint: "List the locks with: az lock list -o table",
+  },
+  {
+    id: /^(ResourceGroupNotFound)$/,
+    code: "provider.refused",
+    what: () => "its resource group does not exist",
+    hint: "Run belt up to create it, or check azure.resourceGroup in the cluster file.",
+  },
+  {
+    id: /^(InvalidResourceReference|NotFound)$/,
+    says: /subnet|virtualNetwork/i,
+    code: "provider.refused",
+    what: () => "its subnet does not exist",
+    hint: "Run belt up to create it, or check azure.subnet in the cluster file.",
+  },
+  {
+    id: /^(PlatformImageNotFound|ImageNotFound|InvalidImageReference)$/,
+    code: "provider.refused",
+    what: () => "its image does not exist",
+    hint: "Correct azure.image; `az vm image list --publisher Canonical --all -o table` lists some.",
+  },
+  {
+    id: /^(InvalidParameter|BadRequest|NotSupported)$/,
+    says: /publicIPAddressConfiguration|networkInterfaceConfigurations|networkApiVersion/i,
+    code: "provider.refused",
+    what: () => "Azure does not accept a machine and its interface in one call here",
+    hint: "Set interfaces: separate in the azure block of the cluster file. That takes two more calls per machine.",
+  },
+  {
+    id: /^(InUseSubnetCannotBeDeleted|InUseNetworkSecurityGroupCannotBeDeleted|NicInUse)$/,
+    code: "provider.unavailable",
+    what: () => "it is still in use",
+    hint: "Remove what still uses it, then run the same command again.",
+    retryable: true,
+  },
+  {
+    id: /^(ResourceGroupBeingDeleted|ResourceGroupDeletionBlocked)$/,
+    code: "provider.unavailable",
+    what: () => "its resource group is being deleted",
+    hint: "Wait until it is gone, then run the same command again.",
+    retryable: true,
+  },
+  {
+    id: /^(OperationNotAllowed|Conflict|VMBeingDeleted|PropertyChangeNotAllowed)$/,
+    says: /being deleted|marked for deletion|in progress/i,
+    code: "provider.unavailable",
+    what: () => "it is busy with another operation",
+    hint: "Run the same command again in a minute.",
+    retryable: true,
+  },
+];
+
+/** The quota's name, limit and usage, from Azure's long message. */
+function quotaWords(said: string): string {
+  const name = /approved (?:standard )?(.+?) quota/i.exec(said)?.[1] ?? "quota";
+  const [limit, used, wanted] = ["Current Limit", "Current Usage", "Additional Required"].map(
+    (word) => new RegExp(`${word}: (\\d+)`).exec(said)?.[1],
+  );
+  if (limit === undefined) return `it would exceed the subscription's ${name}`;
+  return `the subscription's quota of ${name} is ${limit}, with ${used ?? "?"} in use; this needs ${wanted ?? "more"}`;
+}

@@ -1,0 +1,98 @@
+import { z } from "zod";
+import type { Client } from "../api/client.ts";
+import { isGone } from "../api/gone.ts";
+import { optionsOf } from "../options.ts";
+import { keepsAddress, type Order, partNames, securityGroupId, subnetOf, tagsOf } from "../order.ts";
+import { reservedTag } from "../tags.ts";
+import { networkId } from "./network-names.ts";
+
+/** Creates a machine's public address and interface separately, where Azure does not accept them together with the machine. */
+export async function makeInterface(client: Client, order: Order, signal: AbortSignal): Promise<void> {
+  const { request, candidate, resourceGroup, subscription } = order;
+  const { location, publicAddress } = optionsOf(request.options);
+  const { nic, ip } = partNames(request.name);
+  const tags = tagsOf(order);
+  const isKept = keepsAddress(request);
+  // An address that is kept must fit a machine in any zone.
+  const zones = candidate.zone === undefined || isKept ? {} : { zones: [candidate.zone] };
+  if (publicAddress) {
+    const about = {
+      doing: `create the address of ${request.name}`,
+      action: "Microsoft.Network/publicIPAddresses/write",
+    };
+    const marks = isKept ? { ...tags, [reservedTag]: request.name } : tags;
+    const body = { location, tags: marks, ...zones, sku: { name: "Standard" }, publicIPAllocationMethod: "Static" };
+    const begun = await client.begin(
+      "write",
+      ({ network }, options) => network.publicIPAddresses.createOrUpdate(resourceGroup, ip, body, options),
+      about,
+      signal,
+    );
+    await begun.end(signal);
+  }
+  const about = {
+    doing: `create the interface of ${request.name}`,
+    action: "Microsoft.Network/networkInterfaces/write",
+  };
+  const publicId = networkId(subscription, resourceGroup, `publicIPAddresses/${ip}`);
+  const address = publicAddress
+    ? { publicIPAddress: { id: publicId, ...(isKept ? {} : { deleteOption: "Delete" }) } }
+    : {};
+  const body = {
+    ...{ location, tags, networkSecurityGroup: { id: securityGroupId(order) } },
+    ipConfigurations: [{ name: "primary", primary: true, subnet: { id: subnetOf(order) }, ...address }],
+  };
+  const begun = await client.begin(
+    "write",
+    ({ network }, options) => network.networkInterfaces.createOrUpdate(resourceGroup, nic, body, options),
+    about,
+    signal,
+  );
+  await begun.end(signal);
+}
+
+/** Removes what remains of a machine that was not created. */
+export async function removeInterface(
+  client: Client,
+  {
+    resourceGroup,
+    name,
+    keepsAddress: isKept,
+  }: { readonly resourceGroup: string; readonly name: string; readonly keepsAddress: boolean },
+  signal: AbortSignal,
+): Promise<void> {
+  const { nic, ip } = partNames(name);
+  await removeNetworkPart(client, { resourceGroup, kind: "networkInterfaces", name: nic }, signal);
+  if (!isKept) await removeNetworkPart(client, { resourceGroup, kind: "publicIPAddresses", name: ip }, signal);
+}
+
+/** A resource of Microsoft.Network that beltkit creates. */
+export interface NetworkPart {
+  readonly resourceGroup: string;
+  readonly kind: z.infer<typeof kinds>;
+  readonly name: string;
+}
+
+const kinds = z.enum(["networkInterfaces", "publicIPAddresses", "networkSecurityGroups", "virtualNetworks"]);
+
+/** The kind of part that a resource type stands for, if it is one of them. */
+export function partKind(type: string): NetworkPart["kind"] | undefined {
+  return kinds.options.find((kind) => type.toLowerCase() === `microsoft.network/${kind}`.toLowerCase());
+}
+
+/** Removes a part and waits until it is gone; does nothing if it is already gone. */
+export async function removeNetworkPart(client: Client, part: NetworkPart, signal: AbortSignal): Promise<void> {
+  const { resourceGroup, kind, name } = part;
+  const about = { doing: `remove ${name}`, action: `Microsoft.Network/${kind}/delete` };
+  try {
+    const begun = await client.begin(
+      "delete",
+      ({ network }, options) => network[kind].delete(resourceGroup, name, options),
+      about,
+      signal,
+    );
+    await begun.end(signal);
+  } catch (error) {
+    if (!isGone(error)) throw error;
+  }
+}

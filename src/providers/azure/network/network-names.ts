@@ -1,0 +1,57 @@
+import { nameFor } from "../../cloud/names.ts";
+import { optionsOf } from "../options.ts";
+import type { Tenant } from "../places.ts";
+
+/** Where a subnet is. */
+export interface SubnetPlace {
+  readonly resourceGroup: string;
+  readonly network: string;
+  readonly subnet: string;
+}
+
+/** The name of the subnet in the cluster's own network. */
+export const ownSubnet = "machines";
+
+/** The name of a cluster's own network. */
+export function networkName(tenant: Tenant): string {
+  return nameFor(tenant, "net");
+}
+
+/** The name of the security group around the machines of a group. */
+export function securityGroupName(tenant: Tenant, group: string): string {
+  return nameFor(tenant, group);
+}
+
+/** The subnet for machines; `resourceGroup` is that of the machines. */
+export function subnetPlace(tenant: Tenant, resourceGroup: string): SubnetPlace {
+  const { subnet } = optionsOf(tenant.options);
+  if (subnet === undefined) return { resourceGroup, network: networkName(tenant), subnet: ownSubnet };
+  const parts = /\/resourceGroups\/([^/]+)\/.*\/virtualNetworks\/([^/]+)\/subnets\/([^/]+)$/i.exec(subnet)?.slice(1);
+  const [first = "", second = "", third] = parts ?? subnet.split("/");
+  return third === undefined
+    ? { resourceGroup, network: first, subnet: second }
+    : { resourceGroup: first, network: second, subnet: third };
+}
+
+/** Where the existing security group is that the file names, if it names one. */
+export function givenGroupPlace(tenant: Pick<Tenant, "options">): { resourceGroup: string; name: string } | undefined {
+  const { securityGroup } = optionsOf(tenant.options);
+  if (securityGroup === undefined) return undefined;
+  const parts = /\/resourceGroups\/([^/]+)\/.*\/networkSecurityGroups\/([^/]+)$/i.exec(securityGroup)?.slice(1);
+  const [resourceGroup = "", name = ""] = parts ?? securityGroup.split("/");
+  return { resourceGroup, name };
+}
+
+/** The id of a subnet. */
+export function subnetId(subscription: string, { resourceGroup, network, subnet }: SubnetPlace): string {
+  return `${idIn(subscription, resourceGroup)}/virtualNetworks/${network}/subnets/${subnet}`;
+}
+
+/** The id of a resource of Microsoft.Network, such as `networkInterfaces/node1-nic`. */
+export function networkId(subscription: string, resourceGroup: string, path: string): string {
+  return `${idIn(subscription, resourceGroup)}/${path}`;
+}
+
+function idIn(subscription: string, resourceGroup: string): string {
+  return `/subscriptions/${subscription}/resourceGroups/${resourceGroup}/providers/Microsoft.Network`;
+}

@@ -1,0 +1,109 @@
+import { z } from "zod";
+import { BeltError } from "../../../util/errors.ts";
+import type { Client } from "../api/client.ts";
+import { isGone } from "../api/gone.ts";
+import { optionsOf, rangeOf } from "../options.ts";
+import type { Tenant } from "../places.ts";
+import { sharedTags } from "../tags.ts";
+import { givenGroupPlace, networkId, networkName, ownSubnet, subnetPlace } from "./network-names.ts";
+
+const subnetSchema = z.object({
+  addressPrefix: z.string().nullish(),
+  addressPrefixes: z.array(z.string()).nullish(),
+  defaultOutboundAccess: z.boolean().nullish(),
+  natGateway: z.object({ id: z.string().optional() }).nullish(),
+  routeTable: z.object({ id: z.string().optional() }).nullish(),
+  networkSecurityGroup: z.object({ id: z.string().optional() }).nullish(),
+});
+
+/** The subnet that machines are in. */
+export interface Subnet {
+  readonly range: string;
+  /**
+   * Whether machines without a public address reach the internet, as far as the subnet tells: by Azure's default, through a NAT
+   * gateway, or along its own routes. Source: Azure's documentation, "Default outbound access in Azure".
+   */
+  readonly hasWayOut: boolean;
+  /** The id of the security group around it, in lowercase. */
+  readonly securityGroup: string | undefined;
+}
+
+/** The machines' subnet; `undefined` if it does not exist. */
+export async function findSubnet(
+  client: Client,
+  tenant: Tenant,
+  resourceGroup: string,
+  signal: AbortSignal,
+): Promise<Subnet | undefined> {
+  const place = subnetPlace(tenant, resourceGroup);
+  const about = {
+    doing: `read the subnet ${place.network}/${place.subnet}`,
+    action: "Microsoft.Network/virtualNetworks/subnets/read",
+  };
+  return await client
+    .read(
+      subnetSchema,
+      ({ network }, options) => network.subnets.get(place.resourceGroup, place.network, place.subnet, options),
+      about,
+      signal,
+    )
+    .then(
+      ({ addressPrefix, addressPrefixes, defaultOutboundAccess, natGateway, routeTable, networkSecurityGroup }) => ({
+        range: addressPrefix ?? addressPrefixes?.[0] ?? "",
+        hasWayOut: defaultOutboundAccess !== false || Boolean(natGateway ?? routeTable),
+        securityGroup: networkSecurityGroup?.id?.toLowerCase(),
+      }),
+      (error: unknown) => {
+        if (isGone(error)) return undefined;
+        throw error;
+      },
+    );
+}
+
+/**
+ * Creates the cluster's own network with its subnet and the security group that the file names around it. Of a network that
+ * exists, it changes only that group. @throws BeltError `provider.refused` if the user's own subnet does not exist.
+ */
+export async function makeNetwork(
+  client: Client,
+  tenant: Tenant,
+  resourceGroup: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const options = optionsOf(tenant.options);
+  if (options.subnet !== undefined) throw noSubnet(options.subnet);
+  const name = networkName(tenant);
+  const about = { doing: `create the network ${name}`, action: "Microsoft.Network/virtualNetworks/write" };
+  const range = rangeOf(options);
+  const given = givenGroupId(client, tenant);
+  const body = {
+    ...{ location: options.location, tags: { ...sharedTags(tenant, options.tags) } },
+    addressSpace: { addressPrefixes: [range] },
+    subnets: [
+      {
+        ...{ name: ownSubnet, addressPrefix: range, defaultOutboundAccess: true },
+        ...(given === undefined ? {} : { networkSecurityGroup: { id: given } }),
+      },
+    ],
+  };
+  const begun = await client.begin(
+    "write",
+    ({ network }, inner) => network.virtualNetworks.createOrUpdate(resourceGroup, name, body, inner),
+    about,
+    signal,
+  );
+  await begun.end(signal);
+}
+
+/** The id of the existing security group that the file names, if it names one. */
+export function givenGroupId({ subscription }: Client, tenant: Tenant): string | undefined {
+  const place = givenGroupPlace(tenant);
+  return place && networkId(subscription, place.resourceGroup, `networkSecurityGroups/${place.name}`);
+}
+
+/** The error for a subnet that the file names but that does not exist. */
+export function noSubnet(subnet: string): BeltError {
+  return new BeltError("provider.refused", `there is no subnet ${subnet}`, {
+    hint: "Correct azure.subnet in the cluster file, or remove it to use a network of the cluster's own.",
+  });
+}

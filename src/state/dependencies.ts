@@ -1,0 +1,40 @@
+import type { ProviderPlugin } from "../providers/provider.ts";
+import type { Connect } from "../ssh/connection.ts";
+import type { Clock } from "../util/async/clock.ts";
+import type { ReadPage } from "../util/net/read-page.ts";
+import type { RunProcess } from "../util/process/processes.ts";
+import type { Surroundings } from "../util/process/surroundings.ts";
+import type { Secret } from "../util/secret.ts";
+import type { Emit } from "./events.ts";
+import type { PluginSource } from "./offered-provider.ts";
+import type { Store } from "./store.ts";
+
+/** The available providers by name; each is loaded when a cluster needs it. */
+export type ProviderRegistry = Readonly<Record<string, () => Promise<ProviderPlugin>>>;
+
+/** The library's external dependencies. */
+export interface Dependencies extends Surroundings {
+  readonly clock: Clock;
+  /** A number in [0, 1), for jitter. */
+  readonly random: () => number;
+  readonly run: RunProcess;
+  readonly emit: Emit;
+  readonly providers: ProviderRegistry;
+  /** Finds third-party providers; absent to use only `providers`. */
+  readonly plugins?: PluginSource;
+  /** Asks for the passphrase of a cluster's encrypted keys; resolves with `undefined` if the user cannot be asked. */
+  readonly askPassphrase?: ((cluster: string) => Promise<Secret | undefined>) | undefined;
+  /** The command as the user typed it, for the journal; absent if an argument may be a secret. */
+  readonly typed?: string | undefined;
+  /** Opens one SSH connection. */
+  readonly connect: Connect;
+  /** Reads public pages; absent to look up nothing on the internet. */
+  readonly readPage?: ReadPage;
+  /** Where journals, locks and cluster files are kept. */
+  readonly store: Store;
+}
+
+/** Where a cluster's description came from; the path of a file is absolute here. */
+export type SpecSource =
+  | { readonly kind: "file"; readonly path: string }
+  | { readonly kind: "template"; readonly name: string };

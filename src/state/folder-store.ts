@@ -1,0 +1,15 @@
+import { readTextIfThere, writeFileAtomic } from "../util/fs/files.ts";
+import { journalFile } from "./journal/file.ts";
+import { breakLock, readLock, takeLock } from "./lock/folder-lock.ts";
+import type { Store } from "./store.ts";
+
+/** Keeps everything in files on this disk. */
+export const folderStore: Store = {
+  journal: journalFile,
+  lock: (file, asker) => ({
+    take: (claim) => takeLock(file, claim, asker),
+    read: () => readLock(file, asker),
+    break: () => breakLock(file),
+  }),
+  specs: { read: (file) => readTextIfThere(file), write: (file, text) => writeFileAtomic(file, text, 0o644) },
+};

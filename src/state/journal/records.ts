@@ -1,0 +1,250 @@
+import { z } from "zod";
+import { BeltError } from "../../util/errors.ts";
+import { clusterIdPattern } from "../../util/text/names.ts";
+import { phases } from "../events.ts";
+
+/** The version of the journal's format that this program writes. */
+export const journalVersion = 6;
+
+/**
+ * The operations that the journal records. `share` and `unshare` create and remove the resources that a provider's machines
+ * share, `grant` and `revoke` change an operator's access. `upgrade` is a machine's whole turn in a rollout, until services run again.
+ */
+const operations = [
+  "share",
+  "create",
+  "power",
+  "resize",
+  "host-key",
+  "firewall",
+  "bootstrap",
+  "init",
+  "join",
+  "update",
+  "grant",
+  "revoke",
+  "upgrade",
+  "leave",
+  "remove",
+  "unshare",
+] as const;
+export type Operation = (typeof operations)[number];
+
+/** An engine as Docker counts it, such as `29.7.2`, and the source of its packages if that is known. */
+export const clusterEngineSchema = z.object({ version: z.string(), source: z.enum(["distro", "docker"]).optional() });
+
+const at = z.string();
+const count = z.int().min(0);
+/** The highest accepted number: commands continue counting from there. */
+const highest = 2 ** 50;
+const recordSchema = z.discriminatedUnion("kind", [
+  z.object({
+    kind: z.literal("cluster"),
+    at,
+    version: z.literal(journalVersion),
+    id: z.string().regex(clusterIdPattern),
+    name: z.string(),
+  }),
+  z.object({
+    kind: z.literal("spec"),
+    at,
+    source: z.discriminatedUnion("kind", [
+      z.object({ kind: z.literal("file"), path: z.string() }),
+      z.object({ kind: z.literal("template"), name: z.string() }),
+    ]),
+    spec: z.unknown().refine((spec) => isShallow(spec, 32)),
+  }),
+  z.object({
+    kind: z.literal("given"),
+    at,
+    sets: z.array(z.string()),
+    env: z.record(z.string(), z.string().nullable()),
+    hidden: z.array(z.string()),
+  }),
+  z.object({
+    kind: z.literal("command"),
+    at,
+    command: z.string(),
+    typed: z.string().optional(),
+    user: z.string(),
+    host: z.string(),
+    fence: count,
+  }),
+  z.object({ kind: z.literal("intent"), at, seq: count, operation: z.enum(operations), on: z.string() }),
+  z.object({ kind: z.literal("outcome"), at, seq: count, ok: z.boolean(), detail: z.string() }),
+  z.object({ kind: z.literal("failure"), at, machine: z.string(), phase: z.enum(phases), code: z.string() }),
+  z.object({ kind: z.literal("recovered"), at, machine: z.string() }),
+  z.object({
+    kind: z.literal("lacking"),
+    at,
+    machine: z.string(),
+    tasks: z.record(z.string(), count),
+    unhealthy: z.literal(true).optional(),
+  }),
+  z.object({
+    kind: z.literal("rollout"),
+    at,
+    machines: z.array(z.string()),
+    flags: z.array(z.string()),
+    former: z.record(z.string(), z.string()).optional(),
+  }),
+  z.object({
+    kind: z.literal("former-node"),
+    at,
+    machine: z.string(),
+    id: z.string(),
+    labels: z.record(z.string(), z.string()),
+    availability: z.enum(["active", "pause", "drain"]),
+  }),
+  z.object({ kind: z.literal("paused"), at, by: z.string() }),
+  z.object({ kind: z.literal("met"), at, machine: z.string() }),
+  z.object({ kind: z.literal("swarm"), at, swarmId: z.string() }),
+  z.object({
+    kind: z.literal("rebuilt"),
+    at,
+    machine: z.string(),
+    mark: z.string(),
+    outdated: z.array(z.string()),
+    restored: z.literal(true).optional(),
+  }),
+  z.object({ kind: z.literal("data-path"), at, port: z.int().min(1).max(65_535) }),
+  z.object({ kind: z.literal("engine"), at, ...clusterEngineSchema.shape }),
+  z.object({ kind: z.literal("image"), at, provider: z.string(), image: z.string(), id: z.string().optional() }),
+  z.object({
+    kind: z.literal("defaults"),
+    at,
+    provider: z.string(),
+    values: z.record(z.string(), z.unknown()).refine((values) => isShallow(values, 32)),
+  }),
+]);
+
+/**
+ * One line of the journal. It never contains a secret: of an error only the code is stored, because its message could quote a
+ * command's output. `on` is the name of a machine or provider, `operator NAME`, `service NAME`, `command NAME` for one that
+ * Ctrl-C ended, or the command that completes a restore or a recovery. `typed` is a command with its arguments, unless one may be a
+ * secret. `recovered` records that a failed machine has been brought up since. `lacking` has the tasks that
+ * services should run, by service id, and did not after a machine was changed; none once they do, and whether the machine was
+ * unhealthy. `rollout` has the machines that the command is about to upgrade one after another, in their order, and the options
+ * to go on with, and, if it replaces them, what they were before, such as `image debian-12`; `paused` records that it stopped
+ * between two of them, and who asked for that. `given` has the values that the file was read with; the last one counts. `met`
+ * records that a machine has answered or was found here, and may therefore hold data. `data-path` has the port of the swarm's
+ * overlay traffic, if it is not the usual one. `rebuilt` has the manager that the swarm was rebuilt from, the value of the
+ * swarm's label since then, and the lost managers, which still have the swarm from before. `image` has the image that a
+ * provider's machines are made from unless the file names another, as the provider's `image` option names it, and the provider's
+ * own id of it once a machine has shown it. `defaults` has the values that a provider's options had when the file first left them
+ * out; the last one counts. `engine` has the version of Docker Engine that new machines get; the last one counts.
+ * `former-node` has a machine's node as it was just before its removal.
+ */
+export type JournalRecord = z.infer<typeof recordSchema>;
+
+/** A record without its time, which is added when it is written. */
+export type JournalEntry = JournalRecord extends infer R ? (R extends { at: string } ? Omit<R, "at"> : never) : never;
+
+/** The record to write. */
+export function toRecord(entry: JournalEntry, atMs: number): JournalRecord {
+  return recordSchema.parse({ ...entry, at: new Date(atMs).toISOString() });
+}
+
+/** The records of a journal's complete lines. */
+export interface ReadRecords {
+  readonly records: readonly JournalRecord[];
+  /** Whether they were in an older format: the file must be rewritten before a line is added. */
+  readonly migrated: boolean;
+}
+
+/**
+ * Reads the lines of a journal in any supported version.
+ *
+ * @throws BeltError `state.damaged` with the file and the line, `state.newer` for a version that this program does not know.
+ */
+export function readRecords(file: string, lines: readonly string[]): ReadRecords {
+  const documents = lines.map((line, index) => parseLine(file, line, index + 1));
+  const version = versionOf(file, documents);
+  const records = documents.flatMap((document, index) =>
+    migrate(document, version).map((today) => {
+      const parsed = recordSchema.safeParse(today);
+      if (!parsed.success) throw damaged(file, index + 1, parsed.error);
+      const { data } = parsed;
+      const number = "seq" in data ? data.seq : "fence" in data ? data.fence : 0;
+      if (number <= highest) return data;
+      throw damaged(file, index + 1, `the number ${number} is too high`);
+    }),
+  );
+  return { records, migrated: version < journalVersion };
+}
+
+type Document = Readonly<Record<string, unknown>>;
+
+const documentSchema = z.record(z.string(), z.unknown());
+
+function parseLine(file: string, line: string, number: number): Document {
+  try {
+    return documentSchema.parse(JSON.parse(line));
+  } catch (cause) {
+    throw damaged(file, number, cause);
+  }
+}
+
+/** The version is in the record of the cluster. A journal without it has the current format. */
+function versionOf(file: string, documents: readonly Document[]): number {
+  const stated = documents.find(({ kind }) => kind === "cluster")?.["version"] ?? journalVersion;
+  if (typeof stated !== "number" || !Number.isInteger(stated) || stated < 1)
+    throw damaged(file, documents.findIndex(({ kind }) => kind === "cluster") + 1, "this format never existed");
+  if (stated <= journalVersion) return stated;
+  throw new BeltError("state.newer", `${file} was written by a newer version of beltkit (format ${stated})`, {
+    hint: "Use that version, or a newer one.",
+  });
+}
+
+const optionsSchema = z.object({ providerOptions: z.record(z.string(), z.unknown()) });
+const imageSchema = z.object({ image: z.string() });
+
+/** Each step converts a line of one version into lines of the next. */
+const migrations: readonly ((document: Document) => readonly Document[])[] = [
+  // 1 → 2: an intent can also name a provider.
+  (document) => {
+    if (document["kind"] === "cluster") return [{ ...document, version: 2 }];
+    if (document["kind"] !== "intent") return [document];
+    const { machine, ...rest } = document;
+    return [{ ...rest, on: machine }];
+  },
+  // 2 → 3: the journal did not record which machines had answered. Assume that each has.
+  (document) => {
+    const { kind, at, operation, on } = document;
+    if (kind === "cluster") return [{ ...document, version: 3 }];
+    return kind === "intent" && operation === "create" ? [document, { kind: "met", at, machine: on }] : [document];
+  },
+  // 3 → 4: the journal did not record the values that the file was read with. The next `up` does.
+  (document) => [document["kind"] === "cluster" ? { ...document, version: 4 } : document],
+  // 4 → 5: the journal did not record the images of machines, but the provider options that they were made with.
+  (document) => {
+    if (document["kind"] === "cluster") return [{ ...document, version: 5 }];
+    const stored = document["kind"] === "spec" ? optionsSchema.safeParse(document["spec"]).data : undefined;
+    const images = Object.entries(stored?.providerOptions ?? {}).flatMap(([provider, options]) => {
+      const { image } = imageSchema.safeParse(options).data ?? {};
+      return image === undefined ? [] : [{ kind: "image", at: document["at"], provider, image }];
+    });
+    return [document, ...images];
+  },
+  // 5 → 6: the journal did not record defaults. They are recalled once the machines are listed.
+  (document) => [document["kind"] === "cluster" ? { ...document, version: 6 } : document],
+];
+
+function migrate(document: Document, from: number): readonly Document[] {
+  return migrations
+    .slice(from - 1)
+    .reduce<readonly Document[]>((current, step) => current.flatMap((one) => step(one)), [document]);
+}
+
+/** Whether a value is nested at most this deep: deeper values could not be written again. */
+export function isShallow(value: unknown, depth: number): boolean {
+  if (typeof value !== "object" || value === null) return true;
+  return depth > 0 && Object.values(value).every((one) => isShallow(one, depth - 1));
+}
+
+function damaged(file: string, line: number, cause: unknown): BeltError {
+  return new BeltError("state.damaged", `${file}:${line} is not a journal line that this version can read`, {
+    hint: "Restore the file from a copy, or move it away and run `belt refresh`; the machines are not affected.",
+    cause,
+  });
+}

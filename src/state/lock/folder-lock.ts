@@ -1,0 +1,188 @@
+import { z } from "zod";
+import { BeltError } from "../../util/errors.ts";
+import {
+  changedAt,
+  createFileOnce,
+  fileIdentity,
+  movePath,
+  nameOnce,
+  readTextIfThere,
+  removePath,
+} from "../../util/fs/files.ts";
+import { type HeldFile, holdNewFile } from "../../util/fs/held-file.ts";
+import { bootId, processStartTime } from "../../util/process/liveness.ts";
+import type { Claim, Holder, Lock, LockAsker, SeenLock } from "../store.ts";
+
+const holderSchema = z.object({
+  number: z.number().default(0),
+  pid: z.number(),
+  startTime: z.string(),
+  boot: z.string(),
+  host: z.string(),
+  user: z.string(),
+  command: z.string(),
+  typed: z.string().optional(),
+  since: z.string(),
+});
+
+/** How long a lock lasts after its last renewal, and how often it is renewed. */
+export const expiryMs = 30_000;
+const beatEveryMs = 5000;
+
+/** How often a lock of a dead process may be taken over before giving up: another command may win the race each time. */
+const takeoverAttempts = 5;
+
+/**
+ * Takes the cluster's lock: only one command at a time changes a cluster. The lock is a file. Its modification time is the last
+ * renewal, and its owner checks the file's identity, not its name, to see whether it still holds the lock. A lock is taken over
+ * immediately if its process has ended or this host has rebooted, and after {@link expiryMs} if its owner sleeps or its host does
+ * not respond. A note reports the takeover.
+ *
+ * @throws BeltError `guard.lock`, naming the holder.
+ */
+export async function takeLock(file: string, claim: Claim, asker: LockAsker): Promise<Lock> {
+  let number = claim.after + 1;
+  for (let attempt = 0; attempt < takeoverAttempts; attempt += 1) {
+    const own = await describe(claim, number, asker);
+    const held = await holdNewFile(file, `${JSON.stringify(own)}\n`, asker.clock.now());
+    if (held) return keep(file, held, { own, asker });
+    const identity = await fileIdentity(file);
+    const seen = await readLock(file, asker);
+    if (seen?.owner === "alive") throw heldBy(seen);
+    if (seen) number = Math.max(number, seen.number + 1);
+    if (identity !== undefined && (await takeAway(file, identity, { own, asker })) && seen) tell(seen, asker);
+  }
+  throw new BeltError("guard.lock", "other commands keep taking the cluster's lock", {
+    hint: "Try again in a moment.",
+  });
+}
+
+/** The current lock; `undefined` if nobody holds it. */
+export async function readLock(file: string, asker: LockAsker): Promise<SeenLock | undefined> {
+  const [holder, beatMs] = [parseHolder(await readTextIfThere(file)), await changedAt(file)];
+  if (holder === undefined || beatMs === undefined) return undefined;
+  const silent = asker.clock.now() - beatMs > expiryMs;
+  if (await hasEnded(holder, asker)) return { ...holder, beatMs, owner: "gone" };
+  return { ...holder, beatMs, owner: silent ? "silent" : "alive" };
+}
+
+/** Removes a lock, whoever holds it: its owner can change nothing more. */
+export async function breakLock(file: string): Promise<void> {
+  await removePath(file);
+}
+
+function keep(file: string, held: HeldFile, { own, asker }: { own: Holder; asker: LockAsker }): Lock {
+  const { clock } = asker;
+  const ended = new AbortController();
+  const loss = new AbortController();
+  const assertHeld = async (): Promise<void> => {
+    if (!loss.signal.aborted && !(await held.isInPlace())) loss.abort(await lossOf(file, own, asker));
+    loss.signal.throwIfAborted();
+  };
+  const beating = (async () => {
+    for (;;) {
+      await clock.sleep(beatEveryMs, ended.signal);
+      await held.touch(clock.now());
+      await assertHeld(); // detects a lost lock right after a sleep
+    }
+  })().catch(() => {}); // it ends with the lock
+  return {
+    number: own.number,
+    holder: own,
+    lost: loss.signal,
+    assertHeld,
+    [Symbol.asyncDispose]: async () => {
+      if (ended.signal.aborted) return;
+      ended.abort();
+      await beating;
+      if (await held.isInPlace()) await removePath(file);
+      await held.close();
+    },
+  };
+}
+
+async function lossOf(file: string, { command }: Holder, asker: LockAsker): Promise<BeltError> {
+  const now = await readLock(file, asker);
+  const whose = now ? `\`${now.command}\` of ${now.user} on ${now.host} has it` : "it was broken or has expired";
+  return new BeltError("guard.lock", `\`${command}\` has lost the cluster's lock: ${whose}; nothing more was done`, {
+    hint: "Check with: belt status. Then run the same command again.",
+  });
+}
+
+async function describe({ command, typed }: Claim, number: number, asker: LockAsker): Promise<Holder> {
+  return {
+    number,
+    pid: asker.pid,
+    startTime: (await processStartTime(asker.pid)) ?? "",
+    boot: await bootId(),
+    host: asker.hostname,
+    user: asker.username,
+    command,
+    typed,
+    since: new Date(asker.clock.now()).toISOString(),
+  };
+}
+
+function parseHolder(text: string | undefined): Holder | undefined {
+  try {
+    return text === undefined ? undefined : holderSchema.parse(JSON.parse(text));
+  } catch {
+    return undefined; // not a lock that any version wrote: nobody holds it
+  }
+}
+
+/**
+ * Removes a dead lock, but not one that another command has created since it was read. Only one command at a time may remove this
+ * exact file; if that command dies, its right to do so expires like a lock.
+ */
+async function takeAway(
+  file: string,
+  identity: string,
+  { own, asker }: { readonly own: Holder; readonly asker: LockAsker },
+): Promise<boolean> {
+  const right = `${file}.${identity}.right`;
+  if (!(await createFileOnce(right, `${JSON.stringify(own)}\n`, 0o600))) {
+    const other = await readLock(right, asker);
+    if (other && other.owner !== "alive") await removePath(right);
+    return false;
+  }
+  const aside = `${file}.${identity}.stale`;
+  try {
+    if ((await fileIdentity(file)) !== identity || !(await movePath(file, aside))) return false;
+    // Its owner may have woken up in between, and released it to another.
+    const isIt = (await fileIdentity(aside)) === identity;
+    if (!isIt) await nameOnce(aside, file);
+    return isIt;
+  } finally {
+    await removePath(aside);
+    await removePath(right);
+  }
+}
+
+function tell({ command, user, host, pid, owner, beatMs }: SeenLock, { emit, clock }: LockAsker): void {
+  const why =
+    owner === "gone" ? "which ended without releasing it" : `last active at ${new Date(beatMs).toISOString()}`;
+  const message = `took over the lock of \`${command}\` of ${user} on ${host} (process ${pid}), ${why}`;
+  emit({ event: "note", at: clock.now(), message });
+}
+
+/** Whether a holder's process has ended. Only processes of this host can be checked. */
+export async function hasEnded(
+  { host, boot, pid, startTime }: Pick<Holder, "host" | "boot" | "pid" | "startTime">,
+  { hostname }: Pick<LockAsker, "hostname">,
+): Promise<boolean> {
+  if (host !== hostname) return false;
+  return boot !== (await bootId()) || (await processStartTime(pid)) !== startTime;
+}
+
+/** The error that names the holder. */
+export function heldBy(
+  holder: Pick<Holder, "command" | "user" | "host" | "since"> & { readonly pid?: number },
+): BeltError {
+  const process = holder.pid === undefined ? "" : ` (process ${holder.pid})`;
+  return new BeltError(
+    "guard.lock",
+    `\`${holder.command}\` of ${holder.user} on ${holder.host}${process} has been changing this cluster since ${holder.since}`,
+    { hint: "Wait until it ends, or end it there; nothing was changed here. `belt lock show` shows details." },
+  );
+}

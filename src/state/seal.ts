@@ -1,0 +1,85 @@
+import { BeltError } from "../util/errors.ts";
+import { Secret } from "../util/secret.ts";
+
+/** The first line of every sealed text. */
+const beginning = "-----BEGIN AGE ENCRYPTED FILE-----";
+
+/** The binary logarithm of scrypt's cost that {@link seal} and `age` use. Each further step doubles the memory, 256 MiB here. */
+const mostWork = 18;
+
+/**
+ * Encrypts a text with a passphrase, in the format of age with its scrypt recipient, armored: the `age` command opens it too.
+ * Source: C2SP, age-encryption.org/v1.
+ */
+export async function seal(text: string, passphrase: Secret): Promise<string> {
+  const { armor, Encrypter } = await import("age-encryption");
+  const encrypter = new Encrypter();
+  encrypter.setPassphrase(passphrase.reveal());
+  return armor.encode(await encrypter.encrypt(text));
+}
+
+/** Whether a text was encrypted here, or with `age --armor`. */
+export function isSealed(text: string): boolean {
+  return text.trimStart().startsWith(beginning);
+}
+
+/** A new age identity. It decrypts what was encrypted for it, without the cost of a passphrase. */
+export async function newIdentity(): Promise<Secret> {
+  const { generateX25519Identity } = await import("age-encryption");
+  return new Secret(await generateX25519Identity());
+}
+
+/**
+ * Encrypts a text for an identity, and for these recipients, each `age1…`.
+ *
+ * @throws BeltError `usage.invalid` for a recipient that is none.
+ */
+export async function sealFor(identity: Secret, text: string, recipients: readonly string[] = []): Promise<string> {
+  const { armor, Encrypter, identityToRecipient } = await import("age-encryption");
+  const encrypter = new Encrypter();
+  encrypter.addRecipient(await identityToRecipient(identity.reveal()));
+  for (const recipient of recipients)
+    try {
+      encrypter.addRecipient(recipient);
+    } catch (cause) {
+      throw new BeltError("usage.invalid", `"${recipient}" is not an age recipient`, {
+        hint: "Recipients begin with age1; age-keygen prints them.",
+        cause,
+      });
+    }
+  return armor.encode(await encrypter.encrypt(text));
+}
+
+/** Decrypts the output of {@link sealFor}. Throws if the identity is wrong or the text was changed. */
+export async function openFor(identity: Secret, sealed: string): Promise<string> {
+  const { armor, Decrypter } = await import("age-encryption");
+  const decrypter = new Decrypter();
+  decrypter.addIdentity(identity.reveal());
+  return await decrypter.decrypt(armor.decode(sealed), "text");
+}
+
+/**
+ * Decrypts the output of {@link seal}.
+ *
+ * @throws BeltError `usage.invalid` for a wrong passphrase, a changed text, and a text that was never encrypted.
+ */
+export async function unseal(sealed: string, passphrase: Secret): Promise<string> {
+  if (!isSealed(sealed))
+    throw new BeltError("usage.invalid", "this is not an exported cluster: its first line is wrong", {
+      hint: "Create one: belt export FILE",
+    });
+  const { armor, Decrypter } = await import("age-encryption");
+  const decrypter = new Decrypter();
+  decrypter.addPassphrase(passphrase.reveal());
+  try {
+    const file = armor.decode(sealed);
+    const [, workFactor] = /^-> scrypt \S+ (\d+)$/m.exec(Buffer.from(file.subarray(0, 500)).toString("latin1")) ?? [];
+    if (Number(workFactor) > mostWork) throw new Error(`opening it takes 2^${workFactor} KiB of memory`);
+    return await decrypter.decrypt(file, "text");
+  } catch (cause) {
+    throw new BeltError("usage.invalid", "cannot open it: the passphrase is wrong, or the file is damaged", {
+      hint: "Try the passphrase again, or export the cluster again.",
+      cause,
+    });
+  }
+}

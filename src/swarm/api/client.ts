@@ -1,0 +1,27 @@
+import type { Engine } from "../engine.ts";
+import { EngineCalls, type EngineOptions } from "./calls.ts";
+import { infoSchema, versionSchema } from "./info.ts";
+import { nodesOf } from "./nodes.ts";
+import { servicesOf } from "./services.ts";
+import { storageOf } from "./storage.ts";
+import { swarmOf } from "./swarm.ts";
+import { tasksOf } from "./tasks.ts";
+
+/**
+ * The Engine API of one machine, over streams that the caller provides. Nothing is sent before the first call. Disposal closes
+ * all streams and fails pending requests. Errors: see {@link EngineCalls}.
+ */
+export function openEngine(options: EngineOptions): Engine {
+  const calls = new EngineCalls(options);
+  return {
+    name: options.name,
+    version: (signal) => calls.get("/version", versionSchema, signal),
+    info: (signal) => calls.get("/info", infoSchema, signal),
+    swarm: swarmOf(calls),
+    nodes: nodesOf(calls),
+    tasks: tasksOf(calls),
+    services: servicesOf(calls),
+    storage: storageOf(calls),
+    [Symbol.asyncDispose]: () => calls[Symbol.asyncDispose](),
+  };
+}

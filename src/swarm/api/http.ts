@@ -1,0 +1,209 @@
+import { Agent, type IncomingHttpHeaders, type IncomingMessage, request } from "node:http";
+import type { Duplex } from "node:stream";
+import { Semaphore } from "../../util/async/semaphore.ts";
+import { BoundedBytes } from "../../util/text/bounded-bytes.ts";
+import type { Dial } from "./dial.ts";
+
+/** The maximum size of one reply, enough for tens of thousands of tasks. */
+const maxBodyBytes = 64 * 1024 ** 2;
+
+/** How many interim responses (RFC 9110, 15.2) may precede the final one; an engine sends none. */
+const mostNotices = 100;
+
+/** A reply was larger than the maximum. */
+export class BodyTooLarge extends Error {
+  override readonly name = "BodyTooLarge";
+
+  constructor(why = `its reply is larger than ${maxBodyBytes / 1024 ** 2} MiB`) {
+    super(why);
+  }
+}
+
+export interface HttpCall {
+  readonly method: "GET" | "POST" | "DELETE";
+  readonly path: string;
+  /** Sent as JSON. */
+  readonly body?: unknown;
+}
+
+export interface HttpReply {
+  readonly status: number;
+  readonly headers: IncomingHttpHeaders;
+  readonly body: string;
+}
+
+/**
+ * HTTP/1.1 over the streams that `dial` opens: at most `parallel` at once, kept between requests. A stream with a failed or
+ * aborted request is destroyed, never reused. All streams end with this object.
+ *
+ * Node's own pool is not suitable: with streams that open asynchronously it exceeds `maxSockets`, and it cannot stop opening one
+ * for an aborted request. So each stream has its own agent, which only keeps it alive.
+ */
+export class HttpClient implements AsyncDisposable {
+  readonly #dial: Dial;
+  readonly #places: Semaphore;
+  readonly #closed = new AbortController();
+  readonly #open = new Set<Channel>();
+  readonly #idle: Channel[] = [];
+
+  constructor(dial: Dial, parallel: number) {
+    this.#dial = dial;
+    this.#places = new Semaphore(parallel);
+  }
+
+  /** Resolves with the reply, whatever its status; rejects with the error that broke the stream, or with the signal's reason. */
+  send(call: HttpCall, signal: AbortSignal): Promise<HttpReply> {
+    const combined = AbortSignal.any([signal, this.#closed.signal]);
+    return this.#places.run(combined, async () => {
+      const kept = this.#takeIdle();
+      if (kept) {
+        try {
+          return await this.#over(kept, call, combined);
+        } catch (error) {
+          // The server may have just closed an idle stream; RFC 9110, 9.2.2 allows repeating requests that change nothing.
+          if (call.method !== "GET" || combined.aborted || error instanceof BodyTooLarge) throw error;
+        }
+      }
+      return await this.#over(await this.#connect(combined), call, combined);
+    });
+  }
+
+  /** Opens a stream for a request that comes soon, unless one is free by then. If that fails, the request tries itself. */
+  prepare(signal: AbortSignal): void {
+    const combined = AbortSignal.any([signal, this.#closed.signal]);
+    const open = async (): Promise<void> => {
+      if (this.#idle.some(({ usable }) => usable)) return;
+      const channel = await this.#connect(combined);
+      this.#idle.push(channel);
+      channel.stream.emit("free"); // as after an exchange: who needs its place may close it
+    };
+    this.#places.run(combined, open).catch(() => {});
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#closed.abort(new Error("the client was closed"));
+    for (const channel of this.#open) channel.stream.destroy();
+  }
+
+  #takeIdle(): Channel | undefined {
+    for (let channel = this.#idle.pop(); channel !== undefined; channel = this.#idle.pop())
+      if (channel.usable) return channel;
+    return undefined;
+  }
+
+  async #connect(signal: AbortSignal): Promise<Channel> {
+    const channel = new Channel(await dialOrAbort(this.#dial, signal));
+    this.#open.add(channel);
+    channel.stream.once("close", () => this.#open.delete(channel));
+    return channel;
+  }
+
+  async #over(channel: Channel, call: HttpCall, signal: AbortSignal): Promise<HttpReply> {
+    try {
+      const reply = await exchange(channel, call, signal);
+      if (channel.usable) this.#idle.push(channel);
+      return reply;
+    } catch (error) {
+      channel.stream.destroy();
+      throw signal.aborted ? signal.reason : isEnding(error) ? endedEarly(error) : error;
+    }
+  }
+}
+
+/** How Node.js reports that a stream ended too early depends on what was just being written, read or parsed: all of it reads the same. */
+function isEnding(error: unknown): boolean {
+  const codes = ["ECONNRESET", "EPIPE", "ERR_STREAM_PREMATURE_CLOSE", "HPE_INVALID_EOF_STATE"];
+  return error instanceof Error && "code" in error && codes.includes(String(error.code));
+}
+
+function endedEarly(cause?: unknown): Error {
+  return new Error("the stream ended before the reply was complete", { cause });
+}
+
+/** One stream, and the agent that keeps it alive between requests. */
+class Channel extends Agent {
+  readonly stream: Duplex;
+  #given = false;
+
+  constructor(stream: Duplex) {
+    super({ keepAlive: true, maxSockets: 1 });
+    this.stream = stream;
+    // Node's agent calls `ref` on a stream it reuses; streams that are not sockets do not have it.
+    if (!("ref" in stream)) Object.assign(stream, { ref: () => stream });
+    stream.on("error", () => {}); // a stream may break while idle; `usable` detects it
+    stream.once("end", () => stream.destroy()); // the server closed it, so it cannot be reused
+  }
+
+  get usable(): boolean {
+    return !this.stream.destroyed && this.stream.readable && this.stream.writable;
+  }
+
+  override createConnection(): Duplex {
+    if (this.#given) throw new Error("the stream is closed");
+    this.#given = true;
+    if ("ref" in this.stream && typeof this.stream.ref === "function") this.stream.ref(); // as before each later exchange
+    return this.stream;
+  }
+
+  // Replaces TCP's own keep-alive, which only a socket has.
+  override keepSocketAlive(): boolean {
+    return this.usable;
+  }
+}
+
+function exchange(channel: Channel, call: HttpCall, signal: AbortSignal): Promise<HttpReply> {
+  return new Promise((resolve, reject) => {
+    const { method, path } = call;
+    const payload = call.body === undefined ? undefined : JSON.stringify(call.body);
+    const headers = { host: "docker", ...(payload === undefined ? {} : { "content-type": "application/json" }) };
+    const plain = { servername: "" }; // otherwise Node.js works out a name for TLS, which takes several milliseconds at first
+    const outgoing = request({ agent: channel, method, path, headers, signal, ...plain });
+    let reply: HttpReply | undefined;
+    outgoing.on("error", reject);
+    let notices = 0;
+    outgoing.on("information", () => {
+      notices += 1;
+      if (notices > mostNotices) outgoing.destroy(new BodyTooLarge("it keeps sending interim responses"));
+    });
+    outgoing.on("response", (incoming) => {
+      collect(incoming, (complete) => {
+        reply = complete;
+      });
+      incoming.on("error", reject);
+    });
+    // The agent has the stream back, ready for the next request, only when this request closes.
+    outgoing.on("close", () => (reply ? resolve(reply) : reject(endedEarly())));
+    outgoing.end(payload);
+  });
+}
+
+function collect(incoming: IncomingMessage, onComplete: (reply: HttpReply) => void): void {
+  const bytes = new BoundedBytes(maxBodyBytes);
+  incoming.on("data", (chunk: Buffer) => {
+    if (!bytes.push(chunk)) incoming.destroy(new BodyTooLarge());
+  });
+  incoming.on("end", () => {
+    const { statusCode, headers } = incoming;
+    onComplete({ status: statusCode ?? 0, headers, body: String(bytes) });
+  });
+}
+
+/** Dials, but stops waiting when the signal aborts; a stream that opens too late is closed. */
+async function dialOrAbort(dial: Dial, signal: AbortSignal): Promise<Duplex> {
+  signal.throwIfAborted();
+  const dialing = dial(signal);
+  const aborted = Promise.withResolvers<never>();
+  const onAbort = (): void => {
+    aborted.reject(signal.reason);
+    dialing.then(
+      (stream) => stream.destroy(),
+      () => {},
+    );
+  };
+  signal.addEventListener("abort", onAbort, { once: true });
+  try {
+    return await Promise.race([dialing, aborted.promise]);
+  } finally {
+    signal.removeEventListener("abort", onAbort);
+  }
+}

@@ -1,0 +1,185 @@
+import type { Clock } from "../../util/async/clock.ts";
+import { BeltError, isBeltError } from "../../util/errors.ts";
+import type { Secret } from "../../util/secret.ts";
+import type { Engine, JoinRequest, LocalSwarm } from "../engine.ts";
+import { askManagers, mayPass, throughElection } from "../managers.ts";
+import { type Membership, membershipOf } from "./membership.ts";
+import { poll } from "./poll.ts";
+import { foreign, halfJoined } from "./trouble.ts";
+
+export interface SwarmJoin {
+  /** The machine that joins. */
+  readonly engine: Engine;
+  /** Managers of the swarm to ask for the token and the list of nodes, the most promising first. */
+  readonly managers: readonly Engine[];
+  readonly role: "manager" | "worker";
+  /** `managers` contains the addresses to join at; an engine tries only the first, so each of them is put first in turn. */
+  readonly request: Omit<JoinRequest, "token">;
+  /** The swarm's id, if known. */
+  readonly swarmId?: string | undefined;
+  /**
+   * Whether a membership that failed halfway may be discarded (`leave --force`) and recreated: only for a machine that was
+   * certainly in no other swarm.
+   */
+  readonly repair: boolean;
+  /** Whether it is a worker of this swarm whose certificate has expired; asked of one that the managers do not hear from. */
+  readonly isExpiredWorker?: () => Promise<boolean>;
+  /** Whether `belt recover` brings the machine back if its swarm state is damaged. */
+  readonly canRecover?: boolean;
+  /** What the engine has just reported about itself; it is asked unless given. */
+  readonly local?: LocalSwarm | undefined;
+  readonly clock: Clock;
+  /** How long to watch a join that the engine continues in the background, in milliseconds; 120,000 by default. */
+  readonly deadlineMs?: number;
+}
+
+export interface JoinResult {
+  readonly nodeId: string;
+  readonly effect: "changed" | "unchanged";
+}
+
+/**
+ * Joins a machine to the swarm, unless it is already in it. Callers must add managers one at a time; workers may join in
+ * parallel.
+ *
+ * If the engine stops waiting for its join (after 20 s), the join is watched until the node appears or the deadline passes. An
+ * existing member is not changed, even if it has another role.
+ *
+ * @throws BeltError `swarm.foreign`, `swarm.half-joined`, `swarm.locked` (its current state prevents the join); `swarm.token`,
+ * `swarm.unreachable`, `swarm.join` (the attempt failed); `swarm.no-leader` (no manager answers).
+ */
+export async function joinSwarm(join: SwarmJoin, signal: AbortSignal): Promise<JoinResult> {
+  const { found, isHeard } = await currentMembership(join, signal);
+  if (found.kind !== "none" && !isHeard && (await join.isExpiredWorker?.())) {
+    await join.engine.swarm.leave(true, signal);
+    return { nodeId: await enter(join, signal), effect: "changed" };
+  }
+  switch (found.kind) {
+    case "member":
+      return { nodeId: found.nodeId, effect: "unchanged" };
+    case "foreign":
+      throw foreign(join.engine.name, found.reason);
+    case "half-joined":
+      return { nodeId: await finish(join, found, signal), effect: "changed" };
+    case "none":
+      return { nodeId: await enter(join, signal), effect: "changed" };
+  }
+}
+
+async function currentMembership(
+  join: SwarmJoin,
+  signal: AbortSignal,
+): Promise<{ readonly found: Membership; readonly isHeard: boolean }> {
+  const swarm = join.local ?? (await join.engine.info(signal)).swarm;
+  if (swarm.state === "inactive") return { found: { kind: "none" }, isHeard: false }; // the usual case; no need to ask the managers
+  const ask = () => askManagers(join.managers, signal, (manager) => manager.nodes.list(signal));
+  const nodes = await throughElection(join.clock, signal, ask);
+  const found = membershipOf(swarm, { swarmId: join.swarmId, nodes, managers: join.request.managers });
+  return { found, isHeard: nodes.some(({ id, status }) => id === swarm.nodeId && status === "ready") };
+}
+
+/** Completes the join of a machine that is half in the swarm. */
+async function finish(
+  join: SwarmJoin,
+  found: Extract<Membership, { kind: "half-joined" }>,
+  signal: AbortSignal,
+): Promise<string> {
+  if (found.cause === "joining") return await watchJoin(join, signal);
+  if (found.cause === "locked" || !join.repair) throw halfJoined(join.engine.name, found, join.canRecover);
+  await join.engine.swarm.leave(true, signal);
+  return await enter(join, signal);
+}
+
+async function enter(join: SwarmJoin, signal: AbortSignal): Promise<string> {
+  const token = await throughElection(join.clock, signal, () => readJoinToken(join.managers, join.role, signal));
+  const addresses = join.request.managers;
+  for (const [index, address] of addresses.entries()) {
+    const managers = [address, ...addresses.filter((other) => other !== address)];
+    try {
+      await join.engine.swarm.join({ ...join.request, managers, token }, signal);
+      const { swarm } = await join.engine.info(signal);
+      return swarm.state === "active" && swarm.nodeId !== "" ? swarm.nodeId : await watchJoin(join, signal);
+    } catch (error) {
+      if (isBeltError(error, "swarm.join") && error.retryable) return await watchJoin(join, signal);
+      if (!isBeltError(error, "swarm.unreachable") || index === addresses.length - 1) throw error;
+    }
+  }
+  throw new BeltError("swarm.join", `${join.engine.name} has no manager address to join`);
+}
+
+/**
+ * The token to join with this role, from the first manager that answers. Use it only in the body of one join call, and do not
+ * store it.
+ *
+ * @throws BeltError `swarm.no-leader` if no manager answers.
+ */
+export async function readJoinToken(
+  managers: readonly Pick<Engine, "swarm">[],
+  role: "manager" | "worker",
+  signal: AbortSignal,
+): Promise<Secret> {
+  const swarm = await askManagers(managers, signal, (manager) => manager.swarm.inspect(signal));
+  return role === "manager" ? swarm.managerToken : swarm.workerToken;
+}
+
+export interface WatchedJoin {
+  readonly engine: Engine;
+  readonly managers: readonly Engine[];
+  readonly request: { readonly managers: readonly string[] };
+  readonly clock: Clock;
+  readonly deadlineMs?: number;
+}
+
+/**
+ * Watches a join that the engine continues by itself, until the machine reports that it is in the swarm and a manager lists it.
+ * An engine or a manager may be silent for a while.
+ *
+ * @returns the node's id.
+ * @throws BeltError `swarm.join` if the engine gives up or the deadline passes.
+ */
+export async function watchJoin(join: WatchedJoin, signal: AbortSignal): Promise<string> {
+  const { engine, clock } = join;
+  const deadlineMs = join.deadlineMs ?? 120_000;
+  let last: LocalSwarm | undefined;
+  let cause: BeltError | undefined;
+  const nodeId = await poll({ clock, deadlineMs }, signal, async () => {
+    try {
+      last = (await engine.info(signal)).swarm;
+      if (last.state === "error" || last.state === "inactive") throw gaveUp(join, last);
+      return last.state === "active" ? await listed(join, last.nodeId, signal) : undefined;
+    } catch (error) {
+      if (signal.aborted || !mayPass(error)) throw error;
+      cause = error;
+      return undefined;
+    }
+  });
+  if (nodeId !== undefined) return nodeId;
+  throw new BeltError("swarm.join", `${engine.name} did not join the swarm within ${Math.round(deadlineMs / 1000)} s`, {
+    hint: (await authorityHint(join, signal)) ?? reachHint(join),
+    retryable: true,
+    cause: cause ?? (last?.error ? new Error(last.error) : undefined),
+  });
+}
+
+async function listed(join: WatchedJoin, nodeId: string, signal: AbortSignal): Promise<string | undefined> {
+  const nodes = await askManagers(join.managers, signal, (manager) => manager.nodes.list(signal));
+  return nodes.some((node) => node.id === nodeId) ? nodeId : undefined;
+}
+
+function gaveUp(join: WatchedJoin, local: LocalSwarm): BeltError {
+  const why = local.error || "its engine is no longer in a swarm";
+  return new BeltError("swarm.join", `${join.engine.name} could not join the swarm: ${why}`, { hint: reachHint(join) });
+}
+
+/** An external authority signs the certificates of new nodes, and only the managers' logs say that it did not. */
+async function authorityHint({ managers }: WatchedJoin, signal: AbortSignal): Promise<string | undefined> {
+  const swarm = await askManagers(managers, signal, (manager) => manager.swarm.inspect(signal)).catch(() => undefined);
+  const { externalCas = [] } = swarm?.settings ?? {};
+  if (externalCas.length === 0) return undefined;
+  return `The certificate of a new node comes from ${externalCas.join(", ")}: check that the managers reach it and that it signs.`;
+}
+
+function reachHint(join: WatchedJoin): string {
+  const addresses = join.request.managers.join(", ");
+  return `${join.engine.name} must be able to reach ${addresses} over TCP. Check the firewall and the addresses.`;
+}

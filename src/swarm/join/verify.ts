@@ -1,0 +1,84 @@
+import type { Clock } from "../../util/async/clock.ts";
+import { BeltError } from "../../util/errors.ts";
+import type { Engine, SwarmNode } from "../engine.ts";
+import { mayPass } from "../managers.ts";
+import { isMember } from "../members.ts";
+import { poll } from "./poll.ts";
+
+/** A node that must be in the swarm. */
+export interface ExpectedNode {
+  /** The machine's name. */
+  readonly name: string;
+  readonly nodeId: string;
+  readonly role: "manager" | "worker";
+}
+
+/**
+ * Checks through a manager, by node id, until every expected node is listed once, with its role, Ready, and each manager among
+ * them is reachable. Other nodes are ignored.
+ *
+ * @returns all nodes of the swarm, as the manager lists them then.
+ * @throws BeltError `swarm.unverified` when the time is over, with each node and its problem.
+ */
+export async function verifySwarm(
+  manager: Pick<Engine, "name" | "nodes">,
+  expected: readonly ExpectedNode[],
+  time: { readonly deadlineMs: number; readonly clock: Clock },
+  signal: AbortSignal,
+): Promise<readonly SwarmNode[]> {
+  let faults: readonly string[] = [];
+  let cause: BeltError | undefined;
+  const found = await poll(time, signal, async () => {
+    try {
+      const nodes = await manager.nodes.list(signal);
+      cause = undefined;
+      faults = faultsOf(nodes, expected);
+      return faults.length === 0 ? nodes : undefined;
+    } catch (error) {
+      if (signal.aborted || !mayPass(error)) throw error;
+      cause = error;
+      return undefined;
+    }
+  });
+  if (found !== undefined) return found;
+  throw unverified(manager.name, time.deadlineMs, cause === undefined ? faults : [cause.message], cause);
+}
+
+/** The problems of the swarm in a manager's list: one sentence per node, empty if there are none. */
+export function faultsOf(nodes: readonly SwarmNode[], expected: readonly ExpectedNode[]): readonly string[] {
+  const byId = new Map(nodes.map((node) => [node.id, node]));
+  const taken = new Map<string, string>();
+  return expected.flatMap((want) => {
+    const twin = taken.get(want.nodeId);
+    if (twin !== undefined)
+      return [`${want.name} is the same node as ${twin} (${want.nodeId}); one may be a copy of the other`];
+    taken.set(want.nodeId, want.name);
+    const faults = faultsOfOne(byId.get(want.nodeId), want);
+    return faults.length === 0 ? [] : [`${want.name} (node ${want.nodeId}) ${faults.join(", ")}`];
+  });
+}
+
+function faultsOfOne(node: SwarmNode | undefined, want: ExpectedNode): readonly string[] {
+  if (node === undefined) return ["is not in the swarm"];
+  const faults: string[] = [];
+  if (node.role !== want.role) faults.push(`is a ${node.role}, should be a ${want.role}`);
+  if (want.role === "worker" && node.role === "worker" && isMember(node))
+    faults.push("is a worker that still votes as a manager");
+  if (node.status !== "ready") faults.push(`is ${node.status}${node.message === "" ? "" : ` (${node.message})`}`);
+  if (want.role === "manager" && node.role === "manager" && node.manager?.reachability !== "reachable")
+    faults.push(`is a manager that the others cannot reach (${node.manager?.reachability ?? "not yet started"})`);
+  return faults;
+}
+
+function unverified(from: string, deadlineMs: number, faults: readonly string[], cause: unknown): BeltError {
+  const seconds = Math.round(deadlineMs / 1000);
+  return new BeltError(
+    "swarm.unverified",
+    `the swarm is not complete after ${seconds} s, according to ${from}: ${faults.join("; ")}`,
+    {
+      hint: "Run the same command again to continue. If a node does not recover, check its engine: belt ssh NAME -- journalctl -u docker",
+      retryable: true,
+      cause,
+    },
+  );
+}

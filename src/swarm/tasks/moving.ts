@@ -1,0 +1,138 @@
+import { visibleLine } from "../../util/text/visible.ts";
+import type { Resources, SwarmService, SwarmTask } from "../engine.ts";
+import { fits, isOpen, type PlacementNode } from "./placement.ts";
+
+/** The label of a service, a container or a volume whose data may be lost: `disposable`. The default is `keep`. */
+export const dataLabel = "belt.data";
+
+/** The label of a service that must never run a task twice: `stop-first`. The default is `start-first`. */
+export const moveLabel = "belt.move";
+
+/** The data that services keep on nodes, as their machines tell it, by node id. */
+export type TaskData = ReadonlyMap<string, readonly { readonly serviceId: string; readonly name: string }[]>;
+
+/** Replaces what the specs of tasks suggest by what their machines have told. */
+export function withData(work: SwarmWork, data: TaskData): SwarmWork {
+  const tasks = work.tasks.map((task) => {
+    const own = data.get(task.nodeId)?.filter(({ serviceId }) => serviceId === task.serviceId);
+    return own ? { ...task, localVolumes: own.map(({ name }) => name) } : task;
+  });
+  return { ...work, tasks };
+}
+
+/** Why a service's label forbids an extra task for a moment. A mistyped value does so too, and says so. */
+export function whyNeverTwice({ moveLabel: value = "start-first" }: SwarmService): string | undefined {
+  if (value === "start-first") return undefined;
+  if (value === "stop-first") return `it has the label ${moveLabel}=stop-first`;
+  return `its label ${moveLabel} is ${visibleLine(JSON.stringify(value))}, which is taken as "stop-first"`;
+}
+
+/** The state of a swarm, from a manager. */
+export interface SwarmWork {
+  readonly services: readonly SwarmService[];
+  readonly tasks: readonly SwarmTask[];
+  /** Including nodes that are added before the others are removed. */
+  readonly nodes: readonly PlacementNode[];
+}
+
+/** A service with tasks on nodes that are about to lose them. */
+export interface Moving {
+  readonly service: SwarmService;
+  /** All its tasks that are on a node and should stay. */
+  readonly running: readonly SwarmTask[];
+  /** Those of them on the nodes. */
+  readonly moving: readonly SwarmTask[];
+  /** The host names of these nodes. */
+  readonly names: readonly string[];
+  /** The remaining nodes that meet its constraints. Resource limits of nodes are not considered. */
+  readonly fitting: readonly PlacementNode[];
+  /** Why its new tasks cannot start before the old ones stop, as the end of a sentence; `undefined` if they can. */
+  readonly hindrance: string | undefined;
+}
+
+/** The services with tasks on nodes that are about to lose them. */
+export function movingOf(work: SwarmWork, leaving: ReadonlySet<string>): readonly Moving[] {
+  const staying = work.nodes.filter((node) => !leaving.has(node.id) && isOpen(node));
+  const nameOf = new Map(work.nodes.map(({ id, hostname }) => [id, hostname]));
+  const placed = work.tasks.filter(({ isEnding, nodeId }) => !isEnding && nodeId !== "");
+  const byService = Map.groupBy(placed, ({ serviceId }) => serviceId);
+  const byNode = Map.groupBy(placed, ({ nodeId }) => nodeId);
+  const roomFor = (node: PlacementNode, service: SwarmService): number =>
+    roomOn(node, service, { ...work, tasks: byNode.get(node.id) ?? [] });
+  return work.services.flatMap((service) => {
+    const running = byService.get(service.id) ?? [];
+    const moving = running.filter(({ nodeId }) => leaving.has(nodeId));
+    if (moving.length === 0) return [];
+    const fitting = staying.filter((node) => service.constraints.every((constraint) => fits(constraint, node)));
+    const names = [...new Set(moving.map(({ nodeId }) => nameOf.get(nodeId) ?? nodeId))];
+    const one = { service, running, moving, names, fitting };
+    return [{ ...one, hindrance: hindranceOf(one, roomFor) }];
+  });
+}
+
+function hindranceOf(
+  { service, moving, fitting }: Omit<Moving, "hindrance">,
+  roomFor: (node: PlacementNode, service: SwarmService) => number,
+): string | undefined {
+  const { constraints, hostPorts, maxPerNode } = service;
+  const volumes = [...new Set(moving.flatMap(({ localVolumes }) => localVolumes))];
+  if (!service.isReplicated) return service.isGlobal ? "it runs on every node" : "it is a job";
+  if (fitting.length === 0)
+    return constraints.length > 0 ? `no other node fits ${constraints.join(", ")}` : "no other node takes tasks";
+  if (volumes.length > 0 && service.dataLabel !== "disposable") return `it keeps data there: ${volumes.join(", ")}`;
+  if (whyNeverTwice(service)) return whyNeverTwice(service);
+  if (service.update === "paused") return "its last update failed and is paused";
+  const { nanoCpus, memoryBytes } = service.reserves;
+  if (maxPerNode === 0 && hostPorts.length === 0 && nanoCpus === 0 && memoryBytes === 0) return undefined;
+  let room = 0;
+  for (const node of fitting) {
+    room += roomFor(node, service);
+    if (room >= moving.length) return undefined;
+  }
+  if (hostPorts.length > 0) return `port ${hostPorts.join(", ")} is taken on the other nodes`;
+  return maxPerNode > 0 ? `at most ${maxPerNode} may run per node` : "the other nodes lack free CPU or memory";
+}
+
+/** How many more tasks of a service a node accepts, with its ports, its maximum per node and its reservations in mind. */
+export function roomOn(
+  { id: nodeId, resources }: PlacementNode,
+  { id, maxPerNode, hostPorts, reserves }: SwarmService,
+  { services, tasks }: SwarmWork,
+): number {
+  const there = Map.groupBy(
+    tasks.filter((task) => task.nodeId === nodeId),
+    ({ serviceId }) => serviceId,
+  );
+  const others = services.filter((one) => there.has(one.id));
+  const isTaken = others.some((one) => one.hostPorts.some((port) => hostPorts.includes(port)));
+  const free = (kind: keyof Resources): number => {
+    if (!resources || reserves[kind] === 0) return Number.POSITIVE_INFINITY;
+    const used = others.reduce((sum, one) => sum + one.reserves[kind] * (there.get(one.id)?.length ?? 0), 0);
+    return Math.floor((resources[kind] - used) / reserves[kind]);
+  };
+  const most = (maxPerNode || Number.POSITIVE_INFINITY) - (there.get(id)?.length ?? 0);
+  const ports = hostPorts.length === 0 ? Number.POSITIVE_INFINITY : isTaken ? 0 : 1;
+  return Math.max(0, Math.min(most, ports, free("nanoCpus"), free("memoryBytes")));
+}
+
+/**
+ * Whether an update of these tasks' service would stop a task before its replacement runs: the engine keeps one task of each
+ * slot, and it may be the one that is still starting.
+ */
+export function isHalfway(tasks: readonly SwarmTask[]): boolean {
+  const live = tasks.filter(({ isEnding, isHeld, nodeId }) => !isEnding && !isHeld && nodeId !== "");
+  const slots = Map.groupBy(live, ({ slot }) => slot).values();
+  return slots.some((slot) => slot.length > 1 && slot.some(({ state }) => state !== "running"));
+}
+
+/**
+ * Whether new tasks run beside the old ones on nodes that these tasks' service leaves, and nothing else is on its way. An update that
+ * does not stop the old ones then waits for a task that will never come: its node died.
+ */
+export function isOverdue(tasks: readonly SwarmTask[], leaving: ReadonlySet<string>): boolean {
+  const live = tasks.filter(({ isEnding }) => !isEnding);
+  const moving = [...Map.groupBy(live, ({ slot }) => slot).values()].filter((slot) =>
+    slot.some(({ nodeId }) => leaving.has(nodeId)),
+  );
+  return moving.some((slot) => slot.length > 1) && moving.flat().every(({ state }) => state === "running");
+}

@@ -1,0 +1,18 @@
+import { expect, it } from "vitest";
+import { advertiseAddress } from "../../../src/core/hosts/advertise.ts";
+import type { HostFacts } from "../../../src/core/hosts/inspect/facts.ts";
+import type { Machine } from "../../../src/providers/provider.ts";
+import { aMachine } from "../../support/world.ts";
+
+const facts = { addresses: [{ interface: "eth0", address: "10.0.0.22" }] } as unknown as HostFacts;
+
+it("says how to go on if an existing host no longer has the private address of the file", () => {
+  const given = { taken: true } as unknown as NonNullable<Machine["given"]>;
+  const moved = aMachine("node2", { kind: "running" }, { privateAddress: "10.0.0.12", given });
+  expect(() => advertiseAddress("private", moved, facts)).toThrow(
+    expect.objectContaining({
+      message: "node2 no longer has the address 10.0.0.12 (found: eth0 10.0.0.22)",
+      hint: "Correct its privateAddress in the cluster file, then run belt up: it tells the swarm.",
+    }),
+  );
+});

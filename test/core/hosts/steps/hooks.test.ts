@@ -1,0 +1,19 @@
+import { expect, it } from "vitest";
+import { runHook } from "../../../../src/core/hosts/steps/hooks.ts";
+import { Secret } from "../../../../src/util/secret.ts";
+import { ScriptedConnection } from "../../../support/scripted-connection.ts";
+import { anyEngine } from "../../../support/step-context.ts";
+
+it("the error of a hook shows no registry's password, however short, and no token", async () => {
+  const stderr = "first\nlogin with pw1 or pw1-long failed, and so did SWMTKN-1-49nj1-8vxv8";
+  const connection = new ScriptedConnection([{ command: "run the hook", answer: { code: 1, stderr } }]);
+  const registries = ["pw1", "pw1-long"].map((password) => ({
+    ...{ server: `${password.length}.example.com`, username: "anna" },
+    password: new Secret(password),
+  }));
+  const hook = { name: "beforeJoin", text: new Secret("log in"), engine: { ...anyEngine, registries } } as const;
+  await expect(runHook(connection, hook, AbortSignal.timeout(60_000))).rejects.toMatchObject({
+    message:
+      "node1: the hook beforeJoin ended with code 1: login with [secret] or [secret] failed, and so did [secret]",
+  });
+});

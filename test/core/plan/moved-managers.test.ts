@@ -1,0 +1,46 @@
+import { expect, it } from "vitest";
+import type { MachineView, Observed } from "../../../src/core/observe/observed.ts";
+import { movedManagers, strandedManagers } from "../../../src/core/plan/moved-managers.ts";
+import type { SwarmNode } from "../../../src/swarm/engine.ts";
+import { aGivenHost, aMachine, aMachineSpec, aManagerNode, aNode, aSpec } from "../../support/world.ts";
+
+function view(
+  name: string,
+  formerAddress: string | undefined,
+  node?: SwarmNode,
+  former?: readonly SwarmNode[],
+): MachineView {
+  const machine = aMachine(name, { kind: "running" }, { given: aGivenHost({ formerAddress }) });
+  return { ...{ name, group: "managers", role: "manager", provider: "ssh", machine, node }, ...(former && { former }) };
+}
+
+const spec = aSpec(
+  ["mg1", "mg2", "node1"].map((name) => aMachineSpec(name, name === "node1" ? {} : { role: "manager" })),
+);
+const observed = (...machines: readonly MachineView[]): Observed => ({
+  machines,
+  nodes: machines.flatMap(({ node, former = [] }) => [...(node ? [node] : []), ...former]),
+  swarmError: undefined,
+  swarmKnown: true,
+});
+
+it("finds managers that moved, also one whose engine does not start for that reason", () => {
+  const seen = observed(
+    view("mg1", undefined, aManagerNode("mg1")),
+    view("mg2", "10.0.0.2", undefined, [aManagerNode("mg2", { status: "down" })]),
+    view("node1", "10.0.0.3", aNode("node1")),
+  );
+  expect(movedManagers(seen).map(({ name, node }) => [name, node.id])).toEqual([["mg2", "n-mg2"]]);
+  expect(strandedManagers(spec, seen)).toBeUndefined();
+});
+
+it.each<[string, Observed]>([
+  ["still answers", observed(view("mg1", "10.0.0.1", aManagerNode("mg1")), view("node1", undefined, aNode("node1")))],
+  ["no longer answers", { ...observed(view("mg1", "10.0.0.1")), nodes: undefined }],
+])("tells the way out for an only manager that moved and %s", (_, seen) => {
+  expect(strandedManagers(spec, seen)).toMatchObject({
+    code: "host.unfit",
+    message: "mg1 no longer has the address 10.0.0.1: no other manager of the swarm can take it back",
+    hint: "Give mg1 the former address again, for good; it may keep the new one, too. Then: belt ssh mg1 -- sudo systemctl restart docker",
+  });
+});

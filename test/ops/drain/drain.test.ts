@@ -1,0 +1,88 @@
+import { describe, expect, it } from "vitest";
+import { untilIdle } from "../../../src/ops/drain/drain.ts";
+import type { SwarmTask } from "../../../src/swarm/engine.ts";
+import { FakeClock } from "../../support/clock.ts";
+import { testDependencies } from "../../support/dependencies.ts";
+import { FakeEngine, FakeSwarm } from "../../support/fake-swarm.ts";
+import { aNode, aTask } from "../../support/world.ts";
+
+const signal = new AbortController().signal;
+
+function scene(tasks: readonly SwarmTask[]) {
+  const swarm = new FakeSwarm("s1");
+  const manager = new FakeEngine("mg1");
+  manager.enter(swarm, "manager");
+  swarm.nodes.set("n-node1", aNode("node1"));
+  swarm.tasks = tasks;
+  const clock = new FakeClock();
+  return { clock, context: { deps: testDependencies("/nowhere", { clock }) }, manager, swarm };
+}
+
+describe("waiting for a drained node", () => {
+  it.each(["ready", "unknown"] as const)("that is %s ends when its last task has gone", async (status) => {
+    const { clock, context, manager, swarm } = scene([aTask("web")]);
+    let gone = false;
+    const waiting = untilIdle(context, { manager, node: aNode("node1", { status }) }, signal).then(() => {
+      gone = true;
+    });
+    await clock.advance(30_000);
+    expect(gone).toBe(false);
+    swarm.tasks = [];
+    await clock.runUntil(waiting);
+    expect(gone).toBe(true);
+    expect(clock.elapsed()).toBeLessThan(31_000);
+  });
+
+  it.each([
+    ["goes down meanwhile", (swarm: FakeSwarm) => swarm.touch("n-node1", { status: "down" })],
+    ["is taken off the list meanwhile", (swarm: FakeSwarm) => swarm.nodes.delete("n-node1")],
+  ])("waits no longer for a node that %s", async (_, happens) => {
+    const { clock, context, manager, swarm } = scene([aTask("web")]);
+    const waiting = untilIdle(context, { manager, node: aNode("node1") }, signal);
+    await clock.advance(5_000);
+    happens(swarm);
+    await clock.runUntil(waiting);
+    expect(clock.elapsed()).toBeLessThan(6_000);
+  });
+
+  it("does not wait for a node that is down: nothing runs there", async () => {
+    const { context, manager } = scene([aTask("web")]);
+    await untilIdle(context, { manager, node: aNode("node1", { status: "down" }) }, signal);
+    expect(manager.calls).toEqual([]);
+  });
+
+  it.for<[string, Partial<SwarmTask>, string]>([
+    ["was told to stop", { isEnding: true }, "service web is running (was told to stop)"],
+    ["was not told to stop", {}, "service web is running (was not told to stop yet)"],
+    [
+      "may take longer by its service's word",
+      { isEnding: true, stopGraceMs: 600_000 },
+      "service web is running (was told to stop, its stop grace period is 600 s)",
+    ],
+    [
+      "failed in some way",
+      { state: "preparing", error: "no such image" },
+      "service web is preparing (was not told to stop yet, no such image)",
+    ],
+  ])("gives up after two minutes, and tells of a task that %s", async ([, change, words]) => {
+    const { clock, context, manager } = scene([aTask("web", change)]);
+    const waiting = clock.runUntil(untilIdle(context, { manager, node: aNode("node1") }, signal));
+    await expect(waiting).rejects.toMatchObject({
+      code: "timeout",
+      message: expect.stringMatching(/^node1 was drained, but its tasks did not stop within 120 s: /),
+      hint: expect.stringContaining("belt docker node ps node1"),
+    });
+    await expect(waiting).rejects.toThrow(words);
+    expect(clock.elapsed()).toBe(120_000);
+  });
+
+  it("stops when the command is stopped, with its word", async () => {
+    const { clock, context, manager } = scene([aTask("web")]);
+    const stop = new AbortController();
+    const waiting = untilIdle(context, { manager, node: aNode("node1") }, stop.signal);
+    waiting.catch(() => {});
+    await clock.advance(1000);
+    stop.abort(new Error("stopped"));
+    await expect(waiting).rejects.toThrow("stopped");
+  });
+});
