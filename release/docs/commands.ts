@@ -1,12 +1,12 @@
 import { globalOptions, logOptions, trustFolderOption, trustOption } from "../../src/cli/arguments/globals.ts";
-import type { OptionSpec, Verb } from "../../src/cli/command.ts";
+import type { CliCommand, OptionSpec } from "../../src/cli/command.ts";
 import { exitMeanings } from "../../src/cli/exit-code.ts";
 import { type Entry, headings, program } from "../../src/cli/program.ts";
 import { jsonSamples } from "./json-samples.ts";
 import { anchorOf, code, table } from "./markdown.ts";
 
 /** A command with everything that its help says. */
-export type Described = Entry & { readonly verb: Verb };
+export type Described = Entry & { readonly verb: CliCommand };
 
 /** All commands, in the order of the help. */
 export async function allCommands(): Promise<readonly Described[]> {

@@ -134,7 +134,7 @@ const unused = async (): Promise<never> => {
 const library: Partial<Library> = {
   ...libraryOf(cluster),
   checkHost: async () => [{ kind: "problem", name: "packages", what: "mmdebstrap is missing", fix: "belt up --yes" }],
-  lookAtHosts: async () => [{ kind: "seen", name: "box1", report }],
+  probeHosts: async () => [{ kind: "seen", name: "box1", report }],
   policy: async () => "{ … }",
   openImages: async () => ({
     store: { list: async () => [image], build: unused, keep: unused, exclusively: unused, remove: unused },

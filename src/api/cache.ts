@@ -7,7 +7,7 @@ import type { Machine } from "../providers/provider.ts";
 import { BeltError } from "../util/errors.ts";
 
 /** Shares one observation among everything that a command only reads. */
-export interface Lookout {
+export interface ObservationCache {
   /** Observes the cluster again. With `patient`, it waits as long for a manager as a command that changes something. */
   readonly look: (swarm: boolean, signal: AbortSignal, patient?: boolean) => Promise<Observed>;
   /** Finds a machine in the last observation. @throws BeltError `usage.no-such-machine` */
@@ -20,10 +20,10 @@ export interface Lookout {
 const currentMs = 5000;
 
 /** The lookout of an open cluster. */
-export function lookoutOn(context: LiveCluster & Pick<ClusterContext, "vault">): Lookout {
+export function cacheOn(context: LiveCluster & Pick<ClusterContext, "vault">): ObservationCache {
   let last: Promise<Observed> | undefined;
   let records = 0;
-  const look: Lookout["look"] = (swarm, signal, patient = false) => {
+  const look: ObservationCache["look"] = (swarm, signal, patient = false) => {
     records = context.journal.records.length;
     const looking = (async () => {
       // Typing a passphrase, and the work of checking it, must not count against the managers' time to answer.
@@ -36,12 +36,12 @@ export function lookoutOn(context: LiveCluster & Pick<ClusterContext, "vault">):
     });
     return looking;
   };
-  const find: Lookout["find"] = async (name, signal) => {
+  const find: ObservationCache["find"] = async (name, signal) => {
     const [view] = pickViews([name], (await (last ?? look(false, signal))).machines);
     if (view) return view.machine;
     throw new BeltError("internal", `${name} was neither found nor missed`);
   };
-  const justListed: Lookout["justListed"] = async () => {
+  const justListed: ObservationCache["justListed"] = async () => {
     const seen = await last;
     if (seen?.at === undefined || context.journal.records.length !== records) return undefined;
     return Math.abs(context.deps.clock.now() - seen.at) <= currentMs ? machinesIn(seen) : undefined;

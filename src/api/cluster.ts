@@ -8,7 +8,7 @@ import { accessOn } from "../ops/access/access.ts";
 import { keysAtRest } from "../ops/access/keys-at-rest.ts";
 import { secondOfName } from "../ops/apply/second-of-name.ts";
 import { backupsOn } from "../ops/backup/backups.ts";
-import { type Lookout, lookoutOn } from "./cache.ts";
+import { cacheOn, type ObservationCache } from "./cache.ts";
 import { fileOn } from "./file.ts";
 import { machinesOn } from "./machines.ts";
 import { nodesOn } from "./nodes.ts";
@@ -18,7 +18,7 @@ import type { Cluster } from "./types.ts";
 /** An open cluster on its context. Each operation is loaded at first use: commands that only read need none. */
 export function clusterOn(context: ClusterContext): Cluster {
   const { spec, source, folder, id } = context;
-  const lookout = lookoutOn(context);
+  const lookout = cacheOn(context);
   return {
     ...{ name: spec.name, id, folder: folder.path, spec, source },
     machines: machinesOn(context, lookout),
@@ -44,7 +44,7 @@ type Looking = Pick<
   "provider" | "check" | "observe" | "firewallFaults" | "warnings" | "plan" | "planRecovery" | "planScale"
 >;
 
-function looking(context: ClusterContext, { look }: Lookout): Looking {
+function looking(context: ClusterContext, { look }: ObservationCache): Looking {
   const { spec, fleet } = context;
   return {
     provider: async () => (await fleet.open(spec.provider)).provider,
@@ -79,7 +79,7 @@ function looking(context: ClusterContext, { look }: Lookout): Looking {
 
 function changing(
   context: ClusterContext,
-  { justListed }: Lookout,
+  { justListed }: ObservationCache,
 ): Pick<Cluster, "up" | "down" | "recover" | "scale"> {
   const all = context.spec.machines.map(({ name }) => name);
   return {

@@ -1,7 +1,7 @@
 import type { ClusterContext } from "../core/context.ts";
 import { type EditedFile, editFile, type FileEdit } from "../core/run/file-edit.ts";
 import { conclude } from "../core/run/outcome.ts";
-import { Tally } from "../core/run/results.ts";
+import { RunResults } from "../core/run/results.ts";
 import { underLock } from "../core/run/under-lock.ts";
 
 /** The cluster file. */
@@ -22,7 +22,7 @@ export function fileOn(context: ClusterContext): ClusterFile {
         { command: "cluster update", machines: [], file, signal },
         async ({ context: inner, save }) => {
           await save();
-          return conclude(inner, new Tally(inner), [], "");
+          return conclude(inner, new RunResults(inner), [], "");
         },
       );
     },

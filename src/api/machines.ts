@@ -15,7 +15,7 @@ import type { NodeState } from "../state/events.ts";
 import type { LastFailure } from "../state/journal/state.ts";
 import type { Outcome } from "../state/result.ts";
 import type { Engine } from "../swarm/engine.ts";
-import type { Lookout } from "./cache.ts";
+import type { ObservationCache } from "./cache.ts";
 
 /** The edit to the cluster file that is written first, if any. */
 interface WithFile {
@@ -90,7 +90,7 @@ export interface Machines {
 }
 
 /** The machines of an open cluster. Each operation is loaded at first use. */
-export function machinesOn(context: ClusterContext, { find }: Lookout): Machines {
+export function machinesOn(context: ClusterContext, { find }: ObservationCache): Machines {
   const adHoc = () => import("../ops/apply/ad-hoc.ts");
   const upgrades = () => import("../ops/rollout/upgrade.ts");
   return {

@@ -3,7 +3,7 @@ import type { Dependencies, SpecSource } from "../state/dependencies.ts";
 import type { ClusterFolder } from "../state/home/home.ts";
 import type { JournalState } from "../state/journal/state.ts";
 import { BeltError } from "../util/errors.ts";
-import { quoteWord } from "../util/process/shell.ts";
+import { quoteArgument } from "../util/process/shell.ts";
 
 /** A cluster whose file has another name than the cluster. */
 interface Renamed {
@@ -18,7 +18,7 @@ interface Renamed {
 /** The error for a cluster whose file now has another name: it is unclear which of the two to act on. */
 export function renamed({ name, now, source, isThere }: Renamed, { cwd }: Pick<Dependencies, "cwd">): BeltError {
   const from = source.kind === "file" ? path.relative(cwd, source.path) : source.name;
-  const word = quoteWord(source.kind === "template" || /[./]/.test(from) ? from : `./${from}`);
+  const word = quoteArgument(source.kind === "template" || /[./]/.test(from) ? from : `./${from}`);
   const other = isThere ? `to act on ${now}, name it: --cluster ${now}` : `to create ${now} beside it: belt up ${word}`;
   return new BeltError("usage.renamed", `the file of cluster ${name} names the cluster ${now}: ${from}`, {
     hint: `To act on ${name}, make the file say "name: ${name}" again; ${other}`,

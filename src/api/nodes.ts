@@ -1,8 +1,8 @@
 import type { Role } from "../config/types.ts";
-import { type ClusterContext, machinesByName, requireFresh, type SwarmAsker } from "../core/context.ts";
+import { type ClusterContext, machinesByName, requireFresh, type SwarmContext } from "../core/context.ts";
 import { nodesByMachine } from "../core/observe/identity.ts";
 import { observe } from "../core/observe/observe.ts";
-import { askSwarm, readingDeadlineMs } from "../core/observe/query-swarm.ts";
+import { querySwarm, readingDeadlineMs } from "../core/observe/query-swarm.ts";
 import type { JudgedChange } from "../core/plan/guards.ts";
 import { pickViews } from "../core/plan/pick.ts";
 import type { GuardReport, NodeChange } from "../core/plan/planned.ts";
@@ -17,7 +17,7 @@ import type { Shortage } from "../swarm/tasks/shortage.ts";
 import { BeltError } from "../util/errors.ts";
 import { readTextIfThere, writeFileAtomic } from "../util/fs/files.ts";
 import type { Secret } from "../util/secret.ts";
-import type { Lookout } from "./cache.ts";
+import type { ObservationCache } from "./cache.ts";
 
 /** The cluster's machines as members of its swarm. */
 export interface Nodes {
@@ -63,7 +63,7 @@ export interface Nodes {
 }
 
 /** The nodes of an open cluster. Each operation is loaded at first use. */
-export function nodesOn(context: ClusterContext, { look }: Lookout): Nodes {
+export function nodesOn(context: ClusterContext, { look }: ObservationCache): Nodes {
   return {
     init: (name, outer) =>
       underLock(context, { command: "swarm init", machines: [name], signal: outer }, async ({ signal }) =>
@@ -94,8 +94,7 @@ export function nodesOn(context: ClusterContext, { look }: Lookout): Nodes {
       underLock(context, { command: "rebalance", machines: [], signal: outer }, async ({ signal }) =>
         (await import("../ops/drain/rebalance.ts")).rebalance(context, options, signal),
       ),
-    shifts: async (services, signal) =>
-      (await import("../ops/drain/rebalance.ts")).shiftsFor(context, services, signal),
+    shifts: async (services, signal) => (await import("../ops/drain/rebalance.ts")).movesFor(context, services, signal),
     judge: async (names, change, signal) => {
       const { judgeChange } = await import("../core/plan/guards.ts");
       const observed = await observe(context, true, signal); // the guard needs a reliable answer: wait for an election
@@ -120,13 +119,13 @@ export function nodesOn(context: ClusterContext, { look }: Lookout): Nodes {
 }
 
 async function activeNode(
-  context: SwarmAsker & Pick<ClusterContext, "fleet" | "folder" | "id">,
+  context: SwarmContext & Pick<ClusterContext, "fleet" | "folder" | "id">,
   signal: AbortSignal,
 ): Promise<string> {
   const machines = await machinesByName(context, signal);
   const chosen = (await readTextIfThere(context.folder.activeNode))?.trim();
   if (chosen && machines.has(chosen)) return chosen;
-  const answer = await askSwarm(context, machines, signal, readingDeadlineMs);
+  const answer = await querySwarm(context, machines, signal, readingDeadlineMs);
   const leader = answer.kind === "answered" ? answer.nodes.find((node) => node.manager?.leader) : undefined;
   const all = [...machines.values()];
   const [ledId] = nodesByMachine(all, leader ? [leader] : [], new Map()).keys();

@@ -5,7 +5,7 @@ import { hostsOf } from "../core/desired.ts";
 import { type ClusterFor, Fleet } from "../core/fleet.ts";
 import { blockOf } from "../core/kept-defaults.ts";
 import { placeOf, registryFor } from "../core/plugins/registry-for.ts";
-import { operatorLogin, reachWith, Sessions, tellWaiting } from "../core/sessions.ts";
+import { operatorLogin, reachWith, reportWaiting, Sessions } from "../core/sessions.ts";
 import { nothingGiven, readGiven, type Wishes } from "../core/variables.ts";
 import { readPublicKeys } from "../ssh/keys.ts";
 import { openKnownHosts } from "../ssh/known-hosts.ts";
@@ -172,7 +172,7 @@ async function contextFor(home: Home, described: Described, outside: Dependencie
     authorizedKeys: once(async () => [(await sshKey()).publicKey, ...(await ofOperators())]),
     operatorsKeys: ofOperators,
     knownHosts,
-    fleet: new Fleet({ ...deps, onWaiting: tellWaiting(deps) }, clusterFor),
+    fleet: new Fleet({ ...deps, onWaiting: reportWaiting(deps) }, clusterFor),
     lock: new HeldLock(deps.store.lock(folder.lock, deps)),
     sessions,
   };

@@ -23,7 +23,7 @@ import type { Secret } from "../util/secret.ts";
 import { providersHere } from "./clusters.ts";
 import { openNamed } from "./open-cluster.ts";
 import { openTarget } from "./open-target.ts";
-import { aimAround, type Target } from "./target.ts";
+import { resolveTargetAround, type Target } from "./target.ts";
 import type { Cluster } from "./types.ts";
 
 /** Which cluster to open, and where to send events. */
@@ -77,7 +77,7 @@ async function targetOf(
     currentCluster: () => currentCluster(home),
     templates: async () => listTemplates().map(({ name }) => name),
   };
-  return (await aimAround({ word: options.target }, around, true)).target;
+  return (await resolveTargetAround({ word: options.target }, around, true)).target;
 }
 
 /**

@@ -30,7 +30,7 @@ interface Surrounding {
 }
 
 /** The cluster that a command acts on. `why` it was chosen is shown to the user; absent if he named it, or there are no others. */
-export interface Aim {
+export interface ResolvedTarget {
   readonly target: Target;
   readonly why: string | undefined;
 }
@@ -44,7 +44,7 @@ const firstTemplate = "quickstart";
  *
  * @throws BeltError `usage.no-cluster` if no cluster can be selected.
  */
-function aim({ word, cluster }: Given, around: Surrounding, canBegin: boolean): Aim {
+function aim({ word, cluster }: Given, around: Surrounding, canBegin: boolean): ResolvedTarget {
   if (word !== undefined) {
     const target = named(word, around);
     if (target.kind === "cluster") refuseTwoClusters(word, cluster);
@@ -77,7 +77,7 @@ export function refuseTwoClusters(word: string, cluster: string | undefined): vo
   throw new BeltError("usage.invalid", `two clusters are named: ${word} and ${cluster}`, { hint: "Name only one." });
 }
 
-/** Where {@link aimAround} looks for clusters, files and templates. */
+/** Where {@link resolveTargetAround} looks for clusters, files and templates. */
 export interface Around {
   readonly cwd: string;
   readonly env: Readonly<Record<string, string | undefined>>;
@@ -96,7 +96,7 @@ export interface Around {
  *
  * @throws BeltError `usage.no-cluster`; `usage.invalid` for a mistyped template or cluster.
  */
-export async function aimAround(given: Given, around: Around, canBegin: boolean): Promise<Aim> {
+export async function resolveTargetAround(given: Given, around: Around, canBegin: boolean): Promise<ResolvedTarget> {
   const { cwd, env } = around;
   const home = await around.home();
   const [clusters, inUse, templates, file] = await Promise.all([

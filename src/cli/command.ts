@@ -1,7 +1,7 @@
 import type { CliContext } from "./context.ts";
 
 /** What one command takes and does. Its name and summary are in the program's table. */
-export interface Verb {
+export interface CliCommand {
   /** The arguments as the help shows them, such as `<size> <range...>`; empty for none. */
   readonly usage: string;
   /** Details beyond the summary, if any: whole sentences, wrapped by the help. */
@@ -27,7 +27,7 @@ export interface Verb {
 }
 
 /** Whether a command leaves a log of what it did. */
-export function leavesLog({ json, changes }: Verb): boolean {
+export function leavesLog({ json, changes }: CliCommand): boolean {
   return json === "lines" || changes !== undefined;
 }
 

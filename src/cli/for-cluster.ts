@@ -1,4 +1,4 @@
-import { quoteWord } from "../util/process/shell.ts";
+import { quoteArgument } from "../util/process/shell.ts";
 
 /** The first words of commands that act on a cluster without naming it. Importing the program table would load all commands. */
 export const aboutCluster: readonly string[] =
@@ -10,5 +10,5 @@ const command = new RegExp(`\\bbelt (?=(?:${aboutCluster.join("|")})(?![\\w-])(?
 
 /** Adds `--cluster` to the belt commands in a text: without it, they might act on another cluster. */
 export function forCluster(text: string, cluster: string | undefined): string {
-  return cluster === undefined ? text : text.replace(command, `belt --cluster ${quoteWord(cluster)} `);
+  return cluster === undefined ? text : text.replace(command, `belt --cluster ${quoteArgument(cluster)} `);
 }

@@ -49,7 +49,7 @@ export interface Library {
   /** The cluster of a backup: the one here with its id, or a copy beside it. Imports it if it is not here. */
   clusterOfBackup(restored: Restored): Promise<string>;
   /** Inspects hosts over the operator's own SSH, without changes; one result per host, in order. Also takes machine names. */
-  lookAtHosts(
+  probeHosts(
     words: readonly string[],
     options: {
       readonly description: Description | undefined;
@@ -57,7 +57,7 @@ export interface Library {
       readonly hostKeys: "strict" | "accept-new";
     },
     signal: AbortSignal,
-  ): Promise<readonly LookedAtHost[]>;
+  ): Promise<readonly InspectedHost[]>;
   /** A cluster file for existing hosts, from words as the user types them or from a document, and what was understood. @throws BeltError `usage.invalid` */
   hostsFile(from: HostsFrom): Promise<{ readonly text: string; readonly understood: readonly string[] }>;
   /** A cluster file for a running swarm, read from one of its managers without changing anything. */
@@ -98,7 +98,7 @@ export interface Description {
 }
 
 /** One inspected host, or why it could not be inspected. */
-export type LookedAtHost =
+export type InspectedHost =
   | { readonly kind: "seen"; readonly name: string; readonly report: HostReport }
   | { readonly kind: "failed"; readonly name: string; readonly error: unknown };
 

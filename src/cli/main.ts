@@ -4,10 +4,10 @@ import { nearest } from "../util/text/nearest.ts";
 import { visible } from "../util/text/visible.ts";
 import { type Leading, splitLeading } from "./arguments/globals.ts";
 import { familyHelp, mainHelp } from "./arguments/main-help.ts";
-import { leavesLog, type Verb } from "./command.ts";
+import { type CliCommand, leavesLog } from "./command.ts";
 import type { CliContext, Io } from "./context.ts";
 import { exitCodeOf, exitCodes } from "./exit-code.ts";
-import { type Entry, findCommand, membersOf, topWords } from "./program.ts";
+import { type Entry, findCommand, membersOf, topCommands } from "./program.ts";
 import { errorJson, renderError } from "./render/error.ts";
 import { colorWanted, painter } from "./render/paint.ts";
 
@@ -18,7 +18,7 @@ export async function main(argv: readonly string[], io: Io): Promise<number> {
     return await dispatch(argv, io, failing);
   } catch (error) {
     const cause = causeOf(error, io);
-    if (isAmongOwnWords("--json", argv) && !failing.end.isPrinted) await printFailure(io, failing.json, cause);
+    if (isOwnArgument("--json", argv) && !failing.end.isPrinted) await printFailure(io, failing.json, cause);
     const debug = wantsDebug(argv, io);
     const paint = painter(colorWanted(io.terminal.stderr, io.env, argv));
     const width = io.screen?.drawn.columns;
@@ -29,7 +29,7 @@ export async function main(argv: readonly string[], io: Io): Promise<number> {
 
 /** What a program that asked for JSON gets if the command fails. A command line without a valid command gets a document. */
 interface Failing {
-  json: Verb["json"];
+  json: CliCommand["json"];
   /** Whether standard error has the error as a line of the log. */
   isLogged: boolean;
   readonly end: CliContext["jsonEnd"];
@@ -44,7 +44,7 @@ const completion: Entry = {
 };
 
 async function dispatch(argv: readonly string[], io: Io, failing: Failing): Promise<number> {
-  const leading = withHelpVerb(splitLeading(argv));
+  const leading = withHelpCommand(splitLeading(argv));
   const { words } = leading;
   if (leading.wantsVersion) return await dispatch(["version"], io, failing);
   if (words.length === 0) return print(io, mainHelp(io.columns));
@@ -64,7 +64,7 @@ async function dispatch(argv: readonly string[], io: Io, failing: Failing): Prom
 }
 
 /** `belt help up` is `belt up --help`. */
-function withHelpVerb(leading: Leading): Leading {
+function withHelpCommand(leading: Leading): Leading {
   return leading.words[0] === "help" ? { ...leading, words: leading.words.slice(1), wantsHelp: true } : leading;
 }
 
@@ -96,7 +96,7 @@ async function runCommand(
 }
 
 /** Ends the output for a program that asked for JSON: a document, or the last of the JSON lines, with the error. */
-async function printFailure(io: Io, json: Verb["json"], error: unknown): Promise<void> {
+async function printFailure(io: Io, json: CliCommand["json"], error: unknown): Promise<void> {
   if (json === "none") return;
   const write = (text: string): unknown => io.stdout.write(visible(text));
   if (json === "document") {
@@ -178,29 +178,29 @@ function unknownCommand(word: string, known: readonly string[], given: readonly 
     const hint = `\`belt docker service ls\` lists the services. Then: ${command}`;
     return new BeltError("usage.invalid", message, { hint });
   }
-  const near = elsewhere.get(word) ?? nearest(word, known.length > 0 ? known : topWords());
+  const near = elsewhere.get(word) ?? nearest(word, known.length > 0 ? known : topCommands());
   return new BeltError("usage.invalid", message, {
     hint: near ? `Did you mean \`belt ${near}\`? \`belt --help\` lists all.` : "`belt --help` lists all commands.",
   });
 }
 
 function wantsDebug(argv: readonly string[], io: Io): boolean {
-  return isAmongOwnWords("--debug", argv) || !["", "0", undefined].includes(io.env["BELT_DEBUG"]);
+  return isOwnArgument("--debug", argv) || !["", "0", undefined].includes(io.env["BELT_DEBUG"]);
 }
 
 /** The value of `--cluster`, wherever it is on the command line. */
 function clusterIn(argv: readonly string[]): string | undefined {
-  const own = argv.slice(0, endOfOwnWords(argv));
+  const own = argv.slice(0, endOfOwnArguments(argv));
   const index = own.findIndex((word) => word === "--cluster" || word.startsWith("--cluster="));
   return own[index] === "--cluster" ? own[index + 1] : own[index]?.slice("--cluster=".length);
 }
 
-function isAmongOwnWords(word: string, argv: readonly string[]): boolean {
-  return argv.slice(0, endOfOwnWords(argv)).includes(word);
+function isOwnArgument(word: string, argv: readonly string[]): boolean {
+  return argv.slice(0, endOfOwnArguments(argv)).includes(word);
 }
 
 /** Words for docker or for a remote command are not belt's options. */
-function endOfOwnWords(argv: readonly string[]): number {
+function endOfOwnArguments(argv: readonly string[]): number {
   const ends = [argv.indexOf("--"), argv.indexOf("docker")].filter((index) => index >= 0);
   return Math.min(argv.length, ...ends);
 }

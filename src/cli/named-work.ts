@@ -16,7 +16,7 @@ import { perform } from "./perform.ts";
 import { confirm } from "./prompts/prompt.ts";
 import { guardLines } from "./render/guard.ts";
 import { shortageLines } from "./render/shortages.ts";
-import type { SummaryWords } from "./render/summary.ts";
+import type { SummaryTexts } from "./render/summary.ts";
 
 /** Work on existing machines that the user named. */
 export interface NamedWork {
@@ -35,7 +35,7 @@ export interface NamedWork {
   /** More lines to announce. */
   foresee?(cluster: Cluster, names: readonly string[]): Promise<readonly string[]>;
   /** The words of the summary, once the machines are known. */
-  words(names: readonly string[]): SummaryWords;
+  words(names: readonly string[]): SummaryTexts;
   run(
     cluster: Cluster,
     names: readonly string[],

@@ -1,7 +1,7 @@
 import { refuseTwoClusters } from "../api/target.ts";
 import type { Cluster } from "../api/types.ts";
 import type { Emit } from "../state/events.ts";
-import { aimAt } from "./arguments/target.ts";
+import { resolveTargetAt } from "./arguments/target.ts";
 import type { Call } from "./command.ts";
 import type { CliContext } from "./context.ts";
 import { say } from "./output.ts";
@@ -24,7 +24,7 @@ function waitsTo(context: CliContext): Emit {
  * @throws BeltError `usage.no-cluster` if none is selected, or it does not exist yet; `usage.renamed`.
  */
 export async function clusterName(context: CliContext): Promise<string> {
-  const { target } = await aimAt(context, undefined, false);
+  const { target } = await resolveTargetAt(context, undefined, false);
   if (target.kind === "file") return await context.library.clusterOfFile(target);
   return target.name;
 }

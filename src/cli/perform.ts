@@ -5,7 +5,7 @@ import { exitCodeOfOutcome, exitCodes } from "./exit-code.ts";
 import { forCluster } from "./for-cluster.ts";
 import { openProgress } from "./render/progress/progress.ts";
 import type { Ending } from "./render/progress/renderer.ts";
-import { renderFailures, renderSummary, type SummaryWords } from "./render/summary.ts";
+import { renderFailures, renderSummary, type SummaryTexts } from "./render/summary.ts";
 
 /** The work of a command that changes something. */
 export interface Work {
@@ -18,7 +18,7 @@ export interface Work {
 /** The result of work, and the words for its summary. */
 export interface Performed {
   readonly outcome: Outcome;
-  readonly words: SummaryWords;
+  readonly words: SummaryTexts;
 }
 
 /** Runs work under progress on standard error (or JSON lines on standard output), then prints the summary. Resolves with the exit code. */

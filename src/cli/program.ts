@@ -1,4 +1,4 @@
-import type { Verb } from "./command.ts";
+import type { CliCommand } from "./command.ts";
 
 /** One command: what the user types after `belt`, a one-sentence summary, and how to load the rest. */
 export interface Entry {
@@ -7,7 +7,7 @@ export interface Entry {
   readonly summary: string;
   /** Its heading in `belt --help`. */
   readonly heading: Heading;
-  readonly load: () => Promise<Verb>;
+  readonly load: () => Promise<CliCommand>;
 }
 
 /** The headings of `belt --help`, in their order. */
@@ -41,8 +41,8 @@ export const program: readonly Entry[] = [
   { name: "cluster ls", heading: "Clusters", summary: "List the clusters", load: async () => (await import("./commands/cluster/ls.ts")).clusterLs },
   { name: "cluster update", heading: "Clusters", summary: "Change settings in the cluster's file", load: async () => (await import("./commands/cluster/update.ts")).clusterUpdate },
   { name: "cluster config", heading: "Clusters", summary: "Print the cluster's file", load: async () => (await import("./commands/cluster/config.ts")).clusterConfig },
-  { name: "export", heading: "Clusters", summary: "Export a cluster to one encrypted file, for another operator", load: async () => (await import("./commands/access/export.ts")).exportVerb },
-  { name: "import", heading: "Clusters", summary: "Import an exported cluster", load: async () => (await import("./commands/access/import.ts")).importVerb },
+  { name: "export", heading: "Clusters", summary: "Export a cluster to one encrypted file, for another operator", load: async () => (await import("./commands/access/export.ts")).exportCommand },
+  { name: "import", heading: "Clusters", summary: "Import an exported cluster", load: async () => (await import("./commands/access/import.ts")).importCommand },
   { name: "backup", heading: "Clusters", summary: "Back up a cluster and the state of its swarm", load: async () => (await import("./commands/backup/backup.ts")).backup },
   { name: "backup ls", heading: "Clusters", summary: "List backups", load: async () => (await import("./commands/backup/backups.ts")).backupLs },
   { name: "backup verify", heading: "Clusters", summary: "Check that a backup opens and is complete", load: async () => (await import("./commands/backup/backups.ts")).backupVerify },
@@ -128,14 +128,14 @@ export function findCommand(words: readonly string[]): Match {
   if (nested) return { kind: "command", entry: nested, rest: words.slice(2) };
   const direct = program.find((entry) => entry.name === first);
   if (direct) return { kind: "command", entry: direct, rest: words.slice(1) };
-  if (!Object.hasOwn(families, first)) return { kind: "unknown", word: first, known: topWords() };
+  if (!Object.hasOwn(families, first)) return { kind: "unknown", word: first, known: topCommands() };
   if (second === undefined || second.startsWith("-")) return { kind: "family", family: first, rest: words.slice(1) };
   const known = membersOf(first).map((entry) => entry.name);
   return { kind: "unknown", word: `${first} ${second}`, known };
 }
 
 /** The words that may follow `belt`, in the order of the help. */
-export function topWords(): readonly string[] {
+export function topCommands(): readonly string[] {
   return [...new Set(program.map((entry) => entry.name.split(" ")[0] ?? ""))];
 }
 

@@ -46,20 +46,20 @@ interface MachineAliases {
   ): Promise<Outcome>;
   /** @deprecated Use `machines.bootstrap(names, {}, signal)`. */
   bootstrap(names: readonly string[], signal: AbortSignal): Promise<Outcome>;
-  /** @deprecated Use `machines.remove(names, { ...leniency, file }, signal)`. */
+  /** @deprecated Use `machines.remove(names, { ...overrides, file }, signal)`. */
   remove(
     names: readonly string[],
-    leniency: Partial<Leniency>,
+    overrides: Partial<Leniency>,
     file: EditedFile | undefined,
     signal: AbortSignal,
   ): Promise<Outcome>;
-  /** @deprecated Use `machines.resize(names, { size, ...leniency, file }, signal)`. */
+  /** @deprecated Use `machines.resize(names, { size, ...overrides, file }, signal)`. */
   resize(wanted: Resizing, file: EditedFile | undefined, signal: AbortSignal): Promise<Outcome>;
   /** @deprecated Use `machines.power(names, { action }, signal)`, or `machines.restart(names, { atOnce: true }, signal)`. */
   power(
     action: "start" | "stop" | "restart",
     names: readonly string[],
-    leniency: Partial<Pick<Leniency, "acceptNoSpare">>,
+    overrides: Partial<Pick<Leniency, "acceptNoSpare">>,
     signal: AbortSignal,
   ): Promise<Outcome>;
   /** @deprecated Use `machines.connect`. */
@@ -77,11 +77,11 @@ interface NodeAliases {
   swarmInit(name: string, signal: AbortSignal): Promise<Outcome>;
   /** @deprecated Use `nodes.join(names, { leader, role }, signal)`. */
   swarmJoin(leader: string, names: readonly string[], role: Role, signal: AbortSignal): Promise<Outcome>;
-  /** @deprecated Use `nodes.change(names, { change, ...leniency }, signal)`. */
+  /** @deprecated Use `nodes.change(names, { change, ...overrides }, signal)`. */
   changeNodes(
     change: NodeChange,
     names: readonly string[],
-    leniency: Partial<Leniency>,
+    overrides: Partial<Leniency>,
     signal: AbortSignal,
   ): Promise<Outcome>;
   /** @deprecated Use `nodes.judge(names, change, signal)`. */
@@ -140,12 +140,12 @@ function machineAliases(cluster: CurrentCluster, machines: Machines): MachineAli
   return {
     create: (names, options, signal) => machines.create(names, options, signal),
     bootstrap: (names, signal) => machines.bootstrap(names, {}, signal),
-    remove: (names, leniency, file, signal) => machines.remove(names, { ...leniency, file }, signal),
+    remove: (names, overrides, file, signal) => machines.remove(names, { ...overrides, file }, signal),
     resize: ({ names, ...options }, file, signal) => machines.resize(names, { ...options, file }, signal),
-    power: (action, names, leniency, signal) =>
+    power: (action, names, overrides, signal) =>
       action === "restart"
-        ? machines.restart(names, { ...leniency, atOnce: true }, signal)
-        : machines.power(names, { ...leniency, action }, signal),
+        ? machines.restart(names, { ...overrides, atOnce: true }, signal)
+        : machines.power(names, { ...overrides, action }, signal),
     connect: (name, signal) => machines.connect(name, signal),
     engine: (name, signal) => machines.engine(name, signal),
     standing: (view) => machines.standing(view),
@@ -157,7 +157,7 @@ function nodeAliases({ nodes }: CurrentCluster): NodeAliases {
   return {
     swarmInit: (name, signal) => nodes.init(name, signal),
     swarmJoin: (leader, names, role, signal) => nodes.join(names, { leader, role }, signal),
-    changeNodes: (change, names, leniency, signal) => nodes.change(names, { ...leniency, change }, signal),
+    changeNodes: (change, names, overrides, signal) => nodes.change(names, { ...overrides, change }, signal),
     judge: (kind, names, signal) => {
       if (kind === "resize") return nodes.judge(names, { kind }, signal);
       return nodes.judge(names, kind === "restart" ? "restart-at-once" : kind, signal); // as `power` restarts them

@@ -45,19 +45,19 @@ export interface ClusterContext {
 }
 
 /** Asks machines and their engines. */
-export type EngineAsker = Pick<ClusterContext, "deps" | "sessions">;
+export type EngineContext = Pick<ClusterContext, "deps" | "sessions">;
 
 /** Asks the managers of the cluster file. */
-export type SwarmAsker = EngineAsker & Pick<ClusterContext, "journal" | "spec">;
+export type SwarmContext = EngineContext & Pick<ClusterContext, "journal" | "spec">;
 
 /** Changes the swarm through a manager: under the cluster's lock, and recorded in the journal. */
-export type SwarmChanger = SwarmAsker & Pick<ClusterContext, "journal" | "lock" | "unlockKeys">;
+export type SwarmChanger = SwarmContext & Pick<ClusterContext, "journal" | "lock" | "unlockKeys">;
 
 /** Sees the whole cluster and changes what runs: the machines at their providers, and the swarm. */
 export type LiveCluster = SwarmChanger & Pick<ClusterContext, "fleet" | "id">;
 
 /** Asks providers about the machines of the cluster file, in their own terms. */
-export type ProviderAsker = Pick<ClusterContext, "authorizedKeys" | "deps" | "fleet" | "id" | "journal" | "spec">;
+export type ProviderScope = Pick<ClusterContext, "authorizedKeys" | "deps" | "fleet" | "id" | "journal" | "spec">;
 
 /** Issues the certificates of hosts, and knows what their settings should be. */
 export type HostKeeper = Pick<ClusterContext, "folder" | "keys" | "vault">;

@@ -5,7 +5,7 @@ import type { ClusterContext } from "./context.ts";
 import { blockOf } from "./kept-defaults.ts";
 
 /** A machine to create, from the cluster file or from `belt create`. */
-export interface WantedMachine {
+export interface DesiredMachine {
   readonly name: string;
   readonly group: string;
   readonly provider: string;
@@ -24,7 +24,7 @@ export interface WantedMachine {
 export function providerSpec(
   context: Pick<ClusterContext, "id" | "spec" | "journal" | "authorizedKeys">,
   provider: string,
-  wanted: readonly WantedMachine[],
+  wanted: readonly DesiredMachine[],
 ): ProviderSpec {
   const { spec } = context;
   const ours = spec.machines.filter((machine) => machine.provider === provider);
@@ -43,7 +43,7 @@ export function providerSpec(
 /** The description of a planned machine for its provider. */
 export function plannedMachine(
   context: Pick<ClusterContext, "spec" | "journal">,
-  { name, group, size, role, ...rest }: WantedMachine,
+  { name, group, size, role, ...rest }: DesiredMachine,
 ): PlannedMachine {
   return { name, group, size, options: optionsOf(context, rest), ...nodeRole(role) };
 }
@@ -56,7 +56,7 @@ export function nodeRole(role: GroupRole | undefined): Pick<PlannedMachine, "rol
 /** The provider's options for one machine: the cluster's block, with the machine's own image, zones and fallback sizes, if any. */
 export function optionsOf(
   context: Pick<ClusterContext, "spec" | "journal">,
-  { provider, image, zones, otherSizes }: Pick<WantedMachine, "provider" | "image" | "zones" | "otherSizes">,
+  { provider, image, zones, otherSizes }: Pick<DesiredMachine, "provider" | "image" | "zones" | "otherSizes">,
 ): Readonly<Record<string, unknown>> {
   const block = blockOf(context, provider);
   const options = typeof block === "object" && block !== null ? { ...block } : {};

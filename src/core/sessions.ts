@@ -24,7 +24,7 @@ export type Reach = (target: Target, deadlineMs: number, signal: AbortSignal) =>
 
 /** The real {@link Reach}. */
 export function reachWith({ connect, clock, random, emit }: Reaching): Reach {
-  const onWaiting = tellWaiting({ clock, emit });
+  const onWaiting = reportWaiting({ clock, emit });
   return (target, deadlineMs, signal) =>
     connectWithin(connect, target, { deadlineMs, clock, random, onWaiting }, signal);
 }
@@ -32,13 +32,13 @@ export function reachWith({ connect, clock, random, emit }: Reaching): Reach {
 type Reaching = Pick<Dependencies, "connect" | "clock" | "random" | "emit">;
 
 /** Emits events for machines that belt waits for. */
-export function tellWaiting({ clock, emit }: Pick<Dependencies, "clock" | "emit">): OnWaiting {
+export function reportWaiting({ clock, emit }: Pick<Dependencies, "clock" | "emit">): OnWaiting {
   return (waiting) => emit({ event: "waiting", at: clock.now(), ...waiting });
 }
 
 /** The real login as the operator, which starts their OpenSSH only when needed. */
 export function operatorLogin(deps: Pick<Dependencies, "clock" | "env" | "emit">): SessionsOptions["asOperator"] {
-  const context = { clock: deps.clock, env: deps.env, onWaiting: tellWaiting(deps) };
+  const context = { clock: deps.clock, env: deps.env, onWaiting: reportWaiting(deps) };
   return async ({ name, user }, host, signal) => {
     const { connectAsOperator } = await import("../ssh/openssh/connect-as-operator.ts");
     return await connectAsOperator({ name, host, user, hostKeys: "strict" }, context, signal);

@@ -25,7 +25,7 @@ export const LATE_OUTPUT_MS = 5000;
  * output than is collected, `ssh.command-failed` if the login shell runs no commands.
  */
 export async function execute(link: Link, argv: readonly string[], options: ExecOptions): Promise<ExecResult> {
-  const line = markedLine(commandWords(link.target, argv, options.sudo === true));
+  const line = markedLine(commandArguments(link.target, argv, options.sudo === true));
   const deadline = {
     ms: options.deadlineMs ?? DEFAULT_DEADLINE_MS,
     what: `${link.target.name}: ${summary(argv)} did not end`,
@@ -40,7 +40,7 @@ export async function execute(link: Link, argv: readonly string[], options: Exec
 }
 
 /** A command's words, after `sudo -n --` if root is required and the user is not root. */
-export function commandWords(
+export function commandArguments(
   { user }: { readonly user: string },
   argv: readonly string[],
   sudo: boolean,

@@ -3,7 +3,7 @@ import type { ClientChannel } from "ssh2";
 import { BeltError, messageOf } from "../util/errors.ts";
 import { bounded } from "./bounded.ts";
 import { type Opened, openChannel, openSession } from "./channels.ts";
-import { commandWords } from "./exec.ts";
+import { commandArguments } from "./exec.ts";
 import type { Link } from "./link.ts";
 import { afterMark, Beginning, markedLine } from "./login-shell.ts";
 import { SocketChannel } from "./socket-channel.ts";
@@ -45,12 +45,12 @@ async function forward(link: Link, path: string, signal: AbortSignal): Promise<O
 }
 
 /** The command on a machine that connects its input and output to the engine's socket at this path. */
-export function dialWords(path: string): readonly string[] {
+export function dialArguments(path: string): readonly string[] {
   return ["docker", "--host", `unix://${path}`, "system", "dial-stdio"];
 }
 
 async function dial(link: Link, path: string, signal: AbortSignal): Promise<Duplex> {
-  const line = markedLine(commandWords(link.target, dialWords(path), true));
+  const line = markedLine(commandArguments(link.target, dialArguments(path), true));
   const release = await link.dials.acquire(signal);
   try {
     const channel = await openSession(link, (done) => link.client.exec(line, done), signal);

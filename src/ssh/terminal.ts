@@ -2,7 +2,7 @@ import type { ClientChannel, PseudoTtyOptions } from "ssh2";
 import { bounded } from "./bounded.ts";
 import { openSession } from "./channels.ts";
 import type { TerminalStreams } from "./connection.ts";
-import { commandWords, endOfCommand } from "./exec.ts";
+import { commandArguments, endOfCommand } from "./exec.ts";
 import { abandon, type Link } from "./link.ts";
 import { loginShellLine } from "./login-shell.ts";
 
@@ -34,7 +34,7 @@ export async function runTerminal(
 
 function opener(link: Link, streams: TerminalStreams, argv: readonly string[] | undefined) {
   const pty = ptyOf(streams);
-  const line = argv ? loginShellLine(commandWords(link.target, argv, false)) : undefined;
+  const line = argv ? loginShellLine(commandArguments(link.target, argv, false)) : undefined;
   return (done: (error: Error | undefined, channel: ClientChannel) => void): void => {
     if (line === undefined) link.client.shell(pty ?? false, {}, done);
     else if (pty) link.client.exec(line, { pty }, done);

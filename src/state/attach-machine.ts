@@ -8,10 +8,10 @@ export function sawMade({ made, open }: JournalState, name: string): boolean {
 
 /** Records that a machine that was created here has answered: from now on it may hold data. */
 export async function noteReached(journal: Journal, name: string): Promise<void> {
-  if (sawMade(journal.state, name)) await noteMet(journal, name);
+  if (sawMade(journal.state, name)) await recordAttached(journal, name);
 }
 
 /** Records that a machine may hold data, because its history is unknown here. */
-export async function noteMet(journal: Journal, name: string): Promise<void> {
+export async function recordAttached(journal: Journal, name: string): Promise<void> {
   if (!journal.state.met.has(name)) await journal.record({ kind: "met", machine: name });
 }

@@ -8,7 +8,7 @@ import type { Emit } from "./events.ts";
  */
 export interface Store {
   journal(path: string): JournalLines;
-  lock(path: string, asker: LockAsker): LockPlace;
+  lock(path: string, asker: LockRequester): LockPlace;
   readonly specs: SpecFiles;
 }
 
@@ -45,7 +45,7 @@ export interface LockPlace {
 }
 
 /** The process that asks for a lock. */
-export type LockAsker = Pick<Surroundings, "pid" | "hostname" | "username"> & {
+export type LockRequester = Pick<Surroundings, "pid" | "hostname" | "username"> & {
   readonly clock: Clock;
   readonly emit: Emit;
 };

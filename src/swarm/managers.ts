@@ -38,7 +38,7 @@ export async function throughElection<T>(clock: Clock, signal: AbortSignal, call
  *
  * @throws BeltError `swarm.no-leader` if none answers, with each manager's error.
  */
-export async function askManagers<M, T>(
+export async function queryManagers<M, T>(
   managers: readonly M[],
   signal: AbortSignal,
   ask: (manager: M) => Promise<T>,

@@ -50,7 +50,7 @@ export function majorityOf(count: number): number {
 }
 
 /** How many of these managers may still fail; negative if the majority is lost. */
-export function spareOf(managers: readonly ManagerState[]): number {
+export function faultToleranceOf(managers: readonly ManagerState[]): number {
   return managers.filter(({ reachable }) => reachable).length - majorityOf(managers.length);
 }
 
@@ -60,7 +60,7 @@ export function spareOf(managers: readonly ManagerState[]): number {
  */
 export function judge(managers: readonly ManagerState[], change: ManagerChange): Verdict {
   const after = stateAfter(managers, change);
-  const spare = { before: spareOf(managers), after: after.length === 0 ? -1 : spareOf(after) };
+  const spare = { before: faultToleranceOf(managers), after: after.length === 0 ? -1 : faultToleranceOf(after) };
   const reason = reasonFor(change, managers, spare);
   const offer = offerFor(change, managers);
   // If all managers answer, a pause of seconds ends by itself, even if the swarm cannot decide anything until then: the user

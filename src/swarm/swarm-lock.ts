@@ -36,10 +36,10 @@ export interface SwarmLockState {
 }
 
 /** A manager, for its swarm's cluster object. */
-type Speaker = Pick<Engine, "swarm">;
+type ManagerClient = Pick<Engine, "swarm">;
 
 /** Reads the current lock holder from a manager. */
-export async function readSwarmLock(manager: Speaker, signal: AbortSignal): Promise<SwarmLockState> {
+export async function readSwarmLock(manager: ManagerClient, signal: AbortSignal): Promise<SwarmLockState> {
   return lockIn(await manager.swarm.inspect(signal));
 }
 
@@ -82,7 +82,7 @@ export interface SwarmLockWrite {
  * finds the other's name. `fence` is raised above the previous value.
  */
 export async function writeSwarmLock(
-  manager: Speaker,
+  manager: ManagerClient,
   { holder, isRenewal, isGone, version }: SwarmLockWrite,
   signal: AbortSignal,
 ): Promise<SwarmLockTry> {
@@ -102,7 +102,7 @@ export async function writeSwarmLock(
 
 /** Asks the lock's owner to pause its rollout; `by` is told to it. Nothing happens if it has released the lock meanwhile. */
 export async function askToPause(
-  manager: Speaker,
+  manager: ManagerClient,
   { owner, by }: { readonly owner: string; readonly by: string },
   signal: AbortSignal,
 ): Promise<void> {
@@ -115,7 +115,11 @@ export async function askToPause(
 }
 
 /** Removes the lock of `owner`, or of anyone if no owner is given. */
-export async function clearSwarmLock(manager: Speaker, owner: string | undefined, signal: AbortSignal): Promise<void> {
+export async function clearSwarmLock(
+  manager: ManagerClient,
+  owner: string | undefined,
+  signal: AbortSignal,
+): Promise<void> {
   await despiteConflicts(async () => {
     const { swarm, holder } = await readSwarmLock(manager, signal);
     if (holder === undefined || (owner !== undefined && holder.owner !== owner)) return;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { aimAround } from "../../src/api/target.ts";
+import { resolveTargetAround } from "../../src/api/target.ts";
 import type { Description } from "../../src/cli/library.ts";
 import { BeltError } from "../../src/util/errors.ts";
 import { belt } from "./fakes.ts";
@@ -183,7 +183,7 @@ async function aimed({ files = [], home, env = {}, clusters = [], inUse }: Situa
     ...{ currentCluster: async () => inUse, templates: async () => ["ha", "quickstart"] },
   };
   try {
-    return textOf((await aimAround({ word }, around, true)).target);
+    return textOf((await resolveTargetAround({ word }, around, true)).target);
   } catch (error) {
     return error instanceof BeltError ? error.code : String(error);
   }

@@ -1,7 +1,7 @@
 import { readdir, readFile, stat, symlink, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { expect, it } from "vitest";
-import { backupName, folderPlace } from "../../src/ops/backup/store.ts";
+import { backupFolder, backupName } from "../../src/ops/backup/store.ts";
 import type { BackupOptions, BackupSource } from "../../src/ops/backup/take-backup.ts";
 import { seal } from "../../src/state/seal.ts";
 import { Secret } from "../../src/util/secret.ts";
@@ -94,7 +94,7 @@ it("prints a timer that runs the same belt for the same cluster, and keeps the p
 
 it("writes a place's files for their owner alone", async () => {
   await using folder = await temporaryFolder();
-  const place = folderPlace(path.join(folder.path, "new"));
+  const place = backupFolder(path.join(folder.path, "new"));
   await place.write("a.age", "sealed", AbortSignal.timeout(60_000));
   expect((await stat(path.join(folder.path, "new", "a.age"))).mode & 0o777).toBe(0o600);
   expect((await stat(path.join(folder.path, "new"))).mode & 0o777).toBe(0o700);

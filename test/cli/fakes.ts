@@ -146,7 +146,7 @@ export function fakeLibrary(change: Partial<Library> = {}): Library {
     findLostId: async () => {},
     importCluster: unscripted("importCluster"),
     clusterOfBackup: unscripted("clusterOfBackup"),
-    lookAtHosts: unscripted("lookAtHosts"),
+    probeHosts: unscripted("probeHosts"),
     hostsFile: unscripted("hostsFile"),
     swarmFile: unscripted("swarmFile"),
     newCluster: unscripted("newCluster"),

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { contextWords } from "../../src/cli/docker/context.ts";
+import { contextArguments } from "../../src/cli/docker/context.ts";
 import { aMachine } from "../support/world.ts";
 import { aView, belt, fakeCluster, libraryOf, observed, type Setting } from "./fakes.ts";
 
@@ -154,7 +154,7 @@ describe("belt context", () => {
 
   it("quotes a folder with a comma as docker's endpoint needs it", () => {
     const endpoint = { name: "mg0", host: "tcp://10.0.0.1:2376", certificates: '/a, "b"' };
-    expect(contextWords("shop", endpoint)[3]).toBe(
+    expect(contextArguments("shop", endpoint)[3]).toBe(
       'host=tcp://10.0.0.1:2376,"ca=/a, ""b""/ca.pem","cert=/a, ""b""/cert.pem","key=/a, ""b""/key.pem"',
     );
   });

@@ -4,7 +4,7 @@ import { describe, expect, it } from "vitest";
 import { splitLeading } from "../../src/cli/arguments/globals.ts";
 import { parseCall } from "../../src/cli/arguments/parse.ts";
 import { aboutCluster, forCluster } from "../../src/cli/for-cluster.ts";
-import { findCommand, topWords } from "../../src/cli/program.ts";
+import { findCommand, topCommands } from "../../src/cli/program.ts";
 import { BeltError } from "../../src/util/errors.ts";
 import { belt } from "./fakes.ts";
 
@@ -16,7 +16,7 @@ const prose =
 
 /** The commands that a text tells to type, without the prose around them. */
 function commandsIn(text: string): readonly string[] {
-  const words = topWords().join("|");
+  const words = topCommands().join("|");
   return [...text.matchAll(new RegExp(`\\bbelt (?:--\\S+ \\S+ )?(?:${words})(?![\\w-])[^\`\\n]*`, "g"))].map(
     ([found]) =>
       found
@@ -72,7 +72,7 @@ describe("commands in hints", () => {
       "adopt cluster completion doctor down image import init policy provider restore schema template use version".split(
         " ",
       );
-    expect([...aboutCluster, ...others].toSorted()).toEqual(topWords().toSorted());
+    expect([...aboutCluster, ...others].toSorted()).toEqual(topCommands().toSorted());
   });
 
   it("are about the cluster that was named", async () => {

@@ -1,7 +1,7 @@
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import { describe, expect, it, vi } from "vitest";
-import type { HostsFrom, LookedAtHost } from "../../src/cli/library.ts";
+import type { HostsFrom, InspectedHost } from "../../src/cli/library.ts";
 import type { HostReport } from "../../src/core/hosts/adopt/look.ts";
 import type { Change } from "../../src/core/plan/planned.ts";
 import type { MachineState } from "../../src/providers/provider.ts";
@@ -25,13 +25,13 @@ const report: HostReport = {
   ...{ containers: 3, belongsTo: undefined, changes: ["write /etc/beltkit/cluster.json"], restart: { stops: 3 } },
   ...{ obstacles: [], warnings: [], remarks: [] },
 };
-const seen = (change: Partial<HostReport> = {}): LookedAtHost => ({
+const seen = (change: Partial<HostReport> = {}): InspectedHost => ({
   ...{ kind: "seen", name: "box1", report: { ...report, ...change } },
 });
 
 describe("belt adopt", () => {
   it("says what would change, what would restart, and what stays", async () => {
-    const { code, stdout } = await belt(["adopt", "box1"], { library: { lookAtHosts: async () => [seen()] } });
+    const { code, stdout } = await belt(["adopt", "box1"], { library: { probeHosts: async () => [seen()] } });
     expect([code, stdout]).toEqual([
       0,
       `box1 (203.0.113.11, ops): Debian 13 amd64, Docker Engine 26.1.5, 3 containers
@@ -44,7 +44,7 @@ describe("belt adopt", () => {
   });
 
   it("gives the same as JSON", async () => {
-    const { stdout } = await belt(["adopt", "box1", "--json"], { library: { lookAtHosts: async () => [seen()] } });
+    const { stdout } = await belt(["adopt", "box1", "--json"], { library: { probeHosts: async () => [seen()] } });
     expect(JSON.parse(stdout)).toMatchObject({
       version: 1,
       hosts: [{ name: "box1", restart: { stops: 3 } }],
@@ -54,7 +54,7 @@ describe("belt adopt", () => {
 
   it("ends with code 1 where something is in the way", async () => {
     const library = {
-      lookAtHosts: async () => [
+      probeHosts: async () => [
         seen({
           obstacles: [{ kind: "problem", name: "box1", what: "too little disk" }],
           changes: [],
@@ -75,9 +75,9 @@ describe("belt adopt", () => {
 
   it("refuses a host key that nobody knows, and says how to take it", async () => {
     const look = vi.fn(
-      async (): Promise<readonly LookedAtHost[]> => [{ kind: "failed", name: "box1", error: unknown }],
+      async (): Promise<readonly InspectedHost[]> => [{ kind: "failed", name: "box1", error: unknown }],
     );
-    const { code, stderr } = await belt(["adopt", "box1"], { library: { lookAtHosts: look } });
+    const { code, stderr } = await belt(["adopt", "box1"], { library: { probeHosts: look } });
     expect(code).toBe(1);
     expect(stderr).toContain("SHA256:abc");
     expect(look).toHaveBeenCalledTimes(1);
@@ -85,14 +85,14 @@ describe("belt adopt", () => {
 
   it("shows it and asks before it is kept, when that was said", async () => {
     const look = vi
-      .fn<(words: readonly string[], options: { hostKeys: string }) => Promise<readonly LookedAtHost[]>>()
+      .fn<(words: readonly string[], options: { hostKeys: string }) => Promise<readonly InspectedHost[]>>()
       .mockResolvedValueOnce([{ kind: "failed", name: "box1", error: unknown }])
       .mockResolvedValueOnce([seen()]);
-    const refused = await belt(["adopt", "--accept-new", "box1"], { library: { lookAtHosts: look } });
+    const refused = await belt(["adopt", "--accept-new", "box1"], { library: { probeHosts: look } });
     expect([refused.code, look.mock.calls.length]).toEqual([2, 1]);
     look.mockReset();
     look.mockResolvedValueOnce([{ kind: "failed", name: "box1", error: unknown }]).mockResolvedValueOnce([seen()]);
-    const { code, stderr } = await belt(["adopt", "--accept-new", "box1", "--yes"], { library: { lookAtHosts: look } });
+    const { code, stderr } = await belt(["adopt", "--accept-new", "box1", "--yes"], { library: { probeHosts: look } });
     expect(code).toBe(0);
     expect(stderr).toContain("SHA256:abc");
     expect(look.mock.calls.map(([, { hostKeys }]) => hostKeys)).toEqual(["strict", "accept-new"]);
@@ -237,19 +237,19 @@ describe("belt up --accept-new", () => {
   });
 
   it("has the hosts known that are to be taken, and shows their keys", async () => {
-    const lookAtHosts = vi.fn(async () => [seen()]);
+    const probeHosts = vi.fn(async () => [seen()]);
     const { code, stderr } = await belt(["up", "--yes", "--accept-new"], {
-      library: { ...libraryOf(cluster), lookAtHosts },
+      library: { ...libraryOf(cluster), probeHosts },
     });
     expect([code, stderr]).toEqual([0, expect.stringContaining("box1: host key ssh-ed25519 SHA256:abc\n")]);
-    expect(lookAtHosts.mock.calls).toEqual([
+    expect(probeHosts.mock.calls).toEqual([
       [["box1"], expect.objectContaining({ hostKeys: "accept-new" }), expect.anything()],
     ]);
   });
 
   it("is never what --yes means", async () => {
-    const lookAtHosts = vi.fn(async () => [seen()]);
-    await belt(["up", "--yes"], { library: { ...libraryOf(cluster), lookAtHosts } });
-    expect(lookAtHosts).not.toHaveBeenCalled();
+    const probeHosts = vi.fn(async () => [seen()]);
+    await belt(["up", "--yes"], { library: { ...libraryOf(cluster), probeHosts } });
+    expect(probeHosts).not.toHaveBeenCalled();
   });
 });

@@ -4,7 +4,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { type Ended, openRig, type Rig } from "../support/rig.ts";
 import { oneOf, seeded } from "../support/seeded.ts";
 import { type Disturbance, disturb } from "./disturbance.ts";
-import { aimAt, cut, journalLines, type Typical, wordsOf } from "./killed.ts";
+import { cut, journalLines, resolveTargetAt, type Typical, wordsOf } from "./killed.ts";
 import type { Counts } from "./summary.ts";
 import { giveImage, replicasOf, type Survey, survey } from "./survey.ts";
 import { type Drill, isBroken, isWhole, verbs } from "./verbs.ts";
@@ -90,7 +90,7 @@ async function killAndMend(drilling: Drilling, chosen: Drill, disturbance: Distu
   const story: string[] = disturbance ? [disturbance.what] : [];
   const usual = typical.get(verb) ?? { ms: 8000, lines: 12 };
   for (let count = 0; count < kills; count += 1) {
-    const aim = aimAt(usual, random);
+    const aim = resolveTargetAt(usual, random);
     const ended = await cut(rig, words, aim);
     if (ended.wasHit) counts.kills += 1;
     story.push(`${wordsOf(aim)}: ${ended.wasHit ? "hit" : `ended with ${ended.code}`}`);

@@ -5,7 +5,7 @@ import type { Ended, Rig } from "../support/rig.ts";
 import { oneOf } from "../support/seeded.ts";
 
 /** How a run is ended from outside: after a time, or as soon as its journal has so many lines more. */
-export type Aim =
+export type ResolvedTarget =
   | { readonly signal: Signal; readonly afterMs: number }
   | { readonly signal: Signal; readonly afterLines: number };
 
@@ -27,21 +27,21 @@ export interface Cut extends Ended {
 const politeMs = 180_000;
 
 /** Chooses how and when to end a run. */
-export function aimAt({ ms, lines }: Typical, random: () => number): Aim {
+export function resolveTargetAt({ ms, lines }: Typical, random: () => number): ResolvedTarget {
   const signal = oneOf<Signal>(random, ["SIGKILL", "SIGKILL", "SIGKILL", "SIGINT", "SIGTERM"]);
   if (random() < 0.5) return { signal, afterLines: 1 + Math.floor(random() * lines) };
   return { signal, afterMs: Math.round(random() * ms) };
 }
 
 /** Says where a run was aimed at. */
-export function wordsOf(aim: Aim): string {
+export function wordsOf(aim: ResolvedTarget): string {
   return "afterMs" in aim
     ? `${aim.signal} after ${(aim.afterMs / 1000).toFixed(1)} s`
     : `${aim.signal} at journal line +${aim.afterLines}`;
 }
 
 /** Starts a command and ends it as aimed. A run that goes on after a polite signal is killed in the end, and says so. */
-export async function cut(rig: Rig, words: readonly string[], aim: Aim): Promise<Cut> {
+export async function cut(rig: Rig, words: readonly string[], aim: ResolvedTarget): Promise<Cut> {
   const from = journalLines(rig);
   const running = rig.start(...words);
   const over = new AbortController();

@@ -12,7 +12,7 @@ const env = { BELT_PASSPHRASE: "correct horse battery" };
 const { signal } = new AbortController();
 
 /** Asks an engine, whoever it is, for its version over TLS, with the client's files of a folder; the error's code where it refuses. */
-async function askEngine(host: string, folder: string): Promise<number | string> {
+async function queryEngine(host: string, folder: string): Promise<number | string> {
   const [cert, key] = await Promise.all(["cert.pem", "key.pem"].map((name) => readFile(path.join(folder, name))));
   return await new Promise((resolve) => {
     const call = request(
@@ -61,7 +61,7 @@ it("an operator's own key and certificate open the cluster until they are taken 
   expect(await anna.belt("ssh", "node1", "--", "hostname")).toMatchObject({ code: 0, stdout: "node1" });
   expect((await anna.belt("env", "mg1")).stdout).toContain(path.join(state, "keys/client"));
   const manager = await addressOf(rig, "mg1");
-  expect(await askEngine(manager, path.join(state, "keys/client"))).toBe(200);
+  expect(await queryEngine(manager, path.join(state, "keys/client"))).toBe(200);
 
   // What she changes is in the journal under her name; machines she cannot make.
   expect(await anna.belt("swarm", "drain", "node1", "--yes")).toMatchObject({ code: 0 });
@@ -90,10 +90,10 @@ it("an operator's own key and certificate open the cluster until they are taken 
   });
 
   // Her certificate is good until the cluster has another authority, as the command said.
-  expect(await askEngine(manager, path.join(state, "keys/client"))).toBe(200);
+  expect(await queryEngine(manager, path.join(state, "keys/client"))).toBe(200);
   for (const name of ["ca.pem", "ca-key.pem"]) await rm(path.join(rig.state, "keys", name));
   expect(endingOf(await rig.up())).toBe("done");
-  expect(await askEngine(manager, path.join(state, "keys/client"))).toMatch(/ALERT|ECONNRESET/);
+  expect(await queryEngine(manager, path.join(state, "keys/client"))).toMatch(/ALERT|ECONNRESET/);
 });
 
 it("access to a key that somebody has already ends by itself", async () => {

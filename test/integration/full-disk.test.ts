@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { mkdir, readdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { describe, expect, it } from "vitest";
-import { lookAtDisk, risksOf } from "../../src/core/hosts/disk-risks.ts";
+import { inspectDisk, risksOf } from "../../src/core/hosts/disk-risks.ts";
 import { folderStore } from "../../src/state/folder-store.ts";
 import { makeFolder, writeFileAtomic } from "../../src/util/fs/files.ts";
 import { runProcess } from "../../src/util/process/processes.ts";
@@ -88,7 +88,7 @@ describe("a manager's disk", () => {
       const { code, stdout, stderr } = await runProcess(words, { stdin: String(stdin), signal });
       return { code: code ?? 1, stdout, stderr };
     };
-    const sight = await lookAtDisk(connection, { rootFolder: folder.path, measures: true }, signal);
+    const sight = await inspectDisk(connection, { rootFolder: folder.path, measures: true }, signal);
     expect(await readdir(path.join(folder.path, "swarm"))).toEqual([]);
     return sight;
   }

@@ -1,6 +1,6 @@
 import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { lookAtHost } from "../../src/core/hosts/adopt/look.ts";
+import { probeHost } from "../../src/core/hosts/adopt/look.ts";
 import type { HostEntry } from "../../src/providers/hosts.ts";
 import type { Machine, MachineRequest, Provider, ProviderContext } from "../../src/providers/provider.ts";
 import { ssh } from "../../src/providers/ssh/index.ts";
@@ -153,7 +153,7 @@ describe("a host that exists already", () => {
   });
 
   const look = () =>
-    lookAtHost(
+    probeHost(
       {
         ...{
           name: "e",

@@ -103,7 +103,7 @@ const info = z.object({
 async function managers(
   all: readonly Outside[],
 ): Promise<{ readonly ids: readonly string[]; readonly members: number }> {
-  const infos = await Promise.all(all.map((one) => one.askEngine("/info").then(info.parse, () => undefined)));
+  const infos = await Promise.all(all.map((one) => one.queryEngine("/info").then(info.parse, () => undefined)));
   const answering = infos.flatMap((one) => (one?.Swarm.ControlAvailable ? [one.Swarm] : []));
   return { ids: answering.map(({ NodeID }) => NodeID), members: Math.max(0, ...answering.map((one) => one.Managers)) };
 }

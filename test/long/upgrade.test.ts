@@ -56,7 +56,7 @@ async function nodes(): Promise<{ readonly leader: string; readonly all: readonl
 /** The managers whose engines say that they answer for the swarm. */
 async function answering(): Promise<ReadonlyMap<string, string>> {
   const isManager = managers.map((one) =>
-    one.askEngine("/info").then(
+    one.queryEngine("/info").then(
       (info) => JSON.stringify(info).includes('"ControlAvailable":true'),
       () => false,
     ),

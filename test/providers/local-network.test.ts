@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { addressing, deletions, wantedRules } from "../../src/providers/local/network.ts";
+import { addressing, deletions, desiredRules } from "../../src/providers/local/network.ts";
 import type { ClusterRecord } from "../../src/providers/local/record.ts";
 
 const cluster: ClusterRecord = {
@@ -27,7 +27,7 @@ COMMIT
 
 describe("a cluster's rules", () => {
   it("let machines out through NAT, and let only answers in, and what the host itself translates, before anything that drops", () => {
-    const rules = wantedRules(cluster).map(({ table, rule }) => `${table} ${rule}`);
+    const rules = desiredRules(cluster).map(({ table, rule }) => `${table} ${rule}`);
     expect(rules).toEqual([
       "nat -A POSTROUTING -s 10.80.0.0/22 ! -d 10.80.0.0/22 -m comment --comment beltkit:c1 -j MASQUERADE",
       "filter -I FORWARD ! -i beltbr+ -o beltbr012345678 -m comment --comment beltkit:c1 -j DROP",

@@ -19,7 +19,7 @@ export interface Outside {
    */
   run(...argv: readonly string[]): Promise<string>;
   /** Gives what the machine's engine answers to a GET. No process is started for it; rejects at once if the machine is off. */
-  askEngine(path: string): Promise<unknown>;
+  queryEngine(path: string): Promise<unknown>;
   /** The containers whose process lives, also while the engine is stopped or busy. A machine that is off has none. */
   containers(): Promise<readonly Container[]>;
   /** Runs a shell script inside as root. */
@@ -51,7 +51,7 @@ export function outside({ id, name }: Pick<Machine, "id" | "name">): Outside {
   };
   return {
     run,
-    askEngine: async (path) => {
+    queryEngine: async (path) => {
       const init = await initOf(id);
       if (init === undefined) throw new Error(`${name} is off`);
       const call = get({ socketPath: `/proc/${init}/root/run/docker.sock`, path, agent: false });

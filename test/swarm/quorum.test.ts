@@ -1,7 +1,13 @@
 import { describe, expect, it } from "vitest";
 import type { SwarmNode } from "../../src/swarm/engine.ts";
 import { membersOf } from "../../src/swarm/members.ts";
-import { judge, type ManagerChange, type ManagerState, removalOrder, spareOf } from "../../src/swarm/quorum.ts";
+import {
+  faultToleranceOf,
+  judge,
+  type ManagerChange,
+  type ManagerState,
+  removalOrder,
+} from "../../src/swarm/quorum.ts";
 import { readyNode } from "../support/fake-swarm.ts";
 
 /** Names are for people: nothing here is decided by them. */
@@ -143,7 +149,7 @@ describe("the guard against a model of Raft", () => {
   it(`loses the majority by no accepted change in ${operations} random operations, failures and recoveries`, () => {
     const random = randomFrom(20_261_121);
     let raft = new Raft();
-    const tally = { accepted: 0, refused: 0, halfWay: 0 };
+    const results = { accepted: 0, refused: 0, halfWay: 0 };
     for (let index = 0; index < operations; index += 1) {
       if (raft.members.length === 0 || random(500) === 0) {
         raft = new Raft();
@@ -160,7 +166,7 @@ describe("the guard against a model of Raft", () => {
       if (kind === "promote" && ids.length >= 9) continue;
       const decidedBefore = raft.decides;
       const isVoter = raft.members.includes(id);
-      if ((raft.nodes.get(id)?.role === "manager") !== isVoter) tally.halfWay += 1;
+      if ((raft.nodes.get(id)?.role === "manager") !== isVoter) results.halfWay += 1;
       const seen = membersOf(raft.seen(random));
       // A node that is no member changes nothing for the majority: whoever acts on one does not ask.
       if (kind !== "promote" && !isVoter) {
@@ -169,10 +175,10 @@ describe("the guard against a model of Raft", () => {
       }
       if (kind === "upgrade" && raft.members.length === 1) continue; // the swarm waits for it, as the user was told
       if (judge(seen, { kind, manager: { id, name: "m" } }).kind === "refused") {
-        tally.refused += 1;
+        results.refused += 1;
         continue;
       }
-      tally.accepted += 1;
+      results.accepted += 1;
       expect(decidedBefore, `${kind} ${id} was accepted without a majority`).toBe(true);
       if (kind === "promote") raft.nodes.set(id, member);
       else if (kind === "demote") raft.touch(id, { role: "worker", votes: false });
@@ -183,9 +189,9 @@ describe("the guard against a model of Raft", () => {
       if (kind === "restart") raft.touch(id, { runs: true, status: "ready" });
       if (kind === "resize" || kind === "upgrade") raft.nodes.set(id, member);
     }
-    expect(tally.accepted).toBeGreaterThan(8_000);
-    expect(tally.refused).toBeGreaterThan(8_000);
-    expect(tally.halfWay).toBeGreaterThan(1_000);
+    expect(results.accepted).toBeGreaterThan(8_000);
+    expect(results.refused).toBeGreaterThan(8_000);
+    expect(results.halfWay).toBeGreaterThan(1_000);
   });
 
   it("calls the majority lost exactly when the model does", () => {
@@ -196,7 +202,7 @@ describe("the guard against a model of Raft", () => {
           reachable: index < up,
           leader: false,
         }));
-        expect(spareOf(all) >= 0).toBe(up * 2 > count);
+        expect(faultToleranceOf(all) >= 0).toBe(up * 2 > count);
       }
   });
 });

@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { looksLikeCredential, saysCredential } from "../../util/credentials.ts";
 import { BeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
-import type { Call, OptionSpec, Verb } from "../command.ts";
+import type { Call, CliCommand, OptionSpec } from "../command.ts";
 
 /** An option as the user typed it. */
 interface Given extends OptionSpec {
@@ -16,7 +16,7 @@ interface Given extends OptionSpec {
  *
  * @throws BeltError `usage.invalid`
  */
-export function checkContradictions(command: Command, verb: Verb): readonly string[] {
+export function checkContradictions(command: Command, verb: CliCommand): readonly string[] {
   const isGiven = (name: string): boolean => command.options.some((one) => one.long === name && isTyped(command, one));
   return givenOptions(command, verb).flatMap((option) => {
     const found = contradictionOf(option, isGiven);
@@ -40,7 +40,7 @@ function contradictionOf(
 /** The command line again, without the options that all commands take; `undefined` if an argument may be a secret. */
 export function typedLine(
   command: Command,
-  { name, verb }: { readonly name: string; readonly verb: Verb },
+  { name, verb }: { readonly name: string; readonly verb: CliCommand },
   { words, rest = [] }: Pick<Call, "words" | "rest">,
 ): string | undefined {
   const given = givenOptions(command, verb);
@@ -52,7 +52,7 @@ export function typedLine(
   return all.some(mayBeSecret) ? undefined : quoteCommand(["belt", ...name.split(" "), ...all]);
 }
 
-function givenOptions(command: Command, verb: Verb): readonly Given[] {
+function givenOptions(command: Command, verb: CliCommand): readonly Given[] {
   return verb.options.flatMap((spec) => {
     const option = command.options.find(({ flags }) => flags === spec.flags);
     if (!option?.long || !isTyped(command, option)) return [];

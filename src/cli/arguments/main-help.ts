@@ -1,4 +1,4 @@
-import { type Entry, families, headings, membersOf, program, topWords } from "../program.ts";
+import { type Entry, families, headings, membersOf, program, topCommands } from "../program.ts";
 import { explainedTerm, helpWidth, wrapText } from "../render/wrap.ts";
 import { globalOptions, hostOption, logOptions, trustFolderOption, trustOption } from "./globals.ts";
 
@@ -9,7 +9,7 @@ import { globalOptions, hostOption, logOptions, trustFolderOption, trustOption }
  */
 export function mainHelp(columns: number | undefined): string {
   const width = helpWidth(columns);
-  const topics = topWords().flatMap((word) => topicOf(word) ?? []);
+  const topics = topCommands().flatMap((word) => topicOf(word) ?? []);
   const sections = headings.map((heading) => {
     const rows = topics
       .filter((topic) => topic.heading === heading)

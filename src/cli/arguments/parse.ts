@@ -1,7 +1,7 @@
 import { Command, CommanderError, Option } from "commander";
 import { BeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
-import { type Call, leavesLog, type OptionSpec, type Verb } from "../command.ts";
+import { type Call, type CliCommand, leavesLog, type OptionSpec } from "../command.ts";
 import type { Globals } from "../context.ts";
 import { isLevel, type Level } from "../log/levels.ts";
 import type { Entry } from "../program.ts";
@@ -26,7 +26,7 @@ export type Parsed =
 /** What is parsed: a verb with its entry in the table, and the words that the user typed. */
 export interface Typed {
   readonly entry: Entry;
-  readonly verb: Verb;
+  readonly verb: CliCommand;
   /** Options given before the verb. */
   readonly leading: readonly string[];
   readonly hosts: readonly string[];
@@ -55,7 +55,7 @@ export function parseCall(typed: Typed): Parsed {
     command.parse([...typed.leading, ...own], { from: "user" });
   } catch (error) {
     if (error instanceof CommanderError && error.exitCode === 0) return { kind: "help", text: help };
-    throw wrongWords(error, typed);
+    throw wrongArguments(error, typed);
   }
   const values = new Map(Object.entries(command.opts<Record<string, unknown>>()));
   const globals = readGlobals(values, typed.hosts);
@@ -67,7 +67,7 @@ export function parseCall(typed: Typed): Parsed {
 }
 
 /** The help of one command. */
-export function helpOf(entry: Entry, verb: Verb, width?: number | undefined): string {
+export function helpOf(entry: Entry, verb: CliCommand, width?: number | undefined): string {
   let text = "";
   const writeOut = (part: string): void => {
     text += part;
@@ -77,7 +77,7 @@ export function helpOf(entry: Entry, verb: Verb, width?: number | undefined): st
 }
 
 function takeRest(
-  verb: Verb,
+  verb: CliCommand,
   words: readonly string[],
 ): { own: readonly string[]; rest: readonly string[] | undefined } {
   if (verb.rest === "everything") return { own: [], rest: words };
@@ -99,7 +99,7 @@ function refuseAmbiguous({ entry, words }: Typed): void {
 
 const globalGroup = "Global options:";
 
-function buildCommand(entry: Entry, verb: Verb, columns: number | undefined): Command {
+function buildCommand(entry: Entry, verb: CliCommand, columns: number | undefined): Command {
   const width = helpWidth(columns);
   const command = new Command(`belt ${entry.name}`).description(describe(entry, verb));
   const usage = `${verb.options.length > 0 || verb.rest !== "everything" ? "[options] " : ""}${verb.usage}`.trim();
@@ -121,7 +121,7 @@ function buildCommand(entry: Entry, verb: Verb, columns: number | undefined): Co
   return command.action(() => {});
 }
 
-function describe(entry: Entry, verb: Verb): string {
+function describe(entry: Entry, verb: CliCommand): string {
   return verb.details === undefined ? `${entry.summary}.` : `${entry.summary}.\n\n${verb.details}`;
 }
 
@@ -134,13 +134,13 @@ function optionOf(spec: OptionSpec): Option {
   return option;
 }
 
-function globalOptionOf(spec: OptionSpec, verb: Verb): Option {
+function globalOptionOf(spec: OptionSpec, verb: CliCommand): Option {
   const option = optionOf(spec).helpGroup(globalGroup);
   if (spec.flags === "--json" && verb.json === "none") option.hideHelp();
   return option;
 }
 
-function wrongWords(error: unknown, { entry, verb }: Typed): unknown {
+function wrongArguments(error: unknown, { entry, verb }: Typed): unknown {
   if (!(error instanceof CommanderError)) return error;
   if (error.code === "commander.missingArgument" && verb.usage.startsWith("<range...>")) return unnamed(entry, verb);
   const message = error.message.replace(/^error: /, "").replaceAll("\n", " ");
@@ -148,7 +148,7 @@ function wrongWords(error: unknown, { entry, verb }: Typed): unknown {
 }
 
 /** No machine is named. */
-function unnamed({ name }: Entry, { forAll, examples }: Verb): BeltError {
+function unnamed({ name }: Entry, { forAll, examples }: CliCommand): BeltError {
   const ways = ["`belt ls` lists them", ...(forAll === undefined ? [] : [forAll])].join("; ");
   return new BeltError("usage.invalid", `${name} needs the names of machines`, {
     hint: `${ways}. For example: ${examples[0]?.[0]}`,

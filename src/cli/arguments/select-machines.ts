@@ -1,7 +1,7 @@
 import type { Cluster } from "../../api/types.ts";
 import type { MachineView } from "../../core/observe/observed.ts";
 import { BeltError } from "../../util/errors.ts";
-import { quoteWord } from "../../util/process/shell.ts";
+import { quoteArgument } from "../../util/process/shell.ts";
 import { compressNames, parseRanges } from "../../util/ranges/ranges.ts";
 import { nearestName } from "../../util/text/nearest.ts";
 
@@ -34,7 +34,7 @@ export function pickMachines(
 
 /** Names quoted for a shell. */
 export function quotedNames(names: readonly string[]): string {
-  return names.length === 0 ? "" : quoteWord(compressNames(names));
+  return names.length === 0 ? "" : quoteArgument(compressNames(names));
 }
 
 function noSuchMachine(cluster: string, views: readonly MachineView[], missing: readonly string[]): BeltError {

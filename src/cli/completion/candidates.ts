@@ -7,11 +7,11 @@ import {
   trustFolderOption,
   trustOption,
 } from "../arguments/globals.ts";
-import { leavesLog, type OptionSpec, type Verb } from "../command.ts";
+import { type CliCommand, leavesLog, type OptionSpec } from "../command.ts";
 import type { CliContext } from "../context.ts";
 import { logsOf } from "../log/logs-of.ts";
 import { clusterName } from "../open-cluster.ts";
-import { type Entry, findCommand, membersOf, topWords } from "../program.ts";
+import { type Entry, findCommand, membersOf, topCommands } from "../program.ts";
 import { completionShells } from "./scripts.ts";
 
 /** All words that can complete a command line; the last of `words` is what is typed so far. */
@@ -33,16 +33,16 @@ async function allCandidates(context: CliContext, before: readonly string[], pla
   const match = findCommand(before);
   if (match.kind === "family") return membersOf(match.family).map((entry) => entry.name.split(" ")[1] ?? "");
   if (match.kind === "unknown") return [];
-  return await verbCandidates(context, match.entry, { ...place, rest: match.rest });
+  return await commandCandidates(context, match.entry, { ...place, rest: match.rest });
 }
 
 const leadingOptions = [...globalOptions, trustOption, trustFolderOption, ...logOptions, hostOption];
 
 function topCandidates(typed: string): readonly string[] {
-  return typed.startsWith("-") ? flagsOf([...globalOptions, hostOption]) : topWords();
+  return typed.startsWith("-") ? flagsOf([...globalOptions, hostOption]) : topCommands();
 }
 
-async function verbCandidates(
+async function commandCandidates(
   context: CliContext,
   entry: Entry,
   place: Place & { readonly rest: readonly string[] },
@@ -76,7 +76,7 @@ async function valuesOf(context: CliContext, option: string, named: string | und
   return option === "--driver" ? await context.library.providers() : [];
 }
 
-async function namesFor(context: CliContext, verb: Verb, named: string | undefined): Promise<readonly string[]> {
+async function namesFor(context: CliContext, verb: CliCommand, named: string | undefined): Promise<readonly string[]> {
   switch (verb.completes) {
     case "machines":
       return (await namesIn(context, named)).machines;

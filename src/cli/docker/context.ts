@@ -9,7 +9,7 @@ import { say } from "../output.ts";
 import { type TlsEndpoint, tlsEndpoint } from "./tls-endpoint.ts";
 
 /** The end of the arguments of `docker context create` and `update`. */
-export function contextWords(cluster: string, { name, host, certificates }: TlsEndpoint): readonly string[] {
+export function contextArguments(cluster: string, { name, host, certificates }: TlsEndpoint): readonly string[] {
   const files = ["ca", "cert", "key"].map((key) => `${key}=${certificates}/${key}.pem`);
   const description = `${name}${ofCluster(cluster)}`;
   return ["--description", description, "--docker", [`host=${host}`, ...files].map(csvField).join(","), cluster];
@@ -27,7 +27,7 @@ export async function followManager(context: CliContext, cluster: Cluster): Prom
   if (docker === undefined) return;
   try {
     const endpoint = await tlsEndpoint(context, cluster, undefined);
-    const argv = [docker, "context", "update", ...contextWords(cluster.name, endpoint)];
+    const argv = [docker, "context", "update", ...contextArguments(cluster.name, endpoint)];
     const output = { onStdout: () => {}, onStderr: () => {} };
     if ((await io.host.runStreaming(argv, io.env, output, signal)) !== exitCodes.done) return;
     say(context, `docker --context ${cluster.name} talks to ${endpoint.name} now: ${stored.name} did not answer.`);

@@ -1,4 +1,4 @@
-import { quoteWord } from "../../util/process/shell.ts";
+import { quoteArgument } from "../../util/process/shell.ts";
 
 /** The shells that `belt env` writes for. */
 export const shells = ["sh", "csh", "fish", "powershell"] as const;
@@ -37,9 +37,9 @@ function likelyShell(env: Readonly<Record<string, string | undefined>>): Shell {
 }
 
 const set: Readonly<Record<Shell, (name: string, value: string) => string>> = {
-  sh: (name, value) => `export ${name}=${quoteWord(value)}`,
-  csh: (name, value) => `setenv ${name} ${cshWord(value)};`,
-  fish: (name, value) => `set -gx ${name} ${fishWord(value)};`,
+  sh: (name, value) => `export ${name}=${quoteArgument(value)}`,
+  csh: (name, value) => `setenv ${name} ${cshArgument(value)};`,
+  fish: (name, value) => `set -gx ${name} ${fishArgument(value)};`,
   powershell: (name, value) => `$Env:${name} = '${value.replaceAll("'", "''")}'`,
 };
 
@@ -54,7 +54,7 @@ const comment = (...lines: readonly string[]): readonly string[] => lines.map((l
 
 const remark: Readonly<Record<Shell, typeof comment>> = {
   sh: comment,
-  csh: (...lines) => lines.map((line) => `: ${cshWord(line)};`), // eval has no comments
+  csh: (...lines) => lines.map((line) => `: ${cshArgument(line)};`), // eval has no comments
   fish: comment,
   powershell: comment,
 };
@@ -68,11 +68,11 @@ export const evaluate: Readonly<Record<Shell, (command: string) => string>> = {
 };
 
 /** In csh's single quotes, history is still expanded. */
-function cshWord(value: string): string {
+function cshArgument(value: string): string {
   return `'${value.replaceAll("'", "'\\''").replaceAll("!", "\\!")}'`;
 }
 
 /** In fish's single quotes only the quote and the backslash are special. */
-function fishWord(value: string): string {
+function fishArgument(value: string): string {
   return `'${value.replaceAll("\\", "\\\\").replaceAll("'", "\\'")}'`;
 }

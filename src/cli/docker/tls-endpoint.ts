@@ -53,13 +53,13 @@ export async function tlsEndpoint(
 }
 
 /** An address at which a machine's engine may answer. */
-interface Door {
+interface Endpoint {
   readonly name: string;
   readonly address: string;
 }
 
 /** The best first: engines that are open to operators are reached from outside, all others only from the machines' network. */
-function doorsOf({ spec }: Cluster, { name, machine }: MachineView): readonly Door[] {
+function doorsOf({ spec }: Cluster, { name, machine }: MachineView): readonly Endpoint[] {
   const { privateAddress, publicAddress } = machine ?? {};
   const addresses =
     spec.engine.api === "operators" && spec.ssh.reach !== "private"
@@ -74,14 +74,14 @@ async function otherManagers(cluster: Cluster, name: string, signal: AbortSignal
 }
 
 /** All are tried at once, so that a silent one costs no more than its own deadline. */
-async function firstOpen({ io, signal }: CliContext, doors: readonly Door[]): Promise<Door | undefined> {
+async function firstOpen({ io, signal }: CliContext, doors: readonly Endpoint[]): Promise<Endpoint | undefined> {
   const tried = doors.map(({ address }) => io.host.answersAt(address, engineTlsPort, signal));
   for (const [index, door] of doors.entries()) if (await tried[index]) return door;
   signal.throwIfAborted();
   return undefined;
 }
 
-function noRoute({ spec }: Cluster, { name, address }: Door): BeltError {
+function noRoute({ spec }: Cluster, { name, address }: Endpoint): BeltError {
   const wayOut =
     spec.engine.api === "operators"
       ? "check that firewall.operators has this host's address"

@@ -12,16 +12,16 @@ import type { Description, Library } from "../library.ts";
 export function hostsLibrary(
   dependencies: () => Promise<Dependencies>,
   open: (description: Description) => Promise<Cluster>,
-): Pick<Library, "lookAtHosts" | "hostsFile" | "swarmFile"> {
+): Pick<Library, "probeHosts" | "hostsFile" | "swarmFile"> {
   return {
-    lookAtHosts: async (words, { description, ...options }, signal) => {
-      const { lookAtHosts } = await import("../../core/hosts/adopt/look-at-hosts.ts");
+    probeHosts: async (words, { description, ...options }, signal) => {
+      const { probeHosts } = await import("../../core/hosts/adopt/look-at-hosts.ts");
       const cluster = description && (await open(description));
       await cluster?.[Symbol.asyncDispose]();
-      return await lookAtHosts(words, { ...options, spec: cluster?.spec }, await dependencies(), signal);
+      return await probeHosts(words, { ...options, spec: cluster?.spec }, await dependencies(), signal);
     },
     hostsFile: async ({ words, input, ...file }) => {
-      const [{ parseHostWords }, { readHosts }, { withNamedRoles }, { hostsFileText }] = await Promise.all([
+      const [{ parseHostArguments }, { readHosts }, { withNamedRoles }, { hostsFileText }] = await Promise.all([
         import("../../core/hosts/adopt/host-words.ts"),
         import("../../core/hosts/adopt/read-hosts.ts"),
         import("../../core/hosts/adopt/named-roles.ts"),
@@ -31,7 +31,7 @@ export function hostsLibrary(
         input === undefined
           ? undefined
           : readHosts(input.text, { name: input.file, areChosen: file.managers !== undefined });
-      const given = found?.hosts ?? parseHostWords(words);
+      const given = found?.hosts ?? parseHostArguments(words);
       const hosts = file.managers === undefined ? withNamedRoles(given) : given;
       const text = hostsFileText({ ...file, hosts, jump: file.jump ?? found?.jump, leftOut: found?.leftOut });
       const { machines } = await checked(text, await dependencies());
@@ -49,8 +49,8 @@ export function hostsLibrary(
 }
 
 async function oneHost(word: string): Promise<ListedHost> {
-  const { parseHostWords } = await import("../../core/hosts/adopt/host-words.ts");
-  const [host, ...others] = parseHostWords([word]);
+  const { parseHostArguments } = await import("../../core/hosts/adopt/host-words.ts");
+  const [host, ...others] = parseHostArguments([word]);
   if (host && others.length === 0) return host;
   throw new BeltError("usage.invalid", `${word} names several hosts`, { hint: "Name one manager of the swarm." });
 }

@@ -3,12 +3,12 @@ import type { MachineState } from "../../providers/provider.ts";
 import type { SwarmNode } from "../../swarm/engine.ts";
 
 /** A machine's status in one word, as `ls` and `status` show it. */
-export function statusWord(view: MachineView): string {
-  return view.machine === undefined ? "missing" : stateWord(view.machine.state);
+export function statusText(view: MachineView): string {
+  return view.machine === undefined ? "missing" : stateText(view.machine.state);
 }
 
 /** Why a node gets no new tasks, in one word, as tables show it; `undefined` if it gets them. */
-export function heldWord({ availability }: Pick<SwarmNode, "availability">): "drained" | "paused" | undefined {
+export function heldText({ availability }: Pick<SwarmNode, "availability">): "drained" | "paused" | undefined {
   if (availability === "active") return undefined;
   return availability === "drain" ? "drained" : "paused";
 }
@@ -52,7 +52,7 @@ export function managerStatus(node: SwarmNode): string | undefined {
   return node.manager.leader ? "leader" : node.manager.reachability;
 }
 
-function stateWord(state: MachineState): string {
+function stateText(state: MachineState): string {
   const kind = kindOf(state);
   return kind === "running" ? "active" : kind;
 }

@@ -86,7 +86,7 @@ export function findingsText(findings: readonly Finding[], width?: number): stri
 }
 
 /** Existing hosts are adopted and released, not created and destroyed. */
-function actionWord({ action, adopts, releases }: Change): string {
+function actionText({ action, adopts, releases }: Change): string {
   if (releases) return "release";
   return adopts ? "adopt" : action;
 }
@@ -94,13 +94,13 @@ function actionWord({ action, adopts, releases }: Change): string {
 function changesText(changes: readonly Change[], width: number | undefined): string {
   const groups = new Map<string, { readonly change: Change; readonly machines: string[] }>();
   for (const change of changes) {
-    const key = JSON.stringify([actionWord(change), change.group, change.reason, change.risk]);
+    const key = JSON.stringify([actionText(change), change.group, change.reason, change.risk]);
     const group = groups.get(key) ?? { change, machines: [] };
     group.machines.push(change.machine);
     groups.set(key, group);
   }
   const rows = [...groups.values()].map(({ change, machines }) => [
-    actionWord(change),
+    actionText(change),
     compressNames(machines),
     String(machines.length),
     change.group,
@@ -111,6 +111,6 @@ function changesText(changes: readonly Change[], width: number | undefined): str
 }
 
 function countsText(changes: readonly Change[]): string {
-  const counts = Map.groupBy(changes, actionWord);
+  const counts = Map.groupBy(changes, actionText);
   return `${[...counts].map(([word, { length }]) => `${length} to ${word}`).join(", ")}.`;
 }

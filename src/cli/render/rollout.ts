@@ -5,10 +5,10 @@ import { compressNames } from "../../util/ranges/ranges.ts";
 import { table } from "./table.ts";
 
 /** A machine that failed, and why in the words of its log, if that is still there. */
-export type ToldFailure = RolloutStatus["failed"][number] & { readonly message: string | undefined };
+export type ReportedFailure = RolloutStatus["failed"][number] & { readonly message: string | undefined };
 
 /** A rollout for people: who, how far, why it stopped, and the commands that go on and back. */
-export function rolloutText(rollout: RolloutStatus, failures: readonly ToldFailure[]): string {
+export function rolloutText(rollout: RolloutStatus, failures: readonly ReportedFailure[]): string {
   const { command, startedAt, user, host, state, done, underWay, left, next } = rollout;
   const failed = failures.map(culprit);
   const waiting = failures.flatMap(({ machine, spare }) => (spare === undefined ? [] : [machine]));
@@ -46,6 +46,6 @@ function pauseText({ stop, pausing }: RolloutStatus): readonly string[] {
   return stop?.kind === "paused" ? [`as ${stop.by} asked`] : [];
 }
 
-function failureText({ code, message, ...turn }: ToldFailure): string {
+function failureText({ code, message, ...turn }: ReportedFailure): string {
   return message ?? `${culprit(turn)} with ${code}`;
 }

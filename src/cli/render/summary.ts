@@ -12,7 +12,7 @@ import { table } from "./table.ts";
 import { wrapText } from "./wrap.ts";
 
 /** The first sentence of a command's summary. */
-export interface SummaryWords {
+export interface SummaryTexts {
   /** When something was done: "Cluster shop is up". */
   readonly done: string;
   /** When there was nothing to do: "Nothing changed: cluster shop matches its file". */
@@ -23,7 +23,7 @@ export interface SummaryWords {
   readonly next?: string;
 }
 
-interface Told extends SummaryWords {
+interface Told extends SummaryTexts {
   /** How long the user has waited for the command, in milliseconds. */
   readonly waitedMs: number;
   /** The characters of a line, on a terminal. */

@@ -5,7 +5,7 @@ import type { SpecProblem } from "../types.ts";
 import type { GroupMachines } from "./machines.ts";
 
 /** Reports what a provider can never create from the file: unknown sizes, or more machines than its options allow. */
-export function checkWishes(
+export function checkProviderLimits(
   tree: MapTree,
   groups: readonly GroupMachines[],
   { faults, values }: Pick<ProviderBlocks, "faults" | "values">,

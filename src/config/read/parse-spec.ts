@@ -4,7 +4,7 @@ import { checkFirewall } from "../checks/firewall.ts";
 import { checkHosts } from "../checks/hosts.ts";
 import { checkImages } from "../checks/images.ts";
 import { checkMachines } from "../checks/machines.ts";
-import { checkWishes } from "../checks/provider-limits.ts";
+import { checkProviderLimits } from "../checks/provider-limits.ts";
 import { checkSettings } from "../checks/settings.ts";
 import { checkZones } from "../checks/zones.ts";
 import { clusterFileJsonSchema } from "../schema/json-schema.ts";
@@ -94,7 +94,7 @@ async function readFilled(input: SpecInput, filled: Filled): Promise<ParsedSpec>
     ...checkFirewall(filled.tree, blocks),
     ...checkImages(filled.tree, blocks),
     ...checkZones(filled.tree, blocks),
-    ...checkWishes(filled.tree, machines.groups, blocks),
+    ...checkProviderLimits(filled.tree, machines.groups, blocks),
   ];
   const unfilled = new Set(filled.problems.map(({ key }) => key).filter((key) => key !== ""));
   const problems = [...filled.problems, ...later.filter(({ key }) => !unfilled.has(key))];

@@ -1,5 +1,5 @@
 import { isCredential } from "../../util/credentials.ts";
-import { quoteWord } from "../../util/process/shell.ts";
+import { quoteArgument } from "../../util/process/shell.ts";
 import type { SpecProblem } from "../types.ts";
 import { type Entry, type Path, placeInText, problemAt, type ScalarTree, type Tree } from "./tree.ts";
 import { typedScalar } from "./typed-scalar.ts";
@@ -129,7 +129,7 @@ export function credentialFault(
   if (isTyped) return undefined;
   const key = path.map((step) => String(step).replaceAll(".", "\\.")).join(".");
   const word = `${key}=${scalar.text}`;
-  const command = /^[ -~]{1,200}$/.test(word) ? `belt up --set ${quoteWord(word)}` : "belt up --set KEY=…";
+  const command = /^[ -~]{1,200}$/.test(word) ? `belt up --set ${quoteArgument(word)}` : "belt up --set KEY=…";
   return `${name} looks like a credential, which you must allow explicitly: ${command}`;
 }
 

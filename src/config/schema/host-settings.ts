@@ -33,9 +33,9 @@ const sysctlKey = z
   .string()
   .regex(/^[a-z][a-z0-9_]*(\.[A-Za-z0-9_-]+)+$/, { error: "must be a setting of sysctl, such as vm.max_map_count" });
 
-const sysctlWords = { error: "must be a number, or words in one line" };
+const sysctlArguments = { error: "must be a number, or words in one line" };
 
-const sysctlValue = z.union([z.int(), z.string().regex(/^[\w:./ -]{1,200}$/, sysctlWords)], sysctlWords);
+const sysctlValue = z.union([z.int(), z.string().regex(/^[\w:./ -]{1,200}$/, sysctlArguments)], sysctlArguments);
 
 const sysctl = z.record(sysctlKey, sysctlValue).check((context) => {
   for (const key of needed)

@@ -86,13 +86,10 @@ function canonicalNetwork(text: string): string | undefined {
   return (parseIpv4Network(text) ?? parseIpv6Network(text))?.canonical;
 }
 
-const zoneWords = { error: "must be a zone as the provider names it, such as us-east-1a, a or 1" };
+const zoneText = { error: "must be a zone as the provider names it, such as us-east-1a, a or 1" };
 
 /** A zone as its provider names it: `a`, `us-east-1a`, `1`. */
-export const zone = z.union(
-  [z.string().regex(/^[a-z0-9-]{1,40}$/, zoneWords), z.int(zoneWords).min(1).max(9)],
-  zoneWords,
-);
+export const zone = z.union([z.string().regex(/^[a-z0-9-]{1,40}$/, zoneText), z.int(zoneText).min(1).max(9)], zoneText);
 
 /** `private`, `public`, or a Linux interface name (at most 15 characters, no slash or space). */
 export const advertise = z.string().regex(/^[^\s/]{1,15}$/, {

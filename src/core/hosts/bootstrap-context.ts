@@ -8,7 +8,7 @@ import type { Session } from "../sessions.ts";
 import type { HostFacts } from "./inspect/facts.ts";
 import { type HostReading, readingAhead, withExec } from "./read-ahead.ts";
 import type { Script } from "./steps/script.ts";
-import type { HostWall, LookContext, StepContext } from "./steps/step.ts";
+import type { HostFirewallSpec, InspectContext, StepContext } from "./steps/step.ts";
 
 /** Inputs to bootstrapping, in addition to a session. */
 export interface BootstrapOptions {
@@ -24,11 +24,11 @@ export interface BootstrapOptions {
   readonly isNew?: boolean;
   readonly isNode?: boolean | undefined;
   readonly canRecover?: boolean | undefined;
-  /** See {@link LookContext}. */
+  /** See {@link InspectContext}. */
   readonly dataPathPort?: number | undefined;
-  readonly otherHosts?: LookContext["otherHosts"];
-  readonly swarmAddresses?: LookContext["swarmAddresses"];
-  readonly wall?: HostWall | undefined;
+  readonly otherHosts?: InspectContext["otherHosts"];
+  readonly swarmAddresses?: InspectContext["swarmAddresses"];
+  readonly wall?: HostFirewallSpec | undefined;
   /** See {@link StepContext}. */
   readonly beforeRestart?: StepContext["beforeRestart"];
   readonly engineChoice?: StepContext["engineChoice"];
@@ -93,7 +93,7 @@ function askingFirst(connection: Connection, beforeInput: () => Promise<void>): 
 }
 
 /** A context for steps: the first one sets the facts, which cannot be read before. */
-export function awaitingFacts<T extends Omit<LookContext, "facts">>(context: T): T & Pick<LookContext, "facts"> {
+export function awaitingFacts<T extends Omit<InspectContext, "facts">>(context: T): T & Pick<InspectContext, "facts"> {
   let facts: HostFacts | undefined;
   return {
     ...context,

@@ -1,7 +1,7 @@
 import type { Journal } from "../../state/journal/journal.ts";
 import type { ClusterEngine } from "../../state/journal/state.ts";
 import { type LiveCluster, machinesByName } from "../context.ts";
-import { askSwarm, readingDeadlineMs } from "../observe/query-swarm.ts";
+import { querySwarm, readingDeadlineMs } from "../observe/query-swarm.ts";
 import { clusterEngineOf, engineReported } from "../plan/engine-choice.ts";
 import type { EngineChoice } from "./steps/step.ts";
 
@@ -11,7 +11,7 @@ export function engineChoiceFor(context: LiveCluster, signal: AbortSignal): Engi
   const hasSwarm = journal.state.swarmId !== undefined; // one that this command starts says nothing new
   const find = async (): Promise<ClusterEngine | undefined> => {
     const answer =
-      hasSwarm && (await askSwarm(context, await machinesByName(context, signal), signal, readingDeadlineMs));
+      hasSwarm && (await querySwarm(context, await machinesByName(context, signal), signal, readingDeadlineMs));
     const nodes = answer && answer.kind === "answered" ? answer.nodes : undefined;
     const engine = clusterEngineOf(spec.engine, nodes, journal.state.engine);
     return engine && (await recordEngine(journal, engine));

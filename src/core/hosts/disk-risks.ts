@@ -33,7 +33,7 @@ if [ "$2" = yes ] && [ -d "$root/swarm" ]; then
 fi`;
 
 /** A manager's disk: its free space, and how long one write takes if that was measured, in milliseconds. */
-export interface DiskSight {
+export interface DiskProbe {
   readonly freeMiB: number;
   readonly writeMs: number | undefined;
 }
@@ -42,11 +42,11 @@ export interface DiskSight {
  * Looks at the disk with an engine's data: without `rootFolder`, where the host's configuration says. Measuring writes 80 KiB, and
  * ends after 5 seconds at the latest.
  */
-export async function lookAtDisk(
+export async function inspectDisk(
   connection: Connection,
   { rootFolder = "", measures }: { readonly rootFolder?: string; readonly measures: boolean },
   signal: AbortSignal,
-): Promise<DiskSight> {
+): Promise<DiskProbe> {
   const deadlineMs = readingDeadlineMs + (measures ? probe.seconds * 1000 : 0);
   const args = [rootFolder, measures ? "yes" : "no"];
   const found = await mustRunScript(connection, { title: "look at the disk", text: script, args, deadlineMs }, signal);
@@ -70,7 +70,7 @@ export async function diskRisks(
   const managers = machines.flatMap(({ machine, node }) => (machine && node && isAlive(node) ? [machine] : []));
   const results = await mapBounded(managers, managers.length, async (machine) => {
     const connection = await context.sessions.connect(machine, readingDeadlineMs, signal);
-    return risksOf(machine.name, await lookAtDisk(connection, { measures }, signal));
+    return risksOf(machine.name, await inspectDisk(connection, { measures }, signal));
   });
   signal.throwIfAborted();
   return results.flatMap((result) => (result.status === "fulfilled" ? result.value : []));
@@ -94,7 +94,7 @@ export function requireRoom(name: string, freeMiB: number): void {
 }
 
 /** What a disk means for a manager, in words. Pure. */
-export function risksOf(name: string, { freeMiB, writeMs = 0 }: DiskSight): readonly string[] {
+export function risksOf(name: string, { freeMiB, writeMs = 0 }: DiskProbe): readonly string[] {
   return [
     ...(freeMiB < leastMiB ? [`${name} has only ${freeMiB} MiB free for its engine, which is a manager`] : []),
     ...(writeMs > mostMs

@@ -4,7 +4,7 @@ import { awaitingFacts } from "./bootstrap-context.ts";
 import { readHost } from "./inspect/inspect-host.ts";
 import { type HostReading, readingAhead } from "./read-ahead.ts";
 import { bootstrapSteps } from "./steps/index.ts";
-import type { LookContext } from "./steps/step.ts";
+import type { InspectContext } from "./steps/step.ts";
 
 /** What bootstrapping a host would do. */
 export interface Ahead extends HostReading {
@@ -21,7 +21,7 @@ export interface Ahead extends HostReading {
  *
  * @throws BeltError `ssh.*`, and `host.unsupported` for a host of which nothing else can be told.
  */
-export async function lookAhead(host: Omit<LookContext, "facts">, signal: AbortSignal): Promise<Ahead> {
+export async function previewBootstrap(host: Omit<InspectContext, "facts">, signal: AbortSignal): Promise<Ahead> {
   const reads = bootstrapSteps.flatMap((step) => step.reads ?? []);
   const { connection, answers } = readingAhead(host.connection, reads);
   const context = awaitingFacts({ ...host, connection });

@@ -4,7 +4,7 @@ import type { Machine } from "../../providers/provider.ts";
 import { authorityFile, operatorHere, sshKeyFile } from "../../state/keys/keys.ts";
 import { readTextIfThere } from "../../util/fs/files.ts";
 import type { ClusterContext } from "../context.ts";
-import { walledProviders } from "../observe/host-firewall-providers.ts";
+import { hostFirewallProviders } from "../observe/host-firewall-providers.ts";
 import type { MachineView, Observed, SettingsPart } from "../observe/observed.ts";
 import { bareVersion, matchesVersion } from "../plan/engine-versions.ts";
 import { settingsLabel } from "../plan/owned-labels.ts";
@@ -28,7 +28,7 @@ export async function settingsDigests(context: SettingsSource): Promise<Digest |
   ]);
   if (!privateKey || !authorityPem || (await operatorHere(folder)) !== undefined) return undefined;
   const key = settingsKey(privateKey, id);
-  const walled = await walledProviders(context);
+  const walled = await hostFirewallProviders(context);
   return (machine, engineVersion, certificateRenewal) => {
     const firewall = walled.has(machine.provider) ? spec.firewall : undefined;
     const settings = { engineSpec: spec.engine, host: hostSpecFor(spec, machine.group), firewall };
@@ -49,7 +49,8 @@ export async function settingsDrift(
   const nodes = new Set(context.spec.machines.filter(isNodeSpec).map(({ name }) => name));
   const present = machines.filter(({ name, machine, node }) => machine && node && nodes.has(name));
   const labelled = present.filter(({ node }) => node?.labels[settingsLabel] !== undefined);
-  const walled = context.spec.firewall && labelled.length < present.length ? await walledProviders(context) : new Set();
+  const walled =
+    context.spec.firewall && labelled.length < present.length ? await hostFirewallProviders(context) : new Set();
   const bare = present.filter((view) => walled.has(view.provider) && !labelled.includes(view));
   const digest = labelled.length > 0 ? await settingsDigests(context) : undefined;
   const today = new Date(context.deps.clock.now()).toISOString().slice(0, 10);

@@ -1,13 +1,13 @@
 import type { CreateOutcome, KeyPair, Machine, MachineRequest } from "../../providers/provider.ts";
 import { generateKeyPair } from "../../ssh/keys.ts";
-import { noteMet, sawMade } from "../../state/attach-machine.ts";
+import { recordAttached, sawMade } from "../../state/attach-machine.ts";
 import type { SwarmNode } from "../../swarm/engine.ts";
 import type { Clock } from "../../util/async/clock.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { digest } from "../../util/digest.ts";
 import { BeltError } from "../../util/errors.ts";
-import type { ClusterContext, ProviderAsker } from "../context.ts";
-import { nodeRole, optionsOf, type WantedMachine } from "../desired.ts";
+import type { ClusterContext, ProviderScope } from "../context.ts";
+import { type DesiredMachine, nodeRole, optionsOf } from "../desired.ts";
 import type { OpenProvider } from "../fleet.ts";
 import type { HostReading } from "../hosts/read-ahead.ts";
 import { awaitLostCreates } from "./await-lost-create.ts";
@@ -35,9 +35,9 @@ export interface Making {
  * requested.
  */
 export function createMachines(
-  context: ProviderAsker & Pick<ClusterContext, "knownHosts">,
+  context: ProviderScope & Pick<ClusterContext, "knownHosts">,
   { open, breaker, taken, ...making }: Making,
-  wanted: readonly WantedMachine[],
+  wanted: readonly DesiredMachine[],
   signal: AbortSignal,
 ): ReadonlyMap<string, Promise<Machine>> {
   const made = new Map(wanted.map((machine) => [machine.name, Promise.withResolvers<Machine>()]));
@@ -49,7 +49,7 @@ export function createMachines(
     context.deps.clock,
     signal,
   );
-  const fail = (machine: WantedMachine, error: unknown): void => {
+  const fail = (machine: DesiredMachine, error: unknown): void => {
     breaker.failed(machine, error);
     made.get(machine.name)?.reject(error);
   };
@@ -81,10 +81,10 @@ export function createMachines(
  * wait.
  */
 function batchesOf(
-  wanted: readonly WantedMachine[],
+  wanted: readonly DesiredMachine[],
   taken: readonly Machine[],
   size: number,
-): readonly (readonly WantedMachine[])[] {
+): readonly (readonly DesiredMachine[])[] {
   const names = new Set(taken.map(({ name }) => name));
   return [false, true].flatMap((isTaken) => {
     const some = wanted.filter(({ name }) => names.has(name) === isTaken);
@@ -100,9 +100,9 @@ function chunks<T>(all: readonly T[], size: number): readonly (readonly T[])[] {
 }
 
 async function createBatch(
-  context: ProviderAsker & Pick<ClusterContext, "knownHosts">,
+  context: ProviderScope & Pick<ClusterContext, "knownHosts">,
   { open, expendable, ...making }: Omit<Making, "breaker" | "taken">,
-  wanted: readonly WantedMachine[],
+  wanted: readonly DesiredMachine[],
   signal: AbortSignal,
 ): Promise<readonly CreateOutcome[]> {
   const authorizedKeys = await context.authorizedKeys();
@@ -125,7 +125,8 @@ async function createBatch(
     for (const outcome of outcomes) {
       await pinVouched(context, open, outcome);
       // Another command may have just created it.
-      if (outcome.kind === "exists" && !known.has(outcome.machine.name)) await noteMet(journal, outcome.machine.name);
+      if (outcome.kind === "exists" && !known.has(outcome.machine.name))
+        await recordAttached(journal, outcome.machine.name);
     }
     await Promise.all(
       outcomes.map((outcome, index) => closes[index]?.(outcome.kind === "refused" ? outcome.error : undefined)),
@@ -138,7 +139,7 @@ async function createBatch(
 }
 
 /** A key for each machine, or one for each call. */
-function hostKeysFor({ plugin }: OpenProvider): (machine: WantedMachine) => KeyPair {
+function hostKeysFor({ plugin }: OpenProvider): (machine: DesiredMachine) => KeyPair {
   if (plugin.hostKeys === "each") return ({ name }) => generateKeyPair(name);
   const one = generateKeyPair("bootstrap");
   return () => one;
@@ -172,7 +173,7 @@ async function pinVouched(
 
 function requestFor(
   context: Pick<ClusterContext, "deps" | "id" | "journal" | "spec">,
-  machine: WantedMachine,
+  machine: DesiredMachine,
   { nodes, readings, ...keys }: Pick<MachineRequest, "authorizedKeys" | "hostKey"> & Pick<Making, "nodes" | "readings">,
 ): MachineRequest {
   const options = optionsOf(context, machine);
@@ -205,7 +206,7 @@ function refused(name: string, cause: Error): BeltError {
 /** In milliseconds: less than the half second that an engine idles when it starts a swarm, which workers wait for in any case. */
 const headStartMs = 400;
 
-type Wanted = Pick<WantedMachine, "role" | "host">;
+type Wanted = Pick<DesiredMachine, "role" | "host">;
 
 /**
  * Gives the managers of a new swarm of existing hosts a head start. Each login with OpenSSH takes processor time on this host: if all

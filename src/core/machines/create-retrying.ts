@@ -25,7 +25,7 @@ export async function createOrReplace(
   signal: AbortSignal,
 ): Promise<readonly CreateOutcome[]> {
   const { open, expendable } = making;
-  const outcomes = await createPatiently(context, open, requests, signal);
+  const outcomes = await createWithRetries(context, open, requests, signal);
   const inTheWay = outcomes
     .flatMap((one) => (one.kind === "refused" ? [] : [one.machine]))
     .filter(({ id, state }) => state.kind === "removing" || (state.kind === "failed" && expendable.has(id)));
@@ -54,7 +54,7 @@ async function anew(
   const removed = await removeAll(context, open, inTheWay, signal);
   for (const [name, error] of removed) if (error) refusals.set(name, { kind: "refused", name, error });
   const free = requests.filter(({ name }) => removed.has(name) && !refusals.has(name));
-  const outcomes = await createPatiently(context, open, free, signal);
+  const outcomes = await createWithRetries(context, open, free, signal);
   return new Map([...refusals, ...outcomes.map((outcome, index) => [free[index]?.name ?? "", outcome] as const)]);
 }
 
@@ -117,7 +117,7 @@ const again: RetryPolicy = {
  *
  * @returns one outcome a request, in their order; only an interrupt is thrown.
  */
-export async function createPatiently(
+export async function createWithRetries(
   context: Pick<ClusterContext, "deps" | "id">,
   { provider }: OpenProvider,
   requests: readonly MachineRequest[],

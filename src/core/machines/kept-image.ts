@@ -1,6 +1,6 @@
 import type { Machine, Problem } from "../../providers/provider.ts";
 import type { ClusterContext } from "../context.ts";
-import { optionsOf, type WantedMachine } from "../desired.ts";
+import { type DesiredMachine, optionsOf } from "../desired.ts";
 import { keptDefaults } from "../kept-defaults.ts";
 
 /**
@@ -12,8 +12,8 @@ import { keptDefaults } from "../kept-defaults.ts";
 export async function keepImage(
   context: Pick<ClusterContext, "spec" | "journal">,
   provider: string,
-  missing: readonly WantedMachine[],
-): Promise<(wanted: WantedMachine, machine: Machine) => Promise<void>> {
+  missing: readonly DesiredMachine[],
+): Promise<(wanted: DesiredMachine, machine: Machine) => Promise<void>> {
   const { journal } = context;
   const { image } = optionsOf(context, { provider, image: undefined });
   if (typeof image !== "string" || missing.every((machine) => machine.image !== undefined)) return async () => {};
@@ -31,7 +31,7 @@ export async function keepImage(
 export function keptImageAdvice(
   context: Pick<ClusterContext, "spec" | "journal">,
   provider: string,
-  wanted: readonly WantedMachine[],
+  wanted: readonly DesiredMachine[],
 ): readonly Problem[] {
   const [kept, usual] = [keptDefaults(context, provider)["image"], context.spec.defaultImages?.[provider]];
   if (kept === undefined || usual === undefined || kept === usual) return [];

@@ -1,14 +1,14 @@
 import { isNodeSpec } from "../../config/types.ts";
 import type { Machine } from "../../providers/provider.ts";
-import { noteMet, sawMade } from "../../state/attach-machine.ts";
+import { recordAttached, sawMade } from "../../state/attach-machine.ts";
 import { requireAuthority } from "../../state/keys/keys.ts";
 import { BeltError } from "../../util/errors.ts";
-import { type ClusterContext, emit, type ProviderAsker, type SwarmAsker } from "../context.ts";
-import { optionsOf, providerSpec, type WantedMachine } from "../desired.ts";
+import { type ClusterContext, emit, type ProviderScope, type SwarmContext } from "../context.ts";
+import { type DesiredMachine, optionsOf, providerSpec } from "../desired.ts";
 import type { OpenProvider } from "../fleet.ts";
 import { asItRuns } from "../observe/as-it-runs.ts";
 import { nodesByMachine } from "../observe/identity.ts";
-import { askSwarm, readingDeadlineMs } from "../observe/query-swarm.ts";
+import { querySwarm, readingDeadlineMs } from "../observe/query-swarm.ts";
 import { guardCount } from "../plan/guards.ts";
 import type { PhaseResult } from "../run/results.ts";
 import { bakeImage } from "./bake.ts";
@@ -35,8 +35,8 @@ export interface Obtained {
  * @returns a function that returns the requested machine for a name.
  */
 export async function obtainMachines(
-  context: ProviderAsker & Pick<ClusterContext, "keys" | "knownHosts" | "sessions">,
-  wanted: readonly WantedMachine[],
+  context: ProviderScope & Pick<ClusterContext, "keys" | "knownHosts" | "sessions">,
+  wanted: readonly DesiredMachine[],
   existing: ReadonlyMap<string, Machine>,
   signal: AbortSignal,
 ): Promise<(name: string) => Obtained> {
@@ -74,14 +74,14 @@ interface Around {
 }
 
 async function obtainFrom(
-  context: ProviderAsker & Pick<ClusterContext, "knownHosts" | "sessions">,
+  context: ProviderScope & Pick<ClusterContext, "knownHosts" | "sessions">,
   providerName: string,
-  wanted: readonly WantedMachine[],
+  wanted: readonly DesiredMachine[],
   { existing: listed, signal }: Around,
 ): Promise<ReadonlyMap<string, Obtained>> {
   const open = await context.fleet.open(providerName);
   const names = wanted.map(({ name }) => name);
-  const existing = await lookAgain(context, open, { existing: listed, names }, signal);
+  const existing = await listAgain(context, open, { existing: listed, names }, signal);
   const missing = wanted.filter(({ name }) => isMissing(existing.get(name)));
   if (missing.length > 0) {
     await context.journal.recordAssumed();
@@ -92,7 +92,7 @@ async function obtainFrom(
   const breaker = new Breaker(context.spec.limits.maxFailures);
   const taken = missing.flatMap(({ name }) => existing.get(name) ?? []);
   const nodes: Making["nodes"] = async (inner) => {
-    const answer = await askSwarm(context, existing, inner, readingDeadlineMs);
+    const answer = await querySwarm(context, existing, inner, readingDeadlineMs);
     return answer.kind === "answered" ? answer.nodes : undefined;
   };
   const readings: Making["readings"] = new Map();
@@ -100,9 +100,9 @@ async function obtainFrom(
   const making = { open, breaker, taken, expendable: mayGo, nodes, readings };
   const made = createMachines(context, making, missing, signal);
   const poller = new Poller(open, context.id, context.deps);
-  const atItsAddress = (one: WantedMachine, machine: Machine): Promise<Machine> =>
+  const atItsAddress = (one: DesiredMachine, machine: Machine): Promise<Machine> =>
     withReservedAddress(context, open, { wanted: one, machine }, signal);
-  const obtain = async (one: WantedMachine): ReturnType<Obtained["machine"]> => {
+  const obtain = async (one: DesiredMachine): ReturnType<Obtained["machine"]> => {
     const { name } = one;
     const there = existing.get(name);
     if (there?.state.kind === "stopped") return await startStopped(context, there, signal);
@@ -133,7 +133,7 @@ function isMissing(machine: Machine | undefined): boolean {
 async function ensureImages(
   context: Pick<ClusterContext, "deps" | "journal" | "spec">,
   open: OpenProvider,
-  missing: readonly WantedMachine[],
+  missing: readonly DesiredMachine[],
   signal: AbortSignal,
 ): Promise<void> {
   const { images } = open.provider;
@@ -143,9 +143,9 @@ async function ensureImages(
 }
 
 async function ensureShared(
-  context: ProviderAsker,
+  context: ProviderScope,
   providerName: string,
-  missing: readonly WantedMachine[],
+  missing: readonly DesiredMachine[],
   signal: AbortSignal,
 ): Promise<void> {
   const { shared } = (await context.fleet.open(providerName)).provider;
@@ -172,7 +172,7 @@ export async function startStopped(
  * The existing machines, completed by a second list if the first lacked one that was created here according to the journal: a list
  * of several pages can miss a machine while others come and go, and this one would then be requested a second time.
  */
-export async function lookAgain(
+export async function listAgain(
   { id, journal }: Pick<ClusterContext, "id" | "journal">,
   { provider }: OpenProvider,
   { existing, names }: { readonly existing: ReadonlyMap<string, Machine>; readonly names: readonly string[] },
@@ -202,15 +202,15 @@ export interface Ground {
  * creation.
  */
 export async function expendable(
-  context: SwarmAsker & Pick<ClusterContext, "id" | "journal">,
+  context: SwarmContext & Pick<ClusterContext, "id" | "journal">,
   { existing, taken }: Ground,
   signal: AbortSignal,
 ): Promise<ReadonlySet<string>> {
   const { journal } = context;
-  for (const { name } of taken) if (!sawMade(journal.state, name)) await noteMet(journal, name);
+  for (const { name } of taken) if (!sawMade(journal.state, name)) await recordAttached(journal, name);
   const candidates = taken.filter((machine) => neverAnswered(context, machine));
   if (candidates.length === 0) return new Set();
-  const answer = await askSwarm(context, existing, signal);
+  const answer = await querySwarm(context, existing, signal);
   // If the swarm does not answer, it is unknown what is on them.
   if (answer.kind === "none" && journal.state.swarmId !== undefined) return new Set();
   const nodes = answer.kind === "answered" ? answer.nodes : [];

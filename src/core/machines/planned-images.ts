@@ -1,12 +1,12 @@
 import { isBeltError } from "../../util/errors.ts";
-import type { ProviderAsker } from "../context.ts";
-import { plannedMachine, type WantedMachine } from "../desired.ts";
+import type { ProviderScope } from "../context.ts";
+import { type DesiredMachine, plannedMachine } from "../desired.ts";
 import type { PlannedImage } from "../plan/planned.ts";
 
 /** The exact images that these machines would get now, each once. What a provider refuses is left to its check. */
 export async function imagesFor(
-  context: ProviderAsker,
-  wanted: readonly WantedMachine[],
+  context: ProviderScope,
+  wanted: readonly DesiredMachine[],
   signal: AbortSignal,
 ): Promise<readonly PlannedImage[]> {
   const kinds = Map.groupBy(wanted, ({ provider, size, image }) => JSON.stringify([provider, size, image]));

@@ -2,7 +2,7 @@ import type { Machine } from "../../providers/provider.ts";
 import { BeltError } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { type ClusterContext, emit, providerNames } from "../context.ts";
-import { optionsOf, plannedMachine, type WantedMachine } from "../desired.ts";
+import { type DesiredMachine, optionsOf, plannedMachine } from "../desired.ts";
 import type { Price } from "../plan/planned.ts";
 
 type Pricing = Pick<ClusterContext, "fleet" | "journal" | "spec">;
@@ -89,12 +89,12 @@ export async function withinPriceLimit(
   {
     missing,
     existing,
-  }: { readonly missing: readonly WantedMachine[]; readonly existing: ReadonlyMap<string, Machine> },
+  }: { readonly missing: readonly DesiredMachine[]; readonly existing: ReadonlyMap<string, Machine> },
   signal: AbortSignal,
-): Promise<readonly WantedMachine[]> {
+): Promise<readonly DesiredMachine[]> {
   const left = new Map(await guardPrice(context, existing, signal));
   if (left.size === 0) return missing;
-  const allowed: WantedMachine[] = [];
+  const allowed: DesiredMachine[] = [];
   for (const machine of missing) allowed.push(await withAffordableSizes(context, machine, left, signal));
   const cut = allowed.flatMap(({ name, otherSizes }) => (otherSizes ? [name] : []));
   if (cut.length > 0)
@@ -108,10 +108,10 @@ export async function withinPriceLimit(
 /** Takes what the machine's dearest affordable fallback adds from `left`. */
 async function withAffordableSizes(
   context: Pricing,
-  machine: WantedMachine,
+  machine: DesiredMachine,
   left: Map<string, number>,
   signal: AbortSignal,
-): Promise<WantedMachine> {
+): Promise<DesiredMachine> {
   const { plugin, provider } = await context.fleet.open(machine.provider);
   const { otherSizes: fallbacks = [] } = plugin.describe(optionsOf(context, machine));
   if (!provider.prices || fallbacks.length === 0) return machine;

@@ -1,7 +1,7 @@
 import type { Problem } from "../../providers/provider.ts";
 import { BeltError } from "../../util/errors.ts";
-import { type ClusterContext, machinesByName, type ProviderAsker } from "../context.ts";
-import { optionsOf, providerSpec, type WantedMachine } from "../desired.ts";
+import { type ClusterContext, machinesByName, type ProviderScope } from "../context.ts";
+import { type DesiredMachine, optionsOf, providerSpec } from "../desired.ts";
 import { dockerRepositoryOf } from "../hosts/packages/systems.ts";
 import { lacksDefaults } from "../kept-defaults.ts";
 import type { Requirement } from "../observe/observed.ts";
@@ -12,8 +12,8 @@ import { keptImageAdvice } from "./kept-image.ts";
  * The problems that prevent creating these machines, according to their providers; without machines, the cluster's own provider.
  */
 export async function problemsOf(
-  context: ProviderAsker,
-  wanted: readonly WantedMachine[],
+  context: ProviderScope,
+  wanted: readonly DesiredMachine[],
   signal: AbortSignal,
 ): Promise<readonly Problem[]> {
   return (await requirementsOf(context, wanted, signal)).map(({ problem }) => problem);
@@ -21,8 +21,8 @@ export async function problemsOf(
 
 /** {@link problemsOf}, each with its provider. */
 export async function requirementsOf(
-  context: ProviderAsker,
-  wanted: readonly WantedMachine[],
+  context: ProviderScope,
+  wanted: readonly DesiredMachine[],
   signal: AbortSignal,
 ): Promise<readonly Requirement[]> {
   if (lacksDefaults(context)) await machinesByName(context, signal);
@@ -39,8 +39,8 @@ export async function requirementsOf(
 
 /** What to know about machines that do not exist yet: their providers' advice, and an image that is no longer the default. */
 export async function adviceOn(
-  context: ProviderAsker,
-  wanted: readonly WantedMachine[],
+  context: ProviderScope,
+  wanted: readonly DesiredMachine[],
   signal: AbortSignal,
 ): Promise<readonly Requirement[]> {
   const advice = [...Map.groupBy(wanted, ({ provider }) => provider)].map(async ([name, machines]) => {
@@ -59,8 +59,8 @@ export async function adviceOn(
  * @throws BeltError `provider.requirements` with every problem.
  */
 export async function refuseUnmakeable(
-  context: ProviderAsker,
-  wanted: readonly WantedMachine[],
+  context: ProviderScope,
+  wanted: readonly DesiredMachine[],
   signal: AbortSignal,
 ): Promise<void> {
   const problems = (await problemsOf(context, wanted, signal)).filter(({ fix }) => fix === undefined);
@@ -82,7 +82,7 @@ const codenames: Readonly<Record<string, string>> = {
  */
 export async function engineProblems(
   context: Pick<ClusterContext, "deps" | "fleet" | "journal" | "spec">,
-  wanted: readonly WantedMachine[],
+  wanted: readonly DesiredMachine[],
   signal: AbortSignal,
 ): Promise<readonly Problem[]> {
   const { engine } = context.spec;

@@ -1,10 +1,10 @@
-import { emit, type ProviderAsker, providerNames } from "../context.ts";
+import { emit, type ProviderScope, providerNames } from "../context.ts";
 import { providerSpec } from "../desired.ts";
 import type { SharedChange } from "../observe/observed.ts";
-import type { Tally } from "../run/results.ts";
+import type { RunResults } from "../run/results.ts";
 
 /** What `ensure` would change at every provider of the file. */
-export async function inspectShared(context: ProviderAsker, signal: AbortSignal): Promise<readonly SharedChange[]> {
+export async function inspectShared(context: ProviderScope, signal: AbortSignal): Promise<readonly SharedChange[]> {
   const changes = providerNames(context.spec).map(async (provider) => {
     const { shared } = (await context.fleet.open(provider)).provider;
     const spec = providerSpec(context, provider, []);
@@ -14,13 +14,13 @@ export async function inspectShared(context: ProviderAsker, signal: AbortSignal)
 }
 
 /** Updates shared resources to match the file even if no machine is created, and reports the changes. */
-export async function keepShared(context: ProviderAsker, tally: Tally, signal: AbortSignal): Promise<void> {
+export async function keepShared(context: ProviderScope, results: RunResults, signal: AbortSignal): Promise<void> {
   const byProvider = Map.groupBy(await inspectShared(context, signal), ({ provider }) => provider);
   for (const [provider, changes] of byProvider) {
     const { shared } = (await context.fleet.open(provider)).provider;
     const spec = providerSpec(context, provider, []);
     await context.journal.around("share", provider, async () => shared?.ensure(spec, signal));
-    tally.changed = true;
+    results.changed = true;
     for (const { what } of changes) emit(context, { event: "note", message: `${provider}: ${what}` });
   }
 }

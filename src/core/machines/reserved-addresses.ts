@@ -1,6 +1,6 @@
 import type { Machine } from "../../providers/provider.ts";
 import { type ClusterContext, emit, providerNames } from "../context.ts";
-import { plannedMachine, type WantedMachine } from "../desired.ts";
+import { type DesiredMachine, plannedMachine } from "../desired.ts";
 import type { OpenProvider } from "../fleet.ts";
 
 /**
@@ -10,7 +10,7 @@ import type { OpenProvider } from "../fleet.ts";
 export async function withReservedAddress(
   context: Pick<ClusterContext, "journal" | "spec">,
   { provider }: OpenProvider,
-  { wanted, machine }: { readonly wanted: WantedMachine; readonly machine: Machine },
+  { wanted, machine }: { readonly wanted: DesiredMachine; readonly machine: Machine },
   signal: AbortSignal,
 ): Promise<Machine> {
   const { addresses } = provider;

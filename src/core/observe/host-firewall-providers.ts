@@ -2,7 +2,7 @@ import type { Machine } from "../../providers/provider.ts";
 import { type ClusterContext, providerNames } from "../context.ts";
 
 /** The providers of the cluster file on whose hosts beltkit manages the firewall. */
-export async function walledProviders({
+export async function hostFirewallProviders({
   fleet,
   spec,
 }: Pick<ClusterContext, "fleet" | "spec">): Promise<ReadonlySet<string>> {
@@ -12,7 +12,7 @@ export async function walledProviders({
 }
 
 /** Whether beltkit keeps the firewall on a machine: on a host that was a node before and stays as it is, nothing is changed. */
-export function isWalled(
+export function hasHostFirewall(
   { provider, given }: Pick<Machine, "provider" | "given">,
   walled: ReadonlySet<string>,
 ): boolean {

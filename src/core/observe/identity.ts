@@ -5,7 +5,7 @@ import { isMember } from "../../swarm/members.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { isBeltError, messageOf } from "../../util/errors.ts";
-import { type EngineAsker, reach } from "../context.ts";
+import { type EngineContext, reach } from "../context.ts";
 import type { OwnWord } from "./observed.ts";
 
 /**
@@ -14,7 +14,7 @@ import type { OwnWord } from "./observed.ts";
  */
 
 /** How long one machine may take to report its node. */
-const askDeadlineMs = 3000;
+const queryDeadlineMs = 3000;
 /** How many machines are asked at a time. */
 const maxAtOnce = 32;
 
@@ -25,9 +25,9 @@ export function wordOf({ state, nodeId }: LocalSwarm): OwnWord {
 }
 
 /** Asks a machine's own engine which node it is. A machine that is off, or does not answer within a few seconds, is `silent`. */
-export async function askOwn(context: EngineAsker, machine: Machine, signal: AbortSignal): Promise<OwnWord> {
+export async function queryOwnNode(context: EngineContext, machine: Machine, signal: AbortSignal): Promise<OwnWord> {
   if (machine.state.kind !== "running") return { kind: "silent", why: `${machine.name} is ${machine.state.kind}` };
-  const deadline = { ms: askDeadlineMs, what: `${machine.name} did not answer` };
+  const deadline = { ms: queryDeadlineMs, what: `${machine.name} did not answer` };
   try {
     const { swarm } = await withDeadline(deadline, context.deps.clock, signal, async (inner) =>
       (await reach(context, machine, inner)).engine.info(inner),
@@ -40,14 +40,14 @@ export async function askOwn(context: EngineAsker, machine: Machine, signal: Abo
 }
 
 /** Asks only machines whose node is unclear from the list of nodes, to avoid connections. */
-export async function askDoubtful(
-  context: EngineAsker,
+export async function queryDoubtful(
+  context: EngineContext,
   machines: readonly Machine[],
   nodes: readonly SwarmNode[],
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, OwnWord>> {
   const doubtful = machines.filter((machine) => isDoubtful(machine, machines, nodes));
-  const words = await mapBounded(doubtful, maxAtOnce, (machine) => askOwn(context, machine, signal));
+  const words = await mapBounded(doubtful, maxAtOnce, (machine) => queryOwnNode(context, machine, signal));
   signal.throwIfAborted();
   return new Map(
     words.flatMap((word, index) => {

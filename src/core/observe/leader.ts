@@ -2,8 +2,8 @@ import type { Machine } from "../../providers/provider.ts";
 import type { Engine, LocalSwarm } from "../../swarm/engine.ts";
 import { foreign } from "../../swarm/join/trouble.ts";
 import { BeltError } from "../../util/errors.ts";
-import type { ClusterContext, SwarmAsker } from "../context.ts";
-import { askSwarm } from "./query-swarm.ts";
+import type { ClusterContext, SwarmContext } from "../context.ts";
+import { querySwarm } from "./query-swarm.ts";
 
 /**
  * {@link leaderAmong}, for machines that are to join its swarm: a manager may have been taken into another one.
@@ -11,7 +11,7 @@ import { askSwarm } from "./query-swarm.ts";
  * @throws BeltError `swarm.no-leader`, `swarm.foreign`
  */
 export async function leaderToJoin(
-  context: SwarmAsker & Pick<ClusterContext, "journal">,
+  context: SwarmContext & Pick<ClusterContext, "journal">,
   machines: ReadonlyMap<string, Machine>,
   signal: AbortSignal,
 ): Promise<Leader> {
@@ -23,11 +23,11 @@ export async function leaderToJoin(
 
 /** A manager that answers, and the id of its swarm. @throws BeltError `swarm.no-leader` */
 export async function leaderAmong(
-  context: SwarmAsker,
+  context: SwarmContext,
   machines: ReadonlyMap<string, Machine>,
   signal: AbortSignal,
 ): Promise<Leader & Pick<LocalSwarm, "swarmId">> {
-  const answer = await askSwarm(context, machines, signal);
+  const answer = await querySwarm(context, machines, signal);
   if (answer.kind === "none") throw noManager(answer.why);
   const { machine, engine } = answer.by;
   const { nodeId, swarmId } = answer.local;

@@ -6,10 +6,10 @@ import { rememberNode } from "./former-node.ts";
 import { nodesByMachine } from "./identity.ts";
 import { noManager } from "./leader.ts";
 import { guardElection } from "./manager-state.ts";
-import { askSwarm, readingDeadlineMs } from "./query-swarm.ts";
+import { querySwarm, readingDeadlineMs } from "./query-swarm.ts";
 
 /** The managers of a swarm: one of them is asked, and another one once that does not answer. */
-export type Speaker = Pick<Engine, "name" | "nodes" | "services" | "tasks">;
+export type ManagerClient = Pick<Engine, "name" | "nodes" | "services" | "tasks">;
 
 /**
  * The managers among these machines, but not `except` (a name, or nothing): a manager cannot act on the swarm it is leaving. A call
@@ -18,17 +18,17 @@ export type Speaker = Pick<Engine, "name" | "nodes" | "services" | "tasks">;
  *
  * @throws BeltError `swarm.no-leader` if none answers, now or at a later call.
  */
-export async function speakerAmong(
+export async function managerAmong(
   context: SwarmChanger,
   among: ReadonlyMap<string, Machine>,
   except: string,
   signal: AbortSignal,
-): Promise<Speaker> {
+): Promise<ManagerClient> {
   const machines = new Map(among);
   machines.delete(except);
   let firstSeen: readonly SwarmNode[] | undefined; // before the caller drained any
   const find = async (inner: AbortSignal, deadlineMs?: number): Promise<Engine> => {
-    const answer = await askSwarm(context, machines, inner, deadlineMs);
+    const answer = await querySwarm(context, machines, inner, deadlineMs);
     if (answer.kind === "none") throw noManager(answer.why, except);
     await context.lock.meet(answer.by.engine, inner, answer.swarm);
     firstSeen ??= answer.nodes;
@@ -84,6 +84,6 @@ export async function speakerAmong(
 }
 
 /** All managers of the cluster that exist now. */
-export async function managerNow(context: LiveCluster, signal: AbortSignal): Promise<Speaker> {
-  return await speakerAmong(context, await machinesByName(context, signal), "", signal);
+export async function managerNow(context: LiveCluster, signal: AbortSignal): Promise<ManagerClient> {
+  return await managerAmong(context, await machinesByName(context, signal), "", signal);
 }

@@ -3,7 +3,7 @@ import type { Engine } from "../../swarm/engine.ts";
 import { countsOf, countsText, inBoth, inventoryOf, type SwarmItem, without } from "../../swarm/inventory.ts";
 import { isAlive } from "../../swarm/members.ts";
 import { BeltError, messageOf } from "../../util/errors.ts";
-import { answerDeadlineMs, type EngineAsker, reach } from "../context.ts";
+import { answerDeadlineMs, type EngineContext, reach } from "../context.ts";
 import { type Loaded, loadState, newestSnapshot, type Snapshot } from "../hosts/load-state.ts";
 import type { MachineView } from "./observed.ts";
 
@@ -82,7 +82,7 @@ type Seen = Pick<MachineView, "machine" | "node">;
  * the leader's snapshot do so from there: only the others are loaded in a throwaway engine, which takes some seconds.
  */
 export async function damagedFollowers(
-  context: EngineAsker,
+  context: EngineContext,
   views: readonly Seen[],
   signal: AbortSignal,
 ): Promise<readonly Damage[]> {
@@ -99,7 +99,7 @@ export async function damagedFollowers(
 
 /** Whether these managers have copies of the same snapshot, or none. */
 export async function haveSameSnapshot(
-  context: EngineAsker,
+  context: EngineContext,
   machines: readonly Machine[],
   signal: AbortSignal,
 ): Promise<boolean> {
@@ -115,7 +115,11 @@ function isAlike(left: Snapshot, right: Snapshot): boolean {
 }
 
 /** A machine that does not answer is taken to have none: that matters only if another manager has one. */
-async function snapshotOn(context: EngineAsker, machine: Machine | undefined, signal: AbortSignal): Promise<Snapshot> {
+async function snapshotOn(
+  context: EngineContext,
+  machine: Machine | undefined,
+  signal: AbortSignal,
+): Promise<Snapshot> {
   if (!machine) return none;
   try {
     return await newestSnapshot(await context.sessions.connect(machine, answerDeadlineMs, signal), signal);
@@ -125,7 +129,7 @@ async function snapshotOn(context: EngineAsker, machine: Machine | undefined, si
   }
 }
 
-async function examine(context: EngineAsker, machine: Machine, signal: AbortSignal): Promise<readonly Damage[]> {
+async function examine(context: EngineContext, machine: Machine, signal: AbortSignal): Promise<readonly Damage[]> {
   const { name } = machine;
   try {
     const { connection, engine: swarm } = await reach(context, machine, signal);
@@ -161,7 +165,7 @@ export async function flushLogs(manager: Engine, signal: AbortSignal): Promise<v
  * @throws BeltError `swarm.damaged`
  */
 export async function guardElection(
-  context: EngineAsker,
+  context: EngineContext,
   going: readonly Pick<MachineView, "node">[],
   look: () => Promise<readonly Seen[]>,
   signal: AbortSignal,

@@ -5,11 +5,11 @@ import { machineOf } from "../../swarm/identity.ts";
 import { naturalCompare } from "../../util/ranges/natural-compare.ts";
 import { type ClusterContext, type LiveCluster, machinesByName } from "../context.ts";
 import { optionsOf } from "../desired.ts";
-import { walledProviders } from "./host-firewall-providers.ts";
-import { askDoubtful, copiesAmong, isLeftBehind, nodesByMachine } from "./identity.ts";
+import { hostFirewallProviders } from "./host-firewall-providers.ts";
+import { copiesAmong, isLeftBehind, nodesByMachine, queryDoubtful } from "./identity.ts";
 import type { MachineView, Observed, OwnWord, WantedMake } from "./observed.ts";
 import { onceClear } from "./once-clear.ts";
-import { askSwarm, type SwarmAnswer } from "./query-swarm.ts";
+import { querySwarm, type SwarmAnswer } from "./query-swarm.ts";
 
 /** Observes the cluster: the providers' machines joined with the swarm's nodes. `deadlineMs` is for each manager's answer. */
 export async function observe(
@@ -21,11 +21,11 @@ export async function observe(
   const machines = await machinesByName(context, signal);
   const at = context.deps.clock.now();
   const answer: SwarmAnswer = withSwarm
-    ? await askSwarm(context, machines, signal, deadlineMs)
+    ? await querySwarm(context, machines, signal, deadlineMs)
     : { kind: "none", why: "the swarm was not asked", trouble: { kind: "silent" } };
   if (answer.kind === "answered") await context.lock.meet(answer.by.engine, signal, answer.swarm);
   const nodes = answer.kind === "answered" ? answer.nodes : undefined;
-  const words = nodes ? await askDoubtful(context, [...machines.values()], nodes, signal) : undefined;
+  const words = nodes ? await queryDoubtful(context, [...machines.values()], nodes, signal) : undefined;
   const seen = { ...(await observedFrom(context, machines, { nodes, words })), at };
   const swarmKnown = context.journal.state.swarmId !== undefined;
   if (answer.kind === "answered")
@@ -53,7 +53,7 @@ export async function observedFrom(
   machines: ReadonlyMap<string, Machine>,
   { nodes: listed, words = new Map() }: Seen,
 ): Promise<Observed> {
-  const [wanted, walled] = await Promise.all([wantedMakes(context), walledProviders(context)]);
+  const [wanted, walled] = await Promise.all([desiredMakes(context), hostFirewallProviders(context)]);
   const nodes = listed && withoutPower(machines, listed, words);
   const own = nodesByMachine([...machines.values()], nodes ?? [], words);
   const copies = copiesAmong(words, own);
@@ -76,7 +76,7 @@ function withoutPower(
 }
 
 /** The file's settings for every machine, in its provider's terms. */
-async function wantedMakes(
+async function desiredMakes(
   context: Pick<ClusterContext, "fleet" | "journal" | "spec">,
 ): Promise<ReadonlyMap<string, WantedMake>> {
   const makes = context.spec.machines.map(async (machine) => {

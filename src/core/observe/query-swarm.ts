@@ -7,7 +7,7 @@ import { withDeadline } from "../../util/async/deadline.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { naturalCompare } from "../../util/ranges/natural-compare.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
-import { answerDeadlineMs, reach, type SwarmAsker } from "../context.ts";
+import { answerDeadlineMs, reach, type SwarmContext } from "../context.ts";
 import type { Session } from "../sessions.ts";
 import type { SwarmTrouble } from "./observed.ts";
 
@@ -41,23 +41,23 @@ const electionMs = { deadline: 20_000, poll: 500 };
  * @param deadlineMs the deadline for each machine, for commands that only read. By default, it waits longer, including for an
  *   election.
  */
-export async function askSwarm(
-  context: SwarmAsker,
+export async function querySwarm(
+  context: SwarmContext,
   machines: ReadonlyMap<string, Machine>,
   signal: AbortSignal,
   deadlineMs?: number,
 ): Promise<SwarmAnswer> {
-  if (deadlineMs !== undefined) return await askOnce(context, machines, signal, deadlineMs);
+  if (deadlineMs !== undefined) return await queryOnce(context, machines, signal, deadlineMs);
   const { clock } = context.deps;
   for (const end = clock.elapsed() + electionMs.deadline; ; await clock.sleep(electionMs.poll, signal)) {
-    const answer = await askOnce(context, machines, signal, answerDeadlineMs);
+    const answer = await queryOnce(context, machines, signal, answerDeadlineMs);
     const mayPass = answer.kind === "none" && (answer.trouble.kind === "no-quorum" || answer.trouble.kind === "slow");
     if (!mayPass || clock.elapsed() >= end) return answer;
   }
 }
 
-async function askOnce(
-  context: SwarmAsker,
+async function queryOnce(
+  context: SwarmContext,
   machines: ReadonlyMap<string, Machine>,
   signal: AbortSignal,
   deadlineMs: number,
@@ -85,7 +85,7 @@ async function askOnce(
 }
 
 interface Asking {
-  readonly context: SwarmAsker;
+  readonly context: SwarmContext;
   /** For one machine. */
   readonly deadlineMs: number;
   /** What each engine that answered reported about itself, by machine name. */
@@ -99,16 +99,16 @@ interface Asking {
 
 async function firstToSpeak(asking: Asking, machines: readonly Machine[], signal: AbortSignal): Promise<SwarmAnswer> {
   try {
-    return { kind: "answered", ...(await Promise.any(machines.map((machine) => askOne(asking, machine, signal)))) };
+    return { kind: "answered", ...(await Promise.any(machines.map((machine) => queryOne(asking, machine, signal)))) };
   } catch (error) {
     signal.throwIfAborted();
     const first = error instanceof AggregateError ? error.errors[0] : error;
     const trouble = troubleOf(asking);
-    return { kind: "none", why: trouble.kind === "outdated" ? outdatedWords(trouble) : messageOf(first), trouble };
+    return { kind: "none", why: trouble.kind === "outdated" ? outdatedText(trouble) : messageOf(first), trouble };
   }
 }
 
-async function askOne(
+async function queryOne(
   { context, deadlineMs, heard, leaderless, outdated, rebuilt }: Asking,
   machine: Machine,
   signal: AbortSignal,
@@ -139,7 +139,7 @@ async function askOne(
   });
 }
 
-function outdatedWords({ machines, current }: Extract<SwarmTrouble, { kind: "outdated" }>): string {
+function outdatedText({ machines, current }: Extract<SwarmTrouble, { kind: "outdated" }>): string {
   const have = machines.length === 1 ? "has" : "have";
   return `${compressNames(machines)} ${have} the swarm from before it was rebuilt; the current one is on ${current}`;
 }

@@ -37,10 +37,10 @@ export function looseNodes({ machines, nodes = [] }: Observed): readonly SwarmNo
 }
 
 /** The nodes of former cluster machines that are to be removed from the swarm once they are known to be dead. */
-export function ghostsIn({ machines: wanted }: ClusterSpec, observed: Observed): readonly SwarmNode[] {
+export function staleNodesIn({ machines: wanted }: ClusterSpec, observed: Observed): readonly SwarmNode[] {
   const named = new Set(wanted.map(({ name }) => name));
   return looseNodes(observed).filter((node) => {
-    if (!isGhost(node, named.has(node.hostname))) return false;
+    if (!isStaleNode(node, named.has(node.hostname))) return false;
     // A node that answers may run at a provider that the file does not use: check it only if the cluster cannot work with it.
     return node.status !== "ready" || isDead(node, observed) || named.has(node.hostname) || isMember(node);
   });
@@ -70,7 +70,7 @@ export function nodeName({ id, hostname }: SwarmNode, { machines, nodes = [] }: 
  * Whether a node without a machine belonged to the cluster: it has the label of a machine, or a name in the cluster file. Without any
  * name, it is left from a join that was tried again.
  */
-function isGhost(node: SwarmNode, isNamed: boolean): boolean {
+function isStaleNode(node: SwarmNode, isNamed: boolean): boolean {
   return machineOf(node) !== undefined || isNamed || node.hostname === "";
 }
 
@@ -177,7 +177,7 @@ function holderOf(nodeId: string, { machines }: Observed): string {
 function ofNode(node: SwarmNode, isNamed: boolean, observed: Observed): Finding {
   const { id, status } = node;
   const name = nodeName(node, observed);
-  if (!isGhost(node, isNamed))
+  if (!isStaleNode(node, isNamed))
     return {
       kind: "stranger",
       name,

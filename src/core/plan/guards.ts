@@ -2,7 +2,14 @@ import { type ClusterSpec, isNodeSpec, type MachineSpec } from "../../config/typ
 import type { Machine } from "../../providers/provider.ts";
 import type { SwarmNode } from "../../swarm/engine.ts";
 import { isMember, membersOf } from "../../swarm/members.ts";
-import { judge, type ManagerChange, type ManagerState, majorityOf, removalOrder, spareOf } from "../../swarm/quorum.ts";
+import {
+  faultToleranceOf,
+  judge,
+  type ManagerChange,
+  type ManagerState,
+  majorityOf,
+  removalOrder,
+} from "../../swarm/quorum.ts";
 import { isOpen } from "../../swarm/tasks/placement.ts";
 import { BeltError } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
@@ -56,9 +63,9 @@ export function judgeManagers(kind: GuardedChange, targets: readonly MachineView
   if (!staying.has(kind) && isWhole(targets, observed)) return { verdict: "allowed", reasons: [], offer: undefined };
   if (observed.nodes === undefined) return judgeBlindly(kind, targets, observed);
   const all = managerStates(observed);
-  if (kind === "promote") return judgeInTurn(kind, all, targets.flatMap(comingMember));
+  if (kind === "promote") return judgeRolling(kind, all, targets.flatMap(comingMember));
   const ids = new Set(targets.flatMap(({ node, former = [] }) => [node?.id, ...former.map(({ id }) => id)]));
-  return judgeInTurn(kind, all, removalOrder(all.filter(({ id }) => ids.has(id))));
+  return judgeRolling(kind, all, removalOrder(all.filter(({ id }) => ids.has(id))));
 }
 
 function isWhole(targets: readonly MachineView[], { machines, joining = [] }: Foreseen): boolean {
@@ -90,7 +97,7 @@ function outageBy(kind: GuardedChange, targets: readonly MachineView[], observed
 export function judgeNode(kind: GuardedChange, node: SwarmNode, observed: Observed): GuardReport {
   const manager = { id: node.id, name: nodeName(node, observed) };
   if (observed.nodes === undefined) return unknown(kind, [manager.name]);
-  return judgeInTurn(kind, managerStates(observed), [manager]);
+  return judgeRolling(kind, managerStates(observed), [manager]);
 }
 
 /**
@@ -141,7 +148,7 @@ function comingMember({ name, node }: MachineView): readonly Manager[] {
   return node && !isMember(node) ? [{ id: node.id, name }] : [];
 }
 
-function judgeInTurn(kind: GuardedChange, all: readonly ManagerState[], order: readonly Manager[]): GuardReport {
+function judgeRolling(kind: GuardedChange, all: readonly ManagerState[], order: readonly Manager[]): GuardReport {
   let managers = all;
   let report: GuardReport = { verdict: "allowed", reasons: [], offer: undefined };
   for (const manager of order) {
@@ -165,7 +172,7 @@ function tooManyStopped(all: readonly ManagerState[], order: readonly Manager[])
   const left = all.filter(({ id, reachable }) => reachable && order.every((one) => one.id !== id));
   const names = compressNames(order.map(({ name }) => name));
   const reason = `with ${names} stopped the swarm loses its quorum: ${left.length} of ${all.length} managers would answer, ${majorityOf(all.length)} are needed`;
-  const spare = spareOf(all);
+  const spare = faultToleranceOf(all);
   const some = spare > 0 ? `at most ${spare} of the managers that answer` : "no manager that answers";
   return { verdict: "refused", reasons: [reason], offer: `Stop ${some}, or all machines of the cluster.` };
 }

@@ -1,5 +1,5 @@
 import { BeltError } from "../../util/errors.ts";
-import { quoteWord } from "../../util/process/shell.ts";
+import { quoteArgument } from "../../util/process/shell.ts";
 import { noManager } from "../observe/leader.ts";
 import type { Observed } from "../observe/observed.ts";
 
@@ -12,7 +12,7 @@ export function noSwarmYet({ machines }: Pick<Observed, "machines">): BeltError 
 export function howToStartSwarm({ machines }: Pick<Observed, "machines">): string {
   if (machines.some(({ role }) => role === "manager")) return "Create it: belt up";
   const first = machines.find(({ machine }) => machine !== undefined);
-  if (first) return `Create it: belt swarm init ${quoteWord(first.name)}`;
+  if (first) return `Create it: belt swarm init ${quoteArgument(first.name)}`;
   return "Create a machine for it first: belt create SIZE NAME";
 }
 

@@ -4,23 +4,23 @@ import type { SwarmNode } from "../../swarm/engine.ts";
 /** The label that stores the availability that the cluster file last asked for. */
 export const availabilityLabel = "belt.availability";
 
-/** The label that stores what a node was before a command put it aside for a moment: see {@link beforeAside}. */
-export const asideLabel = "belt.aside";
+/** The label that stores what a node was before a command put it aside for a moment: see {@link beforeCordon}. */
+export const cordonLabel = "belt.aside";
 
 /** The label that stores which label keys came from the cluster file, so that they can be removed when the file drops them. */
 export const ownedKeysLabel = "belt.labels";
 
 /** A node as far as a command changes it for a moment. */
-type Aside = Pick<SwarmNode, "availability" | "labels">;
+type Cordon = Pick<SwarmNode, "availability" | "labels">;
 
 /** Whether a command paused or drained a node for a moment and has not restored it yet. */
-export function wasPutAside(node: Aside): boolean {
-  return beforeAside(node) !== undefined;
+export function wasCordoned(node: Cordon): boolean {
+  return beforeCordon(node) !== undefined;
 }
 
 /** What a node was before a command put it aside; nothing if it was not, or if someone has activated it since. */
-export function beforeAside({ availability, labels }: Aside): Pick<SwarmNode, "availability" | "role"> | undefined {
-  const note = labels[asideLabel];
+export function beforeCordon({ availability, labels }: Cordon): Pick<SwarmNode, "availability" | "role"> | undefined {
+  const note = labels[cordonLabel];
   if (availability === "active" || note === undefined) return undefined;
   const [before, role] = note.split(" ");
   return {
@@ -29,9 +29,9 @@ export function beforeAside({ availability, labels }: Aside): Pick<SwarmNode, "a
   };
 }
 
-/** The value of {@link asideLabel} for a node that is about to be put aside: `active`, or `active manager`. */
-export function noteOf(now: Aside & Pick<SwarmNode, "role">): string {
-  const { availability } = beforeAside(now) ?? now;
+/** The value of {@link cordonLabel} for a node that is about to be put aside: `active`, or `active manager`. */
+export function noteOf(now: Cordon & Pick<SwarmNode, "role">): string {
+  const { availability } = beforeCordon(now) ?? now;
   return now.role === "manager" ? `${availability} manager` : availability;
 }
 
@@ -39,8 +39,8 @@ export function noteOf(now: Aside & Pick<SwarmNode, "role">): string {
  * The availability to set on a node, if any: only if the file asks for another one than last time, or if an interrupted command
  * put the node aside. A node that was drained by hand since then stays drained.
  */
-export function availabilityToSet(wanted: MachineSpec, node: Aside): Availability | undefined {
-  const before = beforeAside(node)?.availability;
+export function availabilityToSet(wanted: MachineSpec, node: Cordon): Availability | undefined {
+  const before = beforeCordon(node)?.availability;
   if (before !== undefined) return before === "active" ? wanted.availability : before;
   const lastAsked = node.labels[availabilityLabel];
   return lastAsked === wanted.availability ? undefined : wanted.availability;

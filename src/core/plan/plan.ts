@@ -5,8 +5,8 @@ import { machineOf } from "../../swarm/identity.ts";
 import { isMember } from "../../swarm/members.ts";
 import type { MachineView, Observed, SettingsPart, SharedChange } from "../observe/observed.ts";
 import { driftOf } from "./drift.ts";
-import { ghostsIn, nodeName } from "./findings.ts";
-import { availabilityToSet, keysToDrop, wasPutAside } from "./owned-labels.ts";
+import { nodeName, staleNodesIn } from "./findings.ts";
+import { availabilityToSet, keysToDrop, wasCordoned } from "./owned-labels.ts";
 import type { Change, ChangeAction, Risk } from "./planned.ts";
 import { settingsToChange, wordsFor } from "./swarm-settings.ts";
 
@@ -40,9 +40,9 @@ export function plan(spec: ClusterSpec, observed: Observed): readonly Change[] {
   const named = new Set(spec.machines.map(({ name }) => name));
   const changes = [
     ...(observed.shared ?? []).map(configuring),
-    ...swarmWords(spec, observed).map((what) => configuring({ provider: "swarm", what })),
+    ...swarmText(spec, observed).map((what) => configuring({ provider: "swarm", what })),
     ...spec.machines.flatMap((wanted) => changesFor(wanted, views.get(wanted.name), observed)),
-    ...ghostsIn(spec, observed).flatMap((node) => forgetting(node, observed)),
+    ...staleNodesIn(spec, observed).flatMap((node) => forgetting(node, observed)),
     ...observed.machines.filter(({ name, machine }) => machine && !named.has(name)).flatMap((view) => removal(view)),
   ];
   return changes
@@ -84,7 +84,7 @@ function configuring({ provider, what }: SharedChange): Change {
   return { action: "configure", machine: provider, group: "", role: undefined, reason: what, risk: "none" };
 }
 
-function swarmWords({ swarm: wanted }: ClusterSpec, { swarm }: Observed): readonly string[] {
+function swarmText({ swarm: wanted }: ClusterSpec, { swarm }: Observed): readonly string[] {
   return swarm ? wordsFor(swarm, settingsToChange(wanted, swarm)) : [];
 }
 
@@ -110,7 +110,7 @@ function changesFor(wanted: MachineSpec, view: MachineView | undefined, observed
   const machine = view?.machine;
   if (!machine) {
     if (wanted.host) return [change("create", `existing host, in group ${group}`), ...enter];
-    const make = makeWords(wanted, observed);
+    const make = makeText(wanted, observed);
     return [change("create", `in group ${group}, but does not exist yet${make}`), ...enter];
   }
   const make = observed.wanted?.get(name);
@@ -152,7 +152,7 @@ function withoutVersion({ settings = new Map(), ...observed }: Observed): Observ
 }
 
 /** The settings that an engine reads when it starts. */
-const startingWords: Readonly<Partial<Record<SettingsPart, string>>> = {
+const startingText: Readonly<Partial<Record<SettingsPart, string>>> = {
   version: "the file pins another version of Docker Engine",
   engine: "its engine's configuration differs from the file",
   daemon: "its daemon.json changes",
@@ -163,7 +163,7 @@ const startingWords: Readonly<Partial<Record<SettingsPart, string>>> = {
 
 /** Whether the engine restarts for a change of this setting. */
 export function needsRestart(part: SettingsPart): boolean {
-  return part === "address" || part in startingWords;
+  return part === "address" || part in startingText;
 }
 
 /** Those that follow from the machine's addresses. */
@@ -178,8 +178,8 @@ function settingsChanges(
   const parts = settings?.get(view?.name ?? "") ?? [];
   const moved = parts.includes("address");
   const reasons = [
-    ...(moved ? [movedWords(view, nodes)] : []),
-    ...parts.flatMap((part) => (moved && ofAddresses.has(part) ? [] : (startingWords[part] ?? []))),
+    ...(moved ? [movedText(view, nodes)] : []),
+    ...parts.flatMap((part) => (moved && ofAddresses.has(part) ? [] : (startingText[part] ?? []))),
   ];
   return [
     ...(parts.includes("firewall") ? [change("firewall", "the firewall of the file changed")] : []),
@@ -190,7 +190,7 @@ function settingsChanges(
 }
 
 /** Overlay networks do not reach a node that the swarm knows at an address that its host no longer has. */
-function movedWords(view: MachineView | undefined, nodes: readonly SwarmNode[]): string {
+function movedText(view: MachineView | undefined, nodes: readonly SwarmNode[]): string {
   const { given, privateAddress } = view?.machine ?? {};
   const isDemoted = view?.node && isMember(view.node) && nodes.filter(isMember).length > 1;
   const again = isDemoted ? "; it is demoted before that, and promoted again" : "";
@@ -198,7 +198,7 @@ function movedWords(view: MachineView | undefined, nodes: readonly SwarmNode[]):
 }
 
 /** The image that it gets, and the provider's name for a size of the file, if it differs. */
-function makeWords({ name, size }: MachineSpec, { wanted }: Observed): string {
+function makeText({ name, size }: MachineSpec, { wanted }: Observed): string {
   const { image = "", size: called } = wanted?.get(name) ?? {};
   const isSame = size === undefined || called === undefined || called === size;
   return `${image === "" ? "" : `; with ${image}`}${isSame ? "" : `; the size ${size} is ${called}`}`;
@@ -223,7 +223,7 @@ function updates(
     ...([undefined, machine.id].includes(machineOf(node)) ? [] : ["it is linked to another machine"]),
   ];
   const moves = availabilityToSet(wanted, node);
-  const since = wasPutAside(node) ? `an unfinished command set it to ${node.availability}, ` : "";
+  const since = wasCordoned(node) ? `an unfinished command set it to ${node.availability}, ` : "";
   return [
     ...(reasons.length > 0 ? [change("label", reasons.join("; "))] : []),
     ...(moves === undefined || moves === node.availability

@@ -1,7 +1,7 @@
 import type { MachineState } from "../../providers/provider.ts";
 import { isAlive, isMember, membersOf } from "../../swarm/members.ts";
-import { majorityOf, spareOf } from "../../swarm/quorum.ts";
-import { quoteWord } from "../../util/process/shell.ts";
+import { faultToleranceOf, majorityOf } from "../../swarm/quorum.ts";
+import { quoteArgument } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import type { MachineView, Observed } from "../observe/observed.ts";
 import { nodeName } from "./findings.ts";
@@ -65,19 +65,19 @@ export function healthLine(health: SwarmHealth): string | undefined {
     case "quorum-lost": {
       const { managers, stopped, moved, late } = health;
       if (stopped.length === managers.count)
-        return `swarm: off, because all its managers are stopped: belt start ${quoteWord(compressNames(stopped))}`;
-      return `swarm: quorum lost (${managers.answering} of ${managers.count} managers answer, ${majorityOf(managers.count)} are needed)${movedWords(moved) ?? lateWords(late) ?? ": belt recover"}`;
+        return `swarm: off, because all its managers are stopped: belt start ${quoteArgument(compressNames(stopped))}`;
+      return `swarm: quorum lost (${managers.answering} of ${managers.count} managers answer, ${majorityOf(managers.count)} are needed)${movedText(moved) ?? lateText(late) ?? ": belt recover"}`;
     }
     case "locked":
       return `swarm: locked: ${compressNames(health.machines)} waits for the unlock key: belt swarm unlock`;
     case "silent":
       if (health.expired) return `swarm: ${health.why}: belt recover`;
-      return `swarm: no manager answers (${health.why})${movedWords(health.moved) ?? lateWords(health.late) ?? "; if that stays so: belt recover"}`;
+      return `swarm: no manager answers (${health.why})${movedText(health.moved) ?? lateText(health.late) ?? "; if that stays so: belt recover"}`;
   }
 }
 
 /** Managers that find each other again need no recovery. */
-function movedWords(names: readonly string[]): string | undefined {
+function movedText(names: readonly string[]): string | undefined {
   if (names.length === 0) return undefined;
   const have = names.length === 1 ? "has another address" : "have other addresses";
   return `, and ${compressNames(names)} ${have} than before: belt plan`;
@@ -88,14 +88,14 @@ function isLate(state: MachineState | undefined): boolean {
 }
 
 /** Nothing is recovered before it is known whether they are lost. */
-function lateWords(names: readonly string[] = []): string | undefined {
+function lateText(names: readonly string[] = []): string | undefined {
   if (names.length === 0) return undefined;
   return `, but ${compressNames(names)} may only be slow. Ask again first: belt status. If that stays so: belt recover`;
 }
 
 function healthOf(nodes: NonNullable<Observed["nodes"]>, observed: Observed): SwarmHealth {
   const members = membersOf(nodes);
-  const mayFail = spareOf(members);
+  const mayFail = faultToleranceOf(members);
   const answering = members.filter(({ reachable }) => reachable).length;
   if (mayFail < 0)
     return { kind: "quorum-lost", managers: { count: members.length, answering }, stopped: [], moved: [] };

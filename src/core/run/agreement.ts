@@ -5,7 +5,7 @@ import type { Observed } from "../observe/observed.ts";
 import { judgeChange } from "../plan/guards.ts";
 import { missing } from "../plan/plan.ts";
 import type { Change, ChangeAction, Disturbance, Disturbances, GuardReport, Plan } from "../plan/planned.ts";
-import { sparesFor } from "../plan/surge.ts";
+import { surgesFor } from "../plan/surge.ts";
 
 /**
  * The disruptive actions that the user was shown, by id, and confirmed. Nothing beyond them is done. It is fine if fewer are
@@ -26,7 +26,7 @@ export function agreementTo({ disturbs: { actions, guard } }: Pick<Plan, "distur
 const disturbing: ReadonlySet<ChangeAction> = new Set(["restart-engine", "replace", "demote", "destroy"]);
 
 /** The actions of a plan that need confirmation, and the guard's verdict on all of them together. Pure. */
-export function disturbancesIn(spec: ClusterSpec, changes: readonly Change[], observed: Observed): Disturbances {
+export function disruptionsIn(spec: ClusterSpec, changes: readonly Change[], observed: Observed): Disturbances {
   const views = new Map(observed.machines.map((view) => [view.name, view]));
   const actions = changes.flatMap(({ action, machine: name, group }) => {
     const view = views.get(name);
@@ -36,7 +36,7 @@ export function disturbancesIn(spec: ClusterSpec, changes: readonly Change[], ob
   });
   return {
     actions,
-    guard: judgeAll(actions, observed, { joining: missing(spec, observed), spares: sparesFor(spec, changes) }),
+    guard: judgeAll(actions, observed, { joining: missing(spec, observed), spares: surgesFor(spec, changes) }),
   };
 }
 

@@ -3,7 +3,7 @@ import { withDeadline } from "../../util/async/deadline.ts";
 import type { SwarmChanger } from "../context.ts";
 import { guardElection } from "../observe/manager-state.ts";
 import { type MachineView, machinesIn, type Observed } from "../observe/observed.ts";
-import { askSwarm, type SwarmAnswer } from "../observe/query-swarm.ts";
+import { querySwarm, type SwarmAnswer } from "../observe/query-swarm.ts";
 
 /** How long a command waits for a manager before it continues without one: nobody can change a swarm that does not answer. */
 const deadlineMs = 5000;
@@ -21,7 +21,7 @@ export async function checkSwarmLock(
 ): Promise<SwarmAnswer | undefined> {
   if (context.journal.state.swarmId === undefined) return undefined;
   const deadline = { ms: deadlineMs, what: "no manager answered" };
-  const ask = (inner: AbortSignal): Promise<SwarmAnswer> => askSwarm(context, machines, inner);
+  const ask = (inner: AbortSignal): Promise<SwarmAnswer> => querySwarm(context, machines, inner);
   const answer = await withDeadline(deadline, context.deps.clock, signal, ask).catch(() => {
     signal.throwIfAborted();
     return undefined;

@@ -7,7 +7,7 @@ import type { ClusterSpec } from "../../config/types.ts";
 import { ungroupedMachines } from "../../config/types.ts";
 import type { Dependencies } from "../../state/dependencies.ts";
 import { BeltError } from "../../util/errors.ts";
-import { quoteWord } from "../../util/process/shell.ts";
+import { quoteArgument } from "../../util/process/shell.ts";
 import { sameWithSecrets } from "../../util/secret.ts";
 import { type ClusterContext, emit } from "../context.ts";
 import { fullSchema, parseText, readSpecText } from "../load-spec.ts";
@@ -100,7 +100,7 @@ function overridden(sets: readonly string[]): BeltError {
     "usage.invalid",
     `the change would have no effect: the cluster was brought up with --set ${sets.join(" --set ")}`,
     {
-      hint: `Remove that value first: belt up --unset ${quoteWord(first.split("=", 1)[0] ?? first)}`,
+      hint: `Remove that value first: belt up --unset ${quoteArgument(first.split("=", 1)[0] ?? first)}`,
     },
   );
 }

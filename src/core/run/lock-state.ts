@@ -3,7 +3,7 @@ import type { SeenLock } from "../../state/store.ts";
 import type { Engine } from "../../swarm/engine.ts";
 import { clearSwarmLock, readSwarmLock, type SwarmHolder, swarmLockExpiryMs } from "../../swarm/swarm-lock.ts";
 import { type LiveCluster, machinesByName } from "../context.ts";
-import { askSwarm } from "../observe/query-swarm.ts";
+import { querySwarm } from "../observe/query-swarm.ts";
 
 /** Who holds a cluster's lock, in its folder and in its swarm. */
 export interface LockState {
@@ -16,7 +16,7 @@ export interface LockState {
 /** Reads the lock, here and in the swarm. */
 export async function lockState(context: LiveCluster, signal: AbortSignal): Promise<LockState> {
   const here = await context.lock.place.read();
-  const answer = await askSwarm(context, await machinesByName(context, signal), signal);
+  const answer = await querySwarm(context, await machinesByName(context, signal), signal);
   if (answer.kind === "none") return { folder: here, swarm: undefined, swarmError: answer.why };
   return { folder: here, swarm: await swarmHolder(context, answer.by.engine, signal), swarmError: undefined };
 }
@@ -36,6 +36,6 @@ export async function swarmHolder(
 /** Breaks the lock, here and in the swarm: its holder can change nothing more. */
 export async function breakLocks(context: LiveCluster, signal: AbortSignal): Promise<void> {
   await context.lock.place.break();
-  const answer = await askSwarm(context, await machinesByName(context, signal), signal);
+  const answer = await querySwarm(context, await machinesByName(context, signal), signal);
   if (answer.kind === "answered") await clearSwarmLock(answer.by.engine, undefined, signal);
 }

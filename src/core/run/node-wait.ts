@@ -3,7 +3,7 @@ import { mayPass } from "../../swarm/managers.ts";
 import { isMember } from "../../swarm/members.ts";
 import { type Deadline, withDeadline } from "../../util/async/deadline.ts";
 import { isBeltError } from "../../util/errors.ts";
-import { type ClusterContext, type EngineAsker, reach } from "../context.ts";
+import { type ClusterContext, type EngineContext, reach } from "../context.ts";
 import type { PresentView } from "../plan/pick.ts";
 
 /** How long a change may take until everybody sees it, and how often it is checked. */
@@ -68,7 +68,7 @@ export async function nodeNow(
  * Waits until a manager's own engine can act for the swarm. A manager that is demoted before that may come back as a voter that
  * the others cannot reach.
  */
-export async function untilItLeads(context: EngineAsker, view: PresentView, signal: AbortSignal): Promise<void> {
+export async function untilItLeads(context: EngineContext, view: PresentView, signal: AbortSignal): Promise<void> {
   const { engine } = await reach(context, view.machine, signal);
   const what = `${view.name} should be a manager, but its engine did not become one`;
   await until(context, what, signal, (inner) => canLead(engine, inner));

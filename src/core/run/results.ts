@@ -24,7 +24,7 @@ type Recording = Pick<ClusterContext, "deps" | "journal">;
 /**
  * Collects the results of one command: the duration of each phase on the slowest machine, whether anything changed, and failures.
  */
-export class Tally {
+export class RunResults {
   readonly #context: Recording;
   readonly #explain: Explain;
   readonly #startedAt: number;

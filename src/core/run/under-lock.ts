@@ -113,7 +113,7 @@ export async function underLock(
     if (isDone && command !== "down") await forgetInterrupted(context.journal, command); // after `down` there is no journal
     return outcome;
   } catch (error) {
-    if (isFileChanged) tellUnapplied(context, command);
+    if (isFileChanged) reportUnapplied(context, command);
     const outcome = (["interrupted", "partial"] as const).find((code) => isBeltError(error, code)) ?? "failed";
     if (outcome === "interrupted")
       await noteInterrupted(context.journal, { command, fence: lock.number }).catch(() => {}); // a lost lock or a full disk
@@ -122,7 +122,7 @@ export async function underLock(
   }
 }
 
-function tellUnapplied(context: ClusterContext, command: string): void {
+function reportUnapplied(context: ClusterContext, command: string): void {
   const again = command === "up" ? upCommand(context) : context.deps.typed;
   const how = again === undefined ? "by running the same command again" : `with: ${again}`;
   emit(context, { event: "note", message: `${sourceName(context)} was changed already. Apply the change ${how}` });

@@ -1,6 +1,6 @@
 import { answerDeadlineMs, type ClusterContext, type LiveCluster, machinesByName } from "../../core/context.ts";
 import { conclude, upCommand } from "../../core/run/outcome.ts";
-import { type PhaseResult, Tally } from "../../core/run/results.ts";
+import { type PhaseResult, RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
 import { generateKeyPair } from "../../ssh/keys.ts";
 import { operatorComment, parsePublicKey, publicKeyLine } from "../../ssh/public-key.ts";
@@ -66,18 +66,18 @@ export async function endAccess(
 async function keepOnAll(
   context: LiveCluster,
   operator: Operator,
-  goOn: string,
+  resumeCommand: string,
   signal: AbortSignal,
 ): Promise<Outcome> {
-  const tally = new Tally(context);
+  const results = new RunResults(context);
   const machines = [...(await machinesByName(context, signal)).values()].filter(isOurs);
   const keep = (machine: Machine) =>
-    tally.phase(machine.name, "access", () => keepOn(context, machine, operator, signal));
-  const results = await mapBounded(machines, sideBySide, keep);
+    results.phase(machine.name, "access", () => keepOn(context, machine, operator, signal));
+  const settled = await mapBounded(machines, sideBySide, keep);
   signal.throwIfAborted();
-  tally.changed = true; // at least the record here
-  const done = machines.filter((_, index) => results[index]?.status === "fulfilled");
-  return conclude(context, tally, done, goOn);
+  results.changed = true; // at least the record here
+  const done = machines.filter((_, index) => settled[index]?.status === "fulfilled");
+  return conclude(context, results, done, resumeCommand);
 }
 
 /** A host of the file that was not adopted yet has nothing of ours on it. */

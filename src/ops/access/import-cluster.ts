@@ -2,7 +2,7 @@ import path from "node:path";
 import { setInClusterFile } from "../../config/edit/edit.ts";
 import { parseText } from "../../core/load-spec.ts";
 import { fingerprint, parsePublicKey } from "../../ssh/public-key.ts";
-import { noteMet } from "../../state/attach-machine.ts";
+import { recordAttached } from "../../state/attach-machine.ts";
 import { type Bundle, parseBundle } from "../../state/bundle.ts";
 import type { Dependencies } from "../../state/dependencies.ts";
 import {
@@ -144,7 +144,7 @@ async function unpack(
     await journal.record({ kind: "defaults", provider, values });
   if (bundle.engine) await journal.record({ kind: "engine", ...bundle.engine });
   for (const machine of bundle.made) {
-    await noteMet(journal, machine); // its progress is unknown here
+    await recordAttached(journal, machine); // its progress is unknown here
     await journal.around("create", machine, async () => {});
   }
   if (bundle.swarmId !== undefined) await journal.record({ kind: "swarm", swarmId: bundle.swarmId });

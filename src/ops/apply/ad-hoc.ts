@@ -10,7 +10,7 @@ import type { Allowing } from "../../core/plan/known-bad.ts";
 import { pickViews } from "../../core/plan/pick.ts";
 import { checkSwarmLock } from "../../core/run/check-swarm-lock.ts";
 import { conclude } from "../../core/run/outcome.ts";
-import { Tally } from "../../core/run/results.ts";
+import { RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
 import { requireAuthority } from "../../state/keys/keys.ts";
 import type { Outcome, Saving } from "../../state/result.ts";
@@ -37,16 +37,16 @@ export async function createNamed(
   options: CreateOptions,
   signal: AbortSignal,
 ): Promise<Outcome> {
-  const tally = new Tally(context);
-  const machines = await makeNamed(context, names, { ...options, tally }, signal);
-  return conclude(context, tally, machines, `belt create ${options.size ?? "SIZE"} ${failedNames(tally)}`);
+  const results = new RunResults(context);
+  const machines = await makeNamed(context, names, { ...options, results }, signal);
+  return conclude(context, results, machines, `belt create ${options.size ?? "SIZE"} ${failedNames(results)}`);
 }
 
 /** Does the work of {@link createNamed} as a part of another command. Resolves with the machines that were made. */
 export async function makeNamed(
   context: ClusterContext,
   names: readonly string[],
-  { tally, ...options }: CreateOptions & { readonly tally: Tally },
+  { results, ...options }: CreateOptions & { readonly results: RunResults },
   signal: AbortSignal,
 ): Promise<readonly Machine[]> {
   const { spec } = context;
@@ -79,16 +79,16 @@ export async function makeNamed(
     }),
   );
   return options.noWait
-    ? await made(tally, tasks, signal)
-    : (await bringUp({ context, tally }, tasks, signal)).machines;
+    ? await made(results, tasks, signal)
+    : (await bringUp({ context, results }, tasks, signal)).machines;
 }
 
 /** Waits until the machines have addresses, and for nothing on them. */
-async function made(tally: Tally, tasks: readonly Task[], signal: AbortSignal): Promise<readonly Machine[]> {
-  const results = await Promise.allSettled(
+async function made(results: RunResults, tasks: readonly Task[], signal: AbortSignal): Promise<readonly Machine[]> {
+  const settled = await Promise.allSettled(
     tasks.map(async (task) => {
       try {
-        return (await tally.phase(task.name, "create", task.machine)).machine;
+        return (await results.phase(task.name, "create", task.machine)).machine;
       } catch (error) {
         task.failed?.(error);
         throw error;
@@ -96,7 +96,7 @@ async function made(tally: Tally, tasks: readonly Task[], signal: AbortSignal): 
     }),
   );
   signal.throwIfAborted();
-  return results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
+  return settled.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
 }
 
 async function refuseOtherSize(
@@ -121,16 +121,16 @@ export async function bootstrapNamed(
   { names, acceptPause }: { readonly names: readonly string[]; readonly acceptPause: boolean },
   signal: AbortSignal,
 ): Promise<Outcome> {
-  const tally = new Tally(context);
+  const results = new RunResults(context);
   const tasks = await tasksFor(context, names, () => undefined, signal);
-  const { machines } = await bringUp({ context, tally, acceptPause, outsideWindow: true }, tasks, signal);
-  return conclude(context, tally, machines, `belt bootstrap ${failedNames(tally)}`);
+  const { machines } = await bringUp({ context, results, acceptPause, outsideWindow: true }, tasks, signal);
+  return conclude(context, results, machines, `belt bootstrap ${failedNames(results)}`);
 }
 
 /** Starts a swarm on one machine, whatever its role in the cluster file. */
 export async function initOn(context: ClusterContext, name: string, signal: AbortSignal): Promise<Outcome> {
-  const goOn = () => quoteCommand(["belt", "swarm", "init", name]);
-  return await enter(context, { members: [{ name, role: "manager" }], goOn }, signal);
+  const resumeCommand = () => quoteCommand(["belt", "swarm", "init", name]);
+  return await enter(context, { members: [{ name, role: "manager" }], resumeCommand }, signal);
 }
 
 /** Joins machines to the swarm that `leader` manages; that swarm becomes the cluster's. */
@@ -146,14 +146,14 @@ export async function joinNamed(
 ): Promise<Outcome> {
   const others = names.filter((name) => name !== leader).map((name) => ({ name, role }));
   const how = role === "manager" ? ["--manager"] : [];
-  const goOn = (failed: readonly string[]) => {
+  const resumeCommand = (failed: readonly string[]) => {
     const left = failed.filter((name) => name !== leader);
     const joining = left.length > 0 ? left : others.map(({ name }) => name);
     return quoteCommand(["belt", "swarm", "join", leader, compressNames(joining), ...how]);
   };
   return await enter(
     context,
-    { members: [{ name: leader, role: "manager" }, ...others], leader, goOn, allowBadEngine },
+    { members: [{ name: leader, role: "manager" }, ...others], leader, resumeCommand, allowBadEngine },
     signal,
   );
 }
@@ -162,16 +162,16 @@ interface Entrance extends Allowing {
   readonly members: readonly { readonly name: string; readonly role: Role }[];
   readonly leader?: string;
   /** The command that continues if these machines failed. */
-  readonly goOn: (failed: readonly string[]) => string;
+  readonly resumeCommand: (failed: readonly string[]) => string;
 }
 
 async function enter(
   context: ClusterContext,
-  { members, leader, goOn, allowBadEngine }: Entrance,
+  { members, leader, resumeCommand, allowBadEngine }: Entrance,
   signal: AbortSignal,
 ): Promise<Outcome> {
   const roles = new Map(members.map(({ name, role }) => [name, role]));
-  const tally = new Tally(context);
+  const results = new RunResults(context);
   const tasks = await tasksFor(
     context,
     [...roles.keys()],
@@ -179,13 +179,13 @@ async function enter(
     signal,
   );
   const result = await bringUp(
-    { context, tally, allowBadEngine, ...(leader === undefined ? {} : { leader }) },
+    { context, results, allowBadEngine, ...(leader === undefined ? {} : { leader }) },
     tasks,
     signal,
   );
   if (result.members.length > 0)
-    await verify(context, { members: result.members, leader: await result.formation.leader }, tally, signal);
-  return conclude(context, tally, result.machines, goOn(failedMachines(tally)));
+    await verify(context, { members: result.members, leader: await result.formation.leader }, results, signal);
+  return conclude(context, results, result.machines, resumeCommand(failedMachines(results)));
 }
 
 async function tasksFor(
@@ -225,10 +225,10 @@ function nodeSpec({ spec }: Pick<ClusterContext, "spec">, name: string, role: Ro
   };
 }
 
-function failedMachines(tally: Tally): readonly string[] {
-  return [...new Set(tally.failures.map(({ machine }) => machine))];
+function failedMachines(results: RunResults): readonly string[] {
+  return [...new Set(results.failures.map(({ machine }) => machine))];
 }
 
-function failedNames(tally: Tally): string {
-  return failedMachines(tally).join(" ");
+function failedNames(results: RunResults): string {
+  return failedMachines(results).join(" ");
 }

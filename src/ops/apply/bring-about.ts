@@ -5,22 +5,22 @@ import type { Task } from "../../core/machines/task.ts";
 import type { Leader } from "../../core/observe/leader.ts";
 import { leaderAmong } from "../../core/observe/leader.ts";
 import type { Leniency } from "../../core/run/overrides.ts";
-import type { Tally } from "../../core/run/results.ts";
+import type { RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
 import { lastRollout } from "../../state/journal/rollouts.ts";
 import { endInterrupted } from "../drain/move-tasks.ts";
 import { reconcileRoles } from "../membership/reconcile-roles.ts";
-import { tellClash } from "../membership/swarm-pools.ts";
+import { reportClash } from "../membership/swarm-pools.ts";
 import { keepSwarmSettings } from "../membership/swarm-settings.ts";
 import { verify } from "../membership/verify.ts";
-import type { RestartWord } from "../rollout/engine-restarts.ts";
+import type { RestartOptions } from "../rollout/engine-restarts.ts";
 import { type Paused, pausedError } from "../rollout/pauses.ts";
 import { closeRollout } from "../rollout/roll.ts";
 import { bringUp } from "./bring-up.ts";
 import { proveOverlay } from "./prove-overlay.ts";
 
 /** The existing machines, and a manager to join if only some of the file's machines are brought up. */
-export interface Found extends Pick<RestartWord, "replaced" | "waiting"> {
+export interface Found extends Pick<RestartOptions, "replaced" | "waiting"> {
   readonly existing: ReadonlyMap<string, Machine>;
   readonly through?: Leader | undefined;
   readonly unasked?: ReadonlySet<string> | undefined;
@@ -28,15 +28,15 @@ export interface Found extends Pick<RestartWord, "replaced" | "waiting"> {
 
 /** Where failures go, and what the user accepted. */
 export interface Work {
-  readonly tally: Tally;
-  readonly leniency: Leniency;
+  readonly results: RunResults;
+  readonly overrides: Leniency;
 }
 
 /** Creates or finds these machines of the file and joins them to the swarm in their roles, verified by a manager. */
 export async function bringAbout(
   context: ClusterContext,
   wanted: readonly MachineSpec[],
-  { tally, leniency, existing, through, ...rest }: Work & Found,
+  { results, overrides, existing, through, ...rest }: Work & Found,
   signal: AbortSignal,
 ): Promise<readonly Machine[]> {
   const obtain = await obtainMachines(context, wanted, existing, signal);
@@ -49,9 +49,9 @@ export async function bringAbout(
       ...obtain(node.name),
     }),
   );
-  const { acceptPause, outsideWindow, allowBadEngine } = leniency;
+  const { acceptPause, outsideWindow, allowBadEngine } = overrides;
   const word = { ...rest, acceptPause, outsideWindow, allowBadEngine };
-  const result = await bringUp({ context, tally, through, ...word }, tasks, signal);
+  const result = await bringUp({ context, results, through, ...word }, tasks, signal);
   if (result.members.length === 0) return result.machines;
   const machines = new Map([...existing, ...result.machines.map((machine) => [machine.name, machine] as const)]);
   const leader = await result.formation.leader;
@@ -61,17 +61,17 @@ export async function bringAbout(
       return machine ? [[machine.id, { kind: "node", nodeId } as const]] : [];
     }),
   );
-  const { nodes: seen } = await reconcileRoles(context, { tally, leader, machines, leniency, words }, signal);
-  const failed = new Set(tally.failures.map(({ machine }) => machine));
+  const { nodes: seen } = await reconcileRoles(context, { results, leader, machines, overrides, words }, signal);
+  const failed = new Set(results.failures.map(({ machine }) => machine));
   const members = result.members.filter(({ name }) => !failed.has(name));
   const stays = context.spec.machines.some(({ name, role }) => name === leader.name && role === "manager");
   const speaker = stays ? leader : await leaderAmong(context, machines, signal);
   const { swarm, isChanged } = await keepSwarmSettings(context, speaker, signal);
   const hadLeftovers = await endInterrupted(context, { manager: speaker.engine, seen }, signal); // also on nodes that are not in the file
-  if (isChanged || hadLeftovers) tally.changed = true;
-  if (tally.changed) tellClash(context, swarm.settings, result.networks);
-  await verify(context, { members, leader: speaker }, tally, signal);
-  await proveOverlay(context, { members, machines, leader: speaker, swarm }, tally, signal);
+  if (isChanged || hadLeftovers) results.changed = true;
+  if (results.changed) reportClash(context, swarm.settings, result.networks);
+  await verify(context, { members, leader: speaker }, results, signal);
+  await proveOverlay(context, { members, machines, leader: speaker, swarm }, results, signal);
   if (result.paused) {
     await closeStarted(context, result.machines, result.paused);
     throw pausedError(result.paused);

@@ -7,13 +7,13 @@ import { ownHostKey } from "../../core/hosts/host-key.ts";
 import type { HostFacts } from "../../core/hosts/inspect/facts.ts";
 import { type HostAtWork, runSteps } from "../../core/hosts/run-steps.ts";
 import { settingsDigests } from "../../core/hosts/settings-drift.ts";
-import { bootstrapSteps, walledSteps } from "../../core/hosts/steps/index.ts";
+import { bootstrapSteps, stepsWithFirewall } from "../../core/hosts/steps/index.ts";
 import type { EngineChoice } from "../../core/hosts/steps/step.ts";
 import type { Task } from "../../core/machines/task.ts";
 import { type Leader, leaderToJoin } from "../../core/observe/leader.ts";
 import type { NetworksByMachine } from "../../core/plan/address-pools.ts";
 import type { Allowing } from "../../core/plan/known-bad.ts";
-import type { PhaseResult, Tally } from "../../core/run/results.ts";
+import type { PhaseResult, RunResults } from "../../core/run/results.ts";
 import type { Session } from "../../core/sessions.ts";
 import type { Machine } from "../../providers/provider.ts";
 import { noteReached } from "../../state/attach-machine.ts";
@@ -24,15 +24,15 @@ import { guardNewManagers } from "../membership/engine-guard.ts";
 import { type Entry, enterSwarm } from "../membership/enter-swarm.ts";
 import { Formation, type Why } from "../membership/formation.ts";
 import { requirePoolsBeside } from "../membership/swarm-pools.ts";
-import { EngineRestarts, type RestartWord } from "../rollout/engine-restarts.ts";
+import { EngineRestarts, type RestartOptions } from "../rollout/engine-restarts.ts";
 import { faultSinceChange } from "../rollout/healthy.ts";
 import type { Paused } from "../rollout/pauses.ts";
 import { type Walls, wallsAround } from "./firewalls.ts";
 
 /** The options for bringing machines up. */
-export interface BringUpOptions extends RestartWord, Allowing {
+export interface BringUpOptions extends RestartOptions, Allowing {
   readonly context: ClusterContext;
-  readonly tally: Tally;
+  readonly results: RunResults;
   /** The manager that the user named: the machines join its swarm, and no new one is started. */
   readonly leader?: string;
   /** A manager of the existing swarm, if the tasks cover only some of the cluster's machines. */
@@ -58,11 +58,11 @@ const maxPipelines = 64;
  * another. One machine's failure never stops the others.
  */
 export async function bringUp(
-  { context, tally, leader, through, allowBadEngine, ...word }: BringUpOptions,
+  { context, results, leader, through, allowBadEngine, ...word }: BringUpOptions,
   given: readonly Task[],
   signal: AbortSignal,
 ): Promise<BroughtUp> {
-  const { walls, tasks } = await wallsAround(context, tally, given);
+  const { walls, tasks } = await wallsAround(context, results, given);
   const managers = tasks.filter((task) => task.node?.role === "manager");
   const { lacking } = context.journal.state; // those are repaired first, managers too
   const early = tasks.filter(
@@ -84,7 +84,7 @@ export async function bringUp(
   let digests: ReturnType<typeof settingsDigests> | undefined;
   const shared: Shared = {
     context,
-    tally,
+    results,
     formation,
     managersInTurn: new Mutex(),
     copies: new CopiedHosts(),
@@ -104,9 +104,9 @@ export async function bringUp(
   };
   // Managers first: all other machines wait for one of them.
   const ordered = [...managers, ...tasks.filter((task) => task.node?.role !== "manager")];
-  const results = await mapBounded(ordered, maxPipelines, (task) => runPipeline(shared, task, signal));
+  const settled = await mapBounded(ordered, maxPipelines, (task) => runPipeline(shared, task, signal));
   signal.throwIfAborted();
-  const done = results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
+  const done = settled.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
   return {
     machines: done.map(({ machine }) => machine),
     members: done.flatMap(({ membership }) => (membership ? [membership] : [])),
@@ -118,7 +118,7 @@ export async function bringUp(
 
 interface Shared {
   readonly context: ClusterContext;
-  readonly tally: Tally;
+  readonly results: RunResults;
   /** The manager whose swarm the user chose for the cluster. */
   readonly adopt: string | undefined;
   readonly engineChoice: EngineChoice;
@@ -152,11 +152,11 @@ interface PipelineResult {
 }
 
 async function runPipeline(shared: Shared, task: Task, signal: AbortSignal): Promise<PipelineResult> {
-  const { context, tally, formation } = shared;
+  const { context, results, formation } = shared;
   const isNew = !context.journal.state.met.has(task.name);
   try {
-    const { machine, reading } = await tally.phase(task.name, "create", task.machine);
-    const { session } = await tally.phase(task.name, "reach", async () => reachBooting(context, machine, signal));
+    const { machine, reading } = await results.phase(task.name, "create", task.machine);
+    const { session } = await results.phase(task.name, "reach", async () => reachBooting(context, machine, signal));
     await noteReached(context.journal, task.name);
     const canRecover = task.node?.role === "manager" && wasInSwarm(context, machine);
     const facts = task.bootstrap
@@ -170,7 +170,7 @@ async function runPipeline(shared: Shared, task: Task, signal: AbortSignal): Pro
       facts && { ...shared, session, node, facts, existed, canRecover, settings, before: reading?.outside };
     const membership = entry && (await enterSwarm(entry, signal));
     await rememberPlace(context, machine);
-    if (!(await faultSinceChange(context, machine, signal))) await tally.ready(task.name);
+    if (!(await faultSinceChange(context, machine, signal))) await results.ready(task.name);
     return { machine, membership };
   } catch (error) {
     formation.failed(task.name);
@@ -221,7 +221,7 @@ interface Bootstrapped extends Pick<HostAtWork, "session" | "before" | "canRecov
 }
 
 async function bootstrap(
-  { context, tally, walls, restarts, copies, networks, engineChoice }: Shared,
+  { context, results, walls, restarts, copies, networks, engineChoice }: Shared,
   { session, isNew, role, canRecover, before }: Bootstrapped,
   signal: AbortSignal,
 ): Promise<HostFacts> {
@@ -237,7 +237,7 @@ async function bootstrap(
     },
     inTurn: (work, inner) => restarts.run(machine, work, inner),
     inPlace: (work, inner) => restarts.inPlace(machine, work, inner),
-    through: (step, work) => tally.phase(machine.name, step.phase, work),
+    through: (step, work) => results.phase(machine.name, step.phase, work),
     learned: (facts) => {
       wasActive ??= facts.engineActive;
       requirePoolsBeside(context, machine.name, facts);
@@ -246,10 +246,10 @@ async function bootstrap(
   };
   const { spec } = context;
   const engine = (await restarts.keepsVersion(machine, signal)) ? { ...spec.engine, version: undefined } : spec.engine;
-  const steps = wall ? walledSteps : bootstrapSteps;
+  const steps = wall ? stepsWithFirewall : bootstrapSteps;
   const { facts } = await runSteps({ ...context, spec: { ...spec, engine } }, host, steps, signal);
   if (restarts.isFirst(machine.name))
-    await tally.phase(machine.name, "host", async () => {
+    await results.phase(machine.name, "host", async () => {
       await restarts.prove(machine, signal);
       return { effect: "unchanged", detail: "all services run as before" };
     });

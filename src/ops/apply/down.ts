@@ -2,7 +2,7 @@ import { type ClusterContext, emit, machinesByName, providerNames } from "../../
 import { refuseUnseen } from "../../core/plan/missing-machines.ts";
 import { templateHeader } from "../../core/run/file-edit.ts";
 import { conclude } from "../../core/run/outcome.ts";
-import { Tally } from "../../core/run/results.ts";
+import { RunResults } from "../../core/run/results.ts";
 import { requireShown, type Shown } from "../../core/run/shown.ts";
 import { putOutOfUse } from "../../state/home/home.ts";
 import type { Outcome } from "../../state/result.ts";
@@ -10,7 +10,7 @@ import { BeltError } from "../../util/errors.ts";
 import { removePath } from "../../util/fs/files.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { removeMachines } from "../membership/destroy.ts";
-import { letGo } from "../membership/let-go.ts";
+import { leaveAll } from "../membership/let-go.ts";
 import { refuseProtected } from "./protection.ts";
 
 /** The options of `down`. */
@@ -31,7 +31,7 @@ export interface DownOptions {
 export async function down(context: ClusterContext, options: DownOptions, signal: AbortSignal): Promise<Outcome> {
   const { shown, forget: mayForget = false } = options;
   refuseProtected(context.spec);
-  const tally = new Tally(context);
+  const results = new RunResults(context);
   const existing = await machinesByName(context, signal);
   const machines = [...existing.values()];
   const { plugin } = await context.fleet.open(context.spec.provider);
@@ -41,20 +41,20 @@ export async function down(context: ClusterContext, options: DownOptions, signal
       shown,
       machines.map((machine) => ({ name: machine.name, machine })),
     );
-  if (await letGo(context, existing, tally, signal)) await removeMachines(context, machines, tally, signal);
-  if (tally.failures.length === 0) {
-    await removeShared(context, tally, signal);
+  if (await leaveAll(context, existing, results, signal)) await removeMachines(context, machines, results, signal);
+  if (results.failures.length === 0) {
+    await removeShared(context, results, signal);
     await provenGone(context, signal);
-    tally.changed = true; // the cluster is forgotten, even if nothing else was left of it
+    results.changed = true; // the cluster is forgotten, even if nothing else was left of it
   }
-  const outcome = conclude(context, tally, machines, `belt down ${context.spec.name}`);
+  const outcome = conclude(context, results, machines, `belt down ${context.spec.name}`);
   if (outcome.failures.length === 0) await forget(context);
   return outcome;
 }
 
 async function removeShared(
   context: Pick<ClusterContext, "deps" | "fleet" | "id" | "journal" | "spec">,
-  tally: Tally,
+  results: RunResults,
   signal: AbortSignal,
 ): Promise<void> {
   for (const name of providerNames(context.spec)) {
@@ -62,7 +62,7 @@ async function removeShared(
     if (!shared) continue;
     const removed = await context.journal.around("unshare", name, () => shared.remove(context.id, signal));
     if (!Array.isArray(removed) || removed.length === 0) continue;
-    tally.changed = true;
+    results.changed = true;
     emit(context, { event: "note", message: `${name}: removed ${removed.join(", ")}` });
   }
 }

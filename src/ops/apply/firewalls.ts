@@ -1,22 +1,22 @@
 import { type ClusterContext, machinesByName } from "../../core/context.ts";
 import {
   type FirewallKeeper,
+  hostFirewallOf,
   keepFirewall,
   keepFirewallsOf,
   type Membership,
-  wallOf,
 } from "../../core/hosts/firewall/host-firewall.ts";
-import type { HostWall } from "../../core/hosts/steps/step.ts";
+import type { HostFirewallSpec } from "../../core/hosts/steps/step.ts";
 import type { Task } from "../../core/machines/task.ts";
-import { isWalled, walledProviders } from "../../core/observe/host-firewall-providers.ts";
-import type { Tally } from "../../core/run/results.ts";
+import { hasHostFirewall, hostFirewallProviders } from "../../core/observe/host-firewall-providers.ts";
+import type { RunResults } from "../../core/run/results.ts";
 import type { Session } from "../../core/sessions.ts";
 import type { Machine } from "../../providers/provider.ts";
 
 /** The firewalls that beltkit manages on one command's hosts. */
 export interface Walls {
   /** The firewall for a machine's bootstrap; `undefined` if beltkit does not manage one on the machine. */
-  around(machine: Machine): HostWall | undefined;
+  around(machine: Machine): HostFirewallSpec | undefined;
   /** Updates only the firewall of a machine. */
   keepOnly(session: Session, signal: AbortSignal): Promise<undefined>;
   /** Resolves once the cluster's other hosts accept the new machines, which cannot join before. */
@@ -29,10 +29,10 @@ export interface Walls {
  */
 export async function wallsAround(
   context: FirewallKeeper & Pick<ClusterContext, "id">,
-  tally: Tally,
+  results: RunResults,
   given: readonly Task[],
 ): Promise<{ readonly walls: Walls; readonly tasks: readonly Task[] }> {
-  const walled = await walledProviders(context);
+  const walled = await hostFirewallProviders(context);
   if (walled.size === 0) return { walls: noWalls, tasks: given };
   const tasks = given.map((task) => ({ ...task, machine: once(task.machine) }));
   let known: ReturnType<Membership> | undefined;
@@ -41,16 +41,17 @@ export async function wallsAround(
     return known;
   };
   let kept: Promise<void> | undefined;
-  const around = (machine: Machine) => (isWalled(machine, walled) ? wallOf(context, machine, membership) : undefined);
+  const around = (machine: Machine) =>
+    hasHostFirewall(machine, walled) ? hostFirewallOf(context, machine, membership) : undefined;
   const walls: Walls = {
     around,
     keepOnly: async (session, signal) => {
       const { machine } = session;
       if (!around(machine)) return;
-      await tally.phase(machine.name, "firewall", () => keepFirewall(context, session, membership, signal));
+      await results.phase(machine.name, "firewall", () => keepFirewall(context, session, membership, signal));
     },
     others: (signal) => {
-      kept ??= keepOthers(context, { tasks, membership, tally }, signal);
+      kept ??= keepOthers(context, { tasks, membership, results }, signal);
       return kept;
     },
   };
@@ -80,15 +81,15 @@ async function keepOthers(
   {
     tasks,
     membership,
-    tally,
-  }: { readonly tasks: readonly Task[]; readonly membership: Membership; readonly tally: Tally },
+    results,
+  }: { readonly tasks: readonly Task[]; readonly membership: Membership; readonly results: RunResults },
   signal: AbortSignal,
 ): Promise<void> {
   if (!context.spec.firewall) return;
   const members = await membership(signal);
   const names = new Set(tasks.map(({ name }) => name));
   const hosts = members.filter(({ name }) => !names.has(name));
-  if (await keepFirewallsOf(context, { members, hosts }, signal)) tally.changed = true;
+  if (await keepFirewallsOf(context, { members, hosts }, signal)) results.changed = true;
 }
 
 function once<T>(make: () => Promise<T>): () => Promise<T> {

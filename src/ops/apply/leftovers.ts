@@ -2,7 +2,7 @@ import { type ClusterContext, reach } from "../../core/context.ts";
 import { machinesIn, type Observed } from "../../core/observe/observed.ts";
 import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
 import { nodeName } from "../../core/plan/findings.ts";
-import { wasPutAside } from "../../core/plan/owned-labels.ts";
+import { wasCordoned } from "../../core/plan/owned-labels.ts";
 import { swarmHolder } from "../../core/run/lock-state.ts";
 import { upCommand } from "../../core/run/outcome.ts";
 
@@ -29,7 +29,7 @@ export async function findLeftovers(
   if (holder && !holder.expired) return undefined;
   const named = new Set(context.spec.machines.map(({ name }) => name));
   // A drained one that is not in the file stays so: its role is not known either.
-  const nodes = (observed.nodes ?? []).filter(wasPutAside).flatMap((node) => {
+  const nodes = (observed.nodes ?? []).filter(wasCordoned).flatMap((node) => {
     const name = nodeName(node, observed);
     return named.has(name) || node.availability === "pause" ? [name] : [];
   });

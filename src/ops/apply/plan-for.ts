@@ -1,6 +1,6 @@
 import type { ClusterSpec, MachineSpec } from "../../config/types.ts";
 import type { ClusterContext } from "../../core/context.ts";
-import type { lookAtNewHosts, NewHosts } from "../../core/hosts/adopt/new-hosts.ts";
+import type { NewHosts, probeNewHosts } from "../../core/hosts/adopt/new-hosts.ts";
 import { engineDrift } from "../../core/hosts/engine-drift.ts";
 import { settingsDrift } from "../../core/hosts/settings-drift.ts";
 import { namesakes } from "../../core/machines/name-conflicts.ts";
@@ -17,7 +17,7 @@ import { strandedManagers } from "../../core/plan/moved-managers.ts";
 import { missing, needsRestart, plan } from "../../core/plan/plan.ts";
 import type { Finding, Plan } from "../../core/plan/planned.ts";
 import { swarmHealth } from "../../core/plan/swarm-health.ts";
-import { disturbancesIn } from "../../core/run/agreement.ts";
+import { disruptionsIn } from "../../core/run/agreement.ts";
 import { isMember } from "../../swarm/members.ts";
 import { overlayWarnings } from "../membership/engine-guard.ts";
 import { secondSwarm } from "../membership/mark-rebuilt.ts";
@@ -45,7 +45,7 @@ export async function planFor(
     engineDrift(context, observed, inspect, signal),
     adviceOn(context, wanted, signal),
     checked ? [] : imagesFor(context, wanted, signal),
-    lookAtNew(context, { machines: [...(checked ? [] : wanted), ...unadopted(spec, observed)], nodes }, signal),
+    probeNew(context, { machines: [...(checked ? [] : wanted), ...unadopted(spec, observed)], nodes }, signal),
     nodes ? undefined : takenPools(context, machines, signal),
     namesakes(context, signal),
   ]);
@@ -81,7 +81,7 @@ export async function planFor(
     ...(images.length > 0 && { images }),
     swarmError: observed.swarmError,
     swarm: swarmHealth(seen),
-    disturbs: disturbancesIn(spec, changes, seen),
+    disturbs: disruptionsIn(spec, changes, seen),
   };
 }
 
@@ -119,12 +119,10 @@ function withRestarts(
 }
 
 /** Looks at existing hosts that `up` would adopt, if there are any: most plans have none, and do without the code for it. */
-async function lookAtNew(
-  ...[context, wanted, signal]: Parameters<typeof lookAtNewHosts>
-): Promise<NewHosts | undefined> {
+async function probeNew(...[context, wanted, signal]: Parameters<typeof probeNewHosts>): Promise<NewHosts | undefined> {
   if (wanted.machines.every(({ host }) => host === undefined)) return undefined;
-  const { lookAtNewHosts } = await import("../../core/hosts/adopt/new-hosts.ts");
-  return await lookAtNewHosts(context, wanted, signal);
+  const { probeNewHosts } = await import("../../core/hosts/adopt/new-hosts.ts");
+  return await probeNewHosts(context, wanted, signal);
 }
 
 /** Warns of an even number of managers if the file is about to lead to it. */

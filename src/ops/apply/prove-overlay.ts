@@ -1,6 +1,6 @@
-import { answerDeadlineMs, type ClusterContext, emit, type SwarmAsker } from "../../core/context.ts";
+import { answerDeadlineMs, type ClusterContext, emit, type SwarmContext } from "../../core/context.ts";
 import type { Leader } from "../../core/observe/leader.ts";
-import type { Tally } from "../../core/run/results.ts";
+import type { RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { SwarmNode, SwarmObject } from "../../swarm/engine.ts";
 import { clusterLabel } from "../../swarm/identity.ts";
@@ -23,9 +23,9 @@ export interface Overlay {
  * swarm that beltkit did not start. Nodes say that they are ready without it.
  */
 export async function proveOverlay(
-  context: SwarmAsker & Pick<ClusterContext, "id">,
+  context: SwarmContext & Pick<ClusterContext, "id">,
   { members, machines, leader, swarm }: Overlay,
-  tally: Tally,
+  results: RunResults,
   signal: AbortSignal,
 ): Promise<void> {
   const isForeign = swarm.labels[clusterLabel] !== context.id;
@@ -49,8 +49,8 @@ export async function proveOverlay(
     if (deaf.size > 0) throw cut(deaf, port);
     return { effect: "unchanged", detail: `packets on ${port}/udp arrive` } as const;
   };
-  // The failure is in the tally, so the command ends as partly done.
-  await tally.phase(leader.name, "verify", work).catch(() => signal.throwIfAborted());
+  // The failure is in the results, so the command ends as partly done.
+  await results.phase(leader.name, "verify", work).catch(() => signal.throwIfAborted());
 }
 
 /** The address for overlay traffic; `undefined` where only the machine knows it. */

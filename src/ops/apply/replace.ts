@@ -6,7 +6,7 @@ import { observe } from "../../core/observe/observe.ts";
 import { machinesIn } from "../../core/observe/observed.ts";
 import { formerMake } from "../../core/plan/drift.ts";
 import { type PresentView, pickAgain } from "../../core/plan/pick.ts";
-import { spareFor } from "../../core/plan/surge.ts";
+import { surgeFor } from "../../core/plan/surge.ts";
 import { flagsOf } from "../../core/run/overrides.ts";
 import type { Machine } from "../../providers/provider.ts";
 import { isManager } from "../../swarm/members.ts";
@@ -14,7 +14,7 @@ import { isBeltError } from "../../util/errors.ts";
 import { guardVolumes } from "../drain/data-guard.ts";
 import { reconcileRoles } from "../membership/reconcile-roles.ts";
 import { removeViews } from "../membership/remove.ts";
-import { servicesBefore, untilServed } from "../rollout/converged.ts";
+import { servicesBefore, untilConverged } from "../rollout/converged.ts";
 import { untilHealthy } from "../rollout/healthy.ts";
 import { rollOrder } from "../rollout/order.ts";
 import { inTurn } from "../rollout/roll.ts";
@@ -25,7 +25,7 @@ import { bringAbout, type Work } from "./bring-about.ts";
  * the work of each, so that services keep all their tasks, and managers their number; it is removed at the end, or if someone pauses.
  * After a failure it stays, and the next command goes on with it.
  */
-export async function replaceInTurn(
+export async function replaceRolling(
   context: ClusterContext,
   machines: readonly Machine[],
   work: Work,
@@ -35,20 +35,20 @@ export async function replaceInTurn(
   const targets = rollOrder(pickAgain(machines, views));
   const spares = new Map(
     targets.flatMap(({ name, group }) => {
-      const spare = spareFor(context.spec, specOf(context, name));
+      const spare = surgeFor(context.spec, specOf(context, name));
       return spare ? [[group, spare] as const] : [];
     }),
   );
-  const dismiss = (group?: string) => dismissSpares(context, [...spares.values()], { work, except: group }, signal);
+  const dismiss = (group?: string) => removeSurges(context, [...spares.values()], { work, except: group }, signal);
   const change = async ([view]: readonly PresentView[], rollout: RolloutSpec): Promise<readonly PresentView[]> => {
     if (!view) return [];
     await dismiss(view.group);
     const turn = () => replaceOne(context, view, { work, rollout, spare: spares.get(view.group) }, signal);
     await context.journal.around("upgrade", view.name, turn).catch((error: unknown) => {
       signal.throwIfAborted();
-      if (work.tally.failures.length === 0) throw error;
+      if (work.results.failures.length === 0) throw error;
     });
-    return work.tally.failures.length === 0 ? [view] : [];
+    return work.results.failures.length === 0 ? [view] : [];
   };
   const former = Object.fromEntries(
     targets.flatMap(({ name, machine }) => {
@@ -56,17 +56,17 @@ export async function replaceInTurn(
       return make ? [[name, formerMake(machine, make)]] : [];
     }),
   );
-  const flags = ["--allow-remove", ...flagsOf(work.leniency, true)];
+  const flags = ["--allow-remove", ...flagsOf(work.overrides, true)];
   try {
     await inTurn(context, targets, { ...work, phase: "create", flags, alone: true, former, change }, signal);
   } catch (error) {
     if (isBeltError(error, "partial")) await dismiss();
     throw error;
   }
-  if (work.tally.failures.length === 0) await dismiss();
+  if (work.results.failures.length === 0) await dismiss();
 }
 
-/** Removes machines from the swarm and from their providers. Failures go to the tally. @throws BeltError `guard.data` */
+/** Removes machines from the swarm and from their providers. Failures go to the results. @throws BeltError `guard.data` */
 export async function removeSeen(
   context: ClusterContext,
   machines: readonly Pick<Machine, "id">[],
@@ -76,7 +76,7 @@ export async function removeSeen(
   const observed = await observe(context, true, signal); // after everything that was brought up
   const whole = context.spec.machines.length === 0; // otherwise the swarm stays, even if all of its machines are replaced
   const targets = pickAgain(machines, observed.machines);
-  await guardVolumes(context, { observed, targets, removed: true }, work.leniency, signal); // the first check may be long ago
+  await guardVolumes(context, { observed, targets, removed: true }, work.overrides, signal); // the first check may be long ago
   await removeViews(context, { targets, whole, among: machinesIn(observed) }, work, signal);
 }
 
@@ -104,10 +104,10 @@ async function replaceOne(
   refuseFailed(work);
   if (!wanted) return;
   await bring(beside, wanted, work, signal); // a spare that leads is demoted once this one does
-  await work.tally.phase(name, "verify", async () => {
+  await work.results.phase(name, "verify", async () => {
     const machine = (await machinesByName(context, signal)).get(name);
     if (machine) await untilHealthy(context, { machine, group }, signal);
-    await untilServed(context, { name, before, holdMs: rollout.holdMs }, signal);
+    await untilConverged(context, { name, before, holdMs: rollout.holdMs }, signal);
     return { effect: "changed", detail: "replaced" };
   });
 }
@@ -124,7 +124,7 @@ async function bring(context: ClusterContext, wanted: MachineSpec, work: Work, s
 async function handOver(
   context: ClusterContext,
   { from, to }: { readonly from: string; readonly to: string },
-  { tally, leniency }: Work,
+  { results, overrides }: Work,
   signal: AbortSignal,
 ): Promise<void> {
   const machines = await machinesByName(context, signal);
@@ -134,12 +134,12 @@ async function handOver(
     return machine.name === from ? { ...machine, role: "worker" } : machine;
   });
   const swapped = { ...context, spec: { ...context.spec, machines: roles } };
-  await reconcileRoles(swapped, { tally, leader, machines, leniency }, signal);
-  refuseFailed({ tally });
+  await reconcileRoles(swapped, { results, leader, machines, overrides }, signal);
+  refuseFailed({ results });
 }
 
 /** Removes the spare machines that exist, but not that of the group whose turn it is. */
-async function dismissSpares(
+async function removeSurges(
   context: ClusterContext,
   spares: readonly NodeSpec[],
   { work, except }: { readonly work: Work; readonly except: string | undefined },
@@ -158,8 +158,8 @@ function specOf({ spec }: Pick<ClusterContext, "spec">, name: string): MachineSp
   return spec.machines.find((machine) => machine.name === name);
 }
 
-/** Ends a machine's turn once something has failed, which the tally has told. */
-function refuseFailed({ tally }: Pick<Work, "tally">): void {
-  const [first] = tally.failures;
+/** Ends a machine's turn once something has failed, which is in the results. */
+function refuseFailed({ results }: Pick<Work, "results">): void {
+  const [first] = results.failures;
   if (first) throw first.error;
 }

@@ -1,8 +1,8 @@
 import { type ClusterSpec, isNodeSpec } from "../../config/types.ts";
-import type { ClusterContext, SwarmAsker } from "../../core/context.ts";
+import type { ClusterContext, SwarmContext } from "../../core/context.ts";
 import { observeClear } from "../../core/observe/observe.ts";
 import { type MachineView, machinesIn, type Observed } from "../../core/observe/observed.ts";
-import { askSwarm } from "../../core/observe/query-swarm.ts";
+import { querySwarm } from "../../core/observe/query-swarm.ts";
 import { looseNodes } from "../../core/plan/findings.ts";
 import { guardCount, guardSize, judgeChange } from "../../core/plan/guards.ts";
 import { isPresent } from "../../core/plan/pick.ts";
@@ -214,11 +214,11 @@ const adding: ReadonlySet<ChangeAction> = new Set([
 ]);
 
 async function taskCounts(
-  context: SwarmAsker,
+  context: SwarmContext,
   observed: Observed,
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, number> | undefined> {
-  const answer = await askSwarm(context, machinesIn(observed), signal);
+  const answer = await querySwarm(context, machinesIn(observed), signal);
   return answer.kind === "answered" ? await answer.by.engine.tasks.countByNode(signal) : undefined;
 }
 

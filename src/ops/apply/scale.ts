@@ -1,5 +1,5 @@
 import { isNodeSpec } from "../../config/types.ts";
-import type { ClusterContext, LiveCluster, SwarmAsker } from "../../core/context.ts";
+import type { ClusterContext, LiveCluster, SwarmContext } from "../../core/context.ts";
 import { guardPrice } from "../../core/machines/price.ts";
 import { refuseUnmakeable } from "../../core/machines/provider-check.ts";
 import type { Leader } from "../../core/observe/leader.ts";
@@ -10,7 +10,7 @@ import { enforce, guardCount, judgeChange } from "../../core/plan/guards.ts";
 import { areAll, isPresent } from "../../core/plan/pick.ts";
 import { conclude } from "../../core/run/outcome.ts";
 import { flagsOf, type Leniency } from "../../core/run/overrides.ts";
-import { Tally } from "../../core/run/results.ts";
+import { RunResults } from "../../core/run/results.ts";
 import { requireShown } from "../../core/run/shown.ts";
 import { stoppedInstead } from "../../core/run/stopped-instead.ts";
 import { requireAuthority } from "../../state/keys/keys.ts";
@@ -20,7 +20,7 @@ import { quoteCommand } from "../../util/process/shell.ts";
 import { guardVolumes } from "../drain/data-guard.ts";
 import { spreadAfterJoin } from "../drain/rebalance.ts";
 import { guardNewManagers } from "../membership/engine-guard.ts";
-import { forgetGhosts } from "../membership/reconcile-roles.ts";
+import { removeStaleNodes } from "../membership/reconcile-roles.ts";
 import { removeViews } from "../membership/remove.ts";
 import { bringAbout } from "./bring-about.ts";
 import { leaversIn, type ScalePlan, type ScaleTarget } from "./scale-plan.ts";
@@ -45,22 +45,22 @@ export type Scaling = ScalePlan & Saving & ScaleOptions;
 export async function scale(
   context: ClusterContext,
   scaling: Scaling,
-  leniency: Leniency,
+  overrides: Leniency,
   signal: AbortSignal,
 ): Promise<Outcome> {
   const { coming, targets, file, save, writesFile } = scaling;
   refuseReplacing(scaling);
-  const observed = await letPass(context, scaling, leniency, signal);
+  const observed = await letPass(context, scaling, overrides, signal);
   const through = await managerFor(context, coming, observed, signal);
   await save();
-  const tally = new Tally(context, stoppedInstead(context, signal));
-  if (writesFile && file.change.before !== file.change.after) tally.changed = true;
-  const made = await grow(context, { coming, observed, through }, { tally, leniency }, signal);
-  const gone = tally.failures.length === 0 ? await shrink(context, scaling, { tally, leniency }, signal) : [];
-  if (made.length > 0 && tally.failures.length === 0) await spreadAfterJoin(context, tally, signal);
-  const failed = tally.failures.length > 0;
+  const results = new RunResults(context, stoppedInstead(context, signal));
+  if (writesFile && file.change.before !== file.change.after) results.changed = true;
+  const made = await grow(context, { coming, observed, through }, { results, overrides }, signal);
+  const gone = results.failures.length === 0 ? await shrink(context, scaling, { results, overrides }, signal) : [];
+  if (made.length > 0 && results.failures.length === 0) await spreadAfterJoin(context, results, signal);
+  const failed = results.failures.length > 0;
   if (!failed) await closeWhatIsDone(context, targets);
-  return conclude(context, tally, failed ? [...made, ...gone] : made, goOn(targets, leniency, scaling));
+  return conclude(context, results, failed ? [...made, ...gone] : made, resumeCommand(targets, overrides, scaling));
 }
 
 /** @throws BeltError `guard.removal` */
@@ -73,27 +73,27 @@ function refuseReplacing({ replaced, replaceAll }: Scaling): void {
 }
 
 interface Work {
-  readonly tally: Tally;
-  readonly leniency: Leniency;
+  readonly results: RunResults;
+  readonly overrides: Leniency;
 }
 
 /** The final guard checks before anything is done, with the state under the lock, which is returned. */
 async function letPass(
   context: ClusterContext,
   { coming, going, shown }: Pick<ScalePlan, "coming" | "going" | "shown">,
-  leniency: Leniency,
+  overrides: Leniency,
   signal: AbortSignal,
 ): Promise<Observed> {
   const observed = await observe(context, true, signal);
   const leaving = leaversIn(observed, going);
   requireShown(shown, leaving);
   const joining = context.spec.machines.filter(({ name }) => coming.includes(name));
-  enforce(judgeChange("remove", leaving, { ...observed, joining }), leniency.acceptNoSpare);
-  await guardVolumes(context, { observed, targets: leaving, removed: true }, leniency, signal);
+  enforce(judgeChange("remove", leaving, { ...observed, joining }), overrides.acceptNoSpare);
+  await guardVolumes(context, { observed, targets: leaving, removed: true }, overrides, signal);
   if (coming.length === 0) return observed;
   guardCount(context.spec, machinesIn(observed), coming);
   const managers = joining.flatMap(({ name, role }) => (role === "manager" ? [name] : []));
-  await guardNewManagers(context, { names: managers, swarm: observed.nodes ?? [] }, leniency, signal);
+  await guardNewManagers(context, { names: managers, swarm: observed.nodes ?? [] }, overrides, signal);
   await requireAuthority(context.keys);
   await refuseUnmakeable(context, joining, signal);
   await guardPrice(context, machinesIn(observed), signal);
@@ -102,7 +102,7 @@ async function letPass(
 
 /** A manager for the new machines to join; `undefined` if they need none, or start the swarm. @throws BeltError `swarm.no-leader` */
 async function managerFor(
-  context: Pick<ClusterContext, "journal"> & SwarmAsker,
+  context: Pick<ClusterContext, "journal"> & SwarmContext,
   coming: readonly string[],
   observed: Observed,
   signal: AbortSignal,
@@ -133,7 +133,7 @@ async function grow(
 async function shrink(
   context: LiveCluster & Pick<ClusterContext, "keys">,
   { going, coming }: Pick<ScalePlan, "going" | "coming">,
-  { tally, leniency }: Work,
+  { results, overrides }: Work,
   signal: AbortSignal,
 ): ReturnType<typeof removeViews> {
   if (going.length === 0) return [];
@@ -141,18 +141,18 @@ async function shrink(
   if (leaversIn(observed, going).some((view) => !isPresent(view))) {
     const machines = machinesIn(observed);
     const leader = await leaderAmong(context, machines, signal);
-    await forgetGhosts(context, { tally, leader, machines, leniency }, signal);
-    if (tally.failures.length > 0) return [];
+    await removeStaleNodes(context, { results, leader, machines, overrides }, signal);
+    if (results.failures.length > 0) return [];
     observed = await observe(context, true, signal);
   }
   const targets = leaversIn(observed, going).filter(isPresent);
   if (targets.length === 0) return [];
   // Again, since the new machines took their time.
-  if (coming.length > 0) await guardVolumes(context, { observed, targets, removed: true }, leniency, signal);
+  if (coming.length > 0) await guardVolumes(context, { observed, targets, removed: true }, overrides, signal);
   return await removeViews(
     context,
     { targets, whole: areAll(targets, observed), among: machinesIn(observed) },
-    { tally, leniency },
+    { results, overrides },
     signal,
   );
 }
@@ -167,8 +167,12 @@ async function closeWhatIsDone(
   await journal.closeOpen(({ on }) => !others.has(on));
 }
 
-function goOn(targets: readonly ScaleTarget[], leniency: Leniency, { writesFile, replaceAll }: ScaleOptions): string {
+function resumeCommand(
+  targets: readonly ScaleTarget[],
+  overrides: Leniency,
+  { writesFile, replaceAll }: ScaleOptions,
+): string {
   const replacing = replaceAll ? ["--replace-all"] : [];
   const words = targets.map(({ group, to }) => `${group}=${"count" in to ? to.count : to.names.join(",")}`);
-  return quoteCommand(["belt", "scale", ...words, ...replacing, ...flagsOf(leniency, writesFile)]);
+  return quoteCommand(["belt", "scale", ...words, ...replacing, ...flagsOf(overrides, writesFile)]);
 }

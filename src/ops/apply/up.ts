@@ -3,7 +3,7 @@ import { settingsDrift } from "../../core/hosts/settings-drift.ts";
 import { refuseUnmakeable } from "../../core/machines/provider-check.ts";
 import { keepShared } from "../../core/machines/provider-resources.ts";
 import { releaseAddresses } from "../../core/machines/reserved-addresses.ts";
-import { askDoubtful } from "../../core/observe/identity.ts";
+import { queryDoubtful } from "../../core/observe/identity.ts";
 import { managerNow } from "../../core/observe/manager-client.ts";
 import { observe, observedFrom } from "../../core/observe/observe.ts";
 import { machinesIn, type Observed } from "../../core/observe/observed.ts";
@@ -12,16 +12,16 @@ import { refuseBadPin } from "../../core/plan/known-bad.ts";
 import { refuseUnseen } from "../../core/plan/missing-machines.ts";
 import { strandedManagers } from "../../core/plan/moved-managers.ts";
 import { refuseOutdated } from "../../core/plan/outdated.ts";
-import { wasPutAside } from "../../core/plan/owned-labels.ts";
+import { wasCordoned } from "../../core/plan/owned-labels.ts";
 import { destructive, missing, newManagers, plan } from "../../core/plan/plan.ts";
 import type { Change } from "../../core/plan/planned.ts";
-import { sparesFor } from "../../core/plan/surge.ts";
-import { type Agreement, disturbancesIn, requireAgreed } from "../../core/run/agreement.ts";
+import { surgesFor } from "../../core/plan/surge.ts";
+import { type Agreement, disruptionsIn, requireAgreed } from "../../core/run/agreement.ts";
 import { checkSwarmLock } from "../../core/run/check-swarm-lock.ts";
 import type { EditedFile } from "../../core/run/file-edit.ts";
 import { conclude, upCommand } from "../../core/run/outcome.ts";
 import type { Leniency } from "../../core/run/overrides.ts";
-import { Tally } from "../../core/run/results.ts";
+import { RunResults } from "../../core/run/results.ts";
 import { stoppedInstead } from "../../core/run/stopped-instead.ts";
 import type { Machine } from "../../providers/provider.ts";
 import { requireAuthority } from "../../state/keys/keys.ts";
@@ -41,8 +41,8 @@ import { wayBackAfter } from "../rollout/undoable.ts";
 import { upgradeIn } from "../rollout/upgrade.ts";
 import { bringAbout, type Work } from "./bring-about.ts";
 import { renamedHost } from "./renamed-hosts.ts";
-import { removeSeen, replaceInTurn } from "./replace.ts";
-import { tellExposed } from "./tell-exposed.ts";
+import { removeSeen, replaceRolling } from "./replace.ts";
+import { reportExposed } from "./tell-exposed.ts";
 
 /** The options of `up`. */
 export interface UpOptions extends Leniency {
@@ -75,12 +75,12 @@ interface Applying extends UpOptions, Saving {
  *   `guard.changed` if more would change than was confirmed; `guard.unseen` if all its machines seem gone; `provider.requirements` for machines that their provider would refuse.
  */
 export async function up(context: ClusterContext, options: Applying, signal: AbortSignal): Promise<Outcome> {
-  const tally = new Tally(context, stoppedInstead(context, signal));
+  const results = new RunResults(context, stoppedInstead(context, signal));
   const { allowRemove, agreed } = options;
   const mayRemove = allowRemove || agreed?.actions.some(({ action }) => action === "destroy" || action === "replace");
-  const goOn = `${upCommand(context)}${mayRemove ? " --allow-remove" : ""}`;
+  const resumeCommand = `${upCommand(context)}${mayRemove ? " --allow-remove" : ""}`;
   const earlier = context.journal.records.length;
-  const outcome = conclude(context, tally, await applyFile(context, options, tally, signal), goOn);
+  const outcome = conclude(context, results, await applyFile(context, options, results, signal), resumeCommand);
   return { ...outcome, back: wayBackAfter(outcome.failures, context.journal.records, earlier) };
 }
 
@@ -88,18 +88,18 @@ export async function up(context: ClusterContext, options: Applying, signal: Abo
 export async function applyFile(
   context: ClusterContext,
   options: Applying,
-  tally: Tally,
+  results: RunResults,
   signal: AbortSignal,
 ): Promise<readonly Machine[]> {
-  const { existing, changes, observed } = await lookUnderLock(context, options.listed, signal);
+  const { existing, changes, observed } = await observeUnderLock(context, options.listed, signal);
   refuseOutdated(observed);
   const renamed = renamedHost(context.spec, observed);
   if (renamed) throw renamed;
   const going = options.onlyAdds ? [] : destructive(changes);
-  if (options.agreed) requireAgreed(options.agreed, disturbancesIn(context.spec, changes, observed));
+  if (options.agreed) requireAgreed(options.agreed, disruptionsIn(context.spec, changes, observed));
   else if (!options.allowRemove) refuseRemoval(going);
   refuseBadPin(context.spec, changes, options);
-  const leniency = options.agreed ? { ...options, acceptNoSpare: options.agreed.noSpare } : options;
+  const overrides = options.agreed ? { ...options, acceptNoSpare: options.agreed.noSpare } : options;
   const creates = changes.some(({ action }) => action === "create" || action === "replace");
   if (creates) await requireAuthority(context.keys);
   const { plugin } = await context.fleet.open(context.spec.provider);
@@ -119,21 +119,22 @@ export async function applyFile(
   if (!options.onlyAdds && !isUpgrading)
     await guardNewManagers(context, { names: newManagers(changes), swarm: observed.nodes ?? [] }, options, signal);
   await options.save();
-  await tellExposed(context, existing, observed);
-  if (existing.size > 0) await keepShared(context, tally, signal);
-  await standDown(context, observed, tally, signal);
+  await reportExposed(context, existing, observed);
+  if (existing.size > 0) await keepShared(context, results, signal);
+  await standDown(context, observed, results, signal);
   const replaced = new Set(changes.flatMap(({ action, machine }) => (action === "replace" ? [machine] : [])));
-  const { due, waiting } = outdatedIn(context, { seen: observed, replaced }, leniency);
-  if (!(await upgradeOutdated(context, { names: due, seen: observed }, { tally, leniency }, signal))) return [];
+  const { due, waiting } = outdatedIn(context, { seen: observed, replaced }, overrides);
+  if (!(await upgradeOutdated(context, { names: due, seen: observed }, { results, overrides }, signal))) return [];
   const unasked = unaskedIn(context, observed, options.agreed);
-  const work = { tally, existing, leniency, unasked, waiting, replaced };
+  const work = { results, existing, overrides, unasked, waiting, replaced };
   const machines = await bringAbout(context, context.spec.machines, work, signal);
-  if (tally.failures.length === 0) await takeAway(context, { going, seen: observed }, { tally, leniency }, signal);
+  if (results.failures.length === 0)
+    await removeAndReplace(context, { going, seen: observed }, { results, overrides }, signal);
   const joins = observed.nodes && changes.some(({ action }) => action === "join" || action === "replace");
-  if (joins && tally.failures.length === 0) await spreadAfterJoin(context, tally, signal);
+  if (joins && results.failures.length === 0) await spreadAfterJoin(context, results, signal);
   // An earlier command may have been killed between a machine's end and that of its address.
-  if (tally.failures.length === 0) await releaseAddresses(context, signal);
-  if (tally.failures.length === 0) {
+  if (results.failures.length === 0) await releaseAddresses(context, signal);
+  if (results.failures.length === 0) {
     await context.journal.closeOpen();
     await allCurrent(context);
     await closeRollout(context, "belt up");
@@ -150,7 +151,7 @@ interface Looked {
 }
 
 /** The changes to make, from the current state under the lock. */
-async function lookUnderLock(
+async function observeUnderLock(
   context: ClusterContext,
   listed: Applying["listed"],
   signal: AbortSignal,
@@ -159,14 +160,14 @@ async function lookUnderLock(
   const answer = await checkSwarmLock(context, existing, signal);
   const swarm = await learnSwarm(context, { machines: existing, answer }, signal);
   const nodes = answer?.kind === "answered" ? answer.nodes : undefined;
-  const words = nodes && (await askDoubtful(context, [...existing.values()], nodes, signal));
+  const words = nodes && (await queryDoubtful(context, [...existing.values()], nodes, signal));
   const swarmKnown = context.journal.state.swarmId !== undefined;
   const silence = answer?.kind === "none" ? { swarmError: answer.why, trouble: answer.trouble } : {};
   const seen = { ...(await observedFrom(context, existing, { nodes, words })), ...silence, swarmKnown };
   const observed = { ...seen, swarm, settings: await settingsDrift(context, seen) };
   const changes = plan(context.spec, observed);
   const isDoubtful = changes.length > 0 || answer?.kind === "none";
-  return listed && isDoubtful ? await lookUnderLock(context, undefined, signal) : { existing, observed, changes };
+  return listed && isDoubtful ? await observeUnderLock(context, undefined, signal) : { existing, observed, changes };
 }
 
 /**
@@ -179,11 +180,11 @@ function outdatedIn(
     seen: { settings = new Map(), machines },
     replaced,
   }: { readonly seen: Observed; readonly replaced: ReadonlySet<string> },
-  leniency: Leniency,
+  overrides: Leniency,
 ): { readonly due: readonly string[]; readonly waiting: ReadonlySet<string> } {
   const at = { spec, atMs: deps.clock.now() };
   const outdated = machines.filter(({ name }) => settings.get(name)?.includes("version") && !replaced.has(name));
-  const waiting = outdated.filter(({ group }) => closedWindow(group, at, leniency));
+  const waiting = outdated.filter(({ group }) => closedWindow(group, at, overrides));
   const due = outdated.filter((view) => !waiting.includes(view));
   return { due: due.map(({ name }) => name), waiting: new Set(waiting.map(({ name }) => name)) };
 }
@@ -192,14 +193,14 @@ function outdatedIn(
 async function upgradeOutdated(
   context: ClusterContext,
   { names, seen }: { readonly names: readonly string[]; readonly seen: Observed },
-  { tally, leniency }: Work,
+  { results, overrides }: Work,
   signal: AbortSignal,
 ): Promise<boolean> {
   if (names.length === 0) return true;
-  const aside = seen.machines.filter(({ node }) => node && wasPutAside(node)).map(({ name }) => name); // by a failed upgrade
+  const aside = seen.machines.filter(({ node }) => node && wasCordoned(node)).map(({ name }) => name); // by a failed upgrade
   const all = [...new Set([...aside, ...names])];
-  const accepted = { ...leniency, acceptNoSpare: leniency.acceptPause ?? false }; // these engines restart
-  return (await upgradeIn(context, { ...accepted, what: "engine", names: all, tally }, signal)).length === 0;
+  const accepted = { ...overrides, acceptNoSpare: overrides.acceptPause ?? false }; // these engines restart
+  return (await upgradeIn(context, { ...accepted, what: "engine", names: all, results }, signal)).length === 0;
 }
 
 /**
@@ -255,14 +256,14 @@ interface Going {
 async function guardGoing(
   context: LiveCluster,
   { going, seen }: Going,
-  leniency: Leniency,
+  overrides: Leniency,
   signal: AbortSignal,
 ): Promise<void> {
   const names = new Set(going.map(({ machine }) => machine));
   // If no manager answered in time, wait for one: machines may hold data.
   const observed = seen.nodes ? seen : await observe(context, true, signal);
   const targets = observed.machines.filter(({ name }) => names.has(name));
-  await guardVolumes(context, { observed, targets, removed: true }, leniency, signal);
+  await guardVolumes(context, { observed, targets, removed: true }, overrides, signal);
 }
 
 /** The same for the nodes that stay, but lose their tasks to an engine's restart or to a drain. @throws BeltError `guard.data` */
@@ -284,7 +285,7 @@ async function guardStaying(
 }
 
 /** Removes machines that are not in the file, then replaces, one at a time, those that do not match it. */
-async function takeAway(
+async function removeAndReplace(
   context: ClusterContext,
   { going, seen }: Going,
   work: Work,
@@ -295,12 +296,12 @@ async function takeAway(
     going.filter((one) => one.action === action).flatMap(({ machine }) => before.get(machine) ?? []);
   const replaced = machines("replace");
   // Those that an interrupted command left go on with their work, and are removed with it.
-  const spares = new Set(sparesFor(context.spec, going).map(({ name }) => name));
+  const spares = new Set(surgesFor(context.spec, going).map(({ name }) => name));
   const leaving = machines("destroy").filter(({ name }) => !spares.has(name));
   if (leaving.length > 0) await removeSeen(context, leaving, work, signal);
-  if (replaced.length === 0 || work.tally.failures.length > 0) return;
+  if (replaced.length === 0 || work.results.failures.length > 0) return;
   const names = newManagers(going); // before the first one goes: it might not get back in
   if (names.length > 0)
-    await guardNewManagers(context, { names, swarm: await managerNow(context, signal) }, work.leniency, signal);
-  await replaceInTurn(context, replaced, work, signal);
+    await guardNewManagers(context, { names, swarm: await managerNow(context, signal) }, work.overrides, signal);
+  await replaceRolling(context, replaced, work, signal);
 }

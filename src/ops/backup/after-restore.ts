@@ -3,7 +3,7 @@ import { leaderAmong } from "../../core/observe/leader.ts";
 import { observe } from "../../core/observe/observe.ts";
 import { machinesIn } from "../../core/observe/observed.ts";
 import { nodeName } from "../../core/plan/findings.ts";
-import type { Tally } from "../../core/run/results.ts";
+import type { RunResults } from "../../core/run/results.ts";
 import type { FailedTask } from "../../swarm/engine.ts";
 import { isAlive } from "../../swarm/members.ts";
 import { BeltError } from "../../util/errors.ts";
@@ -11,13 +11,13 @@ import { BeltError } from "../../util/errors.ts";
 /**
  * Names the services whose tasks keep failing since the swarm was restored, with the engine's reason. One failure says nothing: the
  * restored manager's own tasks have no containers. If the containers of a service fail on a manager only, that machine is at fault,
- * and the failure goes to the tally.
+ * and the failure goes to the results.
  *
  * @param earlier the tasks that had failed when the swarm was started.
  */
 export async function tellFailing(
   context: LiveCluster,
-  { earlier, tally }: { readonly earlier: readonly FailedTask[]; readonly tally: Tally },
+  { earlier, results }: { readonly earlier: readonly FailedTask[]; readonly results: RunResults },
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   const observed = await observe(context, true, signal);
@@ -45,7 +45,7 @@ export async function tellFailing(
       if (loops && runsElsewhere && isAlive(node)) {
         const hint = `The swarm is restored, and ${name} runs on other machines. See why: belt docker service logs ${name}`;
         const fail = () => Promise.reject(new BeltError("swarm.unverified", message, { hint }));
-        await tally.phase(machine, "verify", fail).catch(() => {});
+        await results.phase(machine, "verify", fail).catch(() => {});
       } else emit(context, { event: "note", message });
     }
   }

@@ -32,7 +32,7 @@ const usualLimits: BucketLimits = { silenceMs: 20_000, callMs: 15 * 60_000, page
  * @param url `s3://bucket` or `s3://bucket/folder`.
  * @throws BeltError `usage.invalid`, and from each method `timeout`, or `provider.refused` with the server's reason.
  */
-export function bucketPlace(
+export function bucketStore(
   url: string,
   { env, clock }: { readonly env: Env; readonly clock: Clock },
   limits: BucketLimits = usualLimits,

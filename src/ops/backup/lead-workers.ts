@@ -2,7 +2,7 @@ import { type ClusterContext, reach } from "../../core/context.ts";
 import { redirectManagers } from "../../core/hosts/redirect-managers.ts";
 import { readNodeCertificate, usualRoot } from "../../core/hosts/swarm-state.ts";
 import { until } from "../../core/run/node-wait.ts";
-import type { PhaseResult, Tally } from "../../core/run/results.ts";
+import type { PhaseResult, RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { Connection } from "../../ssh/connection.ts";
 import type { LocalSwarm, SwarmNode } from "../../swarm/engine.ts";
@@ -26,19 +26,19 @@ export interface Restored {
 /**
  * Leads the workers of a restored swarm to its manager, if they know only managers that are gone. Their engines and containers keep
  * running, and their nodes keep their ids. Those that joined after the backup leave, since no manager knows them; they can join anew.
- * Failures go to the tally.
+ * Failures go to the results.
  */
 export async function leadWorkers(
   context: Leading,
   {
     machines,
-    tally,
+    results,
     swarm,
-  }: { readonly machines: readonly Machine[]; readonly tally: Tally; readonly swarm: Restored },
+  }: { readonly machines: readonly Machine[]; readonly results: RunResults; readonly swarm: Restored },
   signal: AbortSignal,
 ): Promise<void> {
   await mapBounded(machines, sideBySide, (machine) =>
-    tally.phase(machine.name, "node", () => leadWorker(context, machine, swarm, signal)),
+    results.phase(machine.name, "node", () => leadWorker(context, machine, swarm, signal)),
   );
   signal.throwIfAborted();
 }

@@ -1,4 +1,4 @@
-import type { EngineAsker } from "../../core/context.ts";
+import type { EngineContext } from "../../core/context.ts";
 import { endRedirection, redirectManagers } from "../../core/hosts/redirect-managers.ts";
 import { hasSecondEngine, removeSecondEngine, startSecondEngine } from "../../core/hosts/second-engine.ts";
 import { until } from "../../core/run/node-wait.ts";
@@ -27,7 +27,7 @@ export interface Moved {
  *
  * @throws BeltError `timeout`, naming what it waited for; `ssh.*`, `engine.*`
  */
-export async function renewAddress(context: EngineAsker, moved: Moved, signal: AbortSignal): Promise<void> {
+export async function renewAddress(context: EngineContext, moved: Moved, signal: AbortSignal): Promise<void> {
   const { session, rootFolder, addresses, former } = moved;
   const { connection, engine, machine } = session;
   const own = (await engine.info(signal)).swarm.nodeId;

@@ -18,7 +18,7 @@ import type { Allowing } from "../../core/plan/known-bad.ts";
 import { isRestore } from "../../core/run/interrupted.ts";
 import { conclude } from "../../core/run/outcome.ts";
 import { cautious } from "../../core/run/overrides.ts";
-import { type PhaseResult, Tally } from "../../core/run/results.ts";
+import { type PhaseResult, RunResults } from "../../core/run/results.ts";
 import { stoppedInstead } from "../../core/run/stopped-instead.ts";
 import type { Session } from "../../core/sessions.ts";
 import type { Machine } from "../../providers/provider.ts";
@@ -90,12 +90,12 @@ export async function restoreSwarm(
   const there = await machinesByName(context, signal);
   await using _ = await claimMachines(context, running(there), signal);
   const begun = await findBegun(context, { managers: present(holders, there), givenUp, again }, backup, signal);
-  const tally = new Tally(context);
+  const results = new RunResults(context);
   if (!begun?.hasOthers) await context.journal.intend("init", again); // stays open if the restore fails or is killed
   if (!begun) {
     await recordRunning(context.journal, backup.engineVersion); // the state needs that engine, and so may living workers
-    const made = await makeNamed(context, managers, { size: undefined, bare: false, save, tally }, signal);
-    if (tally.failures.length > 0) return conclude(context, tally, made, again);
+    const made = await makeNamed(context, managers, { size: undefined, bare: false, save, results }, signal);
+    if (results.failures.length > 0) return conclude(context, results, made, again);
   }
   const machines = await machinesByName(context, signal);
   await using __ = await claimMachines(
@@ -108,12 +108,12 @@ export async function restoreSwarm(
   const workers = running(machines).filter(({ name }) => !notWorkers.has(name));
   if (!begun?.hasOthers) {
     const machine = begun?.machine ?? choose(present(managers, machines), backup);
-    await tally.phase(machine.name, "join", () =>
+    await results.phase(machine.name, "join", () =>
       startFrom(context, { machine, workers, backup, allowBadEngine }, signal),
     );
   }
   await context.journal.closeOpen(isRestore);
-  return await bringUpRest(context, { machines, workers, tally }, restoring, signal);
+  return await bringUpRest(context, { machines, workers, results }, restoring, signal);
 }
 
 /** Leads the workers to the restored swarm, brings up the rest of the cluster, and watches it. */
@@ -122,8 +122,12 @@ async function bringUpRest(
   {
     machines,
     workers,
-    tally,
-  }: { readonly machines: ReadonlyMap<string, Machine>; readonly workers: readonly Machine[]; readonly tally: Tally },
+    results,
+  }: {
+    readonly machines: ReadonlyMap<string, Machine>;
+    readonly workers: readonly Machine[];
+    readonly results: RunResults;
+  },
   { backup, watching, again, lost, allowBadEngine = false }: Restoring,
   signal: AbortSignal,
 ): Promise<RestoreOutcome> {
@@ -131,16 +135,16 @@ async function bringUpRest(
   const earlier = await engine.tasks.failed(signal);
   const { id: swarmId } = await engine.swarm.inspect(signal);
   const swarm = { manager, swarmId, nodes: await engine.nodes.list(signal) };
-  await leadWorkers(context, { machines: workers, tally, swarm }, signal);
+  await leadWorkers(context, { machines: workers, results, swarm }, signal);
   // What failed so far may be put right now.
-  const end = new Tally(context, stoppedInstead(context, signal));
+  const end = new RunResults(context, stoppedInstead(context, signal));
   const members = await applyFile(
     context,
     { ...cautious, allowRemove: false, onlyAdds: true, allowBadEngine, save },
     end,
     signal,
   );
-  if (tally.changed) end.changed = true;
+  if (results.changed) end.changed = true;
   const [machine] = present([first], machines);
   const mayReturn = lost.filter((name) => machines.has(name));
   if (machine && mayReturn.length > 0) {
@@ -148,9 +152,9 @@ async function bringUpRest(
     const message = `keep ${compressNames(mayReturn)} off until it is removed or wiped: it would run the swarm from before`;
     emit(context, { event: "note", message });
   }
-  const watch = { ...watching, tally: end, givenUp: new Set(lost), kept: backup.swarm.stored };
+  const watch = { ...watching, results: end, givenUp: new Set(lost), kept: backup.swarm.stored };
   if (end.failures.length === 0) await watchSwarm(context, watch, signal);
-  const failing = end.failures.length === 0 ? await tellFailing(context, { earlier, tally: end }, signal) : [];
+  const failing = end.failures.length === 0 ? await tellFailing(context, { earlier, results: end }, signal) : [];
   return { ...conclude(context, end, members, again), failing };
 }
 

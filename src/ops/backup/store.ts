@@ -30,7 +30,7 @@ export interface StoredBackup {
 export const mostBytes = 512 * 2 ** 20;
 
 /** A folder on this host; it is created with the first backup. */
-export function folderPlace(folder: string): BackupPlace {
+export function backupFolder(folder: string): BackupPlace {
   const at = (name: string): string => path.join(folder, name);
   return {
     name: folder,

@@ -25,15 +25,15 @@ export const kernelCheck: Check = {
     const modules = await moduleStates(Object.keys(consequences), host);
     const canLoad = (await host.findProgram("modprobe")) !== undefined;
     return [
-      await lookAtCgroups(host),
+      await checkCgroups(host),
       ...modules.map(({ name, state }) => aboutModule(name, state, canLoad)),
-      await lookAtInotify(host),
-      ...(await lookAtSecurity(host)),
+      await checkInotify(host),
+      ...(await checkSecurity(host)),
     ];
   },
 };
 
-async function lookAtCgroups(host: HostView): Promise<Finding> {
+async function checkCgroups(host: HostView): Promise<Finding> {
   const isVersion2 = await host.exists("/sys/fs/cgroup/cgroup.controllers");
   return { name: "cgroups", kind: "ok", what: isVersion2 ? "version 2" : "version 1" };
 }
@@ -61,7 +61,7 @@ function aboutModule(module: string, state: ModuleState, canLoad: boolean): Find
 }
 
 /** Each systemd uses some: machines need more than the kernel's default. */
-async function lookAtInotify(host: HostView): Promise<Finding> {
+async function checkInotify(host: HostView): Promise<Finding> {
   const limit = Number((await host.readText("/proc/sys/fs/inotify/max_user_instances")) ?? Number.NaN);
   const name = "inotify";
   if (!Number.isInteger(limit)) return { name, kind: "unknown", what: "the limit cannot be read" };
@@ -69,7 +69,7 @@ async function lookAtInotify(host: HostView): Promise<Finding> {
   return { name, kind: "ok", what: `${limit} instances per user${note}` };
 }
 
-async function lookAtSecurity(host: HostView): Promise<readonly Finding[]> {
+async function checkSecurity(host: HostView): Promise<readonly Finding[]> {
   const apparmor = (await host.readText("/sys/module/apparmor/parameters/enabled"))?.trim();
   return apparmor === "Y" ? [{ name: "AppArmor", kind: "ok", what: "on" }] : [];
 }

@@ -27,11 +27,11 @@ export const localMachinesCheck: Check = {
       const fix = "belt cluster new --driver PROVIDER NAME";
       return [{ kind: "problem", name: "local machines", what: `not possible on ${platform}`, fix }];
     }
-    return [lookAtUser(uid), await lookAtPrograms(context), await lookAtDisk(context), lookAtMemory(context)];
+    return [checkUser(uid), await checkPrograms(context), await inspectDisk(context), checkMemory(context)];
   },
 };
 
-function lookAtUser(uid: number): Finding {
+function checkUser(uid: number): Finding {
   if (uid === 0) return { kind: "ok", name: "root", what: "running as root" };
   return {
     kind: "problem",
@@ -41,7 +41,7 @@ function lookAtUser(uid: number): Finding {
   };
 }
 
-async function lookAtPrograms({ host }: CheckContext): Promise<Finding> {
+async function checkPrograms({ host }: CheckContext): Promise<Finding> {
   const found = await Promise.all(programs.map(async (entry) => ({ entry, path: await host.findProgram(entry[0]) })));
   const missing = found.filter(({ path }) => path === undefined).map(({ entry }) => entry);
   if (missing.length === 0)
@@ -55,7 +55,7 @@ async function lookAtPrograms({ host }: CheckContext): Promise<Finding> {
   };
 }
 
-async function lookAtDisk({ host, env }: CheckContext): Promise<Finding> {
+async function inspectDisk({ host, env }: CheckContext): Promise<Finding> {
   const root = env["BELT_LOCAL_ROOT"] || "/var/lib/beltkit";
   const free = await host.freeBytes(root);
   if (free === undefined) return { name: "disk", kind: "unknown", what: `cannot read ${root}` };
@@ -64,7 +64,7 @@ async function lookAtDisk({ host, env }: CheckContext): Promise<Finding> {
   return { name: "disk", kind: "warning", what, fix: "Free some space, or set BELT_LOCAL_ROOT to a larger disk" };
 }
 
-function lookAtMemory({ host }: CheckContext): Finding {
+function checkMemory({ host }: CheckContext): Finding {
   const what = `${bytesText(host.memoryBytes)} of memory`;
   if (host.memoryBytes >= littleMemory) return { name: "memory", kind: "ok", what };
   return {

@@ -1,7 +1,7 @@
-import { type LiveCluster, machinesByName, type SwarmAsker } from "../../core/context.ts";
+import { type LiveCluster, machinesByName, type SwarmContext } from "../../core/context.ts";
 import { nodesByMachine } from "../../core/observe/identity.ts";
 import { type MachineView, machinesIn, type Observed } from "../../core/observe/observed.ts";
-import { askSwarm } from "../../core/observe/query-swarm.ts";
+import { querySwarm } from "../../core/observe/query-swarm.ts";
 import type { Leniency } from "../../core/run/overrides.ts";
 import { sawMade } from "../../state/attach-machine.ts";
 import type { Engine, SwarmNode } from "../../swarm/engine.ts";
@@ -13,7 +13,7 @@ import { BeltError } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { describeHolding, type Holding, keepsData, titleOf, type User } from "./data.ts";
 import { dataOn, type FoundData, maxAskedAtOnce } from "./local-volumes.ts";
-import { lookAtWork } from "./move-tasks.ts";
+import { readWorkload } from "./move-tasks.ts";
 
 /** How many volumes and bind mounts of one machine a refusal names. */
 const maxNamed = 30;
@@ -37,7 +37,7 @@ export interface Leaving extends Fate {
 
 /** Refuses to destroy data, or to move tasks away from it, before anything is done to these machines. @throws BeltError `guard.data` */
 export async function guardVolumes(
-  context: SwarmAsker,
+  context: SwarmContext,
   leaving: Leaving,
   consent: Consent,
   signal: AbortSignal,
@@ -50,20 +50,20 @@ export async function guardVolumes(
  * if the cluster file allows the loss.
  */
 export async function boundVolumes(
-  context: SwarmAsker,
+  context: SwarmContext,
   { observed, targets: all, ...fate }: Leaving,
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   const targets = all.filter(({ machine }) => machine && machine.state.kind !== "removing");
   if (context.spec.drain.localVolumes === "move" || targets.length === 0) return [];
-  const answer = observed.nodes && (await askSwarm(context, machinesIn(observed), signal));
+  const answer = observed.nodes && (await querySwarm(context, machinesIn(observed), signal));
   const manager = answer?.kind === "answered" ? answer.by.engine : undefined;
   const nodes = targets.filter(({ role }) => role !== undefined).map(({ name }) => name);
   if (!manager && nodes.length > 0 && context.journal.state.swarmId !== undefined)
     return [
       `no manager answers, so it is unknown whether tasks keep data on ${compressNames(nodes)}; bring one back first`,
     ];
-  const work = manager ? await lookAtWork(context, manager, signal) : { services: [], tasks: [], nodes: [] };
+  const work = manager ? await readWorkload(context, manager, signal) : { services: [], tasks: [], nodes: [] };
   return sentencesOf(await risksOf(context, { work, targets, ...fate }, signal));
 }
 
@@ -74,7 +74,7 @@ export async function boundVolumes(
  * @throws BeltError `guard.data`
  */
 export async function guardStop(
-  context: SwarmAsker,
+  context: SwarmContext,
   { observed, targets }: Leaving,
   signal: AbortSignal,
 ): Promise<void> {
@@ -128,7 +128,7 @@ export async function guardMove(
   consent: Consent,
   signal: AbortSignal,
 ): Promise<TaskData> {
-  const work = await lookAtWork(context, manager, signal);
+  const work = await readWorkload(context, manager, signal);
   const isAllowed = allows(context, consent);
   const risks = await risksOn(context, { work, nodes, returns, measures: !isAllowed }, signal);
   if (!isAllowed) refuseBound(sentencesOf(risks));
@@ -146,7 +146,7 @@ export async function dataOfTasks(
 
 /** Refuses to destroy machines that have got data since they were asked: tasks often write as they stop. @throws BeltError `guard.data` */
 export async function guardDrained(
-  context: SwarmAsker,
+  context: SwarmContext,
   { manager, views }: { readonly manager: Manager; readonly views: readonly MachineView[] },
   consent: Consent,
   signal: AbortSignal,
@@ -158,7 +158,7 @@ export async function guardDrained(
   refuseBound(sentencesOf(await risksOf(context, { work, targets, removed: true }, signal)));
 }
 
-function allows({ spec }: Pick<SwarmAsker, "spec">, { moveLocalVolumes }: Consent): boolean {
+function allows({ spec }: Pick<SwarmContext, "spec">, { moveLocalVolumes }: Consent): boolean {
   return moveLocalVolumes || spec.drain.localVolumes === "move";
 }
 
@@ -194,7 +194,7 @@ async function risksOn(
 }
 
 /** Asks all machines at once; not those whose disk stays and whose tasks have nothing to lose. */
-async function risksOf(context: SwarmAsker, question: Question, signal: AbortSignal): Promise<readonly Risk[]> {
+async function risksOf(context: SwarmContext, question: Question, signal: AbortSignal): Promise<readonly Risk[]> {
   const { work, targets, removed = false, measures = true } = question;
   const { services } = work;
   const { stopped, moved } = servicesLeaving(question);
@@ -241,7 +241,7 @@ function servicesLeaving({ work, targets, returns, removed }: Question) {
 }
 
 /** Whether a machine was created here and failed before it ever answered: then nothing can be on it. */
-function neverAnswered({ journal: { state } }: SwarmAsker, { name, machine, node }: Target): boolean {
+function neverAnswered({ journal: { state } }: SwarmContext, { name, machine, node }: Target): boolean {
   const hasFailed = state.failures.has(name) || machine?.state.kind === "creating" || machine?.state.kind === "failed";
   return hasFailed && !node && sawMade(state, name) && !state.met.has(name);
 }

@@ -1,5 +1,5 @@
 import type { LiveCluster } from "../../core/context.ts";
-import { asideLabel, availabilityLabel } from "../../core/plan/owned-labels.ts";
+import { availabilityLabel, cordonLabel } from "../../core/plan/owned-labels.ts";
 import type { Leniency } from "../../core/run/overrides.ts";
 import type { NodeUpdate, SwarmNode } from "../../swarm/engine.ts";
 import { guardMove } from "./data-guard.ts";
@@ -32,7 +32,7 @@ export async function emptyNodes(
 
 /** Drains a node for good. This counts as requested by the file: a machine that is added to it again becomes active again. */
 export function drainedToLeave(now: SwarmNode): NodeUpdate | undefined {
-  const { [asideLabel]: _, ...labels } = now.labels;
+  const { [cordonLabel]: _, ...labels } = now.labels;
   if (now.availability === "drain" && labels[availabilityLabel] === "drain") return undefined;
   return { availability: "drain", labels: { ...labels, [availabilityLabel]: "drain" } };
 }
@@ -40,12 +40,12 @@ export function drainedToLeave(now: SwarmNode): NodeUpdate | undefined {
 /** Drains a node until someone activates it. */
 export function drainedByHand({
   availability,
-  labels: { [asideLabel]: _, ...labels },
+  labels: { [cordonLabel]: _, ...labels },
 }: SwarmNode): NodeUpdate | undefined {
   return availability === "drain" ? undefined : { availability: "drain", labels };
 }
 
 /** Lets tasks onto a node again, whoever kept them off. */
-export function activated({ labels: { [asideLabel]: _, ...labels } }: SwarmNode): NodeUpdate {
+export function activated({ labels: { [cordonLabel]: _, ...labels } }: SwarmNode): NodeUpdate {
   return { availability: "active", labels };
 }

@@ -1,5 +1,5 @@
 import type { LiveCluster } from "../../core/context.ts";
-import { speakerAmong } from "../../core/observe/manager-client.ts";
+import { managerAmong } from "../../core/observe/manager-client.ts";
 import { observe } from "../../core/observe/observe.ts";
 import { machinesIn, type Observed } from "../../core/observe/observed.ts";
 import { judgeChange, stopsAll, withOutage } from "../../core/plan/guards.ts";
@@ -8,7 +8,7 @@ import { type PresentView, pickViews } from "../../core/plan/pick.ts";
 import type { GuardReport } from "../../core/plan/planned.ts";
 import { conclude } from "../../core/run/outcome.ts";
 import { flagsOf, type Leniency } from "../../core/run/overrides.ts";
-import { Tally } from "../../core/run/results.ts";
+import { RunResults } from "../../core/run/results.ts";
 import type { Outcome } from "../../state/result.ts";
 import { type Move, movesOf } from "../../swarm/tasks/moves.ts";
 import { type SwarmWork, withData } from "../../swarm/tasks/moving.ts";
@@ -20,7 +20,7 @@ import { compressNames } from "../../util/ranges/ranges.ts";
 import { boundVolumes, dataOfTasks, guardMove } from "./data-guard.ts";
 import { untilIdle } from "./drain.ts";
 import { drainedByHand } from "./empty.ts";
-import { changeEach, evacuate, lookAtWork } from "./move-tasks.ts";
+import { changeEach, evacuate, readWorkload } from "./move-tasks.ts";
 
 /** How many nodes are watched at a time while their last tasks stop. */
 const maxAtOnce = 8;
@@ -45,13 +45,13 @@ export async function evacuateNamed(
   requireNodes(observed);
   const targets = pickViews(names, observed.machines);
   const nodes = targets.map(nodeOf);
-  const manager = await speakerAmong(context, machinesIn(observed), "", signal);
+  const manager = await managerAmong(context, machinesIn(observed), "", signal);
   const data = await guardMove(context, { manager, nodes }, options, signal);
-  const tally = new Tally(context);
+  const results = new RunResults(context);
   const drain = () => changeEach(context, { manager, nodes }, drainedByHand, signal);
   const moving = evacuate(context, { ...options, manager, nodes, data, drain }, signal);
   await mapBounded(targets, maxAtOnce, (view) =>
-    tally.phase(view.name, "node", async () => {
+    results.phase(view.name, "node", async () => {
       await moving;
       const node = nodeOf(view);
       await untilIdle(context, { manager, node }, signal);
@@ -59,13 +59,13 @@ export async function evacuateNamed(
     }),
   );
   signal.throwIfAborted();
-  const failed = tally.failures.map(({ machine }) => machine);
+  const failed = results.failures.map(({ machine }) => machine);
   if (failed.length === 0)
     await context.journal.closeOpen(({ operation, on }) => operation === "update" && names.includes(on));
   const done = targets.filter(({ name }) => !failed.includes(name)).map(({ machine }) => machine);
   return conclude(
     context,
-    tally,
+    results,
     done,
     quoteCommand(["belt", "evacuate", compressNames(failed), ...flagsOf(options, true)]),
   );
@@ -114,7 +114,7 @@ export async function judgeLeaving(
 }
 
 async function workOf(context: LiveCluster, observed: Observed, signal: AbortSignal): Promise<SwarmWork> {
-  return await lookAtWork(context, await speakerAmong(context, machinesIn(observed), "", signal), signal);
+  return await readWorkload(context, await managerAmong(context, machinesIn(observed), "", signal), signal);
 }
 
 function movesFrom(work: SwarmWork, leaving: ReadonlySet<string>): Omit<EvacuationPlan, "bound"> {

@@ -1,6 +1,6 @@
 import {
   answerDeadlineMs,
-  type EngineAsker,
+  type EngineContext,
   emit,
   type LiveCluster,
   machinesByName,
@@ -9,7 +9,7 @@ import {
 import { field, mustRunScript } from "../../core/hosts/steps/script.ts";
 import { findRoot, usualRoot } from "../../core/hosts/swarm-state.ts";
 import { nodesByMachine } from "../../core/observe/identity.ts";
-import { askSwarm, readingDeadlineMs } from "../../core/observe/query-swarm.ts";
+import { querySwarm, readingDeadlineMs } from "../../core/observe/query-swarm.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { Connection } from "../../ssh/connection.ts";
 import type { SwarmNode, SwarmService } from "../../swarm/engine.ts";
@@ -17,7 +17,7 @@ import { fits } from "../../swarm/tasks/placement.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { messageOf } from "../../util/errors.ts";
-import { quoteWord } from "../../util/process/shell.ts";
+import { quoteArgument } from "../../util/process/shell.ts";
 import { describeHolding, type Holding, holdingsOf, isData, keepsData, notOnDisk } from "./data.ts";
 
 /** How many machines are asked at a time. */
@@ -50,13 +50,13 @@ export interface FoundData {
 }
 
 /** Asks a machine's engine for its volumes and bind mounts, and its file system about those that may be data. */
-export async function dataOn(context: EngineAsker, query: DataQuery, signal: AbortSignal): Promise<FoundData> {
+export async function dataOn(context: EngineContext, query: DataQuery, signal: AbortSignal): Promise<FoundData> {
   const { machine, measures = true, deadlineMs = answerDeadlineMs } = query;
   if (machine.state.kind === "stopped") return { data: [], unknown: `${machine.name} is stopped` };
   try {
     const deadline = { ms: deadlineMs, what: `${machine.name} did not answer` };
     const { holdings, root } = await withDeadline(deadline, context.deps.clock, signal, (inner) =>
-      askEngine(context, query, inner),
+      queryEngine(context, query, inner),
     );
     if (holdings.length === 0) return { data: [] };
     const connection = await context.sessions.connect(machine, deadlineMs, signal);
@@ -70,8 +70,8 @@ export async function dataOn(context: EngineAsker, query: DataQuery, signal: Abo
 }
 
 /** What may be data as far as the engine knows, and its data root. */
-async function askEngine(
-  context: EngineAsker,
+async function queryEngine(
+  context: EngineContext,
   { machine, node, services, only = () => true, deadlineMs }: DataQuery,
   signal: AbortSignal,
 ): Promise<{ readonly holdings: readonly Holding[]; readonly root: string }> {
@@ -135,7 +135,7 @@ async function inspectFiles(
   const paths = [...new Set(holdings.flatMap(({ path }) => path ?? []))];
   if (paths.length === 0) return holdings;
   // Not as arguments: thousands of volumes would be too long for a command line.
-  const text = `budget=${measures ? seconds.sizes : 0}\nset -- ${paths.map(quoteWord).join(" ")}${inspection}`;
+  const text = `budget=${measures ? seconds.sizes : 0}\nset -- ${paths.map(quoteArgument).join(" ")}${inspection}`;
   const fields = await mustRunScript(connection, { title: "look for data", text }, signal);
   const numbers = new Map(paths.map((path, index) => [path, index + 1]));
   return holdings.map((holding) => {
@@ -216,7 +216,7 @@ async function swarmIfAny(
   machines: ReadonlyMap<string, Machine>,
   signal: AbortSignal,
 ): Promise<{ readonly nodes: readonly SwarmNode[]; readonly services: readonly SwarmService[] }> {
-  const answer = await askSwarm(context, machines, signal, readingDeadlineMs);
+  const answer = await querySwarm(context, machines, signal, readingDeadlineMs);
   if (answer.kind === "none") return { nodes: [], services: [] };
   const deadline = { ms: readingDeadlineMs, what: "no manager listed the services" };
   const listing = withDeadline(deadline, context.deps.clock, signal, answer.by.engine.services.list);

@@ -1,6 +1,6 @@
 import { emit } from "../../core/context.ts";
 import { onceClear } from "../../core/observe/once-clear.ts";
-import { asideLabel } from "../../core/plan/owned-labels.ts";
+import { cordonLabel } from "../../core/plan/owned-labels.ts";
 import { nodeNow } from "../../core/run/node-wait.ts";
 import type { Engine, NodeUpdate, SwarmNode, SwarmService } from "../../swarm/engine.ts";
 import { election } from "../../swarm/managers.ts";
@@ -89,13 +89,13 @@ export async function changeEach(
 /** Keeps new tasks off a node, and notes that for {@link unpaused}. */
 function paused({ availability, labels }: SwarmNode): NodeUpdate | undefined {
   if (availability !== "active") return undefined;
-  return { availability: "pause", labels: { ...labels, [asideLabel]: availability } };
+  return { availability: "pause", labels: { ...labels, [cordonLabel]: availability } };
 }
 
 /** Lets tasks onto a node again that {@link evacuate} paused. */
 export function unpaused({
   availability,
-  labels: { [asideLabel]: before, ...labels },
+  labels: { [cordonLabel]: before, ...labels },
 }: SwarmNode): NodeUpdate | undefined {
   return availability === "pause" && before !== undefined ? { availability: "active", labels } : undefined;
 }
@@ -138,7 +138,7 @@ async function moveTasks(
     return clock.elapsed() - (since.get(id) ?? clock.elapsed());
   };
   for (const end = clock.elapsed() + deadlineMs; ; await clock.sleep(pollMs, signal)) {
-    const work = await lookAtWork(context, manager, signal);
+    const work = await readWorkload(context, manager, signal);
     const moves = movesOf(withData(work, data), leaving)
       .filter(({ how, id }) => how === "starts-first" || sent.has(id))
       .filter(({ id, tasks }) => {
@@ -181,7 +181,7 @@ async function moveTasks(
 }
 
 /** Everything that decides where tasks may run, once the managers know it. */
-export async function lookAtWork(
+export async function readWorkload(
   context: Pick<Recorder, "deps">,
   manager: Evacuation["manager"],
   signal: AbortSignal,

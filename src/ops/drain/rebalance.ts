@@ -1,7 +1,7 @@
 import { emit, type LiveCluster, machinesByName } from "../../core/context.ts";
-import { managerNow, speakerAmong } from "../../core/observe/manager-client.ts";
+import { managerAmong, managerNow } from "../../core/observe/manager-client.ts";
 import { conclude } from "../../core/run/outcome.ts";
-import { Tally } from "../../core/run/results.ts";
+import { RunResults } from "../../core/run/results.ts";
 import type { Outcome } from "../../state/result.ts";
 import { election } from "../../swarm/managers.ts";
 import { type SwarmWork, type TaskData, whyNeverTwice, withData } from "../../swarm/tasks/moving.ts";
@@ -10,7 +10,7 @@ import { BeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { nearestName } from "../../util/text/nearest.ts";
 import { dataOfTasks } from "./data-guard.ts";
-import { changeEach, type Evacuation, endInterrupted, evacuate, lookAtWork, unpaused } from "./move-tasks.ts";
+import { changeEach, type Evacuation, endInterrupted, evacuate, readWorkload, unpaused } from "./move-tasks.ts";
 import { planRebalance, type Shift } from "./rebalance-plan.ts";
 
 /** What to spread evenly, and how fast. */
@@ -33,30 +33,35 @@ export async function rebalance(
   signal: AbortSignal,
 ): Promise<Outcome> {
   const machines = await machinesByName(context, signal);
-  const manager = await speakerAmong(context, machines, "", signal);
+  const manager = await managerAmong(context, machines, "", signal);
   await endInterrupted(context, { manager }, signal);
-  const tally = new Tally(context);
-  await spread(context, { ...options, manager, tally }, signal);
+  const results = new RunResults(context);
+  await spread(context, { ...options, manager, results }, signal);
   await context.journal.closeOpen(({ operation }) => operation === "update");
-  return conclude(context, tally, [...machines.values()], quoteCommand(["belt", "rebalance", ...options.services]));
+  return conclude(context, results, [...machines.values()], quoteCommand(["belt", "rebalance", ...options.services]));
 }
 
 /**
  * Does the work of {@link rebalance} at the end of a command whose new nodes have joined, if the cluster file says so. A failure goes to
- * the tally.
+ * the results.
  */
-export async function spreadAfterJoin(context: LiveCluster, tally: Tally, signal: AbortSignal): Promise<void> {
+export async function spreadAfterJoin(context: LiveCluster, results: RunResults, signal: AbortSignal): Promise<void> {
   if (context.spec.rebalance !== "after-join") return;
   const manager = await managerNow(context, signal);
-  await spread(context, { services: [], atOnce: 1, manager, tally }, signal).catch((error: unknown) => {
+  await spread(context, { services: [], atOnce: 1, manager, results }, signal).catch((error: unknown) => {
     signal.throwIfAborted();
-    if (tally.failures.length === 0) throw error;
+    if (results.failures.length === 0) throw error;
   });
 }
 
 async function spread(
   context: LiveCluster,
-  { services, atOnce, manager, tally }: RebalanceOptions & Pick<Evacuation, "manager"> & { readonly tally: Tally },
+  {
+    services,
+    atOnce,
+    manager,
+    results,
+  }: RebalanceOptions & Pick<Evacuation, "manager"> & { readonly results: RunResults },
   signal: AbortSignal,
 ): Promise<void> {
   const data: KnownData = new Map();
@@ -68,7 +73,7 @@ async function spread(
     const same = next.filter((shift) => shift.id === id && shift.fromId === fromId).slice(0, atOnce);
     const all = await retry(election, context.deps, signal, () => manager.nodes.list(signal));
     const nodes = all.filter(({ id }) => id === fromId);
-    await tally.phase(from, "node", async () => {
+    await results.phase(from, "node", async () => {
       const only = { id, tasks: same.length };
       await evacuate(context, { manager, nodes, only, data, force: false, drain: async () => {} }, signal);
       await changeEach(context, { manager, nodes }, unpaused, signal);
@@ -80,12 +85,12 @@ async function spread(
 }
 
 /** The tasks that {@link rebalance} would move now. Changes nothing. */
-export async function shiftsFor(
+export async function movesFor(
   context: LiveCluster,
   services: readonly string[],
   signal: AbortSignal,
 ): Promise<readonly Shift[]> {
-  const manager = await speakerAmong(context, await machinesByName(context, signal), "", signal);
+  const manager = await managerAmong(context, await machinesByName(context, signal), "", signal);
   return (await planNow(context, { manager, services, data: new Map() }, signal)).shifts;
 }
 
@@ -102,7 +107,7 @@ async function planNow(
   }: Pick<Evacuation, "manager"> & Pick<RebalanceOptions, "services"> & { readonly data: KnownData },
   signal: AbortSignal,
 ): Promise<{ readonly shifts: readonly Shift[]; readonly staying: readonly string[] }> {
-  const work = await lookAtWork(context, manager, signal);
+  const work = await readWorkload(context, manager, signal);
   const ids = names.map((name) => {
     const service = work.services.find((one) => one.name === name);
     if (service) return service.id;

@@ -1,7 +1,7 @@
 import { isNodeSpec, type MachineSpec } from "../../config/types.ts";
 import type { LiveCluster } from "../../core/context.ts";
 import { machinesIn } from "../../core/observe/observed.ts";
-import { askSwarm } from "../../core/observe/query-swarm.ts";
+import { querySwarm } from "../../core/observe/query-swarm.ts";
 import { withData } from "../../swarm/tasks/moving.ts";
 import type { PlacementNode } from "../../swarm/tasks/placement.ts";
 import { type Shortage, shortagesOf } from "../../swarm/tasks/shortage.ts";
@@ -20,7 +20,7 @@ export async function serviceShortages(
 ): Promise<readonly Shortage[]> {
   const leaving = new Set(targets.flatMap(({ node }) => node?.id ?? []));
   if (observed.nodes === undefined || leaving.size === 0) return [];
-  const answer = await askSwarm(context, machinesIn(observed), signal);
+  const answer = await querySwarm(context, machinesIn(observed), signal);
   if (answer.kind === "none") return [];
   const { engine } = answer.by;
   const [services, tasks] = await Promise.all([engine.services.list(signal), engine.tasks.list(undefined, signal)]);

@@ -1,8 +1,8 @@
-import { type EngineAsker, type LiveCluster, reach } from "../../core/context.ts";
-import { lookAtDisk, requireRoom } from "../../core/hosts/disk-risks.ts";
+import { type EngineContext, type LiveCluster, reach } from "../../core/context.ts";
+import { inspectDisk, requireRoom } from "../../core/hosts/disk-risks.ts";
 import { readNodeCertificate, usualRoot } from "../../core/hosts/swarm-state.ts";
-import { askOwn } from "../../core/observe/identity.ts";
-import { speakerAmong } from "../../core/observe/manager-client.ts";
+import { queryOwnNode } from "../../core/observe/identity.ts";
+import { managerAmong } from "../../core/observe/manager-client.ts";
 import { observe } from "../../core/observe/observe.ts";
 import { machinesIn, type Observed } from "../../core/observe/observed.ts";
 import { enforce, judgeChange } from "../../core/plan/guards.ts";
@@ -13,7 +13,7 @@ import type { GuardReport, NodeChange } from "../../core/plan/planned.ts";
 import { demotionEnds, nodeNow, until, untilItLeads } from "../../core/run/node-wait.ts";
 import { conclude } from "../../core/run/outcome.ts";
 import type { Leniency } from "../../core/run/overrides.ts";
-import { type PhaseResult, Tally } from "../../core/run/results.ts";
+import { type PhaseResult, RunResults } from "../../core/run/results.ts";
 import type { Operation } from "../../state/journal/records.ts";
 import type { Outcome } from "../../state/result.ts";
 import { despiteConflicts } from "../../swarm/conflict.ts";
@@ -56,40 +56,40 @@ export async function changeNodes(context: LiveCluster, wanted: ChangeNodes, sig
     wanted,
     signal,
   );
-  const tally = new Tally(context);
-  const done = await changeInTurn(
+  const results = new RunResults(context);
+  const done = await changeOneByOne(
     context,
     targets,
-    { wanted: { ...wanted, among: machinesIn(observed) }, tally },
+    { wanted: { ...wanted, among: machinesIn(observed) }, results },
     signal,
   );
   const left = targets.filter((view) => !done.includes(view)).map(({ name }) => name);
-  if (tally.failures.length === 0 && left.length === 0)
+  if (results.failures.length === 0 && left.length === 0)
     await context.journal.closeOpen(({ operation, on }) => ofNodes.has(operation) && wanted.names.includes(on));
-  const goOn = quoteCommand(["belt", "swarm", wanted.change.kind, compressNames(left)]);
+  const resumeCommand = quoteCommand(["belt", "swarm", wanted.change.kind, compressNames(left)]);
   return conclude(
     context,
-    tally,
+    results,
     done.map(({ machine }) => machine),
-    goOn,
+    resumeCommand,
   );
 }
 
 /** A change, and the machines as they were last listed: a manager among them is asked. */
 type Changing = ChangeNodes & Leaving;
 
-/** Applies the change to observed nodes; failures go to the tally, and the first one ends it. Returns the changed nodes. */
-export async function changeInTurn(
+/** Applies the change to observed nodes; failures go to the results, and the first one ends it. Returns the changed nodes. */
+export async function changeOneByOne(
   context: LiveCluster,
   targets: readonly PresentView[],
-  { wanted, tally }: { readonly wanted: Changing; readonly tally: Tally },
+  { wanted, results }: { readonly wanted: Changing; readonly results: RunResults },
   signal: AbortSignal,
 ): Promise<readonly PresentView[]> {
   const managers = managersInOrder(targets);
   const workers = targets.filter((view) => !managers.includes(view));
   const done: PresentView[] = [];
   for (const view of [...workers, ...managers]) {
-    const settled = await tally
+    const settled = await results
       .phase(view.name, "node", () => changeNode(context, view, wanted, signal))
       .catch(() => signal.throwIfAborted());
     if (!settled) break;
@@ -118,7 +118,7 @@ async function changeNode(
     });
   }
   // A manager that is being demoted must not be asked itself.
-  const manager = await speakerAmong(context, wanted.among, wanted.change.kind === "demote" ? view.name : "", signal);
+  const manager = await managerAmong(context, wanted.among, wanted.change.kind === "demote" ? view.name : "", signal);
   const at: NodeAtHand = { manager, node: await nodeNow(manager, node, signal), view };
   return await context.journal.around("update", view.name, () => apply(context, at, wanted, signal));
 }
@@ -163,7 +163,7 @@ async function apply(
  * again that the other managers cannot reach.
  */
 export async function untilCertified(
-  context: EngineAsker,
+  context: EngineContext,
   { machine, name }: Pick<PresentView, "machine" | "name">,
   signal: AbortSignal,
 ): Promise<void> {
@@ -181,7 +181,7 @@ export async function promote(
   { manager, node, view, allowBadEngine }: NodeAtHand & Allowing,
   signal: AbortSignal,
 ): Promise<void> {
-  const word = await askOwn(context, view.machine, signal);
+  const word = await queryOwnNode(context, view.machine, signal);
   if (word.kind === "none" || (word.kind === "node" && word.nodeId !== node.id))
     throw new BeltError("swarm.not-in", `${view.name} has left the swarm on its own: it is no longer node ${node.id}`, {
       hint: "belt up joins it again.",
@@ -194,7 +194,7 @@ export async function promote(
   if (now.role === "worker") {
     await guardNewManagers(context, { names: [view.name], swarm: manager }, { allowBadEngine }, signal);
     const { connection } = await reach(context, view.machine, signal);
-    requireRoom(view.name, (await lookAtDisk(connection, { measures: false }, signal)).freeMiB);
+    requireRoom(view.name, (await inspectDisk(connection, { measures: false }, signal)).freeMiB);
     await retry(election, context.deps, signal, () => setRole(manager, node.id, "manager", signal));
   }
   await until(

@@ -1,20 +1,20 @@
 import { type ClusterContext, emit, type LiveCluster } from "../../core/context.ts";
 import type { OpenProvider } from "../../core/fleet.ts";
-import type { Tally } from "../../core/run/results.ts";
+import type { RunResults } from "../../core/run/results.ts";
 import type { Machine, RemoveOutcome } from "../../providers/provider.ts";
 import { BeltError } from "../../util/errors.ts";
 import { releaseMachines } from "./release.ts";
 
-/** Destroys machines, each with its intent, without connecting to them first; failures go to the tally. */
+/** Destroys machines, each with its intent, without connecting to them first; failures go to the results. */
 export async function removeMachines(
   context: LiveCluster,
   machines: readonly Machine[],
-  tally: Tally,
+  results: RunResults,
   signal: AbortSignal,
 ): Promise<void> {
   const byProvider = Map.groupBy(machines, ({ provider }) => provider);
   await Promise.all(
-    [...byProvider].map(([name, some]) => removeFrom(context, { name, machines: some }, tally, signal)),
+    [...byProvider].map(([name, some]) => removeFrom(context, { name, machines: some }, results, signal)),
   );
   signal.throwIfAborted();
 }
@@ -22,7 +22,7 @@ export async function removeMachines(
 async function removeFrom(
   context: LiveCluster,
   from: { readonly name: string; readonly machines: readonly Machine[] },
-  tally: Tally,
+  results: RunResults,
   signal: AbortSignal,
 ): Promise<void> {
   const open = await context.fleet.open(from.name);
@@ -31,7 +31,7 @@ async function removeFrom(
   );
   const removing = undoAndRemove(context, { machines: from.machines, open }, signal);
   const phases = intents.map(({ machine, close }) =>
-    tally.phase(machine.name, "remove", async () => {
+    results.phase(machine.name, "remove", async () => {
       const error = whatFailed(machine, await removing);
       await close(error);
       if (error) throw error;
@@ -52,7 +52,7 @@ async function undoAndRemove(
   const kept = plugin.machines === "taken" ? await releaseMachines(context, machines, signal) : [];
   const released = without(machines, kept);
   const reachable = released.filter(({ given }) => !given?.abandoned);
-  const walled = plugin.firewall === "host" ? await unwall(context, reachable, signal) : [];
+  const walled = plugin.firewall === "host" ? await removeHostFirewalls(context, reachable, signal) : [];
   await Promise.all(machines.map((machine) => context.sessions.drop(machine)));
   const rest = without(released, walled);
   return [...kept, ...walled, ...(rest.length === 0 ? [] : await provider.remove(rest, signal))];
@@ -63,7 +63,7 @@ function without(machines: readonly Machine[], outcomes: readonly RemoveOutcome[
 }
 
 /** Loads the code for hosts only if there are any. */
-async function unwall(
+async function removeHostFirewalls(
   context: Pick<ClusterContext, "sessions">,
   machines: readonly Machine[],
   signal: AbortSignal,

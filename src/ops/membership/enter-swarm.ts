@@ -6,9 +6,15 @@ import type { HostFacts } from "../../core/hosts/inspect/facts.ts";
 import { predecessorOf } from "../../core/observe/former-node.ts";
 import type { Leader } from "../../core/observe/leader.ts";
 import type { NetworksByMachine } from "../../core/plan/address-pools.ts";
-import { asideLabel, availabilityToSet, inheritedLabels, keysToDrop, labelsFor } from "../../core/plan/owned-labels.ts";
+import {
+  availabilityToSet,
+  cordonLabel,
+  inheritedLabels,
+  keysToDrop,
+  labelsFor,
+} from "../../core/plan/owned-labels.ts";
 import { canLead, until } from "../../core/run/node-wait.ts";
-import type { PhaseResult, Tally } from "../../core/run/results.ts";
+import type { PhaseResult, RunResults } from "../../core/run/results.ts";
 import type { Session } from "../../core/sessions.ts";
 import type { LocalSwarm, ManagerAddresses, SwarmNode } from "../../swarm/engine.ts";
 import { clusterLabel, formerNodes } from "../../swarm/identity.ts";
@@ -33,7 +39,7 @@ const reportDeadlineMs = 30_000;
 /** One machine that joins the swarm, with the state that it shares with the others. */
 export interface Entry {
   readonly context: SwarmChanger & Pick<ClusterContext, "id">;
-  readonly tally: Tally;
+  readonly results: RunResults;
   readonly formation: Formation;
   /** Managers join one at a time. */
   readonly managersInTurn: Mutex;
@@ -67,7 +73,7 @@ export async function enterSwarm(entry: Entry, signal: AbortSignal): Promise<Exp
   const { clock, random } = entry.context.deps;
   // The engine of another manager may be restarting: the swarm then elects a leader.
   const labelled = () => retry(election, { clock, random }, signal, () => label(entry, leader, nodeId, signal));
-  await entry.tally.phase(name, "label", labelled);
+  await entry.results.phase(name, "label", labelled);
   return { name, nodeId, role };
 }
 
@@ -75,30 +81,30 @@ async function enterAsWorker(entry: Entry, signal: AbortSignal): Promise<Joined>
   const swarm = entry.before ?? (await entry.session.engine.info(signal)).swarm;
   // The file may demote this manager: until then it can act for the swarm like any other.
   if (swarm.state === "active" && swarm.isManager)
-    return await entry.tally.phase(entry.node.name, "join", () => lead(entry, swarm, signal));
+    return await entry.results.phase(entry.node.name, "join", () => lead(entry, swarm, signal));
   // The wait for a leader is not this machine's own work: it stays outside its phase.
   await entry.formation.leader.catch(() => {});
-  return await entry.tally.phase(entry.node.name, "join", async () =>
+  return await entry.results.phase(entry.node.name, "join", async () =>
     join(entry, await entry.formation.leader, signal, swarm),
   );
 }
 
 async function enterAsManager(entry: Entry, signal: AbortSignal): Promise<Joined> {
-  const { formation, tally, session, node } = entry;
+  const { formation, results, session, node } = entry;
   await untilDemoted(entry, signal);
   const swarm = await sinceItMoved(entry, await unlocked(entry.context, session.engine, signal), signal);
   if (isNoMore(entry, swarm)) {
     formation.failed(node.name); // it cannot act for its swarm
     return await enterAsWorker(entry, signal);
   }
-  if (swarm.state !== "inactive") return await tally.phase(node.name, "join", () => leadAgain(entry, swarm, signal));
+  if (swarm.state !== "inactive") return await results.phase(node.name, "join", () => leadAgain(entry, swarm, signal));
   const decision = await formation.decide(node.name).catch((error: unknown) => ({ kind: "refused" as const, error }));
   // Like the wait for a leader, the wait for its turn is not this machine's own work: it stays outside its phase.
   if (decision.kind === "join")
     return await entry.managersInTurn.run(() =>
-      tally.phase(node.name, "join", () => join(entry, decision.leader, signal, swarm)),
+      results.phase(node.name, "join", () => join(entry, decision.leader, signal, swarm)),
     );
-  return await tally.phase(node.name, "join", async () => {
+  return await results.phase(node.name, "join", async () => {
     if (decision.kind === "refused") throw decision.error;
     return await entry.context.journal.around("init", node.name, () => lead(entry, swarm, signal));
   });
@@ -254,7 +260,7 @@ async function label(entry: Entry, leader: Leader, nodeId: string, signal: Abort
   const { zone } = session.machine;
   const inherited = before && { ...inheritedLabels(before), ...present?.labels };
   const labels = { ...inherited, ...labelsFor(node, present, { zone, settings: entry.settings }) };
-  const ownedLabelKeys = present ? [...keysToDrop(node, present), asideLabel] : [];
+  const ownedLabelKeys = present ? [...keysToDrop(node, present), cordonLabel] : [];
   const settings = { machineId, labels, ownedLabelKeys, availability };
   const apply = () => applyNodeSettings(leader.engine, nodeId, settings, signal);
   const isSo = present !== undefined && hasNodeSettings(present, settings);

@@ -1,10 +1,10 @@
-import { answerDeadlineMs, type SwarmAsker } from "../../core/context.ts";
+import { answerDeadlineMs, type SwarmContext } from "../../core/context.ts";
 import { expiredRole } from "../../core/hosts/node-credentials.ts";
 import type { Machine } from "../../providers/provider.ts";
 
 /** The role that a machine had in this cluster's swarm, if its certificate for it has expired. @throws BeltError `ssh.*` */
 export async function expiredAs(
-  { deps, journal, sessions }: SwarmAsker,
+  { deps, journal, sessions }: SwarmContext,
   machine: Machine,
   signal: AbortSignal,
 ): Promise<"manager" | "worker" | undefined> {

@@ -1,7 +1,7 @@
 import { emit, type LiveCluster } from "../../core/context.ts";
-import { speakerAmong } from "../../core/observe/manager-client.ts";
+import { managerAmong } from "../../core/observe/manager-client.ts";
 import { managersInOrder, type PresentView } from "../../core/plan/pick.ts";
-import type { Tally } from "../../core/run/results.ts";
+import type { RunResults } from "../../core/run/results.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { drainedToLeave, emptyNodes } from "../drain/empty.ts";
 import { type Leaving, leaveSwarm } from "./leave.ts";
@@ -10,26 +10,26 @@ import { type Leaving, leaveSwarm } from "./leave.ts";
 const maxAtOnce = 8;
 
 /**
- * Removes nodes from the swarm; failures go to the tally. After a manager's failure, no further manager is touched. Returns the
+ * Removes nodes from the swarm; failures go to the results. After a manager's failure, no further manager is touched. Returns the
  * machines that are now outside the swarm.
  */
 export async function leaveInOrder(
   context: LiveCluster,
   targets: readonly PresentView[],
-  { leniency, tally }: { readonly leniency: Leaving; readonly tally: Tally },
+  { overrides, results }: { readonly overrides: Leaving; readonly results: RunResults },
   signal: AbortSignal,
 ): Promise<readonly PresentView[]> {
   const left = new Set(targets.filter(({ node, former }) => node === undefined && former === undefined));
   const leave = async (view: PresentView, ready = Promise.resolve()): Promise<void> => {
-    await tally.phase(view.name, "leave", async () => {
+    await results.phase(view.name, "leave", async () => {
       await ready;
-      return await leaveSwarm(context, view, leniency, signal);
+      return await leaveSwarm(context, view, overrides, signal);
     });
     left.add(view);
   };
   const managers = managersInOrder(targets);
   const workers = targets.filter((view) => !left.has(view) && !managers.includes(view));
-  const emptied = emptyWorkers(context, workers, leniency, signal);
+  const emptied = emptyWorkers(context, workers, overrides, signal);
   await mapBounded(workers, maxAtOnce, (view) => leave(view, emptied));
   signal.throwIfAborted();
   for (const [index, view] of managers.entries()) {
@@ -47,11 +47,11 @@ export async function leaveInOrder(
 async function emptyWorkers(
   context: LiveCluster,
   workers: readonly PresentView[],
-  { among, ...leniency }: Leaving,
+  { among, ...overrides }: Leaving,
   signal: AbortSignal,
 ): Promise<void> {
   const nodes = workers.flatMap(({ node }) => (node && node.status !== "down" ? [node] : []));
   if (nodes.length < 2) return; // one alone is drained as it leaves
-  const manager = await speakerAmong(context, among, "", signal);
-  await emptyNodes(context, { manager, nodes }, { ...leniency, drained: drainedToLeave }, signal);
+  const manager = await managerAmong(context, among, "", signal);
+  await emptyNodes(context, { manager, nodes }, { ...overrides, drained: drainedToLeave }, signal);
 }

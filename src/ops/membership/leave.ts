@@ -1,6 +1,6 @@
-import { type ClusterContext, type EngineAsker, emit, type LiveCluster, reach } from "../../core/context.ts";
-import { askOwn } from "../../core/observe/identity.ts";
-import { type Speaker, speakerAmong } from "../../core/observe/manager-client.ts";
+import { type ClusterContext, type EngineContext, emit, type LiveCluster, reach } from "../../core/context.ts";
+import { queryOwnNode } from "../../core/observe/identity.ts";
+import { type ManagerClient, managerAmong } from "../../core/observe/manager-client.ts";
 import { observe } from "../../core/observe/observe.ts";
 import type { OwnWord } from "../../core/observe/observed.ts";
 import { enforce, judgeNode } from "../../core/plan/guards.ts";
@@ -36,25 +36,25 @@ export interface Leaving extends Leniency {
 export async function leaveSwarm(
   context: LiveCluster,
   view: PresentView,
-  leniency: Leaving,
+  overrides: Leaving,
   signal: AbortSignal,
 ): Promise<PhaseResult> {
   const { node, former = [] } = view;
-  const word = node && (await askOwn(context, view.machine, signal));
+  const word = node && (await queryOwnNode(context, view.machine, signal));
   const isOut = node && word && !isSilent(word) && !isNode(word, node);
   const behind = isOut ? [node, ...former] : former;
   if (behind.length === 0 && !node) return { effect: "unchanged", detail: "is not in a swarm" };
   for (const one of node ? [node, ...former] : former)
-    if (isMember(one)) await judgeNow(context, one, leniency, signal);
-  const manager = await speakerAmong(context, leniency.among, view.name, signal);
+    if (isMember(one)) await judgeNow(context, one, overrides, signal);
+  const manager = await managerAmong(context, overrides.among, view.name, signal);
   for (const one of behind) await forgetFormer(context, { manager, node: one, view }, signal);
   if (!node || isOut) return { effect: "changed", detail: "had already left the swarm; its node was removed" };
-  return await leaveAlive(context, { manager, node: await nodeNow(manager, node, signal), view }, leniency, signal);
+  return await leaveAlive(context, { manager, node: await nodeNow(manager, node, signal), view }, overrides, signal);
 }
 
 /** One node, the machine that it is, and a manager to ask. */
 export interface NodeAtHand {
-  readonly manager: Speaker;
+  readonly manager: ManagerClient;
   readonly node: SwarmNode;
   readonly view: PresentView;
 }
@@ -62,19 +62,19 @@ export interface NodeAtHand {
 async function leaveAlive(
   context: LiveCluster,
   at: NodeAtHand,
-  leniency: Leaving,
+  overrides: Leaving,
   signal: AbortSignal,
 ): Promise<PhaseResult> {
   const { manager, node, view } = at;
   return await context.journal.around("leave", view.name, async () => {
     if (drainedToLeave(node))
-      await emptyNodes(context, { manager, nodes: [node] }, { ...leniency, drained: drainedToLeave }, signal);
-    if (isOn(view)) await idle(context, { manager, node }, leniency, signal);
+      await emptyNodes(context, { manager, nodes: [node] }, { ...overrides, drained: drainedToLeave }, signal);
+    if (isOn(view)) await idle(context, { manager, node }, overrides, signal);
     // Before it leaves: then the engine deletes the containers of its tasks, and with them what is known of their mounts.
-    if (leniency.removes) await guardDrained(context, { manager, views: [view] }, leniency, signal);
+    if (overrides.removes) await guardDrained(context, { manager, views: [view] }, overrides, signal);
     // A manager without a vote needs no demotion.
     if (isManager(node) && isMember(await settled(context, at, signal))) {
-      await judgeNow(context, node, leniency, signal); // another one may have failed in the meantime
+      await judgeNow(context, node, overrides, signal); // another one may have failed in the meantime
       await demote(context, at, signal);
     }
     await depart(context, at, signal);
@@ -96,7 +96,7 @@ async function forgetFormer(
 
 /** A node that no engine runs as any more, its display name, and a manager to ask. */
 interface DeadNode {
-  readonly manager: Speaker;
+  readonly manager: ManagerClient;
   readonly node: SwarmNode;
   readonly name: string;
 }
@@ -112,9 +112,9 @@ export async function forgetNode(
 }
 
 /** Demotes a manager, and waits until the others and its own engine know: a promotion or a leave before that would fail. */
-export async function demote(context: EngineAsker, at: NodeAtHand, signal: AbortSignal): Promise<void> {
+export async function demote(context: EngineContext, at: NodeAtHand, signal: AbortSignal): Promise<void> {
   const { manager, node, view } = at;
-  const isAlive = isNode(await askOwn(context, view.machine, signal), node);
+  const isAlive = isNode(await queryOwnNode(context, view.machine, signal), node);
   if (isAlive && node.role === "manager") await settled(context, at, signal);
   await makeWorker(context, { manager, node, name: view.name }, signal);
   if (isAlive) await untilWorker(context, view, signal);
@@ -123,7 +123,7 @@ export async function demote(context: EngineAsker, at: NodeAtHand, signal: Abort
 /**
  * Waits until a machine's own engine is not a manager, and returns that engine. The managers know of a demotion slightly earlier.
  */
-async function untilWorker(context: EngineAsker, view: PresentView, signal: AbortSignal): Promise<Engine> {
+async function untilWorker(context: EngineContext, view: PresentView, signal: AbortSignal): Promise<Engine> {
   const { engine } = await reach(context, view.machine, signal);
   await until(context, `${view.name} was demoted, but its own engine did not notice`, signal, async (inner) => {
     const { swarm } = await engine.info(inner);
@@ -160,11 +160,11 @@ export async function makeWorker(
  * was re-formed, its engine gives up and rejoins after two pauses of 16 s.
  */
 export async function settled(
-  context: EngineAsker,
+  context: EngineContext,
   { manager, node, view }: NodeAtHand,
   signal: AbortSignal,
 ): Promise<SwarmNode> {
-  if (!isNode(await askOwn(context, view.machine, signal), node)) return node;
+  if (!isNode(await queryOwnNode(context, view.machine, signal), node)) return node;
 
   if (!isMember(node)) {
     const message = "role is manager, but it has no vote: waiting until its engine joins the managers";
@@ -199,13 +199,13 @@ async function idle(
  * counts as gone; otherwise the managers decide. With another host key than the pinned one, nothing may be sent to it, and it would
  * never go down by itself: its empty node is removed.
  */
-async function depart(context: EngineAsker, { manager, node, view }: NodeAtHand, signal: AbortSignal): Promise<void> {
-  let word = await askOwn(context, view.machine, signal);
+async function depart(context: EngineContext, { manager, node, view }: NodeAtHand, signal: AbortSignal): Promise<void> {
+  let word = await queryOwnNode(context, view.machine, signal);
   if (word.kind === "silent" && !word.hasOtherKey && isOn(view)) {
     const what = `${view.name} does not answer, but the managers did not see it go down`;
     await until(context, what, signal, async (inner) => {
       if ((await nodeNow(manager, node, inner)).status === "down") return true;
-      word = await askOwn(context, view.machine, inner);
+      word = await queryOwnNode(context, view.machine, inner);
       return !isSilent(word);
     });
   }

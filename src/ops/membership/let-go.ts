@@ -1,10 +1,10 @@
 import { emit, type LiveCluster } from "../../core/context.ts";
 import { observe } from "../../core/observe/observe.ts";
-import { askSwarm } from "../../core/observe/query-swarm.ts";
+import { querySwarm } from "../../core/observe/query-swarm.ts";
 import { isPresent, type PresentView } from "../../core/plan/pick.ts";
 import { checkSwarmLock } from "../../core/run/check-swarm-lock.ts";
 import { cautious } from "../../core/run/overrides.ts";
-import type { Tally } from "../../core/run/results.ts";
+import type { RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { Engine } from "../../swarm/engine.ts";
 import { isMember } from "../../swarm/members.ts";
@@ -15,15 +15,15 @@ import { leaveInOrder } from "./leave-in-order.ts";
 /**
  * Lets go of the swarm, before all of its machines leave the cluster. It ends with them, unless the cluster file only named its nodes:
  * then it goes on without beltkit, with its services and nodes as they were before an interrupted command, and without our labels. The
- * machines that beltkit had joined to it leave it first, and keep its quorum; failures go to the tally.
+ * machines that beltkit had joined to it leave it first, and keep its quorum; failures go to the results.
  *
  * @returns whether the machines may leave the cluster now.
  * @throws BeltError `guard.lock` if another command is changing the cluster.
  */
-export async function letGo(
+export async function leaveAll(
   context: LiveCluster,
   machines: ReadonlyMap<string, Machine>,
-  tally: Tally,
+  results: RunResults,
   signal: AbortSignal,
 ): Promise<boolean> {
   const answer = await checkSwarmLock(context, machines, signal);
@@ -33,11 +33,11 @@ export async function letGo(
     await endInterrupted(context, { manager: answer.by.engine }, signal); // the labels say what to restore
     const going = await goingFrom(context, staying, signal);
     // Whoever ends the cluster has agreed to what its machines do; only the quorum of the others is not theirs.
-    const leniency = { ...cautious, acceptNoSpare: true, moveLocalVolumes: true, force: true, among: machines };
-    const left = await leaveInOrder(context, going, { leniency, tally }, signal);
+    const overrides = { ...cautious, acceptNoSpare: true, moveLocalVolumes: true, force: true, among: machines };
+    const left = await leaveInOrder(context, going, { overrides, results }, signal);
     if (left.length < going.length) return false;
     const isGone = left.some(({ name }) => name === answer.by.machine.name);
-    const after = isGone ? await askSwarm(context, staying, signal) : answer;
+    const after = isGone ? await querySwarm(context, staying, signal) : answer;
     if (after.kind === "answered") manager = after.by.engine;
   }
   if (manager) {

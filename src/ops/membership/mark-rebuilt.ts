@@ -1,4 +1,4 @@
-import { type ClusterContext, type EngineAsker, type LiveCluster, reach } from "../../core/context.ts";
+import { type ClusterContext, type EngineContext, type LiveCluster, reach } from "../../core/context.ts";
 import type { Damage } from "../../core/observe/manager-state.ts";
 import type { Observed } from "../../core/observe/observed.ts";
 import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
@@ -16,7 +16,7 @@ import { compressNames } from "../../util/ranges/ranges.ts";
  * majority of that.
  */
 export async function markRebuilt(
-  context: EngineAsker & Pick<ClusterContext, "journal">,
+  context: EngineContext & Pick<ClusterContext, "journal">,
   {
     machine,
     lost,

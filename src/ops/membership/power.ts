@@ -4,7 +4,7 @@ import { enforce, judgeChange } from "../../core/plan/guards.ts";
 import { type PresentView, pickViews } from "../../core/plan/pick.ts";
 import { keepLockBeyond } from "../../core/run/check-swarm-lock.ts";
 import { conclude } from "../../core/run/outcome.ts";
-import { type PhaseResult, Tally } from "../../core/run/results.ts";
+import { type PhaseResult, RunResults } from "../../core/run/results.ts";
 import type { Outcome } from "../../state/result.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
@@ -43,20 +43,20 @@ export async function changePower(
     if (!moveLocalVolumes) await guardStop(context, { observed, targets }, signal);
     await keepLockBeyond(context, targets, observed, signal);
   }
-  const tally = new Tally(context);
+  const results = new RunResults(context);
   const certified: Certified[] = [];
   await mapBounded(targets, maxPowerAtOnce, async (view) => {
-    const result = await tally.phase(view.name, "power", () => applyPower(context, action, view, signal));
+    const result = await results.phase(view.name, "power", () => applyPower(context, action, view, signal));
     if (result.certified) certified.push(result.certified);
   });
   signal.throwIfAborted();
   await noteCertificates(context, certified, signal);
-  const failed = new Set(tally.failures.map(({ machine }) => machine));
+  const failed = new Set(results.failures.map(({ machine }) => machine));
   await context.journal.closeOpen(
     ({ operation, on }) => operation === "power" && names.includes(on) && !failed.has(on),
   );
   const done = targets.filter(({ name }) => !failed.has(name)).map(({ machine }) => machine);
-  return conclude(context, tally, done, quoteCommand(["belt", action, compressNames([...failed])]));
+  return conclude(context, results, done, quoteCommand(["belt", action, compressNames([...failed])]));
 }
 
 /** Refuses machines whose provider has no power switch. @throws BeltError `usage.invalid` with what to do instead. */

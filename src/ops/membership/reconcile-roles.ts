@@ -1,29 +1,29 @@
-import { type ClusterContext, emit, type LiveCluster, type SwarmAsker } from "../../core/context.ts";
+import { type ClusterContext, emit, type LiveCluster, type SwarmContext } from "../../core/context.ts";
 import { rememberOrphan } from "../../core/observe/former-node.ts";
-import { askDoubtful } from "../../core/observe/identity.ts";
+import { queryDoubtful } from "../../core/observe/identity.ts";
 import type { Leader } from "../../core/observe/leader.ts";
 import { observedFrom } from "../../core/observe/observe.ts";
 import type { Observed, OwnWord } from "../../core/observe/observed.ts";
-import { ghostsIn, isDead, nodeName } from "../../core/plan/findings.ts";
+import { isDead, nodeName, staleNodesIn } from "../../core/plan/findings.ts";
 import { enforce, judgeNode } from "../../core/plan/guards.ts";
 import { isPresent } from "../../core/plan/pick.ts";
 import { plan } from "../../core/plan/plan.ts";
 import type { ChangeAction } from "../../core/plan/planned.ts";
 import type { Leniency } from "../../core/run/overrides.ts";
-import type { PhaseResult, Tally } from "../../core/run/results.ts";
+import type { PhaseResult, RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { SwarmNode } from "../../swarm/engine.ts";
 import { throughElection } from "../../swarm/managers.ts";
 import { isMember } from "../../swarm/members.ts";
-import { changeInTurn } from "./change-nodes.ts";
+import { changeOneByOne } from "./change-nodes.ts";
 import { forgetNode } from "./leave.ts";
 
 /** The state after all wanted machines have been brought up. */
 export interface Reconciling {
-  readonly tally: Tally;
+  readonly results: RunResults;
   readonly leader: Leader;
   readonly machines: ReadonlyMap<string, Machine>;
-  readonly leniency: Leniency;
+  readonly overrides: Leniency;
   /** What engines have just reported about themselves, by machine id; other machines are asked if in doubt. */
   readonly words?: ReadonlyMap<string, OwnWord>;
 }
@@ -34,7 +34,7 @@ const pollMs = 1000;
 
 /**
  * Sets the nodes' roles and removes nodes whose machines are gone, according to the leader's list of nodes: one request if
- * everything matches the file. Promotions come first, so that managers are added before any is removed; failures go to the tally.
+ * everything matches the file. Promotions come first, so that managers are added before any is removed; failures go to the results.
  *
  * @returns the state from before.
  */
@@ -50,9 +50,9 @@ export async function reconcileRoles(
   return observed;
 }
 
-/** Only removes nodes whose machines are gone; failures go to the tally. */
-export async function forgetGhosts(
-  context: SwarmAsker & Pick<ClusterContext, "fleet" | "journal">,
+/** Only removes nodes whose machines are gone; failures go to the results. */
+export async function removeStaleNodes(
+  context: SwarmContext & Pick<ClusterContext, "fleet" | "journal">,
   reconciling: Reconciling,
   signal: AbortSignal,
 ): Promise<void> {
@@ -60,14 +60,14 @@ export async function forgetGhosts(
 }
 
 async function look(
-  context: SwarmAsker & Pick<ClusterContext, "fleet" | "journal">,
+  context: SwarmContext & Pick<ClusterContext, "fleet" | "journal">,
   reconciling: Reconciling,
   signal: AbortSignal,
 ): Promise<Observed> {
   const { leader, machines, words: said = new Map<string, OwnWord>() } = reconciling;
   const nodes = await throughElection(context.deps.clock, signal, () => leader.engine.nodes.list(signal));
   const others = [...machines.values()].filter(({ id }) => !said.has(id));
-  const asked = await askDoubtful(context, others, nodes, signal);
+  const asked = await queryDoubtful(context, others, nodes, signal);
   return await observedFrom(context, machines, { nodes, words: new Map([...asked, ...said]) });
 }
 
@@ -80,8 +80,8 @@ async function changeRoles(
   const names = namesFor(context, observed, kind);
   const targets = observed.machines.filter(isPresent).filter(({ name, node }) => node && names.has(name));
   if (targets.length === 0) return;
-  const wanted = { ...reconciling.leniency, change: { kind }, names: [...names], among: reconciling.machines };
-  await changeInTurn(context, targets, { wanted, tally: reconciling.tally }, signal);
+  const wanted = { ...reconciling.overrides, change: { kind }, names: [...names], among: reconciling.machines };
+  await changeOneByOne(context, targets, { wanted, results: reconciling.results }, signal);
 }
 
 /** The machines whose nodes need this change, without the plan's changes to nodes that have no machine. */
@@ -101,8 +101,8 @@ async function forgetAll(
   reconciling: Reconciling,
   signal: AbortSignal,
 ): Promise<void> {
-  for (const ghost of ghostsIn(context.spec, observed))
-    await reconciling.tally
+  for (const ghost of staleNodesIn(context.spec, observed))
+    await reconciling.results
       .phase(nodeName(ghost, observed), "leave", () => forget(context, { ghost, observed }, reconciling, signal))
       .catch(() => signal.throwIfAborted());
 }

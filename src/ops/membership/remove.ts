@@ -9,7 +9,7 @@ import { areAll, isPresent, type PresentView, pickViews } from "../../core/plan/
 import type { EditedFile } from "../../core/run/file-edit.ts";
 import { conclude } from "../../core/run/outcome.ts";
 import { flagsOf, type Leniency } from "../../core/run/overrides.ts";
-import { Tally } from "../../core/run/results.ts";
+import { RunResults } from "../../core/run/results.ts";
 import { requireShown, type Shown } from "../../core/run/shown.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { Outcome, Saving } from "../../state/result.ts";
@@ -19,7 +19,7 @@ import { guardDrained, guardVolumes } from "../drain/data-guard.ts";
 import { removeMachines } from "./destroy.ts";
 import type { Leaving } from "./leave.ts";
 import { leaveInOrder } from "./leave-in-order.ts";
-import { letGo } from "./let-go.ts";
+import { leaveAll } from "./let-go.ts";
 import { abandoned } from "./release.ts";
 
 /**
@@ -29,29 +29,29 @@ import { abandoned } from "./release.ts";
 export async function removeNamed(
   context: LiveCluster & Pick<ClusterContext, "keys">,
   { names, file, save }: { readonly names: readonly string[]; readonly file: EditedFile | undefined } & Saving,
-  { shown, ...leniency }: Leniency & { readonly shown?: Shown | undefined },
+  { shown, ...overrides }: Leniency & { readonly shown?: Shown | undefined },
   signal: AbortSignal,
 ): Promise<Outcome> {
   const observed = await observe(context, true, signal);
   const targets = pickViews(names, observed.machines);
   if (shown) requireShown(shown, targets);
-  enforce(judgeChange("remove", targets, observed), leniency.acceptNoSpare);
-  await guardVolumes(context, { observed, targets, removed: true }, leniency, signal);
+  enforce(judgeChange("remove", targets, observed), overrides.acceptNoSpare);
+  await guardVolumes(context, { observed, targets, removed: true }, overrides, signal);
   await save();
-  const tally = new Tally(context);
-  if (file && file.change.before !== file.change.after) tally.changed = true;
+  const results = new RunResults(context);
+  if (file && file.change.before !== file.change.after) results.changed = true;
   const removed = await removeViews(
     context,
     { targets, whole: areAll(targets, observed), among: machinesIn(observed) },
-    { leniency, tally },
+    { overrides, results },
     signal,
   );
-  if (tally.failures.length === 0) await closeRemovals(context, names, observed);
-  const failed = new Set(tally.failures.map(({ machine }) => machine));
+  if (results.failures.length === 0) await closeRemovals(context, names, observed);
+  const failed = new Set(results.failures.map(({ machine }) => machine));
   const gone = new Set(removed.map(({ name }) => name).filter((name) => !failed.has(name)));
   const left = names.filter((name) => !gone.has(name));
-  const goOn = ["belt", "rm", compressNames(left), ...flagsOf(leniency, file !== undefined)];
-  return conclude(context, tally, removed, quoteCommand(goOn));
+  const resumeCommand = ["belt", "rm", compressNames(left), ...flagsOf(overrides, file !== undefined)];
+  return conclude(context, results, removed, quoteCommand(resumeCommand));
 }
 
 /** Closes open intents for these machines, and for removals that were killed after their machines were gone. */
@@ -71,24 +71,24 @@ interface Removal extends Pick<Leaving, "among"> {
   readonly whole: boolean;
 }
 
-/** The removal itself; failures go to the tally. Returns the machines that had left the swarm, or all if the whole swarm ends. */
+/** The removal itself; failures go to the results. Returns the machines that had left the swarm, or all if the whole swarm ends. */
 export async function removeViews(
   context: LiveCluster & Pick<ClusterContext, "keys">,
   { targets, whole, among }: Removal,
-  { leniency, tally }: { readonly leniency: Leniency; readonly tally: Tally },
+  { overrides, results }: { readonly overrides: Leniency; readonly results: RunResults },
   signal: AbortSignal,
 ): Promise<readonly Machine[]> {
   const left = whole
     ? targets
-    : await leaveInOrder(context, targets, { leniency: { ...leniency, among, removes: true }, tally }, signal);
+    : await leaveInOrder(context, targets, { overrides: { ...overrides, among, removes: true }, results }, signal);
   signal.throwIfAborted();
   // Nodes were asked again after their drains; the other machines have waited for those.
   const views = left.filter(({ node }) => !node);
   if (!whole && views.length > 0 && targets.some(({ node }) => node))
-    await guardDrained(context, { manager: await managerNow(context, signal), views }, leniency, signal);
-  if (whole && !(await letGo(context, among, tally, signal))) return [];
-  const machines = left.map(({ machine }) => (leniency.force ? abandoned(machine) : machine));
-  await removeMachines(context, machines, tally, signal);
+    await guardDrained(context, { manager: await managerNow(context, signal), views }, overrides, signal);
+  if (whole && !(await leaveAll(context, among, results, signal))) return [];
+  const machines = left.map(({ machine }) => (overrides.force ? abandoned(machine) : machine));
+  await removeMachines(context, machines, results, signal);
   await releaseAddresses(context, signal);
   if (!whole) await shutOut(context, signal);
   return machines;

@@ -58,7 +58,7 @@ export function requirePoolsBeside(
 }
 
 /** Reports an overlap of a running swarm's address pools with the networks of its machines. */
-export function tellClash(
+export function reportClash(
   context: Pick<ClusterContext, "deps">,
   { addressPools }: SwarmSettings,
   networks: NetworksByMachine,

@@ -1,6 +1,6 @@
-import { type ClusterContext, emit, type SwarmAsker } from "../../core/context.ts";
+import { type ClusterContext, emit, type SwarmContext } from "../../core/context.ts";
 import type { Leader } from "../../core/observe/leader.ts";
-import { askSwarm, readingDeadlineMs, type SwarmAnswer } from "../../core/observe/query-swarm.ts";
+import { querySwarm, readingDeadlineMs, type SwarmAnswer } from "../../core/observe/query-swarm.ts";
 import { settingsToChange, wordsFor } from "../../core/plan/swarm-settings.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { SwarmObject, SwarmSettings } from "../../swarm/engine.ts";
@@ -17,13 +17,13 @@ import { rememberUnlockKey } from "./unlock.ts";
  * @throws BeltError `spec.invalid` if the file has another port: a firewall would follow it.
  */
 export async function learnSwarm(
-  context: SwarmAsker & Pick<ClusterContext, "journal">,
+  context: SwarmContext & Pick<ClusterContext, "journal">,
   { machines, answer }: { readonly machines: ReadonlyMap<string, Machine>; readonly answer: SwarmAnswer | undefined },
   signal: AbortSignal,
 ): Promise<SwarmSettings | undefined> {
   const { spec, journal } = context;
   const mayBeFound = spec.firewall !== undefined && journal.state.swarmId === undefined && machines.size > 0;
-  const found = answer ?? (mayBeFound ? await askSwarm(context, machines, signal, readingDeadlineMs) : undefined);
+  const found = answer ?? (mayBeFound ? await querySwarm(context, machines, signal, readingDeadlineMs) : undefined);
   if (found?.kind !== "answered") return undefined;
   const { settings } = found.swarm;
   const port = settings.dataPathPort;

@@ -3,7 +3,7 @@ import { leaderAmong } from "../../core/observe/leader.ts";
 import { observe } from "../../core/observe/observe.ts";
 import { pickViews } from "../../core/plan/pick.ts";
 import { conclude } from "../../core/run/outcome.ts";
-import { type PhaseResult, Tally } from "../../core/run/results.ts";
+import { type PhaseResult, RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { Outcome } from "../../state/result.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
@@ -20,14 +20,14 @@ export async function unlockNamed(
 ): Promise<Outcome> {
   const { machines } = await observe(context, false, signal);
   const targets = pickViews(names, machines);
-  const tally = new Tally(context);
+  const results = new RunResults(context);
   await mapBounded(targets, targets.length, ({ name, machine }) =>
-    tally.phase(name, "node", () => unlockManager(context, machine, signal)),
+    results.phase(name, "node", () => unlockManager(context, machine, signal)),
   );
   signal.throwIfAborted();
-  const failed = new Set(tally.failures.map(({ machine }) => machine));
+  const failed = new Set(results.failures.map(({ machine }) => machine));
   const done = targets.filter(({ name }) => !failed.has(name)).map(({ machine }) => machine);
-  return conclude(context, tally, done, quoteCommand(["belt", "swarm", "unlock", compressNames([...failed])]));
+  return conclude(context, results, done, quoteCommand(["belt", "swarm", "unlock", compressNames([...failed])]));
 }
 
 /** Unlocks one manager if it waits for the unlock key. @throws BeltError `swarm.locked` if no key is known that fits. */

@@ -1,4 +1,4 @@
-import { answerDeadlineMs, type ClusterContext, type EngineAsker, reach } from "../../core/context.ts";
+import { answerDeadlineMs, type ClusterContext, type EngineContext, reach } from "../../core/context.ts";
 import { readNodeKey } from "../../core/hosts/node-credentials.ts";
 import { usualRoot } from "../../core/hosts/swarm-state.ts";
 import type { Machine } from "../../providers/provider.ts";
@@ -55,7 +55,7 @@ export async function rememberUnlockKey(
  * @throws BeltError `swarm.locked` if it would wait for a key that cannot be had.
  */
 export async function holdUnlockKey(
-  context: KeyHolder & EngineAsker & Pick<ClusterContext, "spec">,
+  context: KeyHolder & EngineContext & Pick<ClusterContext, "spec">,
   { machine, node }: { readonly machine: Machine; readonly node?: SwarmNode | undefined },
   signal: AbortSignal,
 ): Promise<void> {

@@ -1,13 +1,13 @@
 import { type ClusterContext, emit } from "../../core/context.ts";
 import { type StalePin, stalePins } from "../../core/observe/former-node.ts";
 import type { Leader } from "../../core/observe/leader.ts";
-import type { PhaseResult, Tally } from "../../core/run/results.ts";
+import type { PhaseResult, RunResults } from "../../core/run/results.ts";
 import type { SwarmNode } from "../../swarm/engine.ts";
 import { machineOf } from "../../swarm/identity.ts";
 import { type ExpectedNode, verifySwarm } from "../../swarm/join/verify.ts";
 import { throughElection } from "../../swarm/managers.ts";
 import { isAlive, isManager, isMember, membersOf } from "../../swarm/members.ts";
-import { spareOf } from "../../swarm/quorum.ts";
+import { faultToleranceOf } from "../../swarm/quorum.ts";
 import { BeltError } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 
@@ -21,7 +21,7 @@ const verifyDeadlineMs = 90_000;
 export async function verify(
   context: Pick<ClusterContext, "deps" | "spec">,
   { members, leader }: { readonly members: readonly ExpectedNode[]; readonly leader: Leader },
-  tally: Tally,
+  results: RunResults,
   signal: AbortSignal,
 ): Promise<void> {
   if (members.length === 0) return;
@@ -46,9 +46,9 @@ export async function verify(
     pins = await throughElection(limits.clock, signal, () => stalePins(leader.engine, ours, signal));
     return { effect: "unchanged", detail: compressNames(members.map(({ name }) => name)) };
   };
-  // Failures are in the tally, so the command ends as partly done.
+  // Failures are in the results, so the command ends as partly done.
   const phase = (name: string, work: () => Promise<PhaseResult>): Promise<unknown> =>
-    tally.phase(name, "verify", work).catch(() => signal.throwIfAborted());
+    results.phase(name, "verify", work).catch(() => signal.throwIfAborted());
   await phase(leader.name, confirm);
   for (const node of dead) await phase(node.hostname, () => Promise.reject(deadVoter(node, nodes)));
   for (const { nodeId, isStuck, error } of pins) {
@@ -75,7 +75,7 @@ function deadVoters(
 }
 
 function deadVoter({ hostname, id }: SwarmNode, nodes: readonly SwarmNode[]): BeltError {
-  const spare = spareOf(membersOf(nodes));
+  const spare = faultToleranceOf(membersOf(nodes));
   const left = spare > 0 ? `managers that may still fail: ${spare}` : "no failure to spare";
   return new BeltError("swarm.unverified", `${hostname} (${id}) is still a manager and does not answer; ${left}`, {
     hint: "Run the same command again once belt status shows it as down.",

@@ -11,20 +11,20 @@ import { nodeName } from "../../core/plan/findings.ts";
 import type { Allowing } from "../../core/plan/known-bad.ts";
 import { isPresent } from "../../core/plan/pick.ts";
 import { cautious } from "../../core/run/overrides.ts";
-import type { PhaseResult, Tally } from "../../core/run/results.ts";
+import type { PhaseResult, RunResults } from "../../core/run/results.ts";
 import { membersOf } from "../../swarm/members.ts";
-import { spareOf } from "../../swarm/quorum.ts";
+import { faultToleranceOf } from "../../swarm/quorum.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { bringUp } from "../apply/bring-up.ts";
-import { changeInTurn } from "../membership/change-nodes.ts";
+import { changeOneByOne } from "../membership/change-nodes.ts";
 import { expiredAs } from "../membership/expired.ts";
-import { forgetGhosts } from "../membership/reconcile-roles.ts";
+import { removeStaleNodes } from "../membership/reconcile-roles.ts";
 import { verify } from "../membership/verify.ts";
 import { isElsewhere, lostForGood, missingManagers } from "./repair.ts";
 
 /** A swarm that has too few managers, and the managers that cannot come back now. */
 export interface Incomplete extends Allowing {
-  readonly tally: Tally;
+  readonly results: RunResults;
   readonly givenUp: ReadonlySet<string>;
 }
 
@@ -32,7 +32,7 @@ export interface Incomplete extends Allowing {
  * Gives a swarm all managers of the file again, after one of them was started alone or some were lost: removes the nodes whose
  * machines are gone, then starts or creates the managers that are missing, and joins them one at a time. A manager that advertises
  * an address which its machine does not have is demoted and promoted again, once others can spare it. Workers whose
- * certificates have expired join again. Failures go to the tally.
+ * certificates have expired join again. Failures go to the results.
  *
  * The nodes of lost managers whose machines still exist stay in the list. When such a machine is switched on, the leader tells it
  * that it was removed, and it becomes a manager again by itself. Without its node in the list nobody would tell it: two of them
@@ -42,7 +42,7 @@ export interface Incomplete extends Allowing {
  */
 export async function completeManagers(
   context: ClusterContext,
-  { tally, givenUp, allowBadEngine = false }: Incomplete,
+  { results, givenUp, allowBadEngine = false }: Incomplete,
   signal: AbortSignal,
 ): Promise<void> {
   const observed = await observe(context, true, signal);
@@ -57,12 +57,12 @@ export async function completeManagers(
     const { name } = node;
     return { name, node, bootstrap: true, existed: machines.has(name), ...obtain(name) };
   });
-  const { members } = await bringUp({ context, tally, through: leader, allowBadEngine }, tasks, signal);
-  await forgetLost(context, { tally, leader }, signal);
+  const { members } = await bringUp({ context, results, through: leader, allowBadEngine }, tasks, signal);
+  await forgetLost(context, { results, leader }, signal);
   const now = await machinesByName(context, signal);
-  await forgetGhosts(context, { tally, leader, machines: now, leniency: cautious }, signal);
-  await verify(context, { members, leader }, tally, signal);
-  await correctAddresses(context, { tally, allowBadEngine }, signal);
+  await removeStaleNodes(context, { results, leader, machines: now, overrides: cautious }, signal);
+  await verify(context, { members, leader }, results, signal);
+  await correctAddresses(context, { results, allowBadEngine }, signal);
 }
 
 /** How many workers are asked at a time. */
@@ -90,7 +90,7 @@ async function expiredWorkers(
 /** Removes the nodes of lost managers that no machine can come back as. */
 async function forgetLost(
   context: ClusterContext,
-  { tally, leader }: { readonly tally: Tally; readonly leader: Leader },
+  { results, leader }: { readonly results: RunResults; readonly leader: Leader },
   signal: AbortSignal,
 ): Promise<void> {
   const observed = await observe(context, true, signal);
@@ -101,20 +101,20 @@ async function forgetLost(
       await leader.engine.nodes.remove(node.id, true, signal);
       return { effect: "changed", detail: "its old node was removed" };
     };
-    await tally.phase(name, "leave", () => context.journal.around("leave", name, forget));
+    await results.phase(name, "leave", () => context.journal.around("leave", name, forget));
   }
 }
 
 /** A manager keeps the address that it had when it joined: the others would look for it there. */
 async function correctAddresses(
   context: ClusterContext,
-  { tally, allowBadEngine }: { readonly tally: Tally; readonly allowBadEngine: boolean },
+  { results, allowBadEngine }: { readonly results: RunResults; readonly allowBadEngine: boolean },
   signal: AbortSignal,
 ): Promise<void> {
   const observed = await observe(context, true, signal);
   const targets = observed.machines.filter(isPresent).filter(({ node, machine }) => node && isElsewhere(node, machine));
   const members = membersOf(observed.nodes ?? []);
-  if (targets.length === 0 || spareOf(members) < 1) return;
+  if (targets.length === 0 || faultToleranceOf(members) < 1) return;
   const among = machinesIn(observed);
   for (const kind of ["demote", "promote"] as const) {
     const wanted = {
@@ -125,6 +125,6 @@ async function correctAddresses(
       names: targets.map(({ name }) => name),
       among,
     };
-    await changeInTurn(context, targets, { wanted, tally }, signal);
+    await changeOneByOne(context, targets, { wanted, results }, signal);
   }
 }

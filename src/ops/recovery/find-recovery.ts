@@ -7,25 +7,25 @@ import { refuseUnseen } from "../../core/plan/missing-machines.ts";
 import { howToStartSwarm } from "../../core/plan/no-swarm.ts";
 import { isRebuild, refuseHalfRestored } from "../../core/run/interrupted.ts";
 import { isAlive, membersOf } from "../../swarm/members.ts";
-import { spareOf } from "../../swarm/quorum.ts";
+import { faultToleranceOf } from "../../swarm/quorum.ts";
 import { BeltError } from "../../util/errors.ts";
-import { lookAtManagers, withDamage } from "./inspect.ts";
+import { inspectManagers, withDamage } from "./inspect.ts";
 import {
   hasLostLog,
   isLocked,
-  type ManagerSight,
+  type ManagerProbe,
   type Recovery,
   recoverQuorum,
   requireManagers,
   withOutdated,
 } from "./plan.ts";
-import { repairSwarm, wantedManagers } from "./repair.ts";
+import { desiredManagers, repairSwarm } from "./repair.ts";
 
 /** A way back, and what it was found from. */
 export interface Found {
   readonly recovery: Recovery;
   /** The managers, if the swarm has no leader. */
-  readonly managers: readonly ManagerSight[];
+  readonly managers: readonly ManagerProbe[];
 }
 
 /** How long managers that form a majority may take to elect a leader: on a busy host, almost a minute after a start. */
@@ -50,9 +50,9 @@ export async function findRecovery(
     const observed = await observe(context, true, signal, readingDeadlineMs);
     refuseUnseen(context.spec, context.journal.state, { listed: machinesIn(observed).size, plugin });
     // A leader that has just lost the majority still answers, for some seconds.
-    if (observed.nodes && spareOf(membersOf(observed.nodes)) >= 0) {
+    if (observed.nodes && faultToleranceOf(membersOf(observed.nodes)) >= 0) {
       requireManagers(givenUp, [...ofFile, ...managersIn(observed)]);
-      const sights = await lookAtWanted(context, observed, givenUp, signal);
+      const sights = await inspectDesired(context, observed, givenUp, signal);
       const isLate = sights.some((sight) => hasStopped(sight) && isListed(observed, sight.name));
       if (isLate && clock.elapsed() < end) continue; // the others call it reachable for some seconds more
       return { recovery: repairOf(context, observed, { givenUp, sights }), managers: [] };
@@ -61,7 +61,7 @@ export async function findRecovery(
       throw new BeltError("usage.no-cluster", `${context.spec.name} has no swarm to recover`, {
         hint: howToStartSwarm(observed),
       });
-    const seen = await lookAtManagers(context, machinesIn(observed), signal);
+    const seen = await inspectManagers(context, machinesIn(observed), signal);
     const managers = withOutdated(seen, context.journal.state, givenUp);
     requireManagers(givenUp, [...ofFile, ...managers.flatMap(({ name, isStranger }) => (isStranger ? [] : [name]))]);
     if (observed.trouble?.kind === "outdated" && givenUp.has(observed.trouble.current))
@@ -76,20 +76,20 @@ export async function findRecovery(
   }
 }
 
-function fromSound(managers: readonly ManagerSight[], givenUp: ReadonlySet<string>, wanted: readonly string[]): Found {
+function fromSound(managers: readonly ManagerProbe[], givenUp: ReadonlySet<string>, wanted: readonly string[]): Found {
   return { managers, recovery: recoverQuorum({ managers, givenUp, wanted }) };
 }
 
 /** What the managers that are wanted say of themselves. */
-async function lookAtWanted(
+async function inspectDesired(
   context: LiveCluster,
   observed: Observed,
   givenUp: ReadonlySet<string>,
   signal: AbortSignal,
-): Promise<readonly ManagerSight[]> {
+): Promise<readonly ManagerProbe[]> {
   const wanted = new Set(names(context, givenUp));
   const machines = [...machinesIn(observed)].filter(([name]) => wanted.has(name));
-  return machines.length === 0 ? [] : await lookAtManagers(context, new Map(machines), signal);
+  return machines.length === 0 ? [] : await inspectManagers(context, new Map(machines), signal);
 }
 
 /** Whether the others list a machine as a manager that they reach. */
@@ -100,7 +100,7 @@ function isListed({ machines }: Observed, name: string): boolean {
 function repairOf(
   context: LiveCluster,
   observed: Observed,
-  { givenUp, sights }: { readonly givenUp: ReadonlySet<string>; readonly sights: readonly ManagerSight[] },
+  { givenUp, sights }: { readonly givenUp: ReadonlySet<string>; readonly sights: readonly ManagerProbe[] },
 ): Recovery {
   const unwell = sights.filter(({ name }) => !isListed(observed, name));
   const damaged = unwell.flatMap((sight) => {
@@ -113,7 +113,7 @@ function repairOf(
 }
 
 /** What is wrong with a manager's swarm state. An engine may report it; with a damaged Raft log it does not even start. */
-function damageOf(sight: ManagerSight): string | undefined {
+function damageOf(sight: ManagerProbe): string | undefined {
   const { swarm } = sight;
   if (hasLostLog(sight)) return "has lost its Raft log";
   if (sight.isExpired) return "has an expired swarm certificate";
@@ -123,12 +123,12 @@ function damageOf(sight: ManagerSight): string | undefined {
 }
 
 /** Whether a host runs without its engine. */
-function hasStopped({ answers, swarm }: ManagerSight): boolean {
+function hasStopped({ answers, swarm }: ManagerProbe): boolean {
   return answers && !swarm;
 }
 
 function names({ spec }: LiveCluster, givenUp: ReadonlySet<string>): readonly string[] {
-  return wantedManagers(spec, givenUp).map(({ name }) => name);
+  return desiredManagers(spec, givenUp).map(({ name }) => name);
 }
 
 /** The names of the nodes that are managers, or were before the swarm was rebuilt. */
@@ -137,7 +137,7 @@ function managersIn(observed: Observed): readonly string[] {
   return nodes.filter(({ role }) => role === "manager").map((node) => nodeName(node, observed));
 }
 
-function cutOff(alive: readonly ManagerSight[]): BeltError {
+function cutOff(alive: readonly ManagerProbe[]): BeltError {
   const who = alive.map(({ name }) => name).join(", ");
   return new BeltError("swarm.no-leader", `${who} run, but cannot agree on a leader`, {
     hint: "They probably cannot reach each other. Check the network between them, and TCP port 2377; then run the same command again.",

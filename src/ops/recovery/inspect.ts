@@ -1,11 +1,11 @@
 import {
   answerDeadlineMs,
   type ClusterContext,
-  type EngineAsker,
+  type EngineContext,
   type LiveCluster,
   reach,
 } from "../../core/context.ts";
-import { readLastWords } from "../../core/hosts/engine/engine-log.ts";
+import { readLastLog } from "../../core/hosts/engine/engine-log.ts";
 import { loadState } from "../../core/hosts/load-state.ts";
 import { haveSameSnapshot } from "../../core/observe/manager-state.ts";
 import type { Machine } from "../../providers/provider.ts";
@@ -15,7 +15,7 @@ import { mapBounded } from "../../util/async/concurrency.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { isBeltError, messageOf } from "../../util/errors.ts";
 import { expiredAs } from "../membership/expired.ts";
-import { isSurvivor, type ManagerSight } from "./plan.ts";
+import { isSurvivor, type ManagerProbe } from "./plan.ts";
 import { readRaftPosition } from "./raft-position.ts";
 
 /** How long a machine may take to answer before it counts as hanging, and may be restarted: some are only busy. */
@@ -26,19 +26,19 @@ const silence = ["timeout", "ssh.unreachable", "ssh.closed", "ssh.deadline"] as 
 const atOnce = 16;
 
 /** The managers of a swarm without a leader: those that the answering ones list, else those of the file. */
-export async function lookAtManagers(
+export async function inspectManagers(
   context: LiveCluster,
   machines: ReadonlyMap<string, Machine>,
   signal: AbortSignal,
-): Promise<readonly ManagerSight[]> {
+): Promise<readonly ManagerProbe[]> {
   const named = context.spec.machines.filter(({ role }) => role === "manager").map(({ name }) => name);
-  const sights = await lookAtAll(context, machines, named, signal);
+  const sights = await inspectAll(context, machines, named, signal);
   const listed = new Set(sights.flatMap(({ swarm }) => (swarm?.isManager ? swarm.managers.map(hostIn) : [])));
   if (listed.size === 0)
     return sights.some(({ isExpired }) => isExpired) ? await withLogs(context, sights, signal) : sights;
   const at = [...machines.values()].filter((machine) => addressesOf(machine).some((address) => listed.has(address)));
   const others = at.map(({ name }) => name).filter((name) => !named.includes(name));
-  const known = [...sights, ...(await lookAtAll(context, machines, others, signal))];
+  const known = [...sights, ...(await inspectAll(context, machines, others, signal))];
   const members = known.filter(({ name }) => at.some((machine) => machine.name === name));
   const taken = new Set(at.flatMap(addressesOf));
   const rest = known.filter((one) => !members.includes(one));
@@ -51,12 +51,12 @@ export async function lookAtManagers(
   );
 }
 
-async function lookAtAll(
+async function inspectAll(
   context: LiveCluster,
   machines: ReadonlyMap<string, Machine>,
   names: readonly string[],
   signal: AbortSignal,
-): Promise<readonly ManagerSight[]> {
+): Promise<readonly ManagerProbe[]> {
   const seen = await mapBounded(names, atOnce, (name) => lookAt(context, name, machines.get(name), signal));
   signal.throwIfAborted();
   return seen.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
@@ -67,7 +67,7 @@ async function lookAt(
   name: string,
   machine: Machine | undefined,
   signal: AbortSignal,
-): Promise<ManagerSight> {
+): Promise<ManagerProbe> {
   const hasPower = machine !== undefined && (await context.fleet.open(machine.provider)).provider.power !== undefined;
   const sight = { name, machine, isStranger: false, hasPower, answers: false, swarm: undefined };
   if (machine?.state.kind !== "running") return sight;
@@ -89,7 +89,7 @@ async function lookAt(
     return { ...sight, answers: true, swarm: info.swarm, isExpired };
   }
   const last = await within(async (inner) =>
-    readLastWords(await context.sessions.connect(machine, silentMs, inner), inner),
+    readLastLog(await context.sessions.connect(machine, silentMs, inner), inner),
   );
   return { ...sight, answers: true, damage: last?.isAboutSwarm ? last.text : undefined };
 }
@@ -97,9 +97,9 @@ async function lookAt(
 /** Adds the ends of the managers' logs: there may be a choice among them, and an engine also runs without any log. */
 async function withLogs(
   context: LiveCluster,
-  managers: readonly ManagerSight[],
+  managers: readonly ManagerProbe[],
   signal: AbortSignal,
-): Promise<readonly ManagerSight[]> {
+): Promise<readonly ManagerProbe[]> {
   return await Promise.all(
     managers.map(async (one) => {
       if (!one.machine || !(isSurvivor(one) || one.isExpired)) return one;
@@ -109,7 +109,7 @@ async function withLogs(
   );
 }
 
-function stranger(address: string): ManagerSight {
+function stranger(address: string): ManagerProbe {
   return { name: address, machine: undefined, isStranger: true, hasPower: false, answers: false, swarm: undefined };
 }
 
@@ -125,10 +125,10 @@ const unagreed = 5;
  * another has not, but by no more objects than their logs differ in entries.
  */
 export async function withDamage(
-  context: EngineAsker & Pick<ClusterContext, "unlockKeys">,
-  managers: readonly ManagerSight[],
+  context: EngineContext & Pick<ClusterContext, "unlockKeys">,
+  managers: readonly ManagerProbe[],
   signal: AbortSignal,
-): Promise<readonly ManagerSight[]> {
+): Promise<readonly ManagerProbe[]> {
   const there = managers
     .filter(isSurvivor)
     .flatMap(({ machine, log }) => (machine ? [{ machine, index: log?.index ?? Number.NaN }] : []));

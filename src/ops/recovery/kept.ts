@@ -16,7 +16,7 @@ export async function keptNow(context: LiveCluster, signal: AbortSignal): Promis
 }
 
 /** Says which secrets and configs a swarm had before and has no more. */
-export async function tellLost(
+export async function reportLost(
   context: LiveCluster,
   before: readonly StoredObject[],
   signal: AbortSignal,

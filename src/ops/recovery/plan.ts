@@ -14,7 +14,7 @@ export interface RaftPosition {
 }
 
 /** One manager of a swarm that has no leader: what its provider and its own engine report. */
-export interface ManagerSight {
+export interface ManagerProbe {
   readonly name: string;
   /** Absent if no provider lists it. */
   readonly machine: Machine | undefined;
@@ -74,7 +74,7 @@ export interface Recovery {
 
 /** The managers of a swarm without a leader, those that the user gave up, and the managers that the file wants. */
 export interface Evidence {
-  readonly managers: readonly ManagerSight[];
+  readonly managers: readonly ManagerProbe[];
   readonly givenUp: ReadonlySet<string>;
   readonly wanted: readonly string[];
   /** Whether the swarm from before a rebuild is to be used again, since the current one is given up. */
@@ -142,7 +142,7 @@ export function recoverQuorum({ managers, givenUp, wanted, goesBack = false }: E
       ...(best.isExpired
         ? ["Workers whose certificates have expired too join again, with their labels and new node ids."]
         : []),
-      ...(absent.length === 0 ? [] : [laterWords(absent)]),
+      ...(absent.length === 0 ? [] : [laterText(absent)]),
     ],
     seconds: about.lead + about.join * Math.min(joining.length, 3) + about.verify,
   };
@@ -185,17 +185,17 @@ export function requireShownSteps(shown: readonly RecoveryStep[], now: readonly 
  * Whether an engine has the swarm's state and runs as a manager, or does so once it is unlocked. After a restart without a leader it is
  * `pending`.
  */
-export function isSurvivor(sight: ManagerSight): boolean {
+export function isSurvivor(sight: ManagerProbe): boolean {
   return (sight.swarm?.isManager === true || isLocked(sight)) && !hasLostLog(sight) && !sight.isOutdated;
 }
 
 /** Whether a manager has no Raft log any more. Its engine starts without, and waits for the others. */
-export function hasLostLog({ log }: ManagerSight): boolean {
+export function hasLostLog({ log }: ManagerProbe): boolean {
   return log?.index === 0;
 }
 
 /** Whether a manager only waits for the unlock key. */
-export function isLocked({ swarm, isExpired }: ManagerSight): boolean {
+export function isLocked({ swarm, isExpired }: ManagerProbe): boolean {
   return swarm?.state === "locked" && !isExpired;
 }
 
@@ -203,7 +203,7 @@ export function isLocked({ swarm, isExpired }: ManagerSight): boolean {
  * How a lost manager is kept from acting for the swarm. `none`: it cannot. `clear`: its swarm state is set aside. `trust`: only the
  * user can say that it is off.
  */
-export function fenceFor({ machine, isStranger, hasPower, answers, swarm, damage, isExpired }: ManagerSight): Fence {
+export function fenceFor({ machine, isStranger, hasPower, answers, swarm, damage, isExpired }: ManagerProbe): Fence {
   if (isStranger) return "trust";
   if (isExpired) return "clear";
   if (!machine || machine.state.kind === "stopped" || swarm?.state === "inactive") return "none";
@@ -213,7 +213,7 @@ export function fenceFor({ machine, isStranger, hasPower, answers, swarm, damage
 
 type Fence = "none" | "clear" | "switch-off" | "trust";
 
-function byLog({ log: left }: ManagerSight, { log: right }: ManagerSight): number {
+function byLog({ log: left }: ManagerProbe, { log: right }: ManagerProbe): number {
   return (right?.term ?? 0) - (left?.term ?? 0) || (right?.index ?? 0) - (left?.index ?? 0);
 }
 
@@ -227,7 +227,7 @@ function lossOf({
   log,
   isOutdated,
   isExpired,
-}: ManagerSight): string {
+}: ManagerProbe): string {
   if (isStranger) return `a manager at ${name}, which beltkit did not create, does not answer`;
   if (!machine) return `${name} no longer exists`;
   if (isOutdated) return `${name} has only the swarm from before it was rebuilt`;
@@ -241,7 +241,7 @@ function lossOf({
   return answers ? `${name} runs, but its engine does not answer` : `${name} runs, but does not answer`;
 }
 
-function powerStep({ name, machine }: ManagerSight): RecoveryStep {
+function powerStep({ name, machine }: ManagerProbe): RecoveryStep {
   if (machine?.state.kind === "stopped") return { action: "start", name, how: "is started" };
   return { action: "restart", name, how: "does not answer, and is restarted" };
 }
@@ -251,19 +251,19 @@ export function unlockStep(name: string): RecoveryStep {
   return { action: "unlock", name, how: "is unlocked with the cluster's unlock key" };
 }
 
-const fenceWords: Readonly<Record<Fence, string>> = {
+const fenceText: Readonly<Record<Fence, string>> = {
   none: "cannot act for the swarm: it is off, gone, or has left",
   clear: "its swarm state is set aside",
   "switch-off": "is switched off until the swarm is rebuilt",
   trust: "is off, as you say",
 };
 
-function fenceStep(sight: ManagerSight): RecoveryStep {
-  return { action: "fence", name: sight.name, how: fenceWords[fenceFor(sight)] };
+function fenceStep(sight: ManagerProbe): RecoveryStep {
+  return { action: "fence", name: sight.name, how: fenceText[fenceFor(sight)] };
 }
 
 /** What brings back managers that were given up. */
-export function laterWords(names: readonly string[]): string {
+export function laterText(names: readonly string[]): string {
   const range = compressNames(names);
   const replace = quoteCommand(["belt", "rm", range, "--no-file"]);
   const it = names.length === 1 ? "it" : "them";
@@ -271,7 +271,7 @@ export function laterWords(names: readonly string[]): string {
 }
 
 /** Managers that run and let nobody in may be a healthy swarm: whoever cannot look must not act. */
-function shutOut(closed: readonly ManagerSight[]): BeltError {
+function shutOut(closed: readonly ManagerProbe[]): BeltError {
   const names = compressNames(closed.map(({ name }) => name));
   const why = closed[0]?.refusal;
   return new BeltError("ssh.auth-refused", `beltkit cannot log in to ${names}, so the swarm may be fine: ${why}`, {
@@ -279,7 +279,7 @@ function shutOut(closed: readonly ManagerSight[]): BeltError {
   });
 }
 
-function nothingLeft(missing: readonly ManagerSight[]): BeltError {
+function nothingLeft(missing: readonly ManagerProbe[]): BeltError {
   const current = missing.filter(({ isOutdated }) => !isOutdated).map(({ name }) => name);
   if (current.length < missing.length) {
     const names = compressNames(current);
@@ -292,14 +292,14 @@ function nothingLeft(missing: readonly ManagerSight[]): BeltError {
   });
 }
 
-function allGivenUp(alive: readonly ManagerSight[]): BeltError {
+function allGivenUp(alive: readonly ManagerProbe[]): BeltError {
   const names = compressNames(alive.map(({ name }) => name));
   return new BeltError("usage.invalid", `${names} runs and has the swarm, but --lost gives it up`, {
     hint: "Name only managers that are lost.",
   });
 }
 
-function notCertain(uncertain: readonly ManagerSight[], givenUp: ReadonlySet<string>): BeltError {
+function notCertain(uncertain: readonly ManagerProbe[], givenUp: ReadonlySet<string>): BeltError {
   const lost = [...new Set([...givenUp, ...uncertain.map(({ name }) => name)])];
   const range = [...lost.filter(isIP), compressNames(lost.filter((name) => !isIP(name)))].filter(Boolean).join(",");
   return new BeltError(
@@ -316,10 +316,10 @@ function notCertain(uncertain: readonly ManagerSight[], givenUp: ReadonlySet<str
  * given up.
  */
 export function withOutdated(
-  managers: readonly ManagerSight[],
+  managers: readonly ManagerProbe[],
   { rebuilt }: Pick<JournalState, "rebuilt">,
   givenUp: ReadonlySet<string>,
-): readonly ManagerSight[] {
+): readonly ManagerProbe[] {
   const current = managers.find(({ name }) => name === rebuilt?.machine);
   if (!rebuilt || !current?.machine || givenUp.has(current.name)) return managers;
   return managers.map((one) => (rebuilt.outdated.has(one.name) ? { ...one, isOutdated: true } : one));

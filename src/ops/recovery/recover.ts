@@ -9,7 +9,7 @@ import type { Allowing } from "../../core/plan/known-bad.ts";
 import { isRebuild } from "../../core/run/interrupted.ts";
 import { canLead, until } from "../../core/run/node-wait.ts";
 import { conclude } from "../../core/run/outcome.ts";
-import { type PhaseResult, Tally } from "../../core/run/results.ts";
+import { type PhaseResult, RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { Operation } from "../../state/journal/records.ts";
 import type { Outcome } from "../../state/result.ts";
@@ -30,13 +30,13 @@ import { keptNow } from "./kept.ts";
 import {
   fenceFor,
   isSurvivor,
-  type ManagerSight,
+  type ManagerProbe,
   type Recovery,
   type RecoveryStep,
   requireShownSteps,
 } from "./plan.ts";
-import { wantedManagers } from "./repair.ts";
-import { takeSwarmAway } from "./take-swarm-away.ts";
+import { desiredManagers } from "./repair.ts";
+import { wipeSwarmState } from "./take-swarm-away.ts";
 import { type Watching, watchSwarm } from "./watch-swarm.ts";
 
 /** What the user asked for and agreed to. */
@@ -55,37 +55,37 @@ export interface RecoverOptions extends Watching, Allowing {
  *   that `findRecovery` throws.
  */
 export async function recover(context: ClusterContext, options: RecoverOptions, signal: AbortSignal): Promise<Outcome> {
-  const tally = new Tally(context);
+  const results = new RunResults(context);
   const givenUp = new Set(options.givenUp);
   const { recovery, managers } = await findRecovery(context, givenUp, signal);
   if (options.shown) requireShownSteps(options.shown, recovery.steps);
   const claimed = managers.flatMap(({ machine, answers }) => (machine && answers ? [machine] : []));
   await using _ = await claimMachines(context, claimed, signal); // none if a leader is there, and with it the lock
-  const work: Work = { context, tally, recovery, managers };
+  const work: Work = { context, results, recovery, managers };
   let kept: readonly StoredObject[] | undefined;
   await switchOn(work, signal);
   const returns = recovery.situation === "off" && !recovery.steps.some(({ action }) => action === "join");
-  if (tally.failures.length === 0 && !returns && recovery.situation !== "healthy") {
+  if (results.failures.length === 0 && !returns && recovery.situation !== "healthy") {
     if (recovery.situation === "rebuild") {
-      await context.journal.intend("init", goOn(options.givenUp)); // open until all is done
+      await context.journal.intend("init", resumeCommand(options.givenUp)); // open until all is done
       await startAgain(work, signal);
     }
-    if (recovery.situation === "rebuilt") tally.changed = true; // by the command that was interrupted
+    if (recovery.situation === "rebuilt") results.changed = true; // by the command that was interrupted
     if (recovery.situation === "repair") await clearDamaged(work, signal);
     // With a leader, more is known of those that did not return with the others.
     if (recovery.situation === "off")
       await clearDamaged({ ...work, recovery: (await findRecovery(context, givenUp, signal)).recovery }, signal);
     kept = await keptNow(context, signal);
-    await completeManagers(context, { tally, givenUp, allowBadEngine: options.allowBadEngine }, signal);
+    await completeManagers(context, { results, givenUp, allowBadEngine: options.allowBadEngine }, signal);
   }
-  if (tally.failures.length === 0) await watchSwarm(context, { ...options, tally, givenUp, kept }, signal);
-  if (tally.failures.length === 0) {
+  if (results.failures.length === 0) await watchSwarm(context, { ...options, results, givenUp, kept }, signal);
+  if (results.failures.length === 0) {
     await closeWhatIsDone(context, givenUp);
     await allCurrent(context, givenUp);
   }
-  const failed = new Set(tally.failures.map(({ machine }) => machine));
+  const failed = new Set(results.failures.map(({ machine }) => machine));
   const machines = [...(await machinesByName(context, signal)).values()].filter(({ name }) => !failed.has(name));
-  return conclude(context, tally, machines, goOn(options.givenUp));
+  return conclude(context, results, machines, resumeCommand(options.givenUp));
 }
 
 /** What an interrupted recovery may have left open, apart from its work on managers. */
@@ -95,18 +95,18 @@ async function closeWhatIsDone(
   { journal, spec }: Pick<ClusterContext, "journal" | "spec">,
   givenUp: ReadonlySet<string>,
 ): Promise<void> {
-  const managers = new Set(wantedManagers(spec, givenUp).map(({ name }) => name));
+  const managers = new Set(desiredManagers(spec, givenUp).map(({ name }) => name));
   await journal.closeOpen((one) => managers.has(one.on) || ofOthers.has(one.operation) || isRebuild(one));
 }
 
 interface Work {
   readonly context: ClusterContext;
-  readonly tally: Tally;
+  readonly results: RunResults;
   readonly recovery: Recovery;
-  readonly managers: readonly ManagerSight[];
+  readonly managers: readonly ManagerProbe[];
 }
 
-function goOn(givenUp: readonly string[]): string {
+function resumeCommand(givenUp: readonly string[]): string {
   return quoteCommand(["belt", "recover", ...(givenUp.length === 0 ? [] : ["--lost", compressNames(givenUp)])]);
 }
 
@@ -122,15 +122,15 @@ async function machinesFor(
   return names.flatMap((name) => machines.get(name) ?? []);
 }
 
-/** Starts machines and unlocks managers, all at once: they may need each other to go on. Failures go to the tally. */
+/** Starts machines and unlocks managers, all at once: they may need each other to go on. Failures go to the results. */
 async function switchOn(work: Work, signal: AbortSignal): Promise<void> {
-  const { context, tally } = work;
+  const { context, results } = work;
   const [locked, off] = [await machinesFor(work, "unlock", signal), await machinesFor(work, "start", signal)];
   await Promise.allSettled([
     ...off.map((machine) =>
-      tally.phase(machine.name, "power", () => applyPower(context, "start", { machine }, signal)),
+      results.phase(machine.name, "power", () => applyPower(context, "start", { machine }, signal)),
     ),
-    ...locked.map((machine) => tally.phase(machine.name, "node", () => unlockManager(context, machine, signal))),
+    ...locked.map((machine) => results.phase(machine.name, "node", () => unlockManager(context, machine, signal))),
     restartSilent(work, signal),
   ]);
   signal.throwIfAborted();
@@ -141,10 +141,10 @@ async function switchOn(work: Work, signal: AbortSignal): Promise<void> {
  * same. Once a manager answers, only those are restarted that it does not reach either.
  */
 async function restartSilent(work: Work, signal: AbortSignal): Promise<void> {
-  const { context, tally } = work;
+  const { context, results } = work;
   for (const [index, machine] of (await machinesFor(work, "restart", signal)).entries()) {
     if (index > 0 && (await staysReachable(context, machine, signal))) continue;
-    await tally.phase(machine.name, "power", () => applyPower(context, "restart", { machine }, signal));
+    await results.phase(machine.name, "power", () => applyPower(context, "restart", { machine }, signal));
   }
 }
 
@@ -165,25 +165,25 @@ async function staysReachable(context: LiveCluster, machine: Machine, signal: Ab
 
 /** Makes sure that no lost manager acts for the swarm, then starts it again from the best one; the other survivors follow. */
 async function startAgain(work: Work, signal: AbortSignal): Promise<void> {
-  const { context, tally, recovery, managers } = work;
+  const { context, results, recovery, managers } = work;
   const lead = recovery.steps.find(({ action }) => action === "lead");
   const best = managers.find(({ name }) => name === lead?.name)?.machine;
   if (!best) throw new BeltError("internal", "there is no manager to start from");
   const lost = managers.filter((one) => !isSurvivor(one) && one.name !== best.name);
   for (const { machine } of lost.filter((one) => fenceFor(one) === "clear"))
-    if (machine) await tally.phase(machine.name, "leave", () => takeAway(context, machine, "keep", signal));
+    if (machine) await results.phase(machine.name, "leave", () => removeAndReplace(context, machine, "keep", signal));
   const silent = lost.filter(({ swarm, damage }) => !swarm && !damage);
   await keepOff(work, new Set(silent.map(({ name }) => name)), signal);
-  await tally.phase(best.name, "join", () => startAlone(context, best, signal));
+  await results.phase(best.name, "join", () => startAlone(context, best, signal));
   // Those that answered have lost its state; the others bring it back when they are switched on.
   const outdated = silent.filter(({ machine }) => machine).map(({ name }) => name);
-  if (tally.failures.length === 0 && outdated.length > 0)
+  if (results.failures.length === 0 && outdated.length > 0)
     await markRebuilt(context, { machine: best, lost: outdated }, signal);
   const others = managers.filter((one) => isSurvivor(one) && one.name !== best.name);
   await Promise.allSettled(
     others.map(
       ({ name, machine }) =>
-        machine && tally.phase(name, "join", () => untilItFollows(context, { machine, leader: best }, signal)),
+        machine && results.phase(name, "join", () => untilItFollows(context, { machine, leader: best }, signal)),
     ),
   );
   signal.throwIfAborted();
@@ -193,7 +193,7 @@ async function startAgain(work: Work, signal: AbortSignal): Promise<void> {
 const attempts = 5;
 
 /** Switches machines off, until their provider lists none of them as running. */
-async function keepOff({ context, tally }: Work, names: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
+async function keepOff({ context, results }: Work, names: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
   for (let attempt = 1; ; attempt += 1) {
     const all = [...(await machinesByName(context, signal)).values()];
     const running = all.filter(({ name, state, given }) => names.has(name) && state.kind === "running" && !given);
@@ -203,18 +203,18 @@ async function keepOff({ context, tally }: Work, names: ReadonlySet<string>, sig
         hint: "Something else switches it on. Stop that first, then run the same command again.",
       });
     for (const machine of running)
-      await tally.phase(machine.name, "power", () => applyPower(context, "stop", { machine }, signal));
+      await results.phase(machine.name, "power", () => applyPower(context, "stop", { machine }, signal));
   }
 }
 
-async function takeAway(
+async function removeAndReplace(
   context: ClusterContext,
   machine: Machine,
   how: "keep" | "remove",
   signal: AbortSignal,
 ): Promise<PhaseResult> {
   const connection = await context.sessions.connect(machine, answerDeadlineMs, signal);
-  await context.journal.around("leave", machine.name, () => takeSwarmAway(connection, how, signal));
+  await context.journal.around("leave", machine.name, () => wipeSwarmState(connection, how, signal));
   return { effect: "changed", detail: `its swarm state was ${how === "keep" ? "set aside" : "removed"}` };
 }
 
@@ -248,10 +248,10 @@ async function startAlone(context: ClusterContext, machine: Machine, signal: Abo
 async function clearDamaged(work: Work, signal: AbortSignal): Promise<void> {
   const { context } = work;
   for (const machine of await machinesFor(work, "clear", signal))
-    await work.tally.phase(machine.name, "leave", async () =>
+    await work.results.phase(machine.name, "leave", async () =>
       (await canStart(context, machine, signal))
         ? { effect: "changed", detail: "its engine runs again" }
-        : await takeAway(context, machine, "remove", signal),
+        : await removeAndReplace(context, machine, "remove", signal),
     );
 }
 

@@ -6,7 +6,7 @@ import type { SwarmNode } from "../../swarm/engine.ts";
 import { machineOf } from "../../swarm/identity.ts";
 import { isAlive, isMember } from "../../swarm/members.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
-import { forgetStep, joinStep, laterWords, type Recovery, type RecoveryStep, unlockStep } from "./plan.ts";
+import { forgetStep, joinStep, laterText, type Recovery, type RecoveryStep, unlockStep } from "./plan.ts";
 
 /** The managers that do not work, by name, as far as more is known of them than the list of nodes tells. */
 export interface Unwell {
@@ -60,7 +60,7 @@ export function repairSwarm(
   const situation =
     missing.length + gone.length + damaged.size > 0 ? "repair" : off.length + locked.length > 0 ? "off" : whole;
   const away = missingManagers(spec, observed, new Set()).filter(({ name }) => givenUp.has(name));
-  const later = away.length === 0 ? [] : [laterWords(away.map(({ name }) => name))];
+  const later = away.length === 0 ? [] : [laterText(away.map(({ name }) => name))];
   const seconds = (off.length > 0 ? 20 : 0) + 20 * Math.min(missing.length, 3) + 10;
   return { situation, lost, steps, unsaved: [], others: [...later, ...leftToUp(spec, views)], seconds };
 }
@@ -81,13 +81,13 @@ function leftToUp(spec: ClusterSpec, views: ReadonlyMap<string, MachineView>): r
 
 /** A line about the managers of the file that are workers of the swarm now. */
 export function demotedManagers(spec: ClusterSpec, views: ReadonlyMap<string, MachineView>): readonly string[] {
-  const managers = wantedManagers(spec, new Set()).map(({ name }) => name);
+  const managers = desiredManagers(spec, new Set()).map(({ name }) => name);
   const demoted = compressNames(managers.filter((name) => views.get(name)?.node?.role === "worker"));
   return demoted === "" ? [] : [`${demoted}: is a worker now; belt up makes it a manager again`];
 }
 
 /** The managers of the file without those that were given up. */
-export function wantedManagers(spec: ClusterSpec, givenUp: ReadonlySet<string>): readonly NodeSpec[] {
+export function desiredManagers(spec: ClusterSpec, givenUp: ReadonlySet<string>): readonly NodeSpec[] {
   return spec.machines.filter(isNodeSpec).filter(({ name, role }) => role === "manager" && !givenUp.has(name));
 }
 
@@ -98,7 +98,7 @@ export function missingManagers(
   givenUp: ReadonlySet<string>,
 ): readonly NodeSpec[] {
   const views = new Map(machines.map((view) => [view.name, view]));
-  return wantedManagers(spec, givenUp).filter(({ name }) => !isWell(views.get(name)));
+  return desiredManagers(spec, givenUp).filter(({ name }) => !isWell(views.get(name)));
 }
 
 /**
@@ -130,7 +130,7 @@ function isWell(view: MachineView | undefined): boolean {
 export function faultsAfter(spec: ClusterSpec, observed: Observed, givenUp: ReadonlySet<string>): readonly string[] {
   if (!observed.nodes) return [observed.swarmError ?? "no manager answers"];
   const views = new Map(observed.machines.map((view) => [view.name, view]));
-  const managers = wantedManagers(spec, givenUp).flatMap(({ name }) => {
+  const managers = desiredManagers(spec, givenUp).flatMap(({ name }) => {
     const view = views.get(name);
     if (!isWell(view)) return [`${name} is not a working manager`];
     return view?.node && view.machine && isElsewhere(view.node, view.machine)
@@ -138,7 +138,7 @@ export function faultsAfter(spec: ClusterSpec, observed: Observed, givenUp: Read
       : [];
   });
   const nodes = observed.machines.filter(({ machine, node }) => machine?.state.kind === "running" && node);
-  const wanted = new Set(wantedManagers(spec, new Set()).map(({ name }) => name));
+  const wanted = new Set(desiredManagers(spec, new Set()).map(({ name }) => name));
   const voteless = nodes.filter(({ name, node }) => node?.role === "manager" && !isMember(node) && !wanted.has(name));
   const late = nodes.filter(({ node }) => node?.status !== "ready");
   return [
@@ -151,7 +151,7 @@ export function faultsAfter(spec: ClusterSpec, observed: Observed, givenUp: Read
 /** The managers with a vote that the file does not have as managers, by name. */
 export function extraManagers(spec: ClusterSpec, observed: Observed): readonly string[] {
   const { nodes = [], machines } = observed;
-  const wanted = new Set(wantedManagers(spec, new Set()).map(({ name }) => name));
+  const wanted = new Set(desiredManagers(spec, new Set()).map(({ name }) => name));
   const ids = new Set(machines.flatMap(({ name, node }) => (node && wanted.has(name) ? [node.id] : [])));
   return nodes.filter((node) => isMember(node) && !ids.has(node.id)).map((node) => nodeName(node, observed));
 }

@@ -21,7 +21,7 @@ true`;
  *   MB, without which a full disk has no room to join again.
  * @throws BeltError `ssh.command-failed`
  */
-export async function takeSwarmAway(
+export async function wipeSwarmState(
   connection: Connection,
   how: "keep" | "remove",
   signal: AbortSignal,

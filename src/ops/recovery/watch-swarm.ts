@@ -3,14 +3,14 @@ import { leaderAmong } from "../../core/observe/leader.ts";
 import { observe } from "../../core/observe/observe.ts";
 import { machinesIn, type Observed } from "../../core/observe/observed.ts";
 import { canLead } from "../../core/run/node-wait.ts";
-import type { PhaseResult, Tally } from "../../core/run/results.ts";
+import type { PhaseResult, RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { StoredObject } from "../../swarm/engine.ts";
 import { mayPass } from "../../swarm/managers.ts";
 import { BeltError } from "../../util/errors.ts";
 import { unlockManager } from "../membership/unlock-swarm.ts";
-import { tellLost } from "./kept.ts";
-import { demotedManagers, extraManagers, faultsAfter, wantedManagers } from "./repair.ts";
+import { reportLost } from "./kept.ts";
+import { demotedManagers, desiredManagers, extraManagers, faultsAfter } from "./repair.ts";
 
 /** How the end of a recovery is watched. */
 export interface Watching {
@@ -24,7 +24,7 @@ export interface Watching {
 
 /** What to watch. */
 export interface Watch extends Watching {
-  readonly tally: Tally;
+  readonly results: RunResults;
   /** Managers that are not expected back. */
   readonly givenUp: ReadonlySet<string>;
   /** The secrets and configs that the swarm had before; absent if nobody knows. */
@@ -35,25 +35,25 @@ const pollMs = 2000;
 
 /**
  * Watches a swarm until it is complete: every manager of the file has a vote and its machine's address, every running machine's node
- * is ready, and every service has its tasks. If anything was changed, it must also stay so for a while. A failure goes to the tally.
+ * is ready, and every service has its tasks. If anything was changed, it must also stay so for a while. A failure goes to the results.
  * Missing tasks, secrets and configs, and managers that the file does not have, are only reported: another try would not help.
  */
 export async function watchSwarm(context: LiveCluster, watch: Watch, signal: AbortSignal): Promise<void> {
-  const [first] = wantedManagers(context.spec, watch.givenUp);
+  const [first] = desiredManagers(context.spec, watch.givenUp);
   if (!first) return;
-  await watch.tally
+  await watch.results
     .phase(first.name, "verify", () => untilSteady(context, watch, signal))
     .catch(() => signal.throwIfAborted());
 }
 
 async function untilSteady(context: LiveCluster, watch: Watch, signal: AbortSignal): Promise<PhaseResult> {
   const { clock } = context.deps;
-  const { changed } = watch.tally;
+  const { changed } = watch.results;
   const end = clock.elapsed() + watch.verifyMs;
   let seen = await untilComplete(context, watch, { end, waitsForTasks: changed }, signal);
   if (changed && watch.steadyMs > 0) seen = await staysComplete(context, watch, seen, signal);
   for (const message of seen.notes) emit(context, { event: "note", message });
-  if (watch.kept) await tellLost(context, watch.kept, signal);
+  if (watch.kept) await reportLost(context, watch.kept, signal);
   return { effect: "unchanged", detail: "all nodes are ready" };
 }
 
@@ -123,7 +123,7 @@ function runningManagers(
   givenUp: ReadonlySet<string>,
   machines: ReadonlyMap<string, Machine>,
 ): readonly Machine[] {
-  const managers = wantedManagers(spec, givenUp).flatMap(({ name }) => machines.get(name) ?? []);
+  const managers = desiredManagers(spec, givenUp).flatMap(({ name }) => machines.get(name) ?? []);
   return managers.filter(({ state }) => state.kind === "running");
 }
 

@@ -1,5 +1,5 @@
 import type { LiveCluster } from "../../core/context.ts";
-import { managerNow, type Speaker } from "../../core/observe/manager-client.ts";
+import { type ManagerClient, managerNow } from "../../core/observe/manager-client.ts";
 import type { PresentView } from "../../core/plan/pick.ts";
 import type { Lacking } from "../../state/journal/state.ts";
 import type { SwarmService } from "../../swarm/engine.ts";
@@ -10,7 +10,7 @@ import { compressNames } from "../../util/ranges/ranges.ts";
 import { requireHealthy, untilHealthy } from "./healthy.ts";
 
 /** How long services may take to run all their tasks again, after how long the journal notes what is missing, and how often to look. */
-const servedMs = { deadline: 300_000, note: 30_000, poll: 1_000 };
+const convergedMs = { deadline: 300_000, note: 30_000, poll: 1_000 };
 
 /** A machine that was changed, and how all services ran before. */
 export interface Changed {
@@ -21,7 +21,7 @@ export interface Changed {
   readonly holdMs: number;
 }
 
-/** Waits until a machine that was changed is healthy, and then {@link untilServed}. */
+/** Waits until a machine that was changed is healthy, and then {@link untilConverged}. */
 export async function untilWell(
   context: LiveCluster,
   view: Pick<PresentView, "machine" | "group">,
@@ -29,16 +29,16 @@ export async function untilWell(
   signal: AbortSignal,
 ): Promise<void> {
   await untilHealthy(context, view, signal);
-  await untilServed(context, { name: view.machine.name, ...was }, signal);
+  await untilConverged(context, { name: view.machine.name, ...was }, signal);
 }
 
 /**
  * Waits until all services have run as many tasks as before for a while. If they do not soon, the journal notes what is missing, for
- * {@link requireServed}, also after an interruption.
+ * {@link requireConverged}, also after an interruption.
  *
  * @throws BeltError `timeout` naming the machine and the services that lack tasks.
  */
-export async function untilServed(
+export async function untilConverged(
   context: LiveCluster,
   { name, before, holdMs }: Changed,
   signal: AbortSignal,
@@ -46,7 +46,7 @@ export async function untilServed(
   if (!before.some(({ running }) => running > 0)) return;
   const { clock } = context.deps;
   const began = clock.elapsed();
-  let manager: Speaker | undefined;
+  let manager: ManagerClient | undefined;
   let lacks: readonly Lack[] | undefined; // as last seen: tasks may start and end again and again
   const isServed = async (): Promise<boolean> => {
     try {
@@ -64,13 +64,13 @@ export async function untilServed(
     const tasks = Object.fromEntries((lacks ?? []).map(({ id, should }) => [id, should]));
     await context.journal.record({ kind: "lacking", machine: name, tasks });
   };
-  for (let since = began; ; await clock.sleep(servedMs.poll, signal)) {
+  for (let since = began; ; await clock.sleep(convergedMs.poll, signal)) {
     const isWell = await isServed();
     if (!isWell) since = clock.elapsed();
     else if (clock.elapsed() - since >= holdMs) return await forget(context, ({ unhealthy }) => !unhealthy);
     const lasted = clock.elapsed() - began;
-    if (!isWell && lasted >= servedMs.note && !context.journal.state.lacking.has(name)) await note();
-    if (lasted < servedMs.deadline + holdMs) continue;
+    if (!isWell && lasted >= convergedMs.note && !context.journal.state.lacking.has(name)) await note();
+    if (lasted < convergedMs.deadline + holdMs) continue;
     await note();
     throw new BeltError("timeout", `${name} is back, but ${lacks ? lackText(lacks) : "no manager answers"}`, {
       hint: `No further machine is changed until that is fixed. ${wayToSee(lacks)}.`,
@@ -84,7 +84,7 @@ export async function untilServed(
  *
  * @throws BeltError `guard.unhealthy` naming the machine and the services.
  */
-export async function requireServed(
+export async function requireConverged(
   context: LiveCluster,
   names: readonly string[],
   signal: AbortSignal,
@@ -104,7 +104,7 @@ export async function requireServed(
 /** The services as they run before a change, including the tasks that they lack since an earlier one. */
 export async function servicesBefore(
   context: LiveCluster,
-  manager: Speaker,
+  manager: ManagerClient,
   signal: AbortSignal,
 ): Promise<readonly SwarmService[]> {
   return withNoted(context, await manager.services.list(signal));

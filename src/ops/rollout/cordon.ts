@@ -1,10 +1,10 @@
 import { type ClusterContext, emit, type HostKeeper, type LiveCluster, machinesByName } from "../../core/context.ts";
-import { type Speaker, speakerAmong } from "../../core/observe/manager-client.ts";
+import { type ManagerClient, managerAmong } from "../../core/observe/manager-client.ts";
 import { observe } from "../../core/observe/observe.ts";
 import { onceClear } from "../../core/observe/once-clear.ts";
 import { enforce, judgeNode } from "../../core/plan/guards.ts";
 import type { Allowing } from "../../core/plan/known-bad.ts";
-import { asideLabel, beforeAside, noteOf, wasPutAside } from "../../core/plan/owned-labels.ts";
+import { beforeCordon, cordonLabel, noteOf, wasCordoned } from "../../core/plan/owned-labels.ts";
 import type { PresentView } from "../../core/plan/pick.ts";
 import { nodeNow, until, untilItLeads } from "../../core/run/node-wait.ts";
 import type { Leniency } from "../../core/run/overrides.ts";
@@ -21,8 +21,8 @@ import { type Certified, noteCertificate, type Returning, reachAgain } from "../
 import { holdUnlockKey, unlockAgain } from "../membership/unlock.ts";
 
 /** A change to a machine, and its options. */
-export interface AsideWork {
-  readonly leniency: Leniency;
+export interface CordonedWork {
+  readonly overrides: Leniency;
   /** What the quorum guard judges. */
   readonly change: "resize" | "upgrade";
   /**
@@ -47,7 +47,7 @@ export interface AsideWork {
 export async function aside(
   context: LiveCluster & HostKeeper,
   view: PresentView,
-  { leniency, change, whole, stops, work }: AsideWork,
+  { overrides, change, whole, stops, work }: CordonedWork,
   signal: AbortSignal,
 ): Promise<void> {
   const { name, node } = view;
@@ -58,7 +58,7 @@ export async function aside(
   const isOnly = managers.length === 1 && managers[0]?.id === node.id;
   if (stops && isMember(node) && !(isOnly && whole)) {
     const report = judgeNode(change, node, observed);
-    enforce(report, leniency.acceptNoSpare || whole);
+    enforce(report, overrides.acceptNoSpare || whole);
     emit(context, { event: "note", machine: name, message: report.reasons.join("; ") });
   }
   const stays =
@@ -66,11 +66,11 @@ export async function aside(
   if (stays && !isOnly) emit(context, { event: "note", machine: name, message: staysWords(managers.length) });
   // The provider is asked each time: a machine may have another address after a restart.
   const speaker: Finder = async (inner) =>
-    speakerAmong(context, await machinesByName(context, inner), isOnly ? "" : name, inner);
+    managerAmong(context, await machinesByName(context, inner), isOnly ? "" : name, inner);
   const manager = await speaker(signal);
   const before = await nodeNow(manager, node, signal);
-  const at: AtNode = { speaker, node: before, view, allowBadEngine: leniency.allowBadEngine };
-  await emptyAside(context, { manager, nodes: [before] }, leniency, signal);
+  const at: AtNode = { speaker, node: before, view, allowBadEngine: overrides.allowBadEngine };
+  await evacuateAndCordon(context, { manager, nodes: [before] }, overrides, signal);
   try {
     await untilIdle(context, { manager, node: before }, signal);
     if (stops && !stays) await resign(context, { manager, node: await nodeNow(manager, before, signal), view }, signal);
@@ -98,17 +98,17 @@ function staysWords(managers: number): string {
 }
 
 /** Evacuates and drains nodes, and notes what they were; the same later for one of them has nothing left to do. */
-export async function emptyAside(
+export async function evacuateAndCordon(
   context: LiveCluster,
   at: Pick<Evacuation, "manager" | "nodes">,
-  leniency: Leniency,
+  overrides: Leniency,
   signal: AbortSignal,
 ): Promise<void> {
-  await emptyNodes(context, at, { ...leniency, returns: true, drained: putAside }, signal);
+  await emptyNodes(context, at, { ...overrides, returns: true, drained: cordon }, signal);
 }
 
 /** Finds a manager that answers now: an earlier one may have been off in the meantime. */
-type Finder = (signal: AbortSignal) => Promise<Speaker>;
+type Finder = (signal: AbortSignal) => Promise<ManagerClient>;
 
 interface AtNode extends Allowing {
   readonly speaker: Finder;
@@ -117,16 +117,16 @@ interface AtNode extends Allowing {
 }
 
 /** Drains a node, and notes what it was. One that an earlier command put aside keeps its note, unless it was activated since. */
-function putAside(now: SwarmNode): NodeUpdate | undefined {
-  if (now.availability === "drain" && (wasPutAside(now) || !isMember(now))) return undefined;
-  return { availability: "drain", labels: { ...now.labels, [asideLabel]: noteOf(now) } };
+function cordon(now: SwarmNode): NodeUpdate | undefined {
+  if (now.availability === "drain" && (wasCordoned(now) || !isMember(now))) return undefined;
+  return { availability: "drain", labels: { ...now.labels, [cordonLabel]: noteOf(now) } };
 }
 
 /** Makes a worker of a manager. An interrupted command may have done that a moment ago: its certificate decides. */
 async function resign(context: LiveCluster, at: NodeAtHand, signal: AbortSignal): Promise<void> {
   const { node, view } = at;
   if (isMember(node)) await demote(context, at, signal);
-  if (beforeAside(node)?.role === "manager" && node.status === "ready") await untilCertified(context, view, signal);
+  if (beforeCordon(node)?.role === "manager" && node.status === "ready") await untilCertified(context, view, signal);
 }
 
 /** No manager may answer for a moment, if the only one was off. */
@@ -148,14 +148,14 @@ async function putBack(
     (seen) => [seen],
     signal,
   );
-  const before = beforeAside(now);
+  const before = beforeCordon(now);
   if (!before) return;
   if (before.role === "manager" && !isMember(now)) {
     if (now.status !== "ready") throw new BeltError("engine.unreachable", `${view.name} is ${now.status}`);
     await promote(context, { manager, node: now, view, allowBadEngine }, signal);
   }
   const { availability } = before;
-  const restored = ({ labels: { [asideLabel]: _, ...labels } }: SwarmNode): NodeUpdate => ({ availability, labels });
+  const restored = ({ labels: { [cordonLabel]: _, ...labels } }: SwarmNode): NodeUpdate => ({ availability, labels });
   await changeEach(context, { manager, nodes: [now] }, restored, signal);
 }
 

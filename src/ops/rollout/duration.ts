@@ -1,7 +1,7 @@
 import type { JournalRecord } from "../../state/journal/records.ts";
 
 /** A kind of rollout: the command, and whether it replaces machines, which takes longer than changes in place. */
-export interface TurnKind {
+export interface StepKind {
   readonly command: string;
   readonly replaces: boolean;
 }
@@ -13,7 +13,7 @@ const leastMs = 1000;
  * How long a machine took on average in the last rollout of this kind, in milliseconds, with the wait for its services; `undefined` if
  * none was done.
  */
-export function lastTurnMs(records: readonly JournalRecord[], { command, replaces }: TurnKind): number | undefined {
+export function lastStepMs(records: readonly JournalRecord[], { command, replaces }: StepKind): number | undefined {
   const begun = new Map<number, number>();
   let writer: string | undefined;
   let turns: number[] | undefined; // of the rollout that is read, if it is of this kind

@@ -11,16 +11,16 @@ import { Mutex } from "../../util/async/concurrency.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { endInterrupted } from "../drain/move-tasks.ts";
 import { holdUnlockKey, unlockAgain } from "../membership/unlock.ts";
-import { requireServed, servicesBefore, untilWell } from "./converged.ts";
+import { requireConverged, servicesBefore, untilWell } from "./converged.ts";
 import { keepBefore } from "./keep-before.ts";
 import { type Pause, type Paused, whoPauses } from "./pauses.ts";
-import { spareTasks, untilBack } from "./spare-tasks.ts";
+import { untilBack, withTasksMoved } from "./spare-tasks.ts";
 
 /** How long to wait until the quorum allows a restart, and how often to check. */
 const quorumMs = { deadline: 60_000, poll: 2_000 };
 
 /** What the user accepted about restarts. */
-export interface RestartWord {
+export interface RestartOptions {
   /** Whether managers' engines may be restarted even if no other manager may fail meanwhile. */
   readonly acceptPause?: boolean | undefined;
   /** The ids of machines whose engines must not be restarted, because the restart was not confirmed. */
@@ -39,7 +39,7 @@ export interface RestartWord {
  */
 export class EngineRestarts {
   readonly #context: LiveCluster;
-  readonly #word: RestartWord;
+  readonly #word: RestartOptions;
   readonly #turn = new Mutex();
   /** Those that may still need a restart before all others. */
   readonly #early: Map<string, PromiseWithResolvers<void>>;
@@ -52,7 +52,7 @@ export class EngineRestarts {
   #first: FirstInPlace | undefined;
   #waitUntil: number | undefined;
 
-  constructor(context: LiveCluster, word: RestartWord, early: readonly string[]) {
+  constructor(context: LiveCluster, word: RestartOptions, early: readonly string[]) {
     this.#context = context;
     this.#word = word;
     this.#early = new Map(early.map((name) => [name, Promise.withResolvers<void>()]));
@@ -96,7 +96,7 @@ export class EngineRestarts {
       signal.throwIfAborted();
       if (this.#lost !== undefined) throw notAfter(machine.name, this.#lost);
       if (await this.#isLeft(machine, signal)) return;
-      await requireServed(this.#context, [machine.name], signal);
+      await requireConverged(this.#context, [machine.name], signal);
       // A node that was interrupted may need no restart any more, and would stay without new tasks until the end.
       if (!this.#hasBegun)
         await endInterrupted(this.#context, { manager: await managerNow(this.#context, signal) }, signal);
@@ -166,7 +166,7 @@ export class EngineRestarts {
   }
 
   async #servicesFor(name: string, signal: AbortSignal): Promise<readonly SwarmService[]> {
-    await requireServed(this.#context, [name], signal);
+    await requireConverged(this.#context, [name], signal);
     return await servicesBefore(this.#context, await managerNow(this.#context, signal), signal);
   }
 
@@ -186,7 +186,7 @@ export class EngineRestarts {
       if (view.node?.role === "manager") await unlockAgain(this.#context, engine, signal);
       await untilBack(this.#context, view, signal);
     };
-    const before = await spareTasks(this.#context, node, restart, signal);
+    const before = await withTasksMoved(this.#context, node, restart, signal);
     const { holdMs, canary } = rolloutOf(this.#context.spec, view.group);
     // All get the same settings: once those have proven themselves, nothing has to be watched for long.
     await untilWell(this.#context, view, { before, holdMs: this.#restarted < canary ? holdMs : 0 }, signal);

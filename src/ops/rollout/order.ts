@@ -1,6 +1,6 @@
 import { type ClusterSpec, type RolloutSpec, rolloutOf } from "../../config/types.ts";
 import type { MachineView } from "../../core/observe/observed.ts";
-import { availabilityLabel, wasPutAside } from "../../core/plan/owned-labels.ts";
+import { availabilityLabel, wasCordoned } from "../../core/plan/owned-labels.ts";
 import { managersInOrder, type PresentView } from "../../core/plan/pick.ts";
 import type { Leniency } from "../../core/run/overrides.ts";
 import { movingOf, type SwarmWork } from "../../swarm/tasks/moving.ts";
@@ -15,7 +15,7 @@ import { opensAt, withZone } from "../../util/text/weekly-window.ts";
 export function rollOrder(views: readonly PresentView[]): readonly PresentView[] {
   const managers = managersInOrder(views);
   const ordered = [...views.filter((view) => !managers.includes(view)), ...managers];
-  return [...ordered.filter(isAside), ...ordered.filter((view) => !isAside(view))];
+  return [...ordered.filter(isCordoned), ...ordered.filter((view) => !isCordoned(view))];
 }
 
 /** The machines to change next, of those that are left: a group's workers in batches after the first ones, all others alone. */
@@ -27,7 +27,7 @@ export function nextToRoll(
   const ordered = rollOrder(left);
   const [first] = ordered;
   const managers = new Set(managersInOrder(left));
-  const workers = ordered.filter((view) => !isAside(view) && !managers.has(view));
+  const workers = ordered.filter((view) => !isCordoned(view) && !managers.has(view));
   if (!first || first !== workers[0]) return ordered.slice(0, 1);
   const isOfGroup = ({ group }: PresentView): boolean => group === first.group;
   const { batch, canary } = rolloutOf(spec, first.group);
@@ -92,15 +92,15 @@ const isSame =
   (other: MachineView): boolean =>
     other.name === name;
 
-function isAside({ node }: PresentView): boolean {
-  return node !== undefined && wasPutAside(node);
+function isCordoned({ node }: PresentView): boolean {
+  return node !== undefined && wasCordoned(node);
 }
 
 /**
  * As many of the next machines, at least one, as the swarm's services can spare together: all tasks start elsewhere first that
  * would do so if the machines were emptied one after another, and no service stops as a whole that would otherwise go on.
  */
-export function sparedTogether<T extends Pick<MachineView, "node">>(
+export function safeTogether<T extends Pick<MachineView, "node">>(
   next: readonly T[],
   work: SwarmWork,
   how: ClusterSpec["drain"]["how"],

@@ -19,11 +19,11 @@ export interface Pause {
 export async function whoPauses(
   context: LiveCluster,
   group: string,
-  leniency: Pick<Leniency, "outsideWindow">,
+  overrides: Pick<Leniency, "outsideWindow">,
   signal: AbortSignal,
 ): Promise<Pause | undefined> {
   const { deps, journal, lock, spec } = context;
-  const closed = closedWindow(group, { spec, atMs: deps.clock.now() }, leniency);
+  const closed = closedWindow(group, { spec, atMs: deps.clock.now() }, overrides);
   const asked = await retry(election, deps, signal, () => lock.pausedBy(signal));
   const by = asked ?? (closed && `the cluster file (window ${closed.window})`);
   if (by === undefined) return undefined;

@@ -1,18 +1,18 @@
 import { type ClusterContext, emit, type HostKeeper, type LiveCluster } from "../../core/context.ts";
-import type { WantedMachine } from "../../core/desired.ts";
+import type { DesiredMachine } from "../../core/desired.ts";
 import { startStopped } from "../../core/machines/obtain.ts";
 import { guardPrice } from "../../core/machines/price.ts";
 import { refuseUnmakeable } from "../../core/machines/provider-check.ts";
 import { observe } from "../../core/observe/observe.ts";
 import { type MachineView, machinesIn, type Observed } from "../../core/observe/observed.ts";
 import { enforce, type Foreseen, judgeChange } from "../../core/plan/guards.ts";
-import { beforeAside, wasPutAside } from "../../core/plan/owned-labels.ts";
+import { beforeCordon, wasCordoned } from "../../core/plan/owned-labels.ts";
 import { areAll, isPresent, managersInOrder, type PresentView, pickViews } from "../../core/plan/pick.ts";
 import type { GuardReport } from "../../core/plan/planned.ts";
 import type { EditedFile } from "../../core/run/file-edit.ts";
 import { conclude, sourceName } from "../../core/run/outcome.ts";
 import { flagsOf, type Leniency } from "../../core/run/overrides.ts";
-import { type PhaseResult, Tally } from "../../core/run/results.ts";
+import { type PhaseResult, RunResults } from "../../core/run/results.ts";
 import type { Held } from "../../core/run/under-lock.ts";
 import type { ResizeControl } from "../../providers/provider.ts";
 import type { Outcome, Saving } from "../../state/result.ts";
@@ -55,25 +55,25 @@ export async function resize(
   const whole = areAll(targets, observed);
   enforce(judgeStopped(context, { targets, inTurn }, observed), wanted.acceptNoSpare);
   await guardVolumes(context, { observed, targets: inTurn, returns: true }, wanted, signal);
-  await refuseUnmakeable(context, asWanted(context, targets, wanted.size), signal);
+  await refuseUnmakeable(context, asDesired(context, targets, wanted.size), signal);
   await refuseUnfit(context, targets, sizes, signal);
   const others = [...machinesIn(observed)].filter(([name]) => !wanted.names.includes(name));
   await guardPrice(context, new Map(others), signal);
   await wanted.save();
-  const tally = new Tally(context);
-  if (file && file.change.before !== file.change.after) tally.changed = true;
+  const results = new RunResults(context);
+  if (file && file.change.before !== file.change.after) results.changed = true;
   const live = targets.filter((view) => !inTurn.includes(view));
   const sized = new Set<string>();
-  await resizeAll(context, { wanted, sizes, sized, tally, inTurn, live, whole }, signal);
+  await resizeAll(context, { wanted, sizes, sized, results, inTurn, live, whole }, signal);
   signal.throwIfAborted();
   const asBefore = targets.filter(({ name }) => !sized.has(name));
   if (sized.size === 0) await wanted.takeBack();
-  else if (file && file.change.before !== file.change.after) tellUnsized(context, asBefore, wanted.size);
-  const failed = new Set(tally.failures.map(({ machine }) => machine));
+  else if (file && file.change.before !== file.change.after) reportUnsized(context, asBefore, wanted.size);
+  const failed = new Set(results.failures.map(({ machine }) => machine));
   if (failed.size === 0) await context.journal.closeOpen(({ on }) => wanted.names.includes(on)); // of interrupted commands
   const done = targets.filter(({ name }) => sized.has(name) && !failed.has(name)).map(({ machine }) => machine);
-  const goOn = [compressNames(wanted.names), wanted.size, ...flagsOf(wanted, file !== undefined)];
-  return conclude(context, tally, done, quoteCommand(["belt", "resize", ...goOn]));
+  const resumeCommand = [compressNames(wanted.names), wanted.size, ...flagsOf(wanted, file !== undefined)];
+  return conclude(context, results, done, quoteCommand(["belt", "resize", ...resumeCommand]));
 }
 
 /** The guard's verdict on a new size. It considers only machines that are stopped for the change. */
@@ -104,7 +104,7 @@ function foresee(
   targets: readonly PresentView[],
   observed: Observed,
 ): Foreseen {
-  const demoted = targets.filter(({ node }) => node && !isMember(node) && beforeAside(node)?.role === "manager");
+  const demoted = targets.filter(({ node }) => node && !isMember(node) && beforeCordon(node)?.role === "manager");
   return { ...observed, joining: spec.machines.filter((one) => demoted.some(({ name }) => name === one.name)) };
 }
 
@@ -116,7 +116,7 @@ interface Work {
   readonly sizes: Sizes;
   /** The machines that have the new size. Each is added once it does. */
   readonly sized: Set<string>;
-  readonly tally: Tally;
+  readonly results: RunResults;
   /** The machines that are stopped for the change, one at a time. */
   readonly inTurn: readonly PresentView[];
   readonly live: readonly PresentView[];
@@ -138,12 +138,12 @@ async function sizesCalled(
 }
 
 /**
- * Failures go to the tally. If a machine that has to be stopped fails, no further one is touched: conditions have changed since
+ * Failures go to the results. If a machine that has to be stopped fails, no further one is touched: conditions have changed since
  * confirmation.
  */
 async function resizeAll(context: LiveCluster & HostKeeper, work: Work, signal: AbortSignal): Promise<void> {
-  const { tally, inTurn, live } = work;
-  const act = (view: PresentView) => tally.phase(view.name, "power", () => resizeOne(context, view, work, signal));
+  const { results, inTurn, live } = work;
+  const act = (view: PresentView) => results.phase(view.name, "power", () => resizeOne(context, view, work, signal));
   await mapBounded(live, maxAtOnce, act);
   const managers = managersInOrder(inTurn);
   for (const view of [...inTurn.filter((one) => !managers.includes(one)), ...managers]) {
@@ -175,19 +175,19 @@ async function resizeOne(
   if (!control.restarts || !isInService(view)) await change();
   else {
     const stops = machine.size !== size || machine.state.kind === "stopped";
-    await aside(context, view, { leniency: wanted, change: "resize", whole, stops, work: changeAndStart }, signal);
+    await aside(context, view, { overrides: wanted, change: "resize", whole, stops, work: changeAndStart }, signal);
   }
   return { effect: "changed", detail: `is ${size}` };
 }
 
 /** Whether nothing is left to do: an earlier command may have resized the machine without restoring its node. */
 function isDone({ machine, node }: PresentView, sizes: Sizes): boolean {
-  return machine.size === sizes.get(machine.provider) && !(node && wasPutAside(node));
+  return machine.size === sizes.get(machine.provider) && !(node && wasCordoned(node));
 }
 
 /** Whether a machine runs, or is off only because an earlier command was interrupted. */
 function isInService({ machine, node }: PresentView): boolean {
-  return machine.state.kind === "running" || (node !== undefined && wasPutAside(node));
+  return machine.state.kind === "running" || (node !== undefined && wasCordoned(node));
 }
 
 /** The running machines whose provider stops them for a new size, without those that have it. */
@@ -205,11 +205,11 @@ async function stoppedFor(
   );
 }
 
-function asWanted(
+function asDesired(
   { spec }: Pick<ClusterContext, "spec">,
   views: readonly PresentView[],
   size: string,
-): readonly WantedMachine[] {
+): readonly DesiredMachine[] {
   const inFile = new Map(spec.machines.map((machine) => [machine.name, machine]));
   return views.map(({ name, group, provider }) => {
     const { image, zones, role } = inFile.get(name) ?? {};
@@ -251,7 +251,7 @@ export async function refuseUnfit(
 }
 
 /** Says which machines have another size than the cluster file now, and what to type if they are to keep it. */
-export function tellUnsized(
+export function reportUnsized(
   context: Pick<ClusterContext, "deps" | "source">,
   views: readonly PresentView[],
   size: string,

@@ -7,7 +7,7 @@ import { areAll, managersInOrder, type PresentView, pickAgain, pickViews } from 
 import { checkSwarmLock, keepLockBeyond } from "../../core/run/check-swarm-lock.ts";
 import { conclude } from "../../core/run/outcome.ts";
 import { cautious, flagsOf, type Leniency } from "../../core/run/overrides.ts";
-import { type PhaseResult, Tally } from "../../core/run/results.ts";
+import { type PhaseResult, RunResults } from "../../core/run/results.ts";
 import type { Outcome } from "../../state/result.ts";
 import type { SwarmNode } from "../../swarm/engine.ts";
 import { movesOf } from "../../swarm/tasks/moves.ts";
@@ -16,12 +16,12 @@ import { mapBounded } from "../../util/async/concurrency.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { guardMove, guardVolumes } from "../drain/data-guard.ts";
-import { endInterrupted, lookAtWork } from "../drain/move-tasks.ts";
+import { endInterrupted, readWorkload } from "../drain/move-tasks.ts";
 import { applyPower, maxPowerAtOnce, requirePower } from "../membership/power.ts";
 import { type Certified, noteCertificates } from "../membership/reach-again.ts";
 import { untilWell } from "./converged.ts";
 import { rollOrder } from "./order.ts";
-import { spareTasks, untilBack } from "./spare-tasks.ts";
+import { untilBack, withTasksMoved } from "./spare-tasks.ts";
 
 /** The machines to restart, and how. */
 export interface Restarting extends Pick<Leniency, "acceptNoSpare" | "moveLocalVolumes"> {
@@ -39,24 +39,24 @@ export interface Restarting extends Pick<Leniency, "acceptNoSpare" | "moveLocalV
  */
 export async function restartMachines(
   context: HostKeeper & LiveCluster,
-  { names, atOnce = false, ...leniency }: Restarting,
+  { names, atOnce = false, ...overrides }: Restarting,
   signal: AbortSignal,
 ): Promise<Outcome> {
   const observed = await observe(context, true, signal);
   const targets = pickViews(names, observed.machines);
   await requirePower(context, "restart", targets);
   const isAtOnce = atOnce || context.spec.drain.how === "at-once";
-  enforce(judgeChange("restart", targets, { ...observed, together: isAtOnce }), leniency.acceptNoSpare);
+  enforce(judgeChange("restart", targets, { ...observed, together: isAtOnce }), overrides.acceptNoSpare);
   const whole = areAll(targets, observed);
   const running = targets.filter(({ node }) => node?.status === "ready");
   // Also if all restart: the managers then give the tasks to whichever nodes are back first.
-  await guardVolumes(context, { observed, targets: running, returns: true }, leniency, signal);
+  await guardVolumes(context, { observed, targets: running, returns: true }, overrides, signal);
   if (whole) await guardElection(context, targets, async () => observed.machines, signal);
   const spared = isAtOnce || whole ? [] : running;
   // A node that is off since an interrupted restart would stay paused.
   const { nodes: seen } = observed;
   if (seen) await endInterrupted(context, { manager: await managerNow(context, signal), seen }, signal);
-  const tally = new Tally(context);
+  const results = new RunResults(context);
   const certified: Certified[] = [];
   const restart = async (view: PresentView): Promise<PhaseResult> => {
     const { certified: one, ...result } = await applyPower(context, "restart", view, signal);
@@ -65,26 +65,26 @@ export async function restartMachines(
   };
   const inTurn = rollOrder([...new Set([...spared, ...managersInOrder(targets)])]);
   const together = targets.filter((view) => !inTurn.includes(view));
-  await mapBounded(together, maxPowerAtOnce, (view) => tally.phase(view.name, "power", () => restart(view)));
+  await mapBounded(together, maxPowerAtOnce, (view) => results.phase(view.name, "power", () => restart(view)));
   signal.throwIfAborted();
   const left = new Set(inTurn);
   for (const view of inTurn) {
-    const now = whole ? view : await judgeAgain(context, view, leniency, signal);
-    const turn = () => restartNode(context, now, { isSpared: spared.includes(view), restart, leniency }, signal);
-    const isDone = await tally.phase(view.name, "power", turn).catch(() => signal.throwIfAborted());
+    const now = whole ? view : await judgeAgain(context, view, overrides, signal);
+    const turn = () => restartNode(context, now, { isSpared: spared.includes(view), restart, overrides }, signal);
+    const isDone = await results.phase(view.name, "power", turn).catch(() => signal.throwIfAborted());
     if (!isDone) break;
     left.delete(view);
   }
   // The connection that the lock in the swarm was taken over has ended: its release needs another.
   if (whole) await checkSwarmLock(context, await machinesByName(context, signal), signal);
   await noteCertificates(context, certified, signal);
-  const undone = new Set([...tally.failures.map(({ machine }) => machine), ...[...left].map(({ name }) => name)]);
+  const undone = new Set([...results.failures.map(({ machine }) => machine), ...[...left].map(({ name }) => name)]);
   await context.journal.closeOpen(
     ({ operation, on }) => (operation === "power" || operation === "update") && names.includes(on) && !undone.has(on),
   );
   const done = targets.filter(({ name }) => !undone.has(name)).map(({ machine }) => machine);
-  const flags = [...(atOnce ? ["--at-once"] : []), ...flagsOf({ ...cautious, ...leniency }, true)];
-  return conclude(context, tally, done, quoteCommand(["belt", "restart", compressNames([...undone]), ...flags]));
+  const flags = [...(atOnce ? ["--at-once"] : []), ...flagsOf({ ...cautious, ...overrides }, true)];
+  return conclude(context, results, done, quoteCommand(["belt", "restart", compressNames([...undone]), ...flags]));
 }
 
 /** A machine as it is now. Another manager may have failed since the last restart. @throws BeltError `guard.*` */
@@ -102,7 +102,7 @@ async function judgeAgain(
 }
 
 interface Turn {
-  readonly leniency: Pick<Leniency, "moveLocalVolumes">;
+  readonly overrides: Pick<Leniency, "moveLocalVolumes">;
   readonly isSpared: boolean;
   readonly restart: (view: PresentView) => Promise<PhaseResult>;
 }
@@ -111,7 +111,7 @@ interface Turn {
 async function restartNode(
   context: LiveCluster,
   view: PresentView,
-  { isSpared, restart, leniency }: Turn,
+  { isSpared, restart, overrides }: Turn,
   signal: AbortSignal,
 ): Promise<PhaseResult> {
   const { name, node } = view;
@@ -121,23 +121,23 @@ async function restartNode(
   };
   if (!node || !isSpared) await restarted();
   else {
-    await tellStopping(context, { name, node }, leniency, signal);
-    const before = await spareTasks(context, node, restarted, signal);
+    await reportStopping(context, { name, node }, overrides, signal);
+    const before = await withTasksMoved(context, node, restarted, signal);
     await untilWell(context, view, { before, holdMs: 0 }, signal);
   }
   return { effect: "changed", detail: "runs and answers" };
 }
 
 /** Says which services lack tasks until a node is back, and why. @throws BeltError `guard.data` for data that is new by now. */
-async function tellStopping(
+async function reportStopping(
   context: LiveCluster,
   { name, node }: { readonly name: string; readonly node: SwarmNode },
-  leniency: Turn["leniency"],
+  overrides: Turn["overrides"],
   signal: AbortSignal,
 ): Promise<void> {
   const manager = await managerNow(context, signal);
-  const data = await guardMove(context, { manager, nodes: [node], returns: true }, leniency, signal);
-  const work = withData(await lookAtWork(context, manager, signal), data);
+  const data = await guardMove(context, { manager, nodes: [node], returns: true }, overrides, signal);
+  const work = withData(await readWorkload(context, manager, signal), data);
   for (const { service, how, why } of movesOf(work, new Set([node.id])))
     if (how !== "starts-first")
       emit(context, { event: "note", machine: name, message: `${service} stops there until it is back: ${why}` });

@@ -5,24 +5,24 @@ import { managerNow } from "../../core/observe/manager-client.ts";
 import { observeClear } from "../../core/observe/observe.ts";
 import { type PresentView, pickAgain } from "../../core/plan/pick.ts";
 import type { Leniency } from "../../core/run/overrides.ts";
-import type { Tally } from "../../core/run/results.ts";
+import type { RunResults } from "../../core/run/results.ts";
 import type { Phase } from "../../state/events.ts";
 import { lastRollout, undoing, unfinished } from "../../state/journal/rollouts.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { BeltError } from "../../util/errors.ts";
-import { lookAtWork } from "../drain/move-tasks.ts";
-import { requireServed, servicesBefore, untilServed } from "./converged.ts";
-import { aside, emptyAside } from "./cordon.ts";
+import { readWorkload } from "../drain/move-tasks.ts";
+import { requireConverged, servicesBefore, untilConverged } from "./converged.ts";
+import { aside, evacuateAndCordon } from "./cordon.ts";
 import { untilHealthy } from "./healthy.ts";
-import { closedWindow, nextToRoll, requireWindow, sparedTogether, withinLimit } from "./order.ts";
+import { closedWindow, nextToRoll, requireWindow, safeTogether, withinLimit } from "./order.ts";
 import { pausedError, whoPauses } from "./pauses.ts";
 import { findUndoable } from "./undoable.ts";
 
 /** Machines that are changed one after another. */
 export interface Turns {
-  readonly leniency: Leniency;
+  readonly overrides: Leniency;
   readonly phase: Phase;
-  readonly tally: Tally;
+  readonly results: RunResults;
   /** The options of the command that goes on with it. */
   readonly flags: readonly string[];
   /** Whether workers are changed one at a time, too, whatever the cluster file says. */
@@ -69,7 +69,7 @@ export async function roll(
 export async function inTurn(
   context: LiveCluster,
   targets: readonly PresentView[],
-  { leniency, phase, tally, flags, alone = false, former, change }: Turns,
+  { overrides, phase, results, flags, alone = false, former, change }: Turns,
   signal: AbortSignal,
 ): Promise<readonly PresentView[]> {
   const { spec } = context;
@@ -77,8 +77,8 @@ export async function inTurn(
   const [foremost] = targets;
   if (foremost) {
     const at = { spec, atMs: context.deps.clock.now() };
-    requireWindow(foremost.name, closedWindow(foremost.group, at, leniency));
-    await requireServed(context, names, signal);
+    requireWindow(foremost.name, closedWindow(foremost.group, at, overrides));
+    await requireConverged(context, names, signal);
     await context.journal.record({ kind: "rollout", machines: [...names], flags: [...flags], former });
   }
   const done: PresentView[] = [];
@@ -94,13 +94,13 @@ export async function inTurn(
     );
     const gone = left.filter(({ machine }) => !views.some((one) => one.machine.id === machine.id));
     if (gone.length > 0) {
-      for (const { name } of gone) await tally.phase(name, phase, async () => throwGone(name)).catch(() => {});
+      for (const { name } of gone) await results.phase(name, phase, async () => throwGone(name)).catch(() => {});
       return done;
     }
     const first = views.find(({ name }) => context.journal.state.lacking.has(name)); // so that it gets healthy before the others
     const due = first ? [first] : nextToRoll(views, done, spec);
     if (!due[0] || (failed.length > 0 && due[0].role === "manager")) return done;
-    const pause = await whoPauses(context, due[0].group, leniency, signal);
+    const pause = await whoPauses(context, due[0].group, overrides, signal);
     if (pause) throw pausedError({ ...pause, done: namesOf(done), left: namesOf(views) });
     const rollout = rolloutOf(spec, due[0].group);
     const next = await spared(context, withinLimit(alone ? due.slice(0, 1) : due, machines, rollout), signal);
@@ -122,31 +122,32 @@ async function spared(
   signal: AbortSignal,
 ): Promise<readonly PresentView[]> {
   if (next.filter(({ node }) => node).length < 2) return next;
-  const work = await lookAtWork(context, await managerNow(context, signal), signal);
-  return sparedTogether(next, work, context.spec.drain.how);
+  const work = await readWorkload(context, await managerNow(context, signal), signal);
+  return safeTogether(next, work, context.spec.drain.how);
 }
 
 /** Changes machines at the same time, each without its tasks. @returns those whose change succeeded. */
 async function changeTogether(
   context: LiveCluster & HostKeeper,
   next: readonly PresentView[],
-  { holdMs, leniency, phase, tally, work }: Roll & { readonly holdMs: number },
+  { holdMs, overrides, phase, results, work }: Roll & { readonly holdMs: number },
   signal: AbortSignal,
 ): Promise<readonly PresentView[]> {
   const nodes = next.flatMap(({ node }) => node ?? []);
   const manager = nodes.length > 0 ? await managerNow(context, signal) : undefined;
   const before = manager ? await servicesBefore(context, manager, signal) : [];
   // Together, so that no task moves from one to the other.
-  const emptied = manager && nodes.length > 1 ? emptyAside(context, { manager, nodes }, leniency, signal) : undefined;
+  const emptied =
+    manager && nodes.length > 1 ? evacuateAndCordon(context, { manager, nodes }, overrides, signal) : undefined;
   const turn = async (view: PresentView) => {
     let detail = "";
     const keep = async (): Promise<void> => {
       detail = await work(view);
     };
     await emptied;
-    await aside(context, view, { leniency, change: "upgrade", whole: false, stops: true, work: keep }, signal);
+    await aside(context, view, { overrides, change: "upgrade", whole: false, stops: true, work: keep }, signal);
     await untilHealthy(context, view, signal);
-    if (view.node) await untilServed(context, { name: view.name, before, holdMs }, signal);
+    if (view.node) await untilConverged(context, { name: view.name, before, holdMs }, signal);
     return { effect: "changed", detail } as const;
   };
   const change = async (view: PresentView) =>
@@ -154,11 +155,11 @@ async function changeTogether(
       signal.throwIfAborted(); // whatever failed then, the journal is to say that it was interrupted
       throw error;
     });
-  const results = await mapBounded(next, next.length, (view) =>
-    tally.phase(view.name, phase, () => context.journal.around("upgrade", view.name, () => change(view))),
+  const settled = await mapBounded(next, next.length, (view) =>
+    results.phase(view.name, phase, () => context.journal.around("upgrade", view.name, () => change(view))),
   );
   signal.throwIfAborted();
-  return next.filter((_, index) => results[index]?.status === "fulfilled");
+  return next.filter((_, index) => settled[index]?.status === "fulfilled");
 }
 
 function throwGone(name: string): never {

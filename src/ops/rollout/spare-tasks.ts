@@ -15,7 +15,7 @@ import { servicesBefore } from "./converged.ts";
  *
  * @returns how all services ran before.
  */
-export async function spareTasks(
+export async function withTasksMoved(
   context: LiveCluster,
   node: SwarmNode,
   work: () => Promise<void>,

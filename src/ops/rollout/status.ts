@@ -1,6 +1,6 @@
 import { type ClusterContext, emit, machinesByName } from "../../core/context.ts";
-import { askSwarm, readingDeadlineMs } from "../../core/observe/query-swarm.ts";
-import { wasPutAside } from "../../core/plan/owned-labels.ts";
+import { querySwarm, readingDeadlineMs } from "../../core/observe/query-swarm.ts";
+import { wasCordoned } from "../../core/plan/owned-labels.ts";
 import { type LockState, swarmHolder } from "../../core/run/lock-state.ts";
 import { sourceName } from "../../core/run/outcome.ts";
 import type { Machine } from "../../providers/provider.ts";
@@ -40,7 +40,7 @@ export async function rolloutStatus(context: ClusterContext, signal: AbortSignal
   const folder = await context.lock.place.read();
   // The journal tells most of it, even if neither the provider nor the swarm answers.
   const machines = await machinesByName(context, signal).catch(() => signal.throwIfAborted());
-  const swarm = machines && (await lookAtLock(context, machines, signal).catch(() => signal.throwIfAborted()));
+  const swarm = machines && (await readSwarmLockHolder(context, machines, signal).catch(() => signal.throwIfAborted()));
   if (swarm && rolling.has(swarm.holder.command) && !isSame(swarm.holder, folder))
     return elsewhere(swarm.holder, swarm.nodes);
   const rollout = lastRollout(context.journal.records);
@@ -65,12 +65,12 @@ function undoIn({ journal }: Pick<ClusterContext, "journal">): RolloutStatus["un
 }
 
 /** Who holds the lock in the swarm now, and the swarm's nodes. */
-async function lookAtLock(
+async function readSwarmLockHolder(
   context: ClusterContext,
   machines: ReadonlyMap<string, Machine>,
   signal: AbortSignal,
 ): Promise<{ readonly holder: Holder; readonly nodes: readonly SwarmNode[] } | undefined> {
-  const answer = await askSwarm(context, machines, signal, readingDeadlineMs);
+  const answer = await querySwarm(context, machines, signal, readingDeadlineMs);
   if (answer.kind === "none") {
     const message = "no manager answers now, so a rollout that another operator has under way would not be shown";
     if (context.journal.state.swarmId !== undefined) emit(context, { event: "note", message });
@@ -96,7 +96,7 @@ export async function pauseRollout(
   context: ClusterContext,
   signal: AbortSignal,
 ): Promise<{ readonly command: string; readonly user: string; readonly host: string }> {
-  const answer = await askSwarm(context, await machinesByName(context, signal), signal);
+  const answer = await querySwarm(context, await machinesByName(context, signal), signal);
   if (answer.kind === "none")
     throw new BeltError("swarm.no-leader", `cannot ask for a pause: ${answer.why}`, {
       hint: "Try again in a moment, or press Ctrl-C where the rollout runs: belt rollout resume goes on in any case.",
@@ -126,6 +126,6 @@ function elsewhere({ command, user, host, since, pause }: Holder, nodes: readonl
   return {
     ...{ state: "under way", command, flags: [], startedAt: since, user, host, pausing: pause },
     ...{ done: undefined, failed: [], left: undefined, stop: undefined, undo: undefined, next: undefined },
-    underWay: nodes.filter(wasPutAside).map(({ hostname }) => hostname),
+    underWay: nodes.filter(wasCordoned).map(({ hostname }) => hostname),
   };
 }

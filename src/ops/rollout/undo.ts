@@ -6,7 +6,7 @@ import { runSteps } from "../../core/hosts/run-steps.ts";
 import { observe } from "../../core/observe/observe.ts";
 import { until } from "../../core/run/node-wait.ts";
 import { forgetInterrupted } from "../../core/run/note-interrupted.ts";
-import type { Tally } from "../../core/run/results.ts";
+import type { RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { noteSettings } from "../membership/reach-again.ts";
@@ -55,7 +55,7 @@ export function engineReturns(context: ClusterContext): UpgradeKind {
  */
 export async function restoreStopped(
   context: ClusterContext,
-  { names, tally }: { readonly names: readonly string[]; readonly tally: Tally },
+  { names, results }: { readonly names: readonly string[]; readonly results: RunResults },
   signal: AbortSignal,
 ): Promise<boolean> {
   const { journal } = context;
@@ -74,17 +74,17 @@ export async function restoreStopped(
       await restore(context, one, signal);
       return { effect: "changed", detail: wordsFor(one.kept) } as const;
     };
-    return tally.phase(one.machine.name, "engine", () => journal.around("upgrade", one.machine.name, work));
+    return results.phase(one.machine.name, "engine", () => journal.around("upgrade", one.machine.name, work));
   });
   signal.throwIfAborted();
-  if (tally.failures.length === 0 && journal.state.swarmId !== undefined)
+  if (results.failures.length === 0 && journal.state.swarmId !== undefined)
     await until(context, "the engines run again, but no manager answers", signal, async (inner) => {
       const { nodes, machines: views } = await observe(context, true, inner);
       for (const view of nodes ? views : [])
         await noteSettings(context, view, stopped.get(view.name)?.kept.label, inner);
       return nodes !== undefined;
     });
-  return tally.failures.length === 0;
+  return results.failures.length === 0;
 }
 
 /** Notes that nobody is to go on with the interrupted commands whose rollouts were undone. */

@@ -1,16 +1,16 @@
 import { type ClusterContext, machinesByName } from "../../core/context.ts";
-import { speakerAmong } from "../../core/observe/manager-client.ts";
+import { managerAmong } from "../../core/observe/manager-client.ts";
 import { observe } from "../../core/observe/observe.ts";
 import { machinesIn, type Observed } from "../../core/observe/observed.ts";
 import { enforce, judgeChange } from "../../core/plan/guards.ts";
 import { faultsOf, refuseBadEngines } from "../../core/plan/known-bad.ts";
 import { requireNodes } from "../../core/plan/no-swarm.ts";
-import { wasPutAside } from "../../core/plan/owned-labels.ts";
+import { wasCordoned } from "../../core/plan/owned-labels.ts";
 import { type PresentView, pickViews } from "../../core/plan/pick.ts";
 import type { GuardReport } from "../../core/plan/planned.ts";
 import { conclude } from "../../core/run/outcome.ts";
 import { flagsOf, type Leniency } from "../../core/run/overrides.ts";
-import { Tally } from "../../core/run/results.ts";
+import { RunResults } from "../../core/run/results.ts";
 import type { Outcome } from "../../state/result.ts";
 import { isMember } from "../../swarm/members.ts";
 import { type Move, movesOf } from "../../swarm/tasks/moves.ts";
@@ -18,7 +18,7 @@ import { mapBounded } from "../../util/async/concurrency.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { guardVolumes } from "../drain/data-guard.ts";
-import { lookAtWork } from "../drain/move-tasks.ts";
+import { readWorkload } from "../drain/move-tasks.ts";
 import { overlayWarnings } from "../membership/engine-guard.ts";
 import { rollOrder } from "./order.ts";
 import { closeRollout, roll } from "./roll.ts";
@@ -78,8 +78,8 @@ export async function planUpgrade(
   const kind = kindOf(context, wanted);
   const { observed, due, found } = await findDue(context, { kind, names, mayMend }, signal);
   const isSwarm = due.some(({ node }) => node);
-  const manager = isSwarm ? await speakerAmong(context, machinesIn(observed), "", signal) : undefined;
-  const work = manager && (await lookAtWork(context, manager, signal));
+  const manager = isSwarm ? await managerAmong(context, machinesIn(observed), "", signal) : undefined;
+  const work = manager && (await readWorkload(context, manager, signal));
   const upgrades = due.map(({ name, machine, node }) => {
     const role = node && (isMember(node) ? "manager" : "worker");
     return {
@@ -120,10 +120,10 @@ export async function upgradeMachines(
   signal: AbortSignal,
 ): Promise<Outcome> {
   const earlier = context.journal.records.length;
-  const tally = new Tally(context);
+  const results = new RunResults(context);
   const { what, names, confirmed = names } = wanted;
-  const isReady = what !== "undo" || (await restoreStopped(context, { names: confirmed, tally }, signal));
-  const left = isReady ? await upgradeIn(context, { ...wanted, names: confirmed, tally }, signal) : confirmed;
+  const isReady = what !== "undo" || (await restoreStopped(context, { names: confirmed, results }, signal));
+  const left = isReady ? await upgradeIn(context, { ...wanted, names: confirmed, results }, signal) : confirmed;
   if (left.length === 0) await context.journal.closeOpen(({ on }) => names.includes(on));
   if (left.length === 0 && what === "undo") await forgetUndone(context);
   const command = commandFor(what);
@@ -132,8 +132,17 @@ export async function upgradeMachines(
   await closeRollout(context, `belt ${command}`, isOver);
   const done = confirmed.filter((name) => !left.includes(name)).flatMap((name) => machines.get(name) ?? []);
   const there = left.filter((name) => machines.has(name));
-  const goOn = [...command.split(" "), ...(what === "undo" ? [] : [compressNames(there)]), ...flagsFor(wanted)];
-  const outcome = conclude(context, tally, done, quoteCommand(["belt", ...(there.length > 0 ? goOn : ["up"])]));
+  const resumeCommand = [
+    ...command.split(" "),
+    ...(what === "undo" ? [] : [compressNames(there)]),
+    ...flagsFor(wanted),
+  ];
+  const outcome = conclude(
+    context,
+    results,
+    done,
+    quoteCommand(["belt", ...(there.length > 0 ? resumeCommand : ["up"])]),
+  );
   const back = what === "undo" ? undefined : wayBackAfter(outcome.failures, context.journal.records, earlier);
   return { ...outcome, back };
 }
@@ -141,17 +150,17 @@ export async function upgradeMachines(
 /** {@link upgradeMachines} as a part of another command. Returns the names of machines that are still to be upgraded. */
 export async function upgradeIn(
   context: ClusterContext,
-  wanted: UpgradeOptions & { readonly tally: Tally },
+  wanted: UpgradeOptions & { readonly results: RunResults },
   signal: AbortSignal,
 ): Promise<readonly string[]> {
-  const { holdMs, tally } = wanted;
+  const { holdMs, results } = wanted;
   const kind = kindOf(context, wanted);
   const { observed, due, found } = await findDue(context, { kind, names: wanted.names }, signal);
   refuseBadEngines(enginesIn([...found.values()]), wanted);
   enforce(judgeChange("upgrade", due, observed), wanted.acceptNoSpare);
   await guardVolumes(context, { observed, targets: due, returns: true }, wanted, signal);
   const work = { phase: kind.phase, flags: flagsFor(wanted), work: (view: PresentView) => kind.apply(view, signal) };
-  const done = await roll(context, due, { leniency: wanted, holdMs, tally, ...work }, signal);
+  const done = await roll(context, due, { overrides: wanted, holdMs, results, ...work }, signal);
   return due.map(({ name }) => name).filter((name) => !done.some((one) => one.name === name));
 }
 
@@ -194,18 +203,18 @@ async function findDue(
   const observed = await observe(context, true, signal);
   if (context.journal.state.swarmId !== undefined && !mayMend) requireNodes(observed);
   const targets = pickViews(names, observed.machines);
-  const results = await mapBounded(
+  const settled = await mapBounded(
     targets,
     maxAtOnce,
     async ({ machine }) => [machine.id, await kind.find(machine, signal)] as const,
   );
   signal.throwIfAborted();
   const found = new Map(
-    results.map((result) => {
+    settled.map((result) => {
       if (result.status === "rejected") throw result.reason;
       return result.value;
     }),
   );
-  const due = targets.filter(({ machine, node }) => found.get(machine.id) || (node && wasPutAside(node)));
+  const due = targets.filter(({ machine, node }) => found.get(machine.id) || (node && wasCordoned(node)));
   return { observed, due: rollOrder(due), found };
 }

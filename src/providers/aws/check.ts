@@ -5,7 +5,7 @@ import type { PlannedMachine, Problem, ProviderSpec } from "../provider.ts";
 import { type Image, typesHint } from "./catalog.ts";
 import type { Cloud } from "./cloud.ts";
 import type { Architecture } from "./image-words.ts";
-import type { SharedGround } from "./network/ground.ts";
+import type { SharedInfrastructure } from "./network/ground.ts";
 import { networkProblems } from "./network/network-problems.ts";
 import { optionsOf, zoneIn } from "./options.ts";
 import { quotaProblems } from "./quota-problems.ts";
@@ -15,7 +15,7 @@ import { userDataLimit } from "./user-data-limit.ts";
 /** Finds everything that would make a creation fail: credentials, zones, sizes, images, networks, user data. */
 export async function findProblems(
   cloud: Cloud,
-  ground: SharedGround,
+  ground: SharedInfrastructure,
   spec: ProviderSpec,
   signal: AbortSignal,
 ): Promise<readonly Problem[]> {

@@ -72,7 +72,7 @@ export function openClient(context: ClientContext): Client {
       );
     },
     call: async (schema, act, about, signal) => {
-      const reply = await callPatiently({ context, buckets, load }, act, about, signal);
+      const reply = await callWithRetries({ context, buckets, load }, act, about, signal);
       const result = schema.safeParse(reply);
       if (result.success) return result.data;
       const [issue] = result.error.issues;
@@ -88,7 +88,7 @@ interface Carrier {
   load(): Promise<Ec2>;
 }
 
-async function callPatiently(carrier: Carrier, act: Act, about: About, signal: AbortSignal): Promise<unknown> {
+async function callWithRetries(carrier: Carrier, act: Act, about: About, signal: AbortSignal): Promise<unknown> {
   const { clock } = carrier.context;
   for (let attempt = 1; ; attempt += 1) {
     const [requests, resources] = bucketsFor(carrier, about);

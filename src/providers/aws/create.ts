@@ -1,7 +1,7 @@
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { BeltError } from "../../util/errors.ts";
 import { compressNames, parseRange } from "../../util/ranges/ranges.ts";
-import { isKeptApart, zonesInTurn } from "../cloud/apart.ts";
+import { isKeptApart, zonesRoundRobin } from "../cloud/apart.ts";
 import { createMissing, nameOf, refusal } from "../cloud/create-missing.ts";
 import { faultOf } from "../cloud/fault.ts";
 import { buildUserData, type UserDataPart } from "../cloud/user-data.ts";
@@ -12,7 +12,7 @@ import type { Cloud } from "./cloud.ts";
 import { keyName } from "./keys.ts";
 import { fitsTag, type Launch, launch } from "./launch.ts";
 import { machineOf } from "./map.ts";
-import type { SharedGround } from "./network/ground.ts";
+import type { SharedInfrastructure } from "./network/ground.ts";
 import { optionsOf } from "./options.ts";
 import { instanceType } from "./sizes.ts";
 import { userDataLimit } from "./user-data-limit.ts";
@@ -26,7 +26,7 @@ const sideBySide = 4;
  */
 export async function createMachines(
   cloud: Cloud,
-  ground: SharedGround,
+  ground: SharedInfrastructure,
   requests: readonly MachineRequest[],
   signal: AbortSignal,
 ): Promise<readonly CreateOutcome[]> {
@@ -40,7 +40,7 @@ export async function createMachines(
 
 interface Around {
   readonly cloud: Cloud;
-  readonly ground: SharedGround;
+  readonly ground: SharedInfrastructure;
 }
 
 /** Requests that fit into one call: they differ only in name, go to the same zone, and the names fit into a tag. */
@@ -103,7 +103,7 @@ async function placesFor(
 ): Promise<readonly Place[]> {
   if (!first) return [];
   const options = optionsOf(first.options);
-  const zones = zonesInTurn(first, options.zones, await ground.networks.zonesFor(first, signal));
+  const zones = zonesRoundRobin(first, options.zones, await ground.networks.zonesFor(first, signal));
   const types = [first.size ?? options.size, ...options.otherSizes].map(instanceType);
   return [...new Set(types)].flatMap((type) => zones.map((zone) => ({ type, zone })));
 }

@@ -23,7 +23,7 @@ export const defaultImage = "ubuntu-24.04";
 export const ltsImage = "ubuntu";
 
 /** Whether the cluster file's image setting names an image. */
-export function isImageWord(word: string): boolean {
+export function isImageName(word: string): boolean {
   return /^(ubuntu|ubuntu-\d\d\.\d\d|debian-\d\d|ami-[0-9a-f]+)$/.test(word);
 }
 

@@ -6,7 +6,7 @@ import { createMachines } from "./create.ts";
 import { findInstances } from "./instances.ts";
 import { providerName } from "./map.ts";
 import { openAddresses } from "./network/addresses.ts";
-import { SharedGround } from "./network/ground.ts";
+import { SharedInfrastructure } from "./network/ground.ts";
 import { awsOptions, optionsOf } from "./options.ts";
 import { policy } from "./policy.ts";
 import { openPower } from "./power.ts";
@@ -34,7 +34,7 @@ export const aws: ProviderPlugin = {
 };
 
 function openInstances(cloud: Cloud): Provider {
-  const ground = new SharedGround(cloud);
+  const ground = new SharedInfrastructure(cloud);
   return {
     name: providerName,
     check: (spec, signal) => findProblems(cloud, ground, spec, signal),

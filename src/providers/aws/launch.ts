@@ -58,7 +58,7 @@ export async function launch(cloud: Cloud, wanted: Launch, signal: AbortSignal):
       signal.throwIfAborted();
       if (codeOf(error) !== "IdempotentParameterMismatch") throw error;
       last = error;
-      const instances = await lookByToken(cloud, token, signal);
+      const instances = await findByToken(cloud, token, signal);
       if (instances.length > 0) return { instances, isOurs: false };
     }
   }
@@ -150,7 +150,7 @@ function launchTags({ names, request, options, size, type, image }: Launch): rea
   ];
 }
 
-async function lookByToken({ client, clock }: Cloud, token: string, signal: AbortSignal): Promise<readonly Instance[]> {
+async function findByToken({ client, clock }: Cloud, token: string, signal: AbortSignal): Promise<readonly Instance[]> {
   for (const pauseMs of lookAfterMs) {
     await clock.sleep(pauseMs, signal);
     const found = await findInstances(client, [{ Name: "client-token", Values: [token] }], signal);

@@ -2,7 +2,7 @@ import { z } from "zod";
 import { commonOptions, privateRange, reachesMetadata } from "../cloud/options.ts";
 import { addressesOption } from "../cloud/reserved.ts";
 import { parseOptions } from "../parse-options.ts";
-import { defaultImage, isImageWord } from "./image-words.ts";
+import { defaultImage, isImageName } from "./image-words.ts";
 import { type Tag, tagPrefix } from "./tags.ts";
 
 const size = z.string().regex(/^[a-z0-9][a-z0-9.-]{0,63}$/i, { error: "must be an instance type such as t3.small" });
@@ -39,7 +39,7 @@ export const awsOptions = z
       .describe("Sizes to use instead, in this order, if no zone has capacity for the requested one."),
     image: z
       .string()
-      .refine(isImageWord, { error: "must be ubuntu-24.04, debian-13, or the id of an AMI" })
+      .refine(isImageName, { error: "must be ubuntu-24.04, debian-13, or the id of an AMI" })
       .default(defaultImage)
       .describe("The image of machines: ubuntu-24.04, debian-13 or another release, or the id of an AMI."),
     disk: z.int().min(8).max(16_384).default(20).describe("The disk of each machine in GiB (gp3)."),

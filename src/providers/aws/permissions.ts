@@ -51,7 +51,7 @@ export function permissionsFrom(rules: readonly InboundRule[], groupId: string):
 /** EC2's rules in the format shared by all clouds. */
 export function rulesFrom(permissions: readonly Permission[], groupId: string): readonly InboundRule[] {
   return permissions.map(({ IpProtocol, FromPort, ToPort, IpRanges, Ipv6Ranges, UserIdGroupPairs }) => ({
-    ...{ protocol: words[IpProtocol] ?? "all", ports: portWords(FromPort, ToPort) },
+    ...{ protocol: words[IpProtocol] ?? "all", ports: portText(FromPort, ToPort) },
     addresses: [...IpRanges.map(({ CidrIp }) => CidrIp), ...Ipv6Ranges.map(({ CidrIpv6 }) => CidrIpv6)],
     peers: UserIdGroupPairs.map((pair) => (pair.GroupId === groupId ? members : `the security group ${pair.GroupId}`)),
   }));
@@ -70,7 +70,7 @@ function portsOf(ports: string): { readonly FromPort: number; readonly ToPort: n
   return from === "0" ? { FromPort: 0, ToPort: 65_535 } : { FromPort: Number(from), ToPort: Number(to) };
 }
 
-function portWords(from = 0, to = 65_535): string {
+function portText(from = 0, to = 65_535): string {
   if (from <= 0 && (to === 65_535 || to < 0)) return "0";
   return from === to ? String(from) : `${from}-${to}`;
 }

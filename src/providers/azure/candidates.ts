@@ -1,4 +1,4 @@
-import { isKeptApart, zonesInTurn } from "../cloud/apart.ts";
+import { isKeptApart, zonesRoundRobin } from "../cloud/apart.ts";
 import type { PlannedMachine } from "../provider.ts";
 import { type Size, sizeNamed } from "./catalog.ts";
 import { defaultSize, optionsOf } from "./options.ts";
@@ -20,7 +20,7 @@ export function candidatesFor(machine: PlannedMachine, onSale: readonly Size[]):
   const { zones } = optionsOf(machine.options);
   const placesOf = (size: string): readonly (string | undefined)[] => {
     const offered = isKeptApart(machine, zones) ? (sizeNamed(onSale, size)?.zones ?? []) : zones;
-    return offered.length === 0 ? [undefined] : zonesInTurn(machine, zones, offered);
+    return offered.length === 0 ? [undefined] : zonesRoundRobin(machine, zones, offered);
   };
   const [best, ...rest] = sizesFor(machine, onSale).flatMap((size) => placesOf(size).map((zone) => ({ size, zone })));
   return [best ?? { size: requestedSize(machine), zone: undefined }, ...rest];

@@ -123,10 +123,10 @@ function sizeProblems(sizes: readonly Size[], request: PlannedMachine): readonly
       return [{ message: `the size ${name} is not available to this subscription in ${location}`, hint }];
     const missing = zones.filter((zone) => !size.zones.includes(zone));
     if (missing.length === 0) return [];
-    const zoneWords =
+    const zoneText =
       size.zones.length === 0 ? "It is not available in any zone." : `It is available in ${size.zones.join(", ")}.`;
     return [
-      { message: `the size ${name} is not available in zone ${missing.join(", ")} of ${location}`, hint: zoneWords },
+      { message: `the size ${name} is not available in zone ${missing.join(", ")} of ${location}`, hint: zoneText },
     ];
   });
 }

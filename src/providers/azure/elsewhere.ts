@@ -69,7 +69,7 @@ export class Elsewhere {
   ): Promise<Machine | undefined> {
     const { machine, place } = following.attempt;
     const isIt = seen?.id === machine.id;
-    if (following.isClearing) return isIt ? underWay(machine) : await this.#goOn(key, following, signal);
+    if (following.isClearing) return isIt ? underWay(machine) : await this.#resumeCommand(key, following, signal);
     if (!isIt) return seen;
     if (seen.state.kind === "running") this.#following.delete(key);
     if (seen.state.kind !== "failed" || !capacityCodes.test(failures.get(machine.id) ?? "")) return seen;
@@ -78,7 +78,7 @@ export class Elsewhere {
     return underWay(machine);
   }
 
-  async #goOn(key: string, following: Following, signal: AbortSignal): Promise<Machine> {
+  async #resumeCommand(key: string, following: Following, signal: AbortSignal): Promise<Machine> {
     const { machine, next } = following.attempt;
     try {
       const attempt = await next?.(signal);

@@ -70,12 +70,12 @@ async function powerOf({ looks }: Cloud, vm: PlacedVm, signal: AbortSignal): Pro
   return (await looks.statuses.ask(vm, signal))?.power;
 }
 
-type Verb = Goal["verb"] | "restart";
+type CliCommand = Goal["verb"] | "restart";
 
 async function begin(
   { client }: Cloud,
   { resourceGroup, name }: PlacedVm,
-  verb: Verb,
+  verb: CliCommand,
   signal: AbortSignal,
 ): Promise<Begun> {
   const about = { doing: words[verb](name), action: `Microsoft.Compute/virtualMachines/${verb}/action` };
@@ -84,7 +84,7 @@ async function begin(
   return await client.begin("write", work, about, signal);
 }
 
-const words: Readonly<Record<Verb, (name: string) => string>> = {
+const words: Readonly<Record<CliCommand, (name: string) => string>> = {
   start: (name) => `power on ${name}`,
   deallocate: (name) => `power off ${name}`,
   restart: (name) => `restart ${name}`,

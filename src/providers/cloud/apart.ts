@@ -10,7 +10,7 @@ export function isKeptApart({ role }: Pick<PlannedMachine, "role">, zonesInFile:
 }
 
 /** All zones, the preferred one first: for a manager without zones in the file, the one whose turn it is. */
-export function zonesInTurn(
+export function zonesRoundRobin(
   machine: Pick<PlannedMachine, "name" | "role">,
   zonesInFile: readonly string[],
   all: readonly string[],

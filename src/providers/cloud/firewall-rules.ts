@@ -17,7 +17,7 @@ export interface InboundRule {
 export const members = "the cluster's machines";
 
 /** A firewall as it should be, around all machines or those of one group. */
-export interface WantedFirewall {
+export interface DesiredFirewall {
   readonly group: string | undefined;
   /** What it covers, in the user's words: `all machines`, `workers`. */
   readonly where: string;
@@ -37,7 +37,7 @@ const nothingOpen: FirewallSpec = { operators: [], engineForMembers: false, engi
  * The firewalls of a cluster: one around all its machines, for the swarm, the operators and the ports that all groups publish;
  * and one around each group that publishes more.
  */
-export function wantedFirewalls(spec: ProviderSpec): readonly WantedFirewall[] {
+export function desiredFirewalls(spec: ProviderSpec): readonly DesiredFirewall[] {
   const {
     operators,
     engineForMembers,
@@ -55,7 +55,7 @@ export function wantedFirewalls(spec: ProviderSpec): readonly WantedFirewall[] {
     ...(operators.length === 0 || !engineForOperators ? [] : [openTcp("2376", operators)]),
     ...publish.filter(isForAll).map(published),
   ];
-  const groups = spec.groups.flatMap((group): readonly WantedFirewall[] => {
+  const groups = spec.groups.flatMap((group): readonly DesiredFirewall[] => {
     const own = publish.filter((one) => !isForAll(one) && one.groups.includes(group));
     if (own.length === 0) return [];
     const inbound = merged(own.map(published));
@@ -66,7 +66,7 @@ export function wantedFirewalls(spec: ProviderSpec): readonly WantedFirewall[] {
 
 /** Everything that the machines of one group let in, for a cloud whose firewalls cover single groups only. */
 export function inboundFor(spec: ProviderSpec, group: string): readonly InboundRule[] {
-  const around = wantedFirewalls(spec).filter((one) => one.group === undefined || one.group === group);
+  const around = desiredFirewalls(spec).filter((one) => one.group === undefined || one.group === group);
   return merged(around.flatMap(({ inbound }) => inbound));
 }
 

@@ -71,7 +71,7 @@ export class Inventory {
   async lookUp(clusterId: string, signal: AbortSignal): Promise<ReadonlyMap<string, Machine>> {
     const known = this.#known.get(clusterId);
     const isFresh = known !== undefined && this.#clock.elapsed() - known.atMs < freshMs;
-    const { machines } = isFresh ? known : await this.#askOnce(clusterId, signal);
+    const { machines } = isFresh ? known : await this.#queryOnce(clusterId, signal);
     return new Map([...machines, ...this.#promisedOf(clusterId)]);
   }
 
@@ -98,7 +98,7 @@ export class Inventory {
     this.#known.delete(clusterId);
   }
 
-  async #askOnce(clusterId: string, signal: AbortSignal): Promise<Known> {
+  async #queryOnce(clusterId: string, signal: AbortSignal): Promise<Known> {
     const asking =
       this.#asking.get(clusterId) ?? this.#askWell(clusterId, signal).finally(() => this.#asking.delete(clusterId));
     this.#asking.set(clusterId, asking);

@@ -28,7 +28,7 @@ export function errorFrom(fault: Fault, { code, message, hint, retryable = false
 }
 
 /** The words for a call to do something (`create node[1:10]`) that got no reply, or an unreadable one. */
-export function wordsWithoutAnswer(fault: Exclude<Fault, Answer>, doing: string, callee: Callee): Words {
+export function messageWithoutAnswer(fault: Exclude<Fault, Answer>, doing: string, callee: Callee): Words {
   const { name, reach, endpointVariable } = callee;
   const code = "provider.unavailable";
   switch (fault.kind) {

@@ -1,6 +1,6 @@
 import { untilNextLook } from "../cloud/together.ts";
 import type { Machine, PowerControl } from "../provider.ts";
-import { actPatiently, mustFind, reach, type Sdk } from "./api/actions.ts";
+import { actWithRetries, mustFind, reach, type Sdk } from "./api/actions.ts";
 import type { Cloud } from "./cloud.ts";
 import type { Droplet } from "./droplets.ts";
 
@@ -46,9 +46,9 @@ async function restart(cloud: Cloud, machine: Machine, signal: AbortSignal): Pro
   if ((await mustFind(cloud, machine, signal)).status === "off") return await powerOn(cloud, machine, signal);
   const doing = `restart ${machine.name}`;
   const gently = { doing, withinMs, begin: (sdk: Sdk, id: number) => sdk.dropletActions.rebootDroplet(id) };
-  if ((await actPatiently(cloud, machine, gently, signal)) === "completed") return;
+  if ((await actWithRetries(cloud, machine, gently, signal)) === "completed") return;
   const hard = { doing, withinMs, begin: (sdk: Sdk, id: number) => sdk.dropletActions.powerCycleDroplet(id) };
-  await actPatiently(cloud, machine, hard, signal);
+  await actWithRetries(cloud, machine, hard, signal);
 }
 
 /** Asks the operating system to shut down; resolves with whether it did. */
@@ -59,7 +59,7 @@ async function shutDown(cloud: Cloud, machine: Machine, signal: AbortSignal): Pr
   };
   const isOff = async (): Promise<boolean> => (await mustFind(cloud, machine, signal)).status === "off";
   try {
-    await actPatiently(cloud, machine, asking, signal);
+    await actWithRetries(cloud, machine, asking, signal);
   } catch {
     signal.throwIfAborted();
     return await isOff(); // if not, the hard power-off follows, and reports the problem if it persists

@@ -1,6 +1,6 @@
 import { BeltError, type ErrorCode } from "../../util/errors.ts";
 import { type Fault, faultOf } from "../cloud/fault.ts";
-import { type Answer, type Callee, errorFrom, type Words, wordsWithoutAnswer } from "../cloud/words.ts";
+import { type Answer, type Callee, errorFrom, messageWithoutAnswer, type Words } from "../cloud/words.ts";
 
 /** The environment variables with the token and another endpoint: those of Hetzner's own tools. */
 export const tokenVariable = "HCLOUD_TOKEN";
@@ -24,7 +24,7 @@ export function missingToken(): BeltError {
 export function explain(fault: Fault, { doing }: About): BeltError {
   return errorFrom(
     fault,
-    fault.kind === "answer" ? wordsOfAnswer(fault, doing) : wordsWithoutAnswer(fault, doing, callee),
+    fault.kind === "answer" ? messageOfAnswer(fault, doing) : messageWithoutAnswer(fault, doing, callee),
   );
 }
 
@@ -83,7 +83,7 @@ const refusals: Readonly<Record<string, Refusal>> = {
   },
 };
 
-function wordsOfAnswer(fault: Answer, doing: string): Words {
+function messageOfAnswer(fault: Answer, doing: string): Words {
   const { status, id, message: said, requestId } = fault;
   const request = requestId === undefined ? "" : `, request ${requestId}`;
   if (status === 401)

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { mayHaveHappened } from "../cloud/fault.ts";
-import { describeChanges, type InboundRule, members, wantedFirewalls } from "../cloud/firewall-rules.ts";
+import { describeChanges, desiredFirewalls, type InboundRule, members } from "../cloud/firewall-rules.ts";
 import { nameFor } from "../cloud/names.ts";
 import type { ProviderSpec } from "../provider.ts";
 import type { Client } from "./client.ts";
@@ -26,7 +26,7 @@ const firewallSchema = z.object({
 type Firewall = z.infer<typeof firewallSchema>;
 
 /** A firewall as it should be, around the servers that a label selector selects. */
-interface WantedFirewall {
+interface DesiredFirewall {
   readonly name: string;
   readonly selector: string;
   /** What it covers, in the user's words: `all machines`, `workers`. */
@@ -35,7 +35,7 @@ interface WantedFirewall {
 }
 
 interface Step {
-  readonly wanted: WantedFirewall;
+  readonly wanted: DesiredFirewall;
   readonly found: Firewall | undefined;
   /** Empty if it is already as it should be. */
   readonly changes: readonly string[];
@@ -94,7 +94,7 @@ async function compare(
 ): Promise<{ readonly steps: readonly Step[]; readonly surplus: readonly Firewall[] }> {
   const { clusterId } = spec;
   const own = await listParts(client, "firewalls", { clusterId, item: firewallSchema }, signal);
-  const all = wantedFirewalls(spec).map(({ group, where, inbound }): WantedFirewall => {
+  const all = desiredFirewalls(spec).map(({ group, where, inbound }): DesiredFirewall => {
     const outside = inbound.filter(({ peers }) => !peers.includes(members));
     if (group === undefined) return { name: nameFor(spec), selector: ofCluster(clusterId), where, inbound: outside };
     return { name: nameFor(spec, group), selector: ofGroup(clusterId, group), where, inbound: outside };
@@ -110,7 +110,7 @@ async function compare(
   return { steps, surplus: own.filter(({ name }) => !all.some((wanted) => wanted.name === name)) };
 }
 
-function isAround({ applied_to }: Firewall, { selector }: WantedFirewall): boolean {
+function isAround({ applied_to }: Firewall, { selector }: DesiredFirewall): boolean {
   return applied_to.some(({ label_selector }) => label_selector?.selector === selector);
 }
 

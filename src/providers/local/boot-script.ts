@@ -1,5 +1,5 @@
 import path from "node:path";
-import { quoteCommand, quoteWord } from "../../util/process/shell.ts";
+import { quoteArgument, quoteCommand } from "../../util/process/shell.ts";
 
 /** What the two scripts need to know about a machine. */
 export interface BootPlan {
@@ -35,10 +35,10 @@ export function launchScript(plan: BootPlan): string {
   const { id, folder, groups } = plan;
   const [leading = ""] = groups;
   return `set -e
-cd ${quoteWord(folder)} && [ -e machine.json ] || exit ${goneCode}
-if read -r member < ${quoteWord(path.join(leading, "cgroup.procs"))}; then exit 0; fi
+cd ${quoteArgument(folder)} && [ -e machine.json ] || exit ${goneCode}
+if read -r member < ${quoteArgument(path.join(leading, "cgroup.procs"))}; then exit 0; fi
 mkdir -p upper work root docker containerd
-mountpoint -q root || mount -t overlay ${id} -o nosuid,nodev,${quoteWord(overlayOptions(plan))} root
+mountpoint -q root || mount -t overlay ${id} -o nosuid,nodev,${quoteArgument(overlayOptions(plan))} root
 ${dropNetwork(id)}
 ip -batch - <<'LINES'
 ${hostLines(plan).join("\n")}
@@ -48,7 +48,7 @@ ${machineLines(plan).join("\n")}
 LINES
 rm -f ended
 for group in ${quoteCommand(groups)}; do echo 0 > "$group/cgroup.procs"; done
-setsid sh ${quoteWord(path.join(folder, "boot.sh"))} </dev/null >console.log 2>&1 &
+setsid sh ${quoteArgument(path.join(folder, "boot.sh"))} </dev/null >console.log 2>&1 &
 `;
 }
 
@@ -70,13 +70,13 @@ export function supervisorScript(plan: BootPlan): string {
   const leave = plan.runs === undefined ? "" : leaveRun(plan.runs);
   return `#!/bin/sh
 # Keeps the machine ${plan.name} running until it powers itself off.
-cd ${quoteWord(plan.folder)} || exit 1
+cd ${quoteArgument(plan.folder)} || exit 1
 export SYSTEMD_NSPAWN_LOCK=0 SYSTEMD_NSPAWN_API_VFS_WRITABLE=network
 run=0
 while :; do
   run=$((run + 1))
   (${enter}
-    exec unshare --mount --propagation slave sh -c ${quoteWord(openInside)} ${quoteCommand([plan.id, ...nspawn(plan)])}
+    exec unshare --mount --propagation slave sh -c ${quoteArgument(openInside)} ${quoteCommand([plan.id, ...nspawn(plan)])}
   )
   code=$?${leave}
   # systemd-nspawn ends with 133 when the machine asks for a reboot.
@@ -155,12 +155,12 @@ function nspawn(plan: BootPlan): readonly string[] {
 
 /** With version 2 systemd-nspawn splits its own group, so each run gets a new one. */
 function enterRun(runs: string): string {
-  const folder = `${quoteWord(`${runs}/run-`)}"$run"`;
+  const folder = `${quoteArgument(`${runs}/run-`)}"$run"`;
   return `
     mkdir ${folder} && echo 0 > ${folder}/cgroup.procs || exit 1`;
 }
 
 function leaveRun(runs: string): string {
   return `
-  find ${quoteWord(`${runs}/run-`)}"$run" -depth -type d -exec rmdir {} \\; 2>/dev/null`;
+  find ${quoteArgument(`${runs}/run-`)}"$run" -depth -type d -exec rmdir {} \\; 2>/dev/null`;
 }

@@ -82,7 +82,7 @@ export function addressing(cluster: ClusterRecord): { readonly gateway: string; 
 }
 
 /** The rules of one cluster, by table. Their comment is used to find and remove them. */
-export function wantedRules(cluster: ClusterRecord): readonly { readonly table: string; readonly rule: string }[] {
+export function desiredRules(cluster: ClusterRecord): readonly { readonly table: string; readonly rule: string }[] {
   const { bridge, subnet } = cluster;
   const comment = `-m comment --comment ${commentOf(cluster.clusterId)}`;
   return [
@@ -115,7 +115,7 @@ export function deletions(saved: string, clusterId: string): string {
 export async function lacksRules(host: Host, cluster: ClusterRecord, signal: AbortSignal): Promise<boolean> {
   if (!(await hasLink(cluster.bridge))) return false;
   const saved = await host.command(["iptables-save"], { signal }).catch(() => signal.throwIfAborted());
-  return saved !== undefined && countRules(saved, cluster) < wantedRules(cluster).length;
+  return saved !== undefined && countRules(saved, cluster) < desiredRules(cluster).length;
 }
 
 function countRules(saved: string, { clusterId }: ClusterRecord): number {
@@ -124,7 +124,7 @@ function countRules(saved: string, { clusterId }: ClusterRecord): number {
 
 async function addRules(host: Host, cluster: ClusterRecord, signal: AbortSignal): Promise<void> {
   const there = countRules(await host.command(["iptables-save"], { signal }), cluster);
-  const wanted = wantedRules(cluster);
+  const wanted = desiredRules(cluster);
   if (there === wanted.length) return;
   if (there > 0) await removeRules(host, cluster.clusterId, signal);
   const tables = new Map<string, string[]>();

@@ -3,7 +3,7 @@ import { mapBounded } from "../../util/async/concurrency.ts";
 import { BeltError, messageOf } from "../../util/errors.ts";
 import { foldersIn, movePath, removePath } from "../../util/fs/files.ts";
 import { removeEmptyFolder } from "../../util/fs/host-files.ts";
-import { quoteWord } from "../../util/process/shell.ts";
+import { quoteArgument } from "../../util/process/shell.ts";
 import type { Machine, RemoveOutcome } from "../provider.ts";
 import { runLocked } from "./boot.ts";
 import { dropNetwork } from "./boot-script.ts";
@@ -96,7 +96,7 @@ async function detach(host: Host, record: MachineRecord, signal: AbortSignal): P
 
 /** Also removes what systemd-nspawn leaves under /run when it is killed. */
 function detachScript(folder: string, id: string): string {
-  const root = quoteWord(path.join(folder, "root"));
+  const root = quoteArgument(path.join(folder, "root"));
   return `set -e
 while mountpoint -q ${root}; do umount --recursive ${root} || umount --recursive --lazy ${root}; done
 ${dropNetwork(id)}

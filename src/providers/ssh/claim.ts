@@ -1,5 +1,5 @@
 import type { Connection } from "../../ssh/connection.ts";
-import { commandWords } from "../../ssh/exec.ts";
+import { commandArguments } from "../../ssh/exec.ts";
 import { notWritten, writeCommand } from "../../ssh/write-file.ts";
 import { BeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
@@ -29,7 +29,7 @@ export async function claimHost(
   const content = markerText(marker);
   if (before && content === markerText(before) && keys.length === 0) return;
   const { argv, stdin } = writeCommand({ path: markerFile, content, mode: 0o644, isNew: !before });
-  const words = ["sh", "-c", scriptFor(keys), "sh", ...commandWords(connection, argv, true)];
+  const words = ["sh", "-c", scriptFor(keys), "sh", ...commandArguments(connection, argv, true)];
   const result = await connection.exec(words, { signal, stdin });
   if (result.code === 0) return;
   const { name, user, address } = connection;

@@ -1,7 +1,7 @@
 import type { Duplex } from "node:stream";
 import { startPiped } from "../../util/process/piped-processes.ts";
 import { environmentOf } from "./environment.ts";
-import { type OwnEnvironment, type OwnHost, sshWords } from "./own-host.ts";
+import { type OwnEnvironment, type OwnHost, sshArguments } from "./own-host.ts";
 import { ProcessStream } from "./process-stream.ts";
 import { loginRefused } from "./refusal.ts";
 import type { SshSettings } from "./settings.ts";
@@ -18,21 +18,21 @@ export function isDirect({ proxyJump, proxyCommand }: SshSettings): boolean {
 export function openCarrier(name: string, settings: SshSettings, env: OwnEnvironment): Duplex {
   const hop = settings.proxyJump ?? settings.hostname;
   const host: OwnHost = { address: hop, user: undefined, port: undefined, jump: undefined };
-  const program = startPiped({ argv: carrierWords(settings), env: environmentOf(env) });
+  const program = startPiped({ argv: carrierArguments(settings), env: environmentOf(env) });
   return new ProcessStream(program, (code, said) =>
     code === 0 ? undefined : loginRefused({ name: `the way to ${name}`, host }, said.split("\n").slice(-3)),
   );
 }
 
 /** The program and its arguments; see ssh_config(5), ProxyJump and ProxyCommand. */
-export function carrierWords(settings: SshSettings): readonly string[] {
+export function carrierArguments(settings: SshSettings): readonly string[] {
   const { proxyJump, proxyCommand, hostname, port } = settings;
   if (proxyJump === undefined) return ["sh", "-c", `exec ${proxyCommand ?? "false"}`];
   const hops = proxyJump.split(",");
   const before = hops.slice(0, -1).join(",");
   const host = hopFrom(hops.at(-1) ?? proxyJump, before === "" ? undefined : before);
   const at = hostname.includes(":") ? `[${hostname}]` : hostname;
-  return ["ssh", ...sshWords(host, "strict"), "-W", `${at}:${port}`, "--", host.address];
+  return ["ssh", ...sshArguments(host, "strict"), "-W", `${at}:${port}`, "--", host.address];
 }
 
 /**

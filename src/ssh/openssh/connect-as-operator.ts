@@ -6,9 +6,9 @@ import { quoteCommand } from "../../util/process/shell.ts";
 import { BoundedBytes } from "../../util/text/bounded-bytes.ts";
 import { checkSudo } from "../check-sudo.ts";
 import type { Connection, ExecOptions, ExecResult } from "../connection.ts";
-import { commandWords, MAX_COLLECTED_BYTES, tooMuch } from "../exec.ts";
+import { commandArguments, MAX_COLLECTED_BYTES, tooMuch } from "../exec.ts";
 import { afterMark, Beginning, markedLine, neverBegan } from "../login-shell.ts";
-import { dialWords } from "../open-socket.ts";
+import { dialArguments } from "../open-socket.ts";
 import { afterQuiet } from "../waiting.ts";
 import { writeFile } from "../write-file.ts";
 import { Forwards } from "./forwards.ts";
@@ -123,7 +123,7 @@ async function execute(over: Over, argv: readonly string[], options: ExecOptions
 
 /** The process of one channel, which uses the master's socket and never connects itself. */
 function start({ login, master }: Over, argv: readonly string[], sudo: boolean): PipedProcess {
-  const line = markedLine(commandWords(login, argv, sudo));
+  const line = markedLine(commandArguments(login, argv, sudo));
   const options = ["-F", "none", "-o", "BatchMode=yes", "-o", "ProxyCommand=false", "-o", "LogLevel=ERROR"];
   return startPiped({ argv: ["ssh", ...options, "-S", master.socket, "-T", "--", "host", line], env: master.env });
 }
@@ -207,7 +207,7 @@ async function openSocket(over: Over, path: string, signal: AbortSignal): Promis
   const direct = login.user === "root" ? await forwards.open(path, signal) : undefined;
   if (direct) return direct;
   return await sessions.run(signal, async (leave) => {
-    const program = start(over, dialWords(path), true);
+    const program = start(over, dialArguments(path), true);
     const beginning = new Beginning();
     const failure = (code: number, said: string): Error | undefined =>
       code === 0 ? undefined : refused(over, path, afterMark(said).trim());

@@ -4,7 +4,7 @@ import { makePrivateFolder, type PrivateFolder } from "../../util/fs/private-fol
 import { type PipedProcess, startPiped } from "../../util/process/piped-processes.ts";
 import { afterQuiet, type OnWaiting } from "../waiting.ts";
 import { environmentOf } from "./environment.ts";
-import { type OwnEnvironment, type OwnHost, sshWords } from "./own-host.ts";
+import { type OwnEnvironment, type OwnHost, sshArguments } from "./own-host.ts";
 import { loginRefused } from "./refusal.ts";
 import { watchLogin } from "./watch-login.ts";
 
@@ -54,7 +54,7 @@ export async function openMaster(login: Login, context: LoginContext, signal: Ab
   const folder = await makePrivateFolder();
   const env = environmentOf(context.env);
   const socket = `${folder.path}/ssh`;
-  const words = sshWords(login.host, login.hostKeys);
+  const words = sshArguments(login.host, login.hostKeys);
   const argv = ["ssh", "-v", "-M", "-S", socket, "-N", "-o", "ControlPersist=no", ...words, "--", login.host.address];
   const program = startPiped({ argv: ["/bin/sh", "-c", whileWeLive, folder.path, ...argv], env });
   const { clock, onWaiting } = context;

@@ -20,7 +20,7 @@ export type OwnEnvironment = Readonly<Record<string, string | undefined>> | unde
  * The options for an `ssh` that logs in as the operator would, but never asks. An unknown host key is refused (or, with
  * `accept-new`, added to the operator's known_hosts); a changed one is always refused.
  */
-export function sshWords(host: OwnHost, hostKeys: "strict" | "accept-new"): readonly string[] {
+export function sshArguments(host: OwnHost, hostKeys: "strict" | "accept-new"): readonly string[] {
   const settings = [
     "BatchMode=yes",
     `StrictHostKeyChecking=${hostKeys === "strict" ? "yes" : "accept-new"}`,
@@ -32,11 +32,11 @@ export function sshWords(host: OwnHost, hostKeys: "strict" | "accept-new"): read
     "ServerAliveInterval=5",
     "ServerAliveCountMax=3",
   ];
-  return [...settings.flatMap((setting) => ["-o", setting]), ...wayWords(host)];
+  return [...settings.flatMap((setting) => ["-o", setting]), ...routeArguments(host)];
 }
 
 /** The options for user, port and jump hosts that override the configuration. */
-export function wayWords({ user, port, jump }: OwnHost): readonly string[] {
+export function routeArguments({ user, port, jump }: OwnHost): readonly string[] {
   return [
     ...(user === undefined ? [] : ["-l", user]),
     ...(port === undefined ? [] : ["-p", String(port)]),

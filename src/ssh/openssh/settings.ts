@@ -1,6 +1,6 @@
 import { BeltError } from "../../util/errors.ts";
 import type { RunProcess } from "../../util/process/processes.ts";
-import { type OwnEnvironment, type OwnHost, wayWords } from "./own-host.ts";
+import { type OwnEnvironment, type OwnHost, routeArguments } from "./own-host.ts";
 
 /** The settings in ssh_config(5) for one host, fully resolved: Include, Match, and all tokens. */
 export interface SshSettings {
@@ -23,7 +23,7 @@ export async function readSshSettings(
   { run, env }: { readonly run: RunProcess; readonly env?: OwnEnvironment },
   signal: AbortSignal,
 ): Promise<SshSettings> {
-  const argv = ["ssh", "-G", ...wayWords(host), "--", host.address];
+  const argv = ["ssh", "-G", ...routeArguments(host), "--", host.address];
   const result = await run(argv, { signal, ...(env ? { env } : {}) }).catch((cause: unknown) => {
     signal.throwIfAborted();
     throw noClient(cause);

@@ -13,7 +13,7 @@ import {
 import { withDeadline } from "../../util/async/deadline.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { randomHex } from "../../util/random.ts";
-import type { Claim, Lock, LockAsker, LockPlace } from "../store.ts";
+import type { Claim, Lock, LockPlace, LockRequester } from "../store.ts";
 import { hasEnded, heldBy } from "./folder-lock.ts";
 
 /** How often the lock in the swarm is renewed while it is held. */
@@ -85,7 +85,7 @@ export class HeldLock {
 export async function takeClusterLock(
   place: LockPlace,
   claim: Claim,
-  asker: SwarmAsker,
+  asker: SwarmContext,
   isStrict = false,
 ): Promise<ClusterLock> {
   const local = await place.take(claim);
@@ -108,10 +108,10 @@ export async function takeClusterLock(
   };
 }
 
-type SwarmAsker = Pick<LockAsker, "clock" | "hostname">;
+type SwarmContext = Pick<LockRequester, "clock" | "hostname">;
 
 class SwarmLease implements AsyncDisposable {
-  readonly #asker: SwarmAsker;
+  readonly #asker: SwarmContext;
   readonly #ended = new AbortController();
   readonly #loss = new AbortController();
   readonly #own: Omit<SwarmHolder, "beatMs">;
@@ -127,7 +127,7 @@ class SwarmLease implements AsyncDisposable {
   /** The version of the swarm's cluster object when this command first looked. */
   #seenVersion: number | undefined;
 
-  constructor({ holder }: Lock, asker: SwarmAsker, isStrict: boolean) {
+  constructor({ holder }: Lock, asker: SwarmContext, isStrict: boolean) {
     this.#isStrict = isStrict;
     this.#asker = asker;
     const { number: fence, typed: _, ...rest } = holder;

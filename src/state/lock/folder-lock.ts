@@ -11,7 +11,7 @@ import {
 } from "../../util/fs/files.ts";
 import { type HeldFile, holdNewFile } from "../../util/fs/held-file.ts";
 import { bootId, processStartTime } from "../../util/process/liveness.ts";
-import type { Claim, Holder, Lock, LockAsker, SeenLock } from "../store.ts";
+import type { Claim, Holder, Lock, LockRequester, SeenLock } from "../store.ts";
 
 const holderSchema = z.object({
   number: z.number().default(0),
@@ -40,7 +40,7 @@ const takeoverAttempts = 5;
  *
  * @throws BeltError `guard.lock`, naming the holder.
  */
-export async function takeLock(file: string, claim: Claim, asker: LockAsker): Promise<Lock> {
+export async function takeLock(file: string, claim: Claim, asker: LockRequester): Promise<Lock> {
   let number = claim.after + 1;
   for (let attempt = 0; attempt < takeoverAttempts; attempt += 1) {
     const own = await describe(claim, number, asker);
@@ -50,7 +50,7 @@ export async function takeLock(file: string, claim: Claim, asker: LockAsker): Pr
     const seen = await readLock(file, asker);
     if (seen?.owner === "alive") throw heldBy(seen);
     if (seen) number = Math.max(number, seen.number + 1);
-    if (identity !== undefined && (await takeAway(file, identity, { own, asker })) && seen) tell(seen, asker);
+    if (identity !== undefined && (await removeAndReplace(file, identity, { own, asker })) && seen) tell(seen, asker);
   }
   throw new BeltError("guard.lock", "other commands keep taking the cluster's lock", {
     hint: "Try again in a moment.",
@@ -58,7 +58,7 @@ export async function takeLock(file: string, claim: Claim, asker: LockAsker): Pr
 }
 
 /** The current lock; `undefined` if nobody holds it. */
-export async function readLock(file: string, asker: LockAsker): Promise<SeenLock | undefined> {
+export async function readLock(file: string, asker: LockRequester): Promise<SeenLock | undefined> {
   const [holder, beatMs] = [parseHolder(await readTextIfThere(file)), await changedAt(file)];
   if (holder === undefined || beatMs === undefined) return undefined;
   const silent = asker.clock.now() - beatMs > expiryMs;
@@ -71,7 +71,7 @@ export async function breakLock(file: string): Promise<void> {
   await removePath(file);
 }
 
-function keep(file: string, held: HeldFile, { own, asker }: { own: Holder; asker: LockAsker }): Lock {
+function keep(file: string, held: HeldFile, { own, asker }: { own: Holder; asker: LockRequester }): Lock {
   const { clock } = asker;
   const ended = new AbortController();
   const loss = new AbortController();
@@ -101,7 +101,7 @@ function keep(file: string, held: HeldFile, { own, asker }: { own: Holder; asker
   };
 }
 
-async function lossOf(file: string, { command }: Holder, asker: LockAsker): Promise<BeltError> {
+async function lossOf(file: string, { command }: Holder, asker: LockRequester): Promise<BeltError> {
   const now = await readLock(file, asker);
   const whose = now ? `\`${now.command}\` of ${now.user} on ${now.host} has it` : "it was broken or has expired";
   return new BeltError("guard.lock", `\`${command}\` has lost the cluster's lock: ${whose}; nothing more was done`, {
@@ -109,7 +109,7 @@ async function lossOf(file: string, { command }: Holder, asker: LockAsker): Prom
   });
 }
 
-async function describe({ command, typed }: Claim, number: number, asker: LockAsker): Promise<Holder> {
+async function describe({ command, typed }: Claim, number: number, asker: LockRequester): Promise<Holder> {
   return {
     number,
     pid: asker.pid,
@@ -135,10 +135,10 @@ function parseHolder(text: string | undefined): Holder | undefined {
  * Removes a dead lock, but not one that another command has created since it was read. Only one command at a time may remove this
  * exact file; if that command dies, its right to do so expires like a lock.
  */
-async function takeAway(
+async function removeAndReplace(
   file: string,
   identity: string,
-  { own, asker }: { readonly own: Holder; readonly asker: LockAsker },
+  { own, asker }: { readonly own: Holder; readonly asker: LockRequester },
 ): Promise<boolean> {
   const right = `${file}.${identity}.right`;
   if (!(await createFileOnce(right, `${JSON.stringify(own)}\n`, 0o600))) {
@@ -159,7 +159,7 @@ async function takeAway(
   }
 }
 
-function tell({ command, user, host, pid, owner, beatMs }: SeenLock, { emit, clock }: LockAsker): void {
+function tell({ command, user, host, pid, owner, beatMs }: SeenLock, { emit, clock }: LockRequester): void {
   const why =
     owner === "gone" ? "which ended without releasing it" : `last active at ${new Date(beatMs).toISOString()}`;
   const message = `took over the lock of \`${command}\` of ${user} on ${host} (process ${pid}), ${why}`;
@@ -169,7 +169,7 @@ function tell({ command, user, host, pid, owner, beatMs }: SeenLock, { emit, clo
 /** Whether a holder's process has ended. Only processes of this host can be checked. */
 export async function hasEnded(
   { host, boot, pid, startTime }: Pick<Holder, "host" | "boot" | "pid" | "startTime">,
-  { hostname }: Pick<LockAsker, "hostname">,
+  { hostname }: Pick<LockRequester, "hostname">,
 ): Promise<boolean> {
   if (host !== hostname) return false;
   return boot !== (await bootId()) || (await processStartTime(pid)) !== startTime;

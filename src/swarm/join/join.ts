@@ -2,7 +2,7 @@ import type { Clock } from "../../util/async/clock.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import type { Secret } from "../../util/secret.ts";
 import type { Engine, JoinRequest, LocalSwarm } from "../engine.ts";
-import { askManagers, mayPass, throughElection } from "../managers.ts";
+import { mayPass, queryManagers, throughElection } from "../managers.ts";
 import { type Membership, membershipOf } from "./membership.ts";
 import { poll } from "./poll.ts";
 import { foreign, halfJoined } from "./trouble.ts";
@@ -72,7 +72,7 @@ async function currentMembership(
 ): Promise<{ readonly found: Membership; readonly isHeard: boolean }> {
   const swarm = join.local ?? (await join.engine.info(signal)).swarm;
   if (swarm.state === "inactive") return { found: { kind: "none" }, isHeard: false }; // the usual case; no need to ask the managers
-  const ask = () => askManagers(join.managers, signal, (manager) => manager.nodes.list(signal));
+  const ask = () => queryManagers(join.managers, signal, (manager) => manager.nodes.list(signal));
   const nodes = await throughElection(join.clock, signal, ask);
   const found = membershipOf(swarm, { swarmId: join.swarmId, nodes, managers: join.request.managers });
   return { found, isHeard: nodes.some(({ id, status }) => id === swarm.nodeId && status === "ready") };
@@ -118,7 +118,7 @@ export async function readJoinToken(
   role: "manager" | "worker",
   signal: AbortSignal,
 ): Promise<Secret> {
-  const swarm = await askManagers(managers, signal, (manager) => manager.swarm.inspect(signal));
+  const swarm = await queryManagers(managers, signal, (manager) => manager.swarm.inspect(signal));
   return role === "manager" ? swarm.managerToken : swarm.workerToken;
 }
 
@@ -162,7 +162,7 @@ export async function watchJoin(join: WatchedJoin, signal: AbortSignal): Promise
 }
 
 async function listed(join: WatchedJoin, nodeId: string, signal: AbortSignal): Promise<string | undefined> {
-  const nodes = await askManagers(join.managers, signal, (manager) => manager.nodes.list(signal));
+  const nodes = await queryManagers(join.managers, signal, (manager) => manager.nodes.list(signal));
   return nodes.some((node) => node.id === nodeId) ? nodeId : undefined;
 }
 
@@ -173,7 +173,9 @@ function gaveUp(join: WatchedJoin, local: LocalSwarm): BeltError {
 
 /** An external authority signs the certificates of new nodes, and only the managers' logs say that it did not. */
 async function authorityHint({ managers }: WatchedJoin, signal: AbortSignal): Promise<string | undefined> {
-  const swarm = await askManagers(managers, signal, (manager) => manager.swarm.inspect(signal)).catch(() => undefined);
+  const swarm = await queryManagers(managers, signal, (manager) => manager.swarm.inspect(signal)).catch(
+    () => undefined,
+  );
   const { externalCas = [] } = swarm?.settings ?? {};
   if (externalCas.length === 0) return undefined;
   return `The certificate of a new node comes from ${externalCas.join(", ")}: check that the managers reach it and that it signs.`;

@@ -15,7 +15,7 @@ export interface NodeSettings {
   readonly availability?: SwarmNode["availability"] | undefined;
 }
 
-type NodesSpeaker = Pick<Engine, "name" | "nodes">;
+type NodesClient = Pick<Engine, "name" | "nodes">;
 
 /**
  * Sets labels, the link label and the availability of a node through a manager; does nothing if they are already set.
@@ -23,7 +23,7 @@ type NodesSpeaker = Pick<Engine, "name" | "nodes">;
  * @throws BeltError `engine.missing` if the manager has no such node; `engine.conflict` if others keep changing it.
  */
 export async function applyNodeSettings(
-  manager: NodesSpeaker,
+  manager: NodesClient,
   nodeId: string,
   settings: NodeSettings,
   signal: AbortSignal,
@@ -42,7 +42,7 @@ export function hasNodeSettings(node: SwarmNode, settings: NodeSettings): boolea
   return changeFor(node, settings) === undefined;
 }
 
-async function findNode(manager: NodesSpeaker, nodeId: string, signal: AbortSignal): Promise<SwarmNode> {
+async function findNode(manager: NodesClient, nodeId: string, signal: AbortSignal): Promise<SwarmNode> {
   const node = await manager.nodes.get(nodeId, signal);
   if (node === undefined)
     throw new BeltError("engine.missing", `${manager.name}'s swarm has no node ${nodeId}`, {
@@ -52,13 +52,13 @@ async function findNode(manager: NodesSpeaker, nodeId: string, signal: AbortSign
 }
 
 function changeFor(node: SwarmNode, settings: NodeSettings): NodeUpdate | undefined {
-  const labels = wantedLabels(node.labels, settings);
+  const labels = desiredLabels(node.labels, settings);
   const availability = settings.availability ?? node.availability;
   if (availability === node.availability && sameLabels(labels, node.labels)) return undefined;
   return { labels, availability };
 }
 
-function wantedLabels(present: SwarmNode["labels"], settings: NodeSettings): Readonly<Record<string, string>> {
+function desiredLabels(present: SwarmNode["labels"], settings: NodeSettings): Readonly<Record<string, string>> {
   const dropped = new Set(settings.ownedLabelKeys ?? []);
   const kept = Object.entries(present).filter(([key]) => !dropped.has(key));
   return { ...Object.fromEntries(kept), ...settings.labels, [machineLabel]: settings.machineId };

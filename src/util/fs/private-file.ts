@@ -1,6 +1,6 @@
 import { open } from "node:fs/promises";
 import { BeltError } from "../errors.ts";
-import { quoteWord } from "../process/shell.ts";
+import { quoteArgument } from "../process/shell.ts";
 import { diskFault } from "./disk-faults.ts";
 import { isMissing } from "./files.ts";
 
@@ -20,11 +20,11 @@ export async function readPrivateFile(
     const { mode, uid: owner } = await handle.stat();
     if (uid !== undefined && owner !== uid)
       throw new BeltError("state.exposed", `the private key ${file} belongs to another user (id ${owner})`, {
-        hint: `If it is yours, take ownership: sudo chown ${uid} ${quoteWord(file)}`,
+        hint: `If it is yours, take ownership: sudo chown ${uid} ${quoteArgument(file)}`,
       });
     if (uid !== undefined && (mode & 0o077) !== 0)
       throw new BeltError("state.exposed", `others can read the private key ${file} (mode ${octal(mode)})`, {
-        hint: `Restrict it: chmod 600 ${quoteWord(file)}`,
+        hint: `Restrict it: chmod 600 ${quoteArgument(file)}`,
       });
     return await handle.readFile("utf8");
   } catch (error) {

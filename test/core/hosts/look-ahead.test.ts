@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { CopiedHosts } from "../../../src/core/hosts/copied-hosts.ts";
 import { desiredKeys } from "../../../src/core/hosts/engine/daemon-json.ts";
 import { socketDropIn } from "../../../src/core/hosts/engine/engine-unit.ts";
-import { lookAhead } from "../../../src/core/hosts/look-ahead.ts";
+import { previewBootstrap } from "../../../src/core/hosts/look-ahead.ts";
 import { type ScriptedCommand, ScriptedConnection } from "../../support/scripted-connection.ts";
 import { anyEngine, hastyClock, machine } from "../../support/step-context.ts";
 
@@ -41,7 +41,7 @@ const answer = (command: string, said: Said): ScriptedCommand => ({
 
 /** Looks at a host that answers these scripts, each once, and no others: none of them changes anything. */
 const look = (host: Said, configuration: Said, certificates: Said = {}) =>
-  lookAhead(
+  previewBootstrap(
     {
       ...{ machine, engineSpec: anyEngine, clock: hastyClock() },
       connection: new ScriptedConnection([

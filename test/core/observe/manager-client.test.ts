@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import type { SwarmChanger } from "../../../src/core/context.ts";
-import { speakerAmong } from "../../../src/core/observe/manager-client.ts";
+import { managerAmong } from "../../../src/core/observe/manager-client.ts";
 import { election } from "../../../src/swarm/managers.ts";
 import { retry } from "../../../src/util/async/retry.ts";
 import { BeltError } from "../../../src/util/errors.ts";
@@ -41,7 +41,7 @@ function scene() {
 
 it("asks another manager once the one that answered has lost its power", async () => {
   const { context, cut, deps, machines, met } = scene();
-  const manager = await speakerAmong(context, machines, "mg1", signal);
+  const manager = await managerAmong(context, machines, "mg1", signal);
   expect(manager.name).toBe("mg2");
   cut("mg2");
   const listed = retry(election, deps, signal, () => manager.services.list(signal));
@@ -51,7 +51,7 @@ it("asks another manager once the one that answered has lost its power", async (
 
 it("gives up in a few minutes if no manager answers any more", async () => {
   const { context, cut, deps, machines } = scene();
-  const manager = await speakerAmong(context, machines, "", signal);
+  const manager = await managerAmong(context, machines, "", signal);
   for (const name of machines.keys()) cut(name);
   const from = deps.clock.elapsed();
   const listed = retry(election, deps, signal, () => manager.services.list(signal));

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import type { SwarmAsker } from "../../../src/core/context.ts";
-import { askSwarm, readingDeadlineMs } from "../../../src/core/observe/query-swarm.ts";
+import type { SwarmContext } from "../../../src/core/context.ts";
+import { querySwarm, readingDeadlineMs } from "../../../src/core/observe/query-swarm.ts";
 import type { Rebuilt } from "../../../src/state/journal/state.ts";
 import type { SwarmNode } from "../../../src/swarm/engine.ts";
 import { rebuiltLabel } from "../../../src/swarm/identity.ts";
@@ -36,9 +36,9 @@ async function troubleIn({ list, labels = {}, rebuilt, existing = names }: Situa
         },
       }),
     },
-  } as unknown as SwarmAsker;
+  } as unknown as SwarmContext;
   const machines = new Map(existing.map((name) => [name, aMachine(name)]));
-  const answer = await askSwarm(context, machines, new AbortController().signal, readingDeadlineMs);
+  const answer = await querySwarm(context, machines, new AbortController().signal, readingDeadlineMs);
   return answer.kind === "none" ? answer.trouble : answer.kind;
 }
 
@@ -83,10 +83,10 @@ it("says that the managers do not answer where only workers run", async () => {
         },
       }),
     },
-  } as unknown as SwarmAsker;
+  } as unknown as SwarmContext;
   const off = aMachine("mg1", { kind: "stopped" });
   const machines = new Map([off, aMachine("node1")].map((machine) => [machine.name, machine]));
-  expect(await askSwarm(context, machines, new AbortController().signal, readingDeadlineMs)).toMatchObject({
+  expect(await querySwarm(context, machines, new AbortController().signal, readingDeadlineMs)).toMatchObject({
     why: "none of the machines that are to be managers answers: mg1",
   });
 });
@@ -114,8 +114,8 @@ it("asks a manager for everything at once, which saves round trips to one that i
         },
       }),
     },
-  } as unknown as SwarmAsker;
+  } as unknown as SwarmContext;
   const machines = new Map([["mg1", aMachine("mg1")]]);
-  const told = await askSwarm(context, machines, new AbortController().signal, readingDeadlineMs);
+  const told = await querySwarm(context, machines, new AbortController().signal, readingDeadlineMs);
   expect(told).toMatchObject({ kind: "answered", nodes: [], swarm: { labels: {} }, local: swarm });
 });

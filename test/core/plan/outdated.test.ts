@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { type ManagerSight, recoverQuorum, withOutdated } from "../../../src/ops/recovery/plan.ts";
+import { type ManagerProbe, recoverQuorum, withOutdated } from "../../../src/ops/recovery/plan.ts";
 import type { LocalSwarm } from "../../../src/swarm/engine.ts";
 import { aMachine } from "../../support/world.ts";
 
@@ -7,8 +7,8 @@ const swarm: LocalSwarm = {
   ...{ state: "active", isManager: true, nodeId: "", nodeAddress: "", error: "", swarmId: undefined, managers: [] },
 };
 const common = { isStranger: false, hasPower: true };
-const on = (name: string): ManagerSight => ({ ...common, name, machine: aMachine(name), answers: true, swarm });
-const off = (name: string): ManagerSight => ({
+const on = (name: string): ManagerProbe => ({ ...common, name, machine: aMachine(name), answers: true, swarm });
+const off = (name: string): ManagerProbe => ({
   ...{ ...common, name, answers: false, swarm: undefined },
   machine: aMachine(name, { kind: "stopped" }),
 });
@@ -16,7 +16,7 @@ const off = (name: string): ManagerSight => ({
 const rebuilt = { machine: "mg3", mark: "2026-01-02T00:00:00.000Z", outdated: new Set(["mg1", "mg2"]) };
 
 /** What to do with the managers of a swarm that was rebuilt on mg3 while mg1 and mg2 were lost. */
-function stepsFor(managers: readonly ManagerSight[], ...lost: readonly string[]): readonly string[] {
+function stepsFor(managers: readonly ManagerProbe[], ...lost: readonly string[]): readonly string[] {
   const givenUp = new Set(lost);
   const marked = withOutdated(managers, { rebuilt }, givenUp);
   const wanted = managers.map(({ name }) => name);

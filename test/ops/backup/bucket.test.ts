@@ -1,7 +1,7 @@
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import { afterEach, expect, it, vi } from "vitest";
-import { bucketPlace } from "../../../src/ops/backup/bucket.ts";
+import { bucketStore } from "../../../src/ops/backup/bucket.ts";
 import { backupName, backupsIn } from "../../../src/ops/backup/store.ts";
 import { systemClock as clock } from "../../../src/util/async/clock.ts";
 import { openFakeBucket } from "../../support/fake-bucket.ts";
@@ -21,7 +21,7 @@ afterEach(() => {
 it("keeps backups in a folder of a bucket, and finds them on several pages", async () => {
   signAs("AKTEST");
   await using server = await openFakeBucket("backups", "AKTEST");
-  const place = bucketPlace("s3://backups/our/shop/", { env: { AWS_ENDPOINT_URL_S3: server.url }, clock });
+  const place = bucketStore("s3://backups/our/shop/", { env: { AWS_ENDPOINT_URL_S3: server.url }, clock });
   expect(place.name).toBe("s3://backups/our/shop");
   const names = [1, 2, 3, 4, 5].map((day) => backupName("shop", Date.UTC(2026, 11, day)));
   for (const name of names) await place.write(name, `sealed ${name}`, signal);
@@ -35,11 +35,11 @@ it("keeps backups in a folder of a bucket, and finds them on several pages", asy
 it("says why the server refused, without the credentials", async () => {
   signAs("AKOTHER");
   await using server = await openFakeBucket("backups", "AKTEST");
-  const place = bucketPlace("s3://backups", { env: { AWS_ENDPOINT_URL_S3: server.url }, clock });
+  const place = bucketStore("s3://backups", { env: { AWS_ENDPOINT_URL_S3: server.url }, clock });
   const refused = { code: "provider.refused", message: expect.stringMatching(/^cannot list s3:\/\/backups: Inv\w+: /) };
   await expect(place.list(signal)).rejects.toMatchObject(refused);
   signAs("AKTEST");
-  const missing = bucketPlace("s3://backups", { env: { AWS_ENDPOINT_URL_S3: server.url }, clock }).read(
+  const missing = bucketStore("s3://backups", { env: { AWS_ENDPOINT_URL_S3: server.url }, clock }).read(
     "x.age",
     signal,
   );
@@ -47,13 +47,13 @@ it("says why the server refused, without the credentials", async () => {
 });
 
 it("refuses what is no bucket, and a server that others on the way could read", async () => {
-  expect(() => bucketPlace("s3://", { env: {}, clock })).toThrow("is not a bucket");
-  const readable = bucketPlace("s3://backups", { env: { AWS_ENDPOINT_URL: "http://storage.example" }, clock });
+  expect(() => bucketStore("s3://", { env: {}, clock })).toThrow("is not a bucket");
+  const readable = bucketStore("s3://backups", { env: { AWS_ENDPOINT_URL: "http://storage.example" }, clock });
   await expect(readable.list(signal)).rejects.toMatchObject({ code: "usage.invalid" });
 });
 
 const placeAt = (url: string, limits = {}) =>
-  bucketPlace(
+  bucketStore(
     "s3://backups",
     { env: { AWS_ENDPOINT_URL_S3: url }, clock },
     { silenceMs: 20_000, callMs: 50_000, pages: 10, ...limits },

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import {
-  type ManagerSight,
+  type ManagerProbe,
   type Recovery,
   type RecoveryStep,
   recoverQuorum,
@@ -12,24 +12,24 @@ import { aMachine } from "../../support/world.ts";
 const outside = { nodeId: "", nodeAddress: "", error: "", swarmId: undefined, managers: [] };
 const leaderless: LocalSwarm = { ...outside, state: "active", isManager: true };
 
-function sight(name: string, change: Partial<ManagerSight> = {}): ManagerSight {
+function sight(name: string, change: Partial<ManagerProbe> = {}): ManagerProbe {
   const seen = { isStranger: false, hasPower: true, answers: false, swarm: undefined };
   return { name, machine: aMachine(name), ...seen, ...change };
 }
 
-const alive = (name: string, change: Partial<ManagerSight> = {}): ManagerSight =>
+const alive = (name: string, change: Partial<ManagerProbe> = {}): ManagerProbe =>
   sight(name, { answers: true, swarm: leaderless, ...change });
 /** A manager of a swarm with autolock after a restart. */
-const locked = (name: string): ManagerSight =>
+const locked = (name: string): ManagerProbe =>
   sight(name, { answers: true, swarm: { ...outside, state: "locked", isManager: false } });
-const off = (name: string, change: Partial<ManagerSight> = {}): ManagerSight =>
+const off = (name: string, change: Partial<ManagerProbe> = {}): ManagerProbe =>
   sight(name, { machine: aMachine(name, { kind: "stopped" }), ...change });
-const gone = (name: string): ManagerSight => sight(name, { machine: undefined, hasPower: false });
+const gone = (name: string): ManagerProbe => sight(name, { machine: undefined, hasPower: false });
 /** A host of the user's own: its power is none of beltkit's business. */
-const host = (name: string, change: Partial<ManagerSight> = {}): ManagerSight =>
+const host = (name: string, change: Partial<ManagerProbe> = {}): ManagerProbe =>
   sight(name, { hasPower: false, ...change });
 
-function recoveryOf(managers: readonly ManagerSight[], ...givenUp: readonly string[]): Recovery {
+function recoveryOf(managers: readonly ManagerProbe[], ...givenUp: readonly string[]): Recovery {
   return recoverQuorum({ managers, givenUp: new Set(givenUp), wanted: managers.map(({ name }) => name) });
 }
 
@@ -39,7 +39,7 @@ const stepsOf = ({ situation, steps }: Recovery): readonly string[] => [
 ];
 
 describe("a swarm without a leader", () => {
-  it.each<[string, readonly ManagerSight[], readonly string[], readonly string[]]>([
+  it.each<[string, readonly ManagerProbe[], readonly string[], readonly string[]]>([
     [
       "only starts managers that are off",
       [alive("mg1"), off("mg2"), off("mg3")],

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { lastTurnMs } from "../../../src/ops/rollout/duration.ts";
+import { lastStepMs } from "../../../src/ops/rollout/duration.ts";
 import { type JournalEntry, type JournalRecord, toRecord } from "../../../src/state/journal/records.ts";
 
 /** Records of one rollout whose turns take so many seconds each. */
@@ -26,13 +26,13 @@ it("is the average of the last rollout of that kind whose machines had turns", (
     ...rollout("belt up", [90], { node1: "size 1gb" }),
     ...rollout("belt up", []),
   ];
-  expect(lastTurnMs(records, { command: "belt up", replaces: false })).toBe(15_000);
-  expect(lastTurnMs(records, { command: "belt up", replaces: true })).toBe(90_000);
-  expect(lastTurnMs(records, { command: "belt upgrade engine", replaces: false })).toBe(40_000);
-  expect(lastTurnMs(records, { command: "belt upgrade hosts", replaces: false })).toBeUndefined();
+  expect(lastStepMs(records, { command: "belt up", replaces: false })).toBe(15_000);
+  expect(lastStepMs(records, { command: "belt up", replaces: true })).toBe(90_000);
+  expect(lastStepMs(records, { command: "belt upgrade engine", replaces: false })).toBe(40_000);
+  expect(lastStepMs(records, { command: "belt upgrade hosts", replaces: false })).toBeUndefined();
 });
 
 it("does not count machines that were found up to date", () => {
   const records = rollout("belt upgrade engine", [30, 0, 0, 50]);
-  expect(lastTurnMs(records, { command: "belt upgrade engine", replaces: false })).toBe(40_000);
+  expect(lastStepMs(records, { command: "belt upgrade engine", replaces: false })).toBe(40_000);
 });

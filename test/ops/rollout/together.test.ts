@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { sparedTogether } from "../../../src/ops/rollout/order.ts";
+import { safeTogether } from "../../../src/ops/rollout/order.ts";
 import type { SwarmService, SwarmTask } from "../../../src/swarm/engine.ts";
 import { aNode, aService, aTask } from "../../support/world.ts";
 
@@ -21,11 +21,11 @@ it.each<[string, number, Partial<SwarmService>, readonly string[], Partial<Swarm
   const tasks = on.map((name) => aTask("web", { nodeId: `n-${name}`, ...task }));
   const next = nodes.slice(0, 3).map((node) => ({ node }));
   const work = { services: [aService("web", service)], tasks, nodes };
-  expect(sparedTogether(next, work, "evacuate")).toEqual(next.slice(0, spared));
+  expect(safeTogether(next, work, "evacuate")).toEqual(next.slice(0, spared));
 });
 
 it("leaves tasks somewhere that stop before others start, because nodes are drained at once", () => {
   const tasks = ["node1", "node2"].map((name) => aTask("web", { nodeId: `n-${name}` }));
   const next = nodes.slice(0, 3).map((node) => ({ node }));
-  expect(sparedTogether(next, { services: [aService("web")], tasks, nodes }, "at-once")).toEqual(next.slice(0, 1));
+  expect(safeTogether(next, { services: [aService("web")], tasks, nodes }, "at-once")).toEqual(next.slice(0, 1));
 });

@@ -1,9 +1,9 @@
-import type { Verb } from "../../../src/cli/command.ts";
+import type { CliCommand } from "../../../src/cli/command.ts";
 import type { Step } from "./session.ts";
 
 // A fact is one line that a program may rely on. `NAME = *` says that any value is accepted, so it implies `NAME = VALUE`.
 
-type Command = Pick<Verb, "usage" | "options" | "json" | "rest"> & { readonly name: string };
+type Command = Pick<CliCommand, "usage" | "options" | "json" | "rest"> & { readonly name: string };
 
 /** The recorded facts that no longer hold. */
 export function lostFacts(recorded: readonly string[], today: readonly string[]): readonly string[] {

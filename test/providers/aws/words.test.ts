@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { hostNamePart } from "../../../src/providers/aws/create.ts";
-import { isImageWord, loginOf, newest, searchFor } from "../../../src/providers/aws/image-words.ts";
+import { isImageName, loginOf, newest, searchFor } from "../../../src/providers/aws/image-words.ts";
 import { aws } from "../../../src/providers/aws/index.ts";
 import type { Instance } from "../../../src/providers/aws/instances.ts";
 import { machineOf } from "../../../src/providers/aws/map.ts";
@@ -40,7 +40,7 @@ describe("images", () => {
     ["ubuntu-24", false],
     ["windows", false],
   ])("%s may be asked for: %s", (word, is) => {
-    expect(isImageWord(word)).toBe(is);
+    expect(isImageName(word)).toBe(is);
   });
 
   test("are looked for at those who publish them, for an architecture", () => {

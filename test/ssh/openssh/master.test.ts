@@ -16,7 +16,7 @@ it("logs out and removes its socket when belt is killed", async () => {
   const login = { name: "box1", host: { address: "127.0.0.1", user: "root", port: sshd.port }, hostKeys: "strict" };
   const program = `
     const { openMaster } = await import(${source("ssh/openssh/master.ts")});
-    const { systemClock: clock } = await import(${source("util/clock.ts")});
+    const { systemClock: clock } = await import(${source("util/async/clock.ts")});
     const { socket } = await openMaster(${JSON.stringify(login)}, { clock }, new AbortController().signal);
     process.stdout.write(socket, () => process.kill(process.pid, "SIGKILL"));`;
   const socket = await text(spawn(process.execPath, ["--input-type=module", "-e", program], { env: own.env }).stdout);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { carrierWords, isDirect } from "../../../src/ssh/openssh/carrier.ts";
+import { carrierArguments, isDirect } from "../../../src/ssh/openssh/carrier.ts";
 import { parseSshSettings, readSshSettings, type SshSettings } from "../../../src/ssh/openssh/settings.ts";
 
 const direct: SshSettings = {
@@ -57,13 +57,13 @@ describe("what carries the bytes", () => {
     ["several hops, the last one first", { proxyJump: "a,b@c" }, "-l b -J a -W 10.0.0.5:22 -- c"],
     ["an IPv6 address behind it", { proxyJump: "b", hostname: "fd00::5", port: 23 }, "-W [fd00::5]:23 -- b"],
   ])("is ssh itself for %s", (_, change, end) => {
-    const words = carrierWords({ ...direct, ...change });
+    const words = carrierArguments({ ...direct, ...change });
     expect(words.join(" ")).toMatch(/^ssh -o BatchMode=yes -o StrictHostKeyChecking=yes /);
     expect(words.join(" ").endsWith(` ${end}`)).toBe(true);
   });
 
   it("is the operator's own command", () => {
     const proxyCommand = "nc 10.0.0.5 22";
-    expect(carrierWords({ ...direct, proxyCommand })).toEqual(["sh", "-c", "exec nc 10.0.0.5 22"]);
+    expect(carrierArguments({ ...direct, proxyCommand })).toEqual(["sh", "-c", "exec nc 10.0.0.5 22"]);
   });
 });

@@ -1,7 +1,7 @@
 import { spawnSync } from "node:child_process";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { quoteCommand, quoteWord } from "../../../src/util/process/shell.ts";
+import { quoteArgument, quoteCommand } from "../../../src/util/process/shell.ts";
 
 test.each([
   ["node1", "node1"],
@@ -15,7 +15,7 @@ test.each([
   ["{a,b}", "'{a,b}'"],
   ["a\nb", "'a\nb'"],
 ])("%j is written as %s", (word, written) => {
-  expect(quoteWord(word)).toBe(written);
+  expect(quoteArgument(word)).toBe(written);
 });
 
 test.each([

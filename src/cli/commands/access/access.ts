@@ -1,7 +1,7 @@
 import type { Cluster } from "../../../api/types.ts";
 import type { Operator } from "../../../ops/access/operators.ts";
 import { BeltError } from "../../../util/errors.ts";
-import type { Call, Verb } from "../../command.ts";
+import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { clusterName, openCluster } from "../../open-cluster.ts";
@@ -12,7 +12,7 @@ import { firstWord } from "../../render/plurals.ts";
 import { refuseOverwriting } from "./export.ts";
 
 /** Gives an operator their own access. */
-export const accessAdd: Verb = {
+export const accessAdd: CliCommand = {
   usage: "<name> [file]",
   details:
     "Adds a new SSH key to all machines and writes an encrypted file for belt import (default: CLUSTER-NAME.age), with the key, a client certificate for the engines, and everything else the operator needs. Key and certificate expire. An operator who already has access gets a new key and expiry date. Operators are root on the machines but cannot create new ones: the certificate authority's key is not in the file.",
@@ -50,7 +50,7 @@ export const accessAdd: Verb = {
 };
 
 /** Lists the operators who have their own access. */
-export const accessLs: Verb = {
+export const accessLs: CliCommand = {
   usage: "",
   details:
     "Lists operators who were given access from this folder. The cluster's own key, which belt export includes, belongs to no operator.",
@@ -70,7 +70,7 @@ export const accessLs: Verb = {
 };
 
 /** Ends an operator's access. */
-export const accessRm: Verb = {
+export const accessRm: CliCommand = {
   usage: "<name>",
   details:
     "Removes the key from all machines; if a machine does not answer, the next up removes it there. The certificate stays valid until it expires, because Docker cannot revoke certificates. To end it at once, delete ca.pem and ca-key.pem in the cluster's folder .belt/NAME/keys and run belt up: engines restart one at a time, and other operators need new certificates. An operator was root on the machines and may have left other ways in.",

@@ -1,5 +1,5 @@
 import { BeltError } from "../../../util/errors.ts";
-import type { Call, Verb } from "../../command.ts";
+import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
@@ -14,7 +14,7 @@ export async function refuseOverwriting({ io }: CliContext, call: Call, file: st
 }
 
 /** Exports a cluster to one encrypted file. */
-export const exportVerb: Verb = {
+export const exportCommand: CliCommand = {
   usage: "<file>",
   details:
     "Contains the cluster file, its SSH key, a client certificate, its known hosts, and which machines and swarm belong to it, encrypted with a passphrase in the age format. Cloud credentials are not included: whoever imports the file uses their own. Without the certificate authority's key, the cluster can be managed but no machines can be created; for a backup, use --with-ca. To give someone their own key with an expiry date, see belt access add. Use - for standard output.",

@@ -1,12 +1,12 @@
 import { BeltError } from "../../../util/errors.ts";
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { printText } from "../../output.ts";
 import { passphraseFile, readPassphrase } from "../../prompts/passphrase.ts";
 import { firstWord } from "../../render/plurals.ts";
 
 /** Imports an exported cluster. */
-export const importVerb: Verb = {
+export const importCommand: CliCommand = {
   usage: "<file>",
   details:
     "The cluster works here at once, with the same machines, swarm and keys. Creating machines needs an export that includes the certificate authority's key (--with-ca). Cloud credentials are read from this environment. While the original folder is still used, the lock in the swarm lets only one of the two change the cluster at a time.",

@@ -1,5 +1,5 @@
 import { BeltError } from "../../../util/errors.ts";
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { evaluate, type Shell, shellLines, shellOf, shellOption } from "../../docker/shell-env.ts";
 import { exitCodes } from "../../exit-code.ts";
@@ -9,7 +9,7 @@ import { passphraseFile, readPassphrase } from "../../prompts/passphrase.ts";
 import { hasDockerContext } from "../remote/docker-context.ts";
 
 /** Encrypts the cluster's private keys on this disk. */
-export const keysEncrypt: Verb = {
+export const keysEncrypt: CliCommand = {
   usage: "",
   details:
     "Encrypts the cluster's SSH key and its certificate authority's key, in the age format. belt then asks for the passphrase when it needs them, or reads it from BELT_KEYS. Programs that read key files cannot use encrypted keys, so ssh-config, scp, inventory, env and context refuse to run; belt ssh and belt docker work as before. The unencrypted keys may still be recoverable from this disk and from copies.",
@@ -32,7 +32,7 @@ export const keysEncrypt: Verb = {
 };
 
 /** Decrypts the keys on this disk. */
-export const keysDecrypt: Verb = {
+export const keysDecrypt: CliCommand = {
   usage: "",
   options: [],
   examples: [["belt keys decrypt", "ssh and docker can read the key files again"]],
@@ -48,7 +48,7 @@ export const keysDecrypt: Verb = {
 };
 
 /** Unlocks the keys for one shell. */
-export const keysUnlock: Verb = {
+export const keysUnlock: CliCommand = {
   usage: "",
   details:
     "Prints the variable BELT_KEYS, which unlocks the keys without the passphrase in this shell, until it exits.",

@@ -4,8 +4,8 @@ import type { BackupReaders } from "../../../ops/backup/take-backup.ts";
 import { countsText } from "../../../swarm/inventory.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { bytesText } from "../../../util/text/bytes-text.ts";
-import { type NamedPlace, placeNamed, placeOf } from "../../backup-place.ts";
-import type { Call, Verb } from "../../command.ts";
+import { type NamedStore, placeOf, storeNamed } from "../../backup-place.ts";
+import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
@@ -14,7 +14,7 @@ import { passphraseFile, readPassphrase } from "../../prompts/passphrase.ts";
 import { confirm } from "../../prompts/prompt.ts";
 
 /** Backs up a cluster. */
-export const backup: Verb = {
+export const backup: CliCommand = {
   usage: "",
   details:
     "Writes one encrypted file with everything that is needed if all managers are lost: the state of the swarm with its services, secrets and configs, the cluster file, and all keys. The state is copied from a manager that is not the leader, whose engine is paused for about a second; containers keep running. If the swarm has only one manager, belt asks first. A throwaway engine on that machine then loads the copy; if it does not find what the leader holds, another manager is tried. Data in volumes is not included.",
@@ -47,7 +47,7 @@ export const backup: Verb = {
   run: async (call, context) => {
     await using cluster = await openCluster(context);
     const to = call.text("--to");
-    const target = to === undefined ? placeOf(cluster, context.io) : placeNamed(to, context.io);
+    const target = to === undefined ? placeOf(cluster, context.io) : storeNamed(to, context.io);
     if (!call.flag("--force")) await refuseExisting(target, context.signal);
     const readers = await readersFor(context, call, cluster);
     const { view, report } = await cluster.backups.source(context.signal);
@@ -72,7 +72,7 @@ export function proofText({ machine, counts, durationMs, lacks }: BackupProof): 
   return `An engine on ${machine} opened it in ${(durationMs / 1000).toFixed(1)} s: ${countsText(counts)}${but}\n`;
 }
 
-async function refuseExisting({ place, file }: NamedPlace, signal: AbortSignal): Promise<void> {
+async function refuseExisting({ place, file }: NamedStore, signal: AbortSignal): Promise<void> {
   if (file === undefined || !(await place.list(signal)).some(({ name }) => name === file)) return;
   throw new BeltError("usage.invalid", `${place.name}/${file} already exists`, {
     hint: "Give a folder, in which each backup gets its own name, or --force.",

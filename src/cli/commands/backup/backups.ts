@@ -7,8 +7,8 @@ import { BeltError, isBeltError, messageOf } from "../../../util/errors.ts";
 import { Secret } from "../../../util/secret.ts";
 import { bytesText } from "../../../util/text/bytes-text.ts";
 import { count } from "../../arguments/units.ts";
-import { type NamedPlace, placeNamed, placeOf } from "../../backup-place.ts";
-import type { Call, OptionSpec, Verb } from "../../command.ts";
+import { type NamedStore, placeOf, storeNamed } from "../../backup-place.ts";
+import type { Call, CliCommand, OptionSpec } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { openCluster, quiet } from "../../open-cluster.ts";
@@ -25,7 +25,7 @@ export const identityFile: OptionSpec = {
 };
 
 /** Lists backups. */
-export const backupLs: Verb = {
+export const backupLs: CliCommand = {
   usage: "[place]",
   details: "If a folder is named, the backups of all clusters in it are listed.",
   options: [],
@@ -46,7 +46,7 @@ export const backupLs: Verb = {
 };
 
 /** Opens a backup and checks it. */
-export const backupVerify: Verb = {
+export const backupVerify: CliCommand = {
   usage: "[file]",
   details:
     "Checks the newest backup of the cluster, unless a file is named. If a manager of its cluster answers, a throwaway engine there loads the state of the swarm and counts what it holds. Otherwise only the file is checked, and belt says so.",
@@ -92,7 +92,7 @@ async function prove(context: CliContext, backup: Backup): ReturnType<Backups["p
 }
 
 /** Removes old backups. */
-export const backupPrune: Verb = {
+export const backupPrune: CliCommand = {
   usage: "[place]",
   details:
     "Keeps the newest backup of each hour (h), day (d) or week (w), for as many of them as you say, and always the newest of all. Hours, days and weeks without a backup do not count.",
@@ -132,9 +132,9 @@ export async function backupKey(context: CliContext, call: Call): Promise<Backup
 export async function fileToOpen(
   context: CliContext,
   word: string | undefined,
-): Promise<Required<NamedPlace> & { readonly file: string }> {
+): Promise<Required<NamedStore> & { readonly file: string }> {
   if (word !== undefined) {
-    const { place, file } = placeNamed(word, context.io);
+    const { place, file } = storeNamed(word, context.io);
     if (file !== undefined) return { place, file };
   }
   const { opened, place, backups } = await find(context, word);
@@ -144,7 +144,7 @@ export async function fileToOpen(
 }
 
 interface Found {
-  readonly opened: NamedPlace["place"];
+  readonly opened: NamedStore["place"];
   readonly place: string;
   readonly keep?: string | undefined;
   readonly backups: readonly StoredBackup[];
@@ -154,13 +154,13 @@ interface Found {
 /** The backups in a place, or those of the cluster where its file keeps them. */
 async function find(context: CliContext, word: string | undefined): Promise<Found> {
   const { io, signal } = context;
-  if (word !== undefined) return await look(placeNamed(word, io).place, undefined, signal);
+  if (word !== undefined) return await look(storeNamed(word, io).place, undefined, signal);
   await using cluster = await openCluster(context);
   const { place } = placeOf(cluster, io);
   return { ...(await look(place, cluster.name, signal)), keep: cluster.spec.backup?.keep };
 }
 
-async function look(place: NamedPlace["place"], cluster: string | undefined, signal: AbortSignal): Promise<Found> {
+async function look(place: NamedStore["place"], cluster: string | undefined, signal: AbortSignal): Promise<Found> {
   const backups = await backupsIn(place, cluster, signal);
   return { opened: place, place: place.name, backups, remove: (name) => place.remove(name, signal) };
 }

@@ -3,7 +3,7 @@ import type { Cluster } from "../../../api/types.ts";
 import type { Recovery } from "../../../ops/recovery/plan.ts";
 import { parseRanges } from "../../../util/ranges/ranges.ts";
 import { allowBadEngine } from "../../arguments/overrides.ts";
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import { followManager } from "../../docker/context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { clusterName, clusterNamed, notesTo } from "../../open-cluster.ts";
@@ -11,11 +11,11 @@ import { printJson, printText, say } from "../../output.ts";
 import { perform } from "../../perform.ts";
 import { confirm } from "../../prompts/prompt.ts";
 import { recoveryText } from "../../render/recovery.ts";
-import type { SummaryWords } from "../../render/summary.ts";
+import type { SummaryTexts } from "../../render/summary.ts";
 import { watchingOf, watchingOptions } from "./watching.ts";
 
 /** Brings a lost swarm back. */
-export const recover: Verb = {
+export const recover: CliCommand = {
   usage: "[cluster]",
   details:
     "Shows what was lost and what it will do, then asks. If enough managers are only off, they are started, and nothing else is touched. If the majority of the managers is lost for good, the swarm starts again from the best remaining one, with its services, secrets and nodes; the other managers then join again. Containers on living workers keep running. If it is interrupted, run the same command again.",
@@ -93,7 +93,7 @@ function lostIn(texts: readonly string[]): readonly string[] {
   return [...words.filter((word) => isIP(word)), ...parseRanges(words.filter((word) => !isIP(word)))];
 }
 
-function wordsFor(name: string, { situation }: Recovery, next: string): SummaryWords {
+function wordsFor(name: string, { situation }: Recovery, next: string): SummaryTexts {
   return {
     done:
       situation === "rebuild" || situation === "rebuilt"

@@ -4,7 +4,7 @@ import { removePath } from "../../../util/fs/files.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
 import { compressNames, parseRanges } from "../../../util/ranges/ranges.ts";
 import { allowBadEngine } from "../../arguments/overrides.ts";
-import type { Call, Verb } from "../../command.ts";
+import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { notesTo, quiet } from "../../open-cluster.ts";
@@ -17,7 +17,7 @@ import { backupKey, fileToOpen, identityFile } from "./backups.ts";
 import { watchingOf, watchingOptions } from "./watching.ts";
 
 /** Restores a cluster from a backup. */
-export const restore: Verb = {
+export const restore: CliCommand = {
   usage: "<backup>",
   details:
     "For a cluster that has lost all its managers; nothing is done while one is alive. Creates the machines that are missing and starts the swarm with everything that the backup has: services, secrets, configs, networks, and nodes with their ids and labels. Workers that still run find the new managers, also at other addresses, and keep their containers. Works without the cluster's .belt folder. Changes to the swarm since the backup are lost, and data in volumes is not restored. With --as, the backup is tried on new machines beside the living cluster; its services start there, too.",

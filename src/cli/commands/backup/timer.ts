@@ -1,7 +1,7 @@
 import path from "node:path";
 import { BeltError } from "../../../util/errors.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printText } from "../../output.ts";
@@ -14,7 +14,7 @@ const variablesAt = "/etc/beltkit/backup-environment";
 const credential = "passphrase";
 
 /** Prints a systemd timer for backups. */
-export const backupTimer: Verb = {
+export const backupTimer: CliCommand = {
   usage: "",
   details:
     "Prints a shell script that installs a service and a timer of systemd on this host, for backup.every and backup.to in the cluster file. Nothing is changed until you run it. The service runs as you. Tokens of clouds and keys of buckets go to /etc/beltkit/backup-environment, as VARIABLE=value.",

@@ -14,6 +14,6 @@ export async function acceptNewKeys(
   const hosts = cluster.spec.machines.filter(({ name, host }) => host && coming.has(name)).map(({ name }) => name);
   if (hosts.length === 0) return;
   const options = { description, jump: undefined, hostKeys: "accept-new" } as const;
-  for (const one of await context.library.lookAtHosts(hosts, options, context.signal))
+  for (const one of await context.library.probeHosts(hosts, options, context.signal))
     if (one.kind === "seen") say(context, `${one.name}: host key ${one.report.hostKey}`);
 }

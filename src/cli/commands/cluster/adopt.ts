@@ -1,10 +1,10 @@
 import { clusterFile } from "../../../api/target.ts";
 import { isBeltError } from "../../../util/errors.ts";
-import { aimAt } from "../../arguments/target.ts";
-import type { Call, Verb } from "../../command.ts";
+import { resolveTargetAt } from "../../arguments/target.ts";
+import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodeOf, exitCodes } from "../../exit-code.ts";
-import type { Description, LookedAtHost } from "../../library.ts";
+import type { Description, InspectedHost } from "../../library.ts";
 import { printJson, printText, say } from "../../output.ts";
 import { confirm } from "../../prompts/prompt.ts";
 import { renderError } from "../../render/error.ts";
@@ -13,7 +13,7 @@ import { exactlyOne } from "../../render/plurals.ts";
 import { nameFrom } from "./init.ts";
 
 /** Inspects existing hosts without changing them. */
-export const adopt: Verb = {
+export const adopt: CliCommand = {
   usage: "<host...>",
   details:
     "Logs in with your own SSH (configuration, agent, jump hosts, known hosts) and shows what belt up would change and restart, and how many containers that stops. This command changes nothing on the hosts, and belt never changes their names, storage drivers or containers. Hosts in the cluster file can be given by machine name. With --swarm, the host is a manager of a running swarm, and the cluster file for that swarm is printed.",
@@ -57,7 +57,7 @@ async function adoptSwarm(call: Call, context: CliContext): Promise<number> {
 async function look(call: Call, context: CliContext): Promise<number> {
   const description = await descriptionFor(context);
   const ask = (hostKeys: "strict" | "accept-new") =>
-    context.library.lookAtHosts(call.words, { description, jump: call.text("--jump"), hostKeys }, context.signal);
+    context.library.probeHosts(call.words, { description, jump: call.text("--jump"), hostKeys }, context.signal);
   const first = await ask("strict");
   const looked = call.flag("--accept-new") && (await agreesToKeys(context, first)) ? await ask("accept-new") : first;
   if (context.globals.json)
@@ -70,7 +70,7 @@ async function look(call: Call, context: CliContext): Promise<number> {
 }
 
 /** Shows the unknown host keys and asks whether they are right. */
-async function agreesToKeys(context: CliContext, looked: readonly LookedAtHost[]): Promise<boolean> {
+async function agreesToKeys(context: CliContext, looked: readonly InspectedHost[]): Promise<boolean> {
   const unknown = looked.flatMap((one) =>
     one.kind === "failed" && isBeltError(one.error, "ssh.host-key") ? [one.error] : [],
   );
@@ -80,7 +80,7 @@ async function agreesToKeys(context: CliContext, looked: readonly LookedAtHost[]
   return await confirm(context, { text, what: "saving host keys", flag: "--yes" });
 }
 
-function conclude(context: CliContext, looked: readonly LookedAtHost[]): number {
+function conclude(context: CliContext, looked: readonly InspectedHost[]): number {
   const errors = looked.flatMap((one) => (one.kind === "failed" ? [one.error] : []));
   for (const error of errors)
     context.io.stderr.write(renderError(error, { paint: context.paint.stderr, debug: context.globals.debug }));
@@ -93,5 +93,5 @@ function conclude(context: CliContext, looked: readonly LookedAtHost[]): number 
 async function descriptionFor(context: CliContext): Promise<Description | undefined> {
   const { globals, io } = context;
   const isThere = globals.cluster !== undefined || (await clusterFile([io.cwd], io.host)) !== undefined;
-  return isThere ? { target: (await aimAt(context, undefined, false)).target, sets: [] } : undefined;
+  return isThere ? { target: (await resolveTargetAt(context, undefined, false)).target, sets: [] } : undefined;
 }

@@ -1,10 +1,10 @@
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { clusterName } from "../../open-cluster.ts";
 import { printText, say } from "../../output.ts";
 
 /** Prints the cluster's file as it is. */
-export const clusterConfig: Verb = {
+export const clusterConfig: CliCommand = {
   usage: "",
   options: [],
   examples: [["belt cluster config", "The file of the cluster in use"]],

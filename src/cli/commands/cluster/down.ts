@@ -6,17 +6,17 @@ import { refuseProtected } from "../../../ops/apply/protection.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
 import { count } from "../../arguments/units.ts";
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { clusterName, clusterNamed } from "../../open-cluster.ts";
 import { say } from "../../output.ts";
 import { perform } from "../../perform.ts";
 import { confirmByTyping } from "../../prompts/prompt.ts";
-import type { SummaryWords } from "../../render/summary.ts";
+import type { SummaryTexts } from "../../render/summary.ts";
 
 /** Removes everything that `up` created. */
-export const down: Verb = {
+export const down: CliCommand = {
   usage: "[cluster]",
   details:
     "Shows what will be removed, with the data in volumes and bind mounts there, and asks you to type the cluster's name. --yes skips that only if the cluster is named on the command line.",
@@ -52,7 +52,7 @@ export const down: Verb = {
   },
 };
 
-function wordsFor(name: string, present: readonly MachineView[]): SummaryWords {
+function wordsFor(name: string, present: readonly MachineView[]): SummaryTexts {
   const hosts = present.filter(({ provider }) => provider === hostProvider).length;
   const machines = hosts === present.length ? "" : "its machines were removed, and ";
   const what = hosts === 0 ? "everything was removed" : `${machines}its hosts were released and keep running`;
@@ -83,7 +83,7 @@ async function confirmDown(
   if (lost.length > 0) say(context, `${some(lost, "machine")} will be destroyed:\n  ${lost.join(" ")}`);
   if (kept.length > 0) say(context, `${some(kept, "host")} will be released, not stopped:\n  ${kept.join(" ")}`);
   if (endsSwarm(hosts)) say(context, "Their swarm ends, and all its services stop.");
-  if (lost.length > 0) await tellVolumes(context, cluster, lost);
+  if (lost.length > 0) await reportVolumes(context, cluster, lost);
   if (context.globals.yes && what.named) return true;
   return await confirmByTyping(context, cluster.name, {
     text: "Type the cluster's name to remove all of this:",
@@ -99,7 +99,7 @@ function endsSwarm(hosts: readonly MachineView[]): boolean {
 }
 
 /** Lists the data that is lost with these machines. */
-async function tellVolumes(context: CliContext, { nodes }: Cluster, names: readonly string[]): Promise<void> {
+async function reportVolumes(context: CliContext, { nodes }: Cluster, names: readonly string[]): Promise<void> {
   const found = await nodes.localVolumes(context.signal);
   if (found.kind === "unknown") {
     say(context, `It is unknown what data they hold: no machine answers (${found.why}).`);

@@ -3,14 +3,14 @@ import { BeltError } from "../../../util/errors.ts";
 import { kindOf } from "../../../util/fs/file-contents.ts";
 import { readTextIfThere } from "../../../util/fs/files.ts";
 import { parseRange } from "../../../util/ranges/ranges.ts";
-import type { Call, Verb } from "../../command.ts";
+import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import type { HostsFrom } from "../../library.ts";
 import { printText, say } from "../../output.ts";
 
 /** Prints a cluster file for existing hosts. */
-export const init: Verb = {
+export const init: CliCommand = {
   usage: "[host...]",
   details:
     "Name hosts as for ssh, optionally with a machine name, a user and a port: mg1=ops@203.0.113.11:2222. Or name a file with the hosts, or pipe it in: Terraform's outputs as JSON, an Ansible inventory, a launchpad or k0sctl file, a table, or a list. Their names say which hosts are managers and which are workers. If they do not, the first host is the manager, or the first three of five or more; --managers chooses others. It connects to nothing and writes only to standard output.",

@@ -3,7 +3,7 @@ import type { MachineView } from "../../../core/observe/observed.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { parseRanges } from "../../../util/ranges/ranges.ts";
 import { pickMachines } from "../../arguments/select-machines.ts";
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
@@ -12,7 +12,7 @@ import { journalText } from "../../render/journal.ts";
 import { machineJson, managerStatus } from "../../render/machine-json.ts";
 
 /** Prints everything that the provider and the swarm know about machines. */
-export const inspect: Verb = {
+export const inspect: CliCommand = {
   usage: "[range...]",
   options: [{ flags: "--journal", summary: "Print the journal of changes to the cluster" }],
   examples: [

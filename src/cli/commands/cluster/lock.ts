@@ -1,6 +1,6 @@
 import type { LockState } from "../../../core/run/lock-state.ts";
 import { BeltError } from "../../../util/errors.ts";
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
@@ -9,7 +9,7 @@ import { confirm } from "../../prompts/prompt.ts";
 import { table } from "../../render/table.ts";
 
 /** Shows who is changing the cluster. */
-export const lockShow: Verb = {
+export const lockShow: CliCommand = {
   usage: "",
   details:
     "Only one command at a time can change a cluster. The lock is a file in the cluster's folder and, once there is a swarm, a label on the swarm, so it covers other folders and hosts too. Commands that only read take no lock.",
@@ -34,7 +34,7 @@ export const lockShow: Verb = {
 };
 
 /** Breaks the lock, whoever holds it. */
-export const lockBreak: Verb = {
+export const lockBreak: CliCommand = {
   usage: "",
   details:
     "For a lock whose owner cannot release it. You do not need this if the owner's process has ended: the next command takes over its lock, and a lock that is not renewed expires. An owner that is still running makes no further changes.",

@@ -2,7 +2,7 @@ import type { Cluster } from "../../../api/types.ts";
 import type { Observed } from "../../../core/observe/observed.ts";
 import { mapBounded } from "../../../util/async/concurrency.ts";
 import { messageOf } from "../../../util/errors.ts";
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { clusterName, quiet } from "../../open-cluster.ts";
@@ -12,7 +12,7 @@ import { printJson, printTable, printText, say } from "../../output.ts";
 const atOnce = 8;
 
 /** Lists the clusters with the state of their swarms. */
-export const clusterLs: Verb = {
+export const clusterLs: CliCommand = {
   usage: "",
   details: "MASTERS counts the managers of the swarm; it is - if none of them answers.",
   options: [

@@ -1,12 +1,12 @@
 import { BeltError } from "../../../util/errors.ts";
 import { nearest } from "../../../util/text/nearest.ts";
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { printText, say } from "../../output.ts";
 import { firstWord, parseSettings } from "../../render/plurals.ts";
 
 /** Creates a cluster without machines and selects it. */
-export const clusterNew: Verb = {
+export const clusterNew: CliCommand = {
   usage: "<name>",
   options: [
     { flags: "--driver <provider>", summary: "The provider of its machines (default: local)" },

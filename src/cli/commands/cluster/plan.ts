@@ -1,7 +1,7 @@
 import { planJson } from "../../../api/plan-document.ts";
 import type { Plan } from "../../../core/plan/planned.ts";
-import { aimAt } from "../../arguments/target.ts";
-import type { Verb } from "../../command.ts";
+import { resolveTargetAt } from "../../arguments/target.ts";
+import type { CliCommand } from "../../command.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { notesTo } from "../../open-cluster.ts";
 import { printJson, printText, say } from "../../output.ts";
@@ -12,7 +12,7 @@ import { describeCluster } from "./describe-cluster.ts";
 import { writePlanFile } from "./plan-file.ts";
 
 /** Shows what `up` would do, and changes nothing. */
-export const plan: Verb = {
+export const plan: CliCommand = {
   usage: "[file-or-template]",
   details:
     "What does not match is listed below the changes, with one way to fix it. DRIFTED: differs from the file. HELD: drained or paused by hand. UNNAMED: a machine that is not in the file. ORPHAN: a machine that is not in the swarm. GHOST: a node whose machine is gone. STRANGER: a node that belt did not create. COPY: runs with the state of another machine. EXPOSED: its ports are open to anyone. NAMESAKE: another cluster of the same name. REQUIREMENT and PROBLEM stop belt up; ADVICE and WARNING do not.",
@@ -33,7 +33,7 @@ export const plan: Verb = {
   json: "document",
   completes: "templates",
   run: async (call, context) => {
-    const { target, why } = await aimAt(context, call.words[0], true);
+    const { target, why } = await resolveTargetAt(context, call.words[0], true);
     const description = { target, sets: call.list("--set") };
     await using cluster = await context.library.openDescribed(description, notesTo(context));
     say(context, describeCluster(cluster, why));

@@ -1,9 +1,9 @@
 import type { Cluster } from "../../../api/types.ts";
 import { healthLine, isHealthy } from "../../../core/plan/swarm-health.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
-import { aimAt } from "../../arguments/target.ts";
+import { resolveTargetAt } from "../../arguments/target.ts";
 import { count } from "../../arguments/units.ts";
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { notesTo } from "../../open-cluster.ts";
@@ -12,7 +12,7 @@ import { findingsText } from "../../render/plan.ts";
 import { describeCluster } from "./describe-cluster.ts";
 
 /** Rebuilds the journal from what exists. */
-export const refresh: Verb = {
+export const refresh: CliCommand = {
   usage: "[file-or-template]",
   details:
     "For a lost or outdated journal. Asks the providers for the cluster's machines and the swarm for its nodes, then lists each mismatch with one way to fix it. Changes only the journal.",
@@ -25,7 +25,7 @@ export const refresh: Verb = {
   completes: "templates",
   changes: () => true,
   run: async (call, context) => {
-    const { target, why } = await aimAt(context, call.words[0], true);
+    const { target, why } = await resolveTargetAt(context, call.words[0], true);
     const description = { target, sets: [] };
     await context.library.findLostId(description, call.text("--id"), context.signal);
     await using cluster = await context.library.openDescribed(description, notesTo(context));

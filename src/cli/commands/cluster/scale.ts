@@ -10,7 +10,7 @@ import {
   noFile,
   refuseLeavingData,
 } from "../../arguments/overrides.ts";
-import type { Call, Verb } from "../../command.ts";
+import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { followManager } from "../../docker/context.ts";
 import { exitCodes } from "../../exit-code.ts";
@@ -24,7 +24,7 @@ import { showFileChange } from "../../render/file-change.ts";
 import { scaleJson, scaleLines } from "../../render/scale.ts";
 
 /** Grows or shrinks groups. */
-export const scale: Verb = {
+export const scale: CliCommand = {
   usage: "<group=number-or-range...>",
   details:
     "Writes the new size to the cluster file, shows the change, and applies it. New machines are created first; surplus machines are then drained, leave the swarm and are removed. New names continue after the group's highest number; gaps are not filled. The first to be removed are machines that are not ready, then those not in the file, then those with the fewest tasks, then those with the highest numbers. Managers are removed one at a time, the leader last, and only while the quorum holds.",
@@ -77,7 +77,7 @@ async function act(context: CliContext, cluster: Cluster, order: Order): Promise
   if (going.length > 0 && !(await confirmNamed(context, "Remove", going))) return exitCodes.declined;
   if (!(await acceptNoSpare(context, plan.guard))) return exitCodes.declined;
   if (plan.coming.length > 0 && !(await meetRequirements(context, cluster))) return exitCodes.declined;
-  const leniency = {
+  const overrides = {
     ...agreedByForce(call),
     ...acceptedBy(plan.guard),
     allowBadEngine: call.flag("--allow-bad-engine"),
@@ -90,7 +90,7 @@ async function act(context: CliContext, cluster: Cluster, order: Order): Promise
     detailed: true,
     next: "belt status",
   };
-  const outcome = await cluster.scale(plan, leniency, context.signal);
+  const outcome = await cluster.scale(plan, overrides, context.signal);
   await followManager(context, cluster);
   return { outcome, words };
 }

@@ -7,13 +7,13 @@ import type { Leftovers } from "../../../ops/apply/leftovers.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
 import { parseDuration } from "../../arguments/units.ts";
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { followManager } from "../../docker/context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printJson, printText, say } from "../../output.ts";
-import { heldWord, statusWord } from "../../render/machine-json.ts";
+import { heldText, statusText } from "../../render/machine-json.ts";
 import { foldedLines } from "../../render/progress/notes.ts";
 import { table } from "../../render/table.ts";
 import { unfinishedLines } from "../../render/unfinished.ts";
@@ -26,7 +26,7 @@ const defaultTimeout = "5m";
 const againMs = 3000;
 
 /** Shows the swarm's health in one line, and counts machines and nodes by status. */
-export const status: Verb = {
+export const status: CliCommand = {
   usage: "",
   details:
     "Machines are active, stopped, creating, removing, failed, silent (a host that did not answer in time) or missing; nodes of the swarm are ready, down, disconnected or unknown. Nodes that get no new tasks are listed again as drained or paused. --wait returns when at least that many machines are active, or nodes are ready. Without --wait, the exit code is 6 if a manager does not answer, a node is not ready, a running machine has not joined, or the managers have formed no swarm yet, and 0 otherwise. If a command was interrupted or a rollout is not finished, it says how to go on, and what was left in the swarm.",
@@ -55,7 +55,7 @@ export const status: Verb = {
     await using cluster = await openCluster(context);
     const takenDownBy = await cluster.state.takenDownBy(); // asked first: the lock may be gone before all has answered
     const observed =
-      goals.length > 0 ? await waitFor(context, cluster, { goals, timeoutMs }) : await lookTwice(context, cluster);
+      goals.length > 0 ? await waitFor(context, cluster, { goals, timeoutMs }) : await observeTwice(context, cluster);
     const [counts, exposed] = [countAll(observed), exposedIn(cluster, observed)];
     const [interrupted, rollout, leftovers, faults, warnings] = await Promise.all([
       cluster.state.interrupted(),
@@ -148,7 +148,7 @@ async function look(context: CliContext, cluster: Cluster, swarm = true): Promis
 }
 
 /** On a busy host, an election or a late word among the managers looks like a lost quorum for a moment: only a second look tells. */
-async function lookTwice(context: CliContext, cluster: Cluster): Promise<Observed> {
+async function observeTwice(context: CliContext, cluster: Cluster): Promise<Observed> {
   const observed = await look(context, cluster);
   if (swarmHealth(observed).kind !== "quorum-lost") return observed;
   await context.io.clock.sleep(againMs, context.signal);
@@ -224,14 +224,14 @@ function faultFound({ name, fault }: FirewallFault): Found {
 
 function countAll(observed: Observed): readonly StatusCount[] {
   const machines = group(
-    observed.machines.map((view) => [statusWord(view), view.name]),
+    observed.machines.map((view) => [statusText(view), view.name]),
     "machines",
   );
   const nameOf = new Map(observed.machines.flatMap((view) => (view.node ? [[view.node.id, view.name] as const] : [])));
   const named = (observed.nodes ?? []).map((node) => ({ node, name: nameOf.get(node.id) ?? node.hostname }));
   const nodes = named.map(({ node, name }) => [node.status, name] as const);
   const held = named.flatMap(({ node, name }) => {
-    const word = heldWord(node);
+    const word = heldText(node);
     return word === undefined ? [] : [[word, name] as const];
   });
   return [...machines, ...group([...nodes, ...held], "nodes")];

@@ -11,9 +11,9 @@ import {
   moveLocalVolumes,
   now,
 } from "../../arguments/overrides.ts";
-import { aimAt } from "../../arguments/target.ts";
+import { resolveTargetAt } from "../../arguments/target.ts";
 import { count } from "../../arguments/units.ts";
-import type { Call, Verb } from "../../command.ts";
+import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { followManager } from "../../docker/context.ts";
 import { exitCodes } from "../../exit-code.ts";
@@ -32,7 +32,7 @@ import { agreedToRestarts } from "./restarts.ts";
 import { agreedToSameName } from "./same-name.ts";
 
 /** The one command: from a cluster file, or from nothing, to a verified swarm. */
-export const up: Verb = {
+export const up: CliCommand = {
   usage: "[file-or-template]",
   details:
     "Without an argument: ./cluster.yml or the cluster.yml beside .belt, else the cluster in use, else the built-in template quickstart, which creates one manager and two workers on this host. Later commands act on this cluster. Safe to run again: whatever matches the file is not changed, and interrupted work continues.",
@@ -72,7 +72,7 @@ export const up: Verb = {
   json: "lines",
   completes: "templates",
   run: async (call, context) => {
-    const { target, why } = await aimAt(context, call.words[0], true);
+    const { target, why } = await resolveTargetAt(context, call.words[0], true);
     const description = { target, sets: call.list("--set"), unset: call.list("--unset") };
     if (call.flag("--dry-run")) {
       await using cluster = await context.library.openDescribed(description, notesTo(context));

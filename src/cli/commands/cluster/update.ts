@@ -2,7 +2,7 @@ import type { Cluster } from "../../../api/types.ts";
 import { agreementTo } from "../../../core/run/agreement.ts";
 import type { EditedFile } from "../../../core/run/file-edit.ts";
 import { agreed, allowBadEngine, allowRemove, moveLocalVolumes } from "../../arguments/overrides.ts";
-import type { Call, Verb } from "../../command.ts";
+import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { clusterName } from "../../open-cluster.ts";
@@ -15,7 +15,7 @@ import { parseSettings } from "../../render/plurals.ts";
 import { agreedToRemoval } from "./removal.ts";
 
 /** Changes settings in the cluster's file and applies them. */
-export const clusterUpdate: Verb = {
+export const clusterUpdate: CliCommand = {
   usage: "<key=value...>",
   details:
     "Keys are paths in the file, such as engine.version; a provider option, such as region, goes into the provider's block. Comments are kept, and the change is shown. If the cluster has machines, the changes to them are shown too, and applied after you confirm.",

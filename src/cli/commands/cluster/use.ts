@@ -1,10 +1,10 @@
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { clusterName } from "../../open-cluster.ts";
 import { printText } from "../../output.ts";
 
 /** Shows or selects the cluster that commands act on. */
-export const use: Verb = {
+export const use: CliCommand = {
   usage: "[cluster]",
   options: [],
   examples: [

@@ -1,10 +1,10 @@
 import { count } from "../../arguments/units.ts";
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import { workOnNamed } from "../../named-work.ts";
 import { agreedToRestarts } from "../cluster/restarts.ts";
 
 /** Installs the engine and certificates on existing machines. */
-export const bootstrap: Verb = {
+export const bootstrap: CliCommand = {
   usage: "<range...>",
   details:
     "Each step checks before it acts: a machine that already has everything is not changed. Changes that restart the engines of swarm nodes are shown and need confirmation.",

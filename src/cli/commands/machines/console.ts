@@ -1,7 +1,7 @@
 import { BeltError } from "../../../util/errors.ts";
 import { visible } from "../../../util/text/visible.ts";
 import { selectMachines } from "../../arguments/select-machines.ts";
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { stoppable } from "../../host/stoppable.ts";
 import { openCluster } from "../../open-cluster.ts";
@@ -9,7 +9,7 @@ import { printText } from "../../output.ts";
 import { exactlyOne } from "../../render/plurals.ts";
 
 /** Prints a machine's console log, if its provider keeps one. */
-export const consoleLog: Verb = {
+export const consoleLog: CliCommand = {
   usage: "<name>",
   options: [{ flags: "-f, --follow", summary: "Keep printing new output until Ctrl-C" }],
   examples: [

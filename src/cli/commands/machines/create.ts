@@ -5,7 +5,7 @@ import { parseNewArgument } from "../../../util/ranges/ranges.ts";
 import { noFile } from "../../arguments/overrides.ts";
 import { quotedNames } from "../../arguments/select-machines.ts";
 import { count } from "../../arguments/units.ts";
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { clusterName } from "../../open-cluster.ts";
@@ -13,14 +13,14 @@ import { perform } from "../../perform.ts";
 import { confirm } from "../../prompts/prompt.ts";
 import { meetRequirements } from "../../prompts/requirements.ts";
 import { fileChangeLines } from "../../render/file-change.ts";
-import type { SummaryWords } from "../../render/summary.ts";
+import type { SummaryTexts } from "../../render/summary.ts";
 import { announcement } from "./announcement.ts";
 
 /** More machines than this in one command need confirmation. */
 const manyMachines = 100;
 
 /** Creates machines by name and size, not yet in a swarm. */
-export const create: Verb = {
+export const create: CliCommand = {
   usage: "<size> <range...>",
   details:
     "The provider and all other settings come from the cluster in use. The machines are added to its file, in a group that is not part of the swarm. On local, sizes are limits: 512mb, 2gb, 2cpu-4gb. More than 100 machines need confirmation or --yes.",
@@ -67,7 +67,7 @@ async function agreedTo(context: CliContext, cluster: Cluster, names: readonly s
   return await meetRequirements(context, cluster);
 }
 
-function wordsFor(names: readonly string[]): SummaryWords {
+function wordsFor(names: readonly string[]): SummaryTexts {
   return {
     done: `Created ${count(names.length, "machine")}`,
     unchanged: "Nothing changed: the machines already exist",

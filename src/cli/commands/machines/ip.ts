@@ -1,13 +1,13 @@
 import type { MachineView } from "../../../core/observe/observed.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { selectMachines } from "../../arguments/select-machines.ts";
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printText } from "../../output.ts";
 
 /** Prints addresses only, one per line, for scripts. */
-export const ip: Verb = {
+export const ip: CliCommand = {
   usage: "<range...>",
   options: [{ flags: "--private", summary: "Print the private address" }],
   examples: [

@@ -1,14 +1,14 @@
 import type { MachineView } from "../../../core/observe/observed.ts";
 import { parseRanges } from "../../../util/ranges/ranges.ts";
 import { pickMachines } from "../../arguments/select-machines.ts";
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printJson, printTable, printText } from "../../output.ts";
-import { machineJson, statusWord } from "../../render/machine-json.ts";
+import { machineJson, statusText } from "../../render/machine-json.ts";
 
 /** Lists the machines of a cluster. */
-export const ls: Verb = {
+export const ls: CliCommand = {
   usage: "[range...]",
   details:
     "Shows the machines as their provider lists them: a machine that runs is active, others are stopped, creating, removing, failed, silent (a host that did not answer in time) or missing. The swarm is not asked; for its nodes, also drained and paused ones, see belt status.",
@@ -37,5 +37,5 @@ export const ls: Verb = {
 function row(view: MachineView): readonly string[] {
   const { machine } = view;
   const address = machine?.publicAddress ?? machine?.privateAddress ?? "-";
-  return [view.name, address, machine?.size || "-", machine?.region || "-", machine?.image || "-", statusWord(view)];
+  return [view.name, address, machine?.size || "-", machine?.region || "-", machine?.image || "-", statusText(view)];
 }

@@ -1,10 +1,10 @@
 import { agreed, moveLocalVolumes } from "../../arguments/overrides.ts";
 import { alreadyText, count } from "../../arguments/units.ts";
-import type { Call, Verb } from "../../command.ts";
+import type { Call, CliCommand } from "../../command.ts";
 import { workOnNamed } from "../../named-work.ts";
 
 /** Powers machines on. */
-export const start = powerVerb({
+export const start = powerCommand({
   action: "start",
   doing: "Starting",
   done: "Started",
@@ -13,7 +13,7 @@ export const start = powerVerb({
 });
 
 /** Powers machines off. */
-export const stop = powerVerb({
+export const stop = powerCommand({
   ...{ action: "stop", doing: "Stopping", done: "Stopped", state: "stopped" },
   details:
     "Shuts the machines down with their tasks. To start those elsewhere first, run belt evacuate before. Asks before it stops a whole cluster.",
@@ -21,7 +21,7 @@ export const stop = powerVerb({
 });
 
 /** Reboots machines. */
-export const restart = powerVerb({
+export const restart = powerCommand({
   ...{ action: "restart", doing: "Restarting", done: "Restarted", state: "running" },
   details:
     "Reboots the machines one at a time, managers last. Tasks start elsewhere first where they can; the others stop until their machine is back. All services have to run again before the next machine. If you name all machines of a cluster, every service stops until they are back, and the workers restart together: belt asks first.",
@@ -31,17 +31,17 @@ export const restart = powerVerb({
   ],
 });
 
-interface PowerWords {
+interface PowerTexts {
   readonly action: "start" | "stop" | "restart";
   readonly doing: string;
   readonly done: string;
   readonly state: string;
   readonly details?: string;
   readonly forAll?: string;
-  readonly options?: Verb["options"];
+  readonly options?: CliCommand["options"];
 }
 
-function powerVerb({ action, doing, done, state, options = [], ...more }: PowerWords): Verb {
+function powerCommand({ action, doing, done, state, options = [], ...more }: PowerTexts): CliCommand {
   const isAtOnce = (call: Call): boolean => action === "restart" && call.flag("--at-once");
   return {
     ...more,

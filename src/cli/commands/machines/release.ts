@@ -2,11 +2,11 @@ import type { MachineView } from "../../../core/observe/observed.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
 import { force, moveLocalVolumes, noFile } from "../../arguments/overrides.ts";
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import { releasing, removeByName } from "./remove-named.ts";
 
 /** Releases hosts that existed before the cluster. */
-export const release: Verb = {
+export const release: CliCommand = {
   usage: "<range...>",
   details:
     "Removes the hosts from the cluster file, shows the change, and applies it. Hosts in the swarm leave it first, under the same guards as for rm. Then beltkit undoes its changes: certificates, its keys in daemon.json, the engine's TLS endpoint, the hold on its packages, authorized SSH keys and its marker. Docker Engine stays installed, and so does nftables if the cluster file had a firewall; host names, containers and volumes stay. An engine with running containers is not restarted: it uses its own configuration from its next start.",

@@ -18,7 +18,7 @@ import { shortageLines } from "../../render/shortages.ts";
 import { announcement } from "./announcement.ts";
 
 /** The words for a removal: machines are removed, hosts are released. */
-export interface RemovalWords {
+export interface RemovalTexts {
   readonly doing: string;
   readonly ask: string;
   readonly done: string;
@@ -28,10 +28,10 @@ export interface RemovalWords {
 }
 
 /** The words for hosts that existed before the cluster: they keep running. */
-export const releasing: RemovalWords = { doing: "Releasing", ask: "Release", done: "Released", thing: "host" };
+export const releasing: RemovalTexts = { doing: "Releasing", ask: "Release", done: "Released", thing: "host" };
 
 /** Removes machines by name, after asking and under the guards: from the file, from the swarm, then the machines themselves. */
-export async function removeByName(call: Call, context: CliContext, verb: RemovalWords): Promise<number> {
+export async function removeByName(call: Call, context: CliContext, verb: RemovalTexts): Promise<number> {
   const named = parseRanges(call.words);
   const name = await clusterName(context);
   return await perform(context, {
@@ -63,8 +63,8 @@ export async function removeByName(call: Call, context: CliContext, verb: Remova
         detailed: false,
         next: "belt ls",
       };
-      const leniency = { ...agreedByForce(call), ...acceptedBy(report), shown: idsOf(machines) };
-      const outcome = await cluster.machines.remove(present, { ...leniency, file }, context.signal);
+      const overrides = { ...agreedByForce(call), ...acceptedBy(report), shown: idsOf(machines) };
+      const outcome = await cluster.machines.remove(present, { ...overrides, file }, context.signal);
       intro.tell();
       await followManager(context, cluster);
       return { outcome, words };

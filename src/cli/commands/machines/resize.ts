@@ -3,7 +3,7 @@ import { quoteCommand } from "../../../util/process/shell.ts";
 import { agreed, moveLocalVolumes, noFile } from "../../arguments/overrides.ts";
 import { selectMachines } from "../../arguments/select-machines.ts";
 import { alreadyText, count } from "../../arguments/units.ts";
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { settleGuard } from "../../named-work.ts";
 import { clusterName } from "../../open-cluster.ts";
@@ -12,7 +12,7 @@ import { fileChangeLines } from "../../render/file-change.ts";
 import { announcement } from "./announcement.ts";
 
 /** Changes the size of machines. */
-export const resize: Verb = {
+export const resize: CliCommand = {
   usage: "<range> <size>",
   details:
     "Writes the size to the cluster file, shows the change, and applies it. On local, sizes are limits and change while a machine runs. If the provider has to stop machines, they are resized one at a time: tasks start elsewhere first, and a manager is a worker until its machine is back. The leader is the last one. Asks before it stops the only machine that takes tasks.",

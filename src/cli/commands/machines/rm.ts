@@ -1,9 +1,9 @@
 import { force, moveLocalVolumes, noFile } from "../../arguments/overrides.ts";
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import { removeByName } from "./remove-named.ts";
 
 /** Removes machines by name. */
-export const rm: Verb = {
+export const rm: CliCommand = {
   usage: "<range...>",
   details:
     "Removes the machines from the cluster file, shows the change, and applies it. Machines in the swarm are drained, demoted if they are managers, and leave the swarm before they are removed. Managers are removed one at a time, the leader last, and only if the quorum does not need them. A machine is not removed while it holds data in volumes or bind mounts, or cannot be asked.",

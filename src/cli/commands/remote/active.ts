@@ -1,12 +1,12 @@
 import { selectMachines } from "../../arguments/select-machines.ts";
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printText } from "../../output.ts";
 import { exactlyOne } from "../../render/plurals.ts";
 
 /** Shows or selects the node that `belt docker` and `belt env` talk to. */
-export const active: Verb = {
+export const active: CliCommand = {
   usage: "[name]",
   details: "The default is the leader of the swarm, else the first manager in the file.",
   options: [],

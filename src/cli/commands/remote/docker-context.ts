@@ -1,7 +1,7 @@
 import { BeltError } from "../../../util/errors.ts";
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
-import { contextWords } from "../../docker/context.ts";
+import { contextArguments } from "../../docker/context.ts";
 import { tlsEndpoint } from "../../docker/tls-endpoint.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
@@ -18,7 +18,7 @@ export async function hasDockerContext({ io, signal }: CliContext, name: string)
 }
 
 /** Creates a docker context for the cluster. */
-export const dockerContext: Verb = {
+export const dockerContext: CliCommand = {
   usage: "[name]",
   details:
     "Creates or updates a docker context with the cluster's name. docker --context NAME and docker context use NAME then talk to the active node, or to the machine you name, over mutual TLS. If that manager no longer answers, belt status and every command that changes the cluster point the context at another one. The certificates are copied into docker's own store.",
@@ -51,7 +51,7 @@ export const dockerContext: Verb = {
     }
     const endpoint = await tlsEndpoint(context, cluster, call.words[0]);
     const { name } = endpoint;
-    const words = [isThere ? "update" : "create", ...contextWords(cluster.name, endpoint)];
+    const words = [isThere ? "update" : "create", ...contextArguments(cluster.name, endpoint)];
     const code = await quietly(["context", ...words], (chunk) => void io.stderr.write(chunk));
     if (code === exitCodes.done) say(context, `docker --context ${cluster.name} talks to ${name}.`);
     return code;

@@ -1,6 +1,6 @@
 import { parseRanges } from "../../../util/ranges/ranges.ts";
 import { selectMachines } from "../../arguments/select-machines.ts";
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import { findSwarmJoin } from "../../docker/arguments.ts";
 import { joinThroughApi } from "../../docker/join.ts";
 import { dockerOnMany } from "../../docker/many.ts";
@@ -9,7 +9,7 @@ import { stoppable } from "../../host/stoppable.ts";
 import { openCluster } from "../../open-cluster.ts";
 
 /** Runs the docker command on an engine of the cluster. */
-export const docker: Verb = {
+export const docker: CliCommand = {
   usage: "ARGS...",
   details:
     "Runs this host's docker command through a tunnel to the engine, so local files, builds and terminals work as usual. Without a docker command here, the machine's own runs over SSH. Arguments after docker are passed on unchanged. The target is the active node (belt active), or each machine of belt --host RANGE docker. The token of a swarm join is sent only through the Engine API.",

@@ -1,5 +1,5 @@
 import { quoteCommand } from "../../../util/process/shell.ts";
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import { shellLines, shellOf, shellOption } from "../../docker/shell-env.ts";
 import { tlsEndpoint } from "../../docker/tls-endpoint.ts";
 import { exitCodes } from "../../exit-code.ts";
@@ -9,7 +9,7 @@ import { printText } from "../../output.ts";
 const names = ["DOCKER_HOST", "DOCKER_TLS_VERIFY", "DOCKER_CERT_PATH"] as const;
 
 /** Prints the variables that let the plain docker command talk to a machine's engine over mutual TLS. */
-export const env: Verb = {
+export const env: CliCommand = {
   usage: "[name]",
   details:
     "Without a name: the active node. The engine must be reachable at port 2376: at the machine's private address, or at its public one with engine.api: operators.",

@@ -1,15 +1,15 @@
 import type { Cluster } from "../../../api/types.ts";
 import type { MachineView } from "../../../core/observe/observed.ts";
 import { pathWord, type SshConfigFiles } from "../../../ssh/config.ts";
-import { quoteWord } from "../../../util/process/shell.ts";
-import type { Verb } from "../../command.ts";
+import { quoteArgument } from "../../../util/process/shell.ts";
+import type { CliCommand } from "../../command.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printText } from "../../output.ts";
 import { plainFiles, plainHost } from "../../plain-ssh.ts";
 
 /** Prints the cluster for Ansible. */
-export const inventory: Verb = {
+export const inventory: CliCommand = {
   usage: "",
   details:
     "Prints the groups of the cluster file with their machines, each with its address, user, key and pinned host key. The output is an inventory file for ansible -i (JSON, which is also valid YAML); with --list it is the output of a dynamic inventory script.",
@@ -68,7 +68,7 @@ function varsOf(
     ansible_port: host?.port ?? 22,
     ansible_user: host?.user ?? "root",
     ansible_ssh_private_key_file: identity,
-    ansible_ssh_common_args: options.map((option) => `-o ${quoteWord(option)}`).join(" "),
+    ansible_ssh_common_args: options.map((option) => `-o ${quoteArgument(option)}`).join(" "),
     belt_private_address: view.machine?.privateAddress ?? null,
     belt_role: view.role ?? null,
   };

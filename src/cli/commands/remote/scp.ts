@@ -4,7 +4,7 @@ import { mapBounded } from "../../../util/async/concurrency.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { parseRange } from "../../../util/ranges/ranges.ts";
 import { selectMachines } from "../../arguments/select-machines.ts";
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { stoppable } from "../../host/stoppable.ts";
@@ -16,7 +16,7 @@ import { prefixLines, widest } from "../../render/ordered-output.ts";
 const maxAtOnce = 16;
 
 /** Copies files to and from machines with this host's scp. */
-export const scp: Verb = {
+export const scp: CliCommand = {
   usage: "<place...>",
   details:
     "The last argument is the destination; all others are sources. A path on machines is written RANGE:PATH. Copying to several machines gives each one a copy; copying from several puts each machine's files into a folder with its name. Uses this host's scp with the cluster's key and pinned host keys. The exit code is the highest of all copies.",

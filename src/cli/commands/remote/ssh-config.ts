@@ -1,13 +1,13 @@
 import { sshConfigText } from "../../../ssh/config.ts";
 import { selectMachines } from "../../arguments/select-machines.ts";
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printText } from "../../output.ts";
 import { plainFiles, plainHost } from "../../plain-ssh.ts";
 
 /** Prints what plain ssh, scp and rsync need to reach the machines. */
-export const sshConfig: Verb = {
+export const sshConfig: CliCommand = {
   usage: "[range...]",
   options: [],
   examples: [

@@ -6,7 +6,7 @@ import { quoteCommand } from "../../../util/process/shell.ts";
 import { compressNames, parseRange, parseRanges } from "../../../util/ranges/ranges.ts";
 import { nearest } from "../../../util/text/nearest.ts";
 import { pickMachines } from "../../arguments/select-machines.ts";
-import type { Call, Verb } from "../../command.ts";
+import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { stoppable } from "../../host/stoppable.ts";
@@ -16,7 +16,7 @@ import { indentLines, prefixLines, widest, writeAll } from "../../render/ordered
 import { painter } from "../../render/paint.ts";
 
 /** Opens a shell on one machine, or runs a command on one or many. */
-export const ssh: Verb = {
+export const ssh: CliCommand = {
   usage: "<range...> [-- CMD...]",
   details:
     "One machine: an interactive shell, or a command that reads standard input. Several machines: the command runs on all of them at once, without input, and each output line starts with the machine's name. Arguments after -- are passed to the command unchanged; a single argument is run by the remote shell. The -- can be left out if the command has no options and does not begin with the name of a machine. The exit code is the command's, or the highest of several machines; 255 if a connection failed.",
@@ -40,7 +40,7 @@ export const ssh: Verb = {
   run: async (call, context) => {
     await using cluster = await openCluster(context);
     const { machines } = await cluster.observe({ swarm: false }, context.signal);
-    const { ranges, command } = splitWords(
+    const { ranges, command } = splitArguments(
       call,
       machines.map(({ name }) => name),
     );
@@ -69,7 +69,7 @@ function refuseWithoutCommand(call: Call, names: readonly string[]): void {
 }
 
 /** Without dashes, the command begins at the first word that neither names a machine nor could be a mistyped name of one. */
-function splitWords(
+function splitArguments(
   { words, rest }: Call,
   machines: readonly string[],
 ): { readonly ranges: readonly string[]; readonly command: readonly string[] } {

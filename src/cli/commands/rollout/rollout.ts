@@ -5,20 +5,20 @@ import { BeltError } from "../../../util/errors.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
 import { now } from "../../arguments/overrides.ts";
-import type { Call, Verb } from "../../command.ts";
+import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { forCluster } from "../../for-cluster.ts";
 import { notesTo, openCluster } from "../../open-cluster.ts";
 import { printJson, printText, say } from "../../output.ts";
-import { rolloutText, type ToldFailure } from "../../render/rollout.ts";
+import { type ReportedFailure, rolloutText } from "../../render/rollout.ts";
 import { failureIn } from "../../report/failure-in.ts";
 import { up } from "../cluster/up.ts";
 import { untilWindow, wait } from "./until-window.ts";
 import { rollingOptions, upgrade, upgradeEngine, upgradeHosts } from "./upgrade.ts";
 
 /** Shows the last rollout. */
-export const rolloutStatus: Verb = {
+export const rolloutStatus: CliCommand = {
   usage: "",
   details:
     "A rollout upgrades machines one after another: belt upgrade engine, belt upgrade hosts, belt rollout undo, or belt up with another engine.version or other settings of the engine. Shows who started it, which machines are done, in progress, failed and left, why it stopped, and the commands that resume and undo it. If another operator started it from another folder, only the machines in progress are known here.",
@@ -42,7 +42,7 @@ export const rolloutStatus: Verb = {
 };
 
 /** Stops the rollout that is under way. */
-export const rolloutPause: Verb = {
+export const rolloutPause: CliCommand = {
   usage: "",
   details:
     "The upgrade ends after the machine that it is on, with exit code 3, in whichever terminal or on whichever host it runs. Its services run then, and no node is left drained.",
@@ -59,7 +59,7 @@ export const rolloutPause: Verb = {
 };
 
 /** Brings back what a rollout changed. */
-export const rolloutUndo: Verb = {
+export const rolloutUndo: CliCommand = {
   usage: "",
   details:
     "Brings the engines that the last rollout changed back to their former version and settings, in turn, as they were upgraded. If earlier ones were neither finished nor undone, all goes back to what was before the first of them. Packages of hosts and kernels do not go back: belt upgrade hosts cannot be undone. The cluster file stays as it is, so change it before the next belt up. A failure stops it; the same command continues.",
@@ -99,7 +99,7 @@ async function toUndo(context: CliContext): Promise<Undoable> {
 }
 
 /** Goes on with a rollout. */
-export const rolloutResume: Verb = {
+export const rolloutResume: CliCommand = {
   usage: "",
   details:
     "Runs the command that was paused, interrupted or has failed again, for the machines that are left. It shows them and asks, as before.",
@@ -147,7 +147,7 @@ function callOf([word = "", ...flags]: readonly string[]): Call {
 
 function json(
   { pausing, stop, next, done, left, undo, ...rollout }: RolloutStatus,
-  failures: readonly ToldFailure[],
+  failures: readonly ReportedFailure[],
 ): object {
   const words = next && quoteCommand(["belt", ...next]);
   const failed = failures.map((turn) => ({ ...turn, spare: turn.spare ?? null, message: turn.message ?? null }));

@@ -7,7 +7,7 @@ import { compressNames } from "../../../util/ranges/ranges.ts";
 import { agreed, allowBadEngine, moveLocalVolumes, now } from "../../arguments/overrides.ts";
 import { selectMachines } from "../../arguments/select-machines.ts";
 import { count, parseDuration } from "../../arguments/units.ts";
-import type { Call, Verb } from "../../command.ts";
+import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { clusterName, openCluster } from "../../open-cluster.ts";
@@ -15,7 +15,7 @@ import { printJson, say } from "../../output.ts";
 import { perform } from "../../perform.ts";
 import { confirm } from "../../prompts/prompt.ts";
 import { guardLines } from "../../render/guard.ts";
-import { turnTimeLines } from "../../render/turn-time.ts";
+import { stepTimeLines } from "../../render/turn-time.ts";
 import { currentText, upgradeLines } from "../../render/upgrade.ts";
 import { untilWindow, wait } from "./until-window.ts";
 
@@ -37,7 +37,7 @@ export const rollingOptions = [
 ];
 
 /** Upgrades Docker Engine on machines, one after another. */
-export const upgradeEngine: Verb = {
+export const upgradeEngine: CliCommand = {
   usage: "[range...]",
   details:
     "Upgrades the engines of these machines, or of all that run, in turn: workers first, one at a time or in batches as rollout in the cluster file says, then managers one at a time, the leader last. The tasks of a machine start elsewhere before its engine stops, and a manager is demoted while it is upgraded. The next machine follows once all services have run again for a while. If the distribution's package has a known fault, Docker's own packages take its place. A failure stops the upgrade; the same command continues it.",
@@ -56,7 +56,7 @@ export const upgradeEngine: Verb = {
 };
 
 /** Upgrades the packages of machines, one after another. */
-export const upgradeHosts: Verb = {
+export const upgradeHosts: CliCommand = {
   usage: "[range...]",
   details:
     "Upgrades the packages of these machines, or of all that run, with apt, and reboots those that need it: in turn and without their tasks, as belt upgrade engine does. Packages on hold stay as they are, such as those of Docker Engine.",
@@ -124,7 +124,7 @@ async function shownPlan(
     import("../../../ops/rollout/upgrade-kind.ts"),
   ]);
   const turns = { command: `belt ${commandFor(target.what)}`, replaces: false, machines: plan.upgrades.length };
-  const time = turnTimeLines(cluster.state.journal(), [turns]);
+  const time = stepTimeLines(cluster.state.journal(), [turns]);
   const isFinal = target.what === "hosts" && plan.upgrades.length > 0;
   const warnings = (plan.warnings ?? []).map((warning) => `Warning: ${warning}`);
   const more = [

@@ -3,7 +3,7 @@ import { compressNames } from "../../../util/ranges/ranges.ts";
 import { moveLocalVolumes, refuseLeavingData } from "../../arguments/overrides.ts";
 import { selectMachines } from "../../arguments/select-machines.ts";
 import { count, parseDuration } from "../../arguments/units.ts";
-import type { Call, Verb } from "../../command.ts";
+import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { workOnNamed } from "../../named-work.ts";
@@ -15,7 +15,7 @@ import { emptying } from "./emptying.ts";
 const defaultTimeout = "5m";
 
 /** Moves all tasks away from nodes, the new ones starting first. */
-export const evacuate: Verb = {
+export const evacuate: CliCommand = {
   usage: "<range...>",
   details:
     "Drains nodes, but starts new tasks elsewhere before the old ones stop, so that services keep all their replicas. Lists the services for which that is impossible, such as those with the label belt.move=stop-first. Refuses to move a task away from its data. If new tasks do not start, no task is stopped. Asks first if no other node takes tasks. The nodes stay drained until belt swarm activate.",

@@ -1,9 +1,9 @@
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import { workOnNamed } from "../../named-work.ts";
 import { exactlyOne } from "../../render/plurals.ts";
 
 /** Creates a swarm with one machine as its first manager. */
-export const swarmInit: Verb = {
+export const swarmInit: CliCommand = {
   usage: "<name>",
   options: [],
   examples: [["belt swarm init mg0", "A new swarm, led by mg0"]],

@@ -2,12 +2,12 @@ import { BeltError } from "../../../util/errors.ts";
 import { parseRanges } from "../../../util/ranges/ranges.ts";
 import { allowBadEngine } from "../../arguments/overrides.ts";
 import { count } from "../../arguments/units.ts";
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import { workOnNamed } from "../../named-work.ts";
 import { exactlyOne, firstWord } from "../../render/plurals.ts";
 
 /** Joins machines to the swarm that another machine leads. */
-export const swarmJoin: Verb = {
+export const swarmJoin: CliCommand = {
   usage: "<leader> <range...>",
   details: "Workers join all at once, managers one at a time. The join token is sent only through the Engine API.",
   options: [{ flags: "--manager", summary: "Join them as managers" }, allowBadEngine],

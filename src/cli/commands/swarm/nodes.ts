@@ -6,37 +6,37 @@ import { BeltError } from "../../../util/errors.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
 import { agreed, allowBadEngine, moveLocalVolumes } from "../../arguments/overrides.ts";
 import { alreadyText, count } from "../../arguments/units.ts";
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import { workOnNamed } from "../../named-work.ts";
 import { emptying } from "./emptying.ts";
 
 /** Promotes workers to managers. */
-export const swarmPromote = nodeVerb({
+export const swarmPromote = nodeCommand({
   ...{ kind: "promote", doing: "Promoting", done: "Promoted", guard: "promote" },
   already: ["a manager", "managers"],
 });
 
 /** Demotes managers to workers. */
-export const swarmDemote = nodeVerb({
+export const swarmDemote = nodeCommand({
   ...{ kind: "demote", doing: "Demoting", done: "Demoted", guard: "demote" },
   already: ["a worker", "workers"],
 });
 
 /** Moves all tasks away from nodes and keeps new ones off. */
-export const swarmDrain = nodeVerb({
+export const swarmDrain = nodeCommand({
   details: "Asks first if no other node takes tasks.",
   ...{ kind: "drain", doing: "Draining", done: "Drained", moves: true },
   already: ["drained"],
 });
 
 /** Lets nodes run tasks again. */
-export const swarmActivate = nodeVerb({
+export const swarmActivate = nodeCommand({
   ...{ kind: "activate", doing: "Activating", done: "Activated" },
   already: ["active"],
 });
 
 /** Removes nodes from the swarm; the machines stay. */
-export const swarmLeave = nodeVerb({
+export const swarmLeave = nodeCommand({
   details: "Asks first if no other node takes tasks.",
   kind: "leave",
   doing: "Removing from the swarm:",
@@ -47,7 +47,7 @@ export const swarmLeave = nodeVerb({
 });
 
 /** Sets and removes node labels. */
-export const swarmLabel: Verb = {
+export const swarmLabel: CliCommand = {
   usage: "<range...>",
   details:
     "After the machines, key=value sets a label, and key- removes it. Labels that start with belt. are reserved.",
@@ -75,7 +75,7 @@ export const swarmLabel: Verb = {
   },
 };
 
-interface NodeWords {
+interface NodeTexts {
   readonly kind: Exclude<NodeChange["kind"], "label">;
   readonly details?: string;
   readonly doing: string;
@@ -87,7 +87,7 @@ interface NodeWords {
   readonly moves?: boolean;
 }
 
-function nodeVerb({ kind, details, doing, done, already, guard, moves = false }: NodeWords): Verb {
+function nodeCommand({ kind, details, doing, done, already, guard, moves = false }: NodeTexts): CliCommand {
   return {
     ...(details === undefined ? {} : { details }),
     usage: "<range...>",

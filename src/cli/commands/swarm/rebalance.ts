@@ -2,7 +2,7 @@ import type { Cluster } from "../../../api/types.ts";
 import type { Shift } from "../../../ops/drain/rebalance-plan.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { count } from "../../arguments/units.ts";
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { clusterName, openCluster } from "../../open-cluster.ts";
@@ -10,7 +10,7 @@ import { printJson, say } from "../../output.ts";
 import { perform } from "../../perform.ts";
 
 /** Spreads tasks evenly over the nodes. */
-export const rebalance: Verb = {
+export const rebalance: CliCommand = {
   usage: "[service...]",
   details:
     "Moves tasks from full nodes to emptier ones, for example after machines were added, which Docker does not do by itself. New tasks start before the old ones stop. Constraints, placement preferences and reservations are respected; services with data on their nodes, or with the label belt.move=stop-first, stay where they are.",
@@ -29,7 +29,7 @@ export const rebalance: Verb = {
       throw new BeltError("usage.invalid", "--at-once must be a whole number above 0");
     if (call.flag("--dry-run")) {
       await using cluster = await openCluster(context);
-      const shifts = await tellShifts(context, cluster, call.words);
+      const shifts = await reportMoves(context, cluster, call.words);
       if (context.globals.json) printJson(context, { cluster: cluster.name, shifts });
       else if (shifts.length === 0) say(context, `Nothing to move: ${even}`);
       return exitCodes.done;
@@ -38,7 +38,7 @@ export const rebalance: Verb = {
     return await perform(context, {
       run: async (emit) => {
         await using cluster = await context.library.open(name, emit);
-        const shifts = await tellShifts(context, cluster, call.words);
+        const shifts = await reportMoves(context, cluster, call.words);
         const outcome = await cluster.nodes.rebalance({ services: call.words, atOnce }, context.signal);
         const words = {
           done: `Moved ${count(shifts.length, "task")}`,
@@ -54,7 +54,7 @@ export const rebalance: Verb = {
 
 const even = "the tasks that can move are spread evenly";
 
-async function tellShifts(
+async function reportMoves(
   context: CliContext,
   cluster: Cluster,
   services: readonly string[],

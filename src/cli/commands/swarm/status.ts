@@ -1,13 +1,13 @@
 import { naturalCompare } from "../../../util/ranges/natural-compare.ts";
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printJson, printTable } from "../../output.ts";
-import { heldWord, managerStatus, nodeJson } from "../../render/machine-json.ts";
+import { heldText, managerStatus, nodeJson } from "../../render/machine-json.ts";
 import { type SwarmView, viewSwarm } from "./swarm-manager.ts";
 
 /** Lists the nodes as a manager sees them. */
-export const swarmStatus: Verb = {
+export const swarmStatus: CliCommand = {
   usage: "",
   options: [],
   examples: [["belt swarm status", "Every node with its role, status and engine"]],
@@ -41,7 +41,7 @@ function rowsOf(swarm: SwarmView): readonly Row[] {
   const sorted = named.sort((a, b) => a.node.role.localeCompare(b.node.role) || naturalCompare(a.name, b.name));
   return sorted.map(({ node, name }) => ({
     ...{ name, hostname: node.hostname },
-    cells: [node.role, node.status, heldWord(node) ?? "active", managerStatus(node) ?? "", node.engineVersion, node.id],
+    cells: [node.role, node.status, heldText(node) ?? "active", managerStatus(node) ?? "", node.engineVersion, node.id],
     json: {
       name,
       role: node.role,

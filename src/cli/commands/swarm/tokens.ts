@@ -1,12 +1,12 @@
 import { BeltError } from "../../../util/errors.ts";
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printText, say } from "../../output.ts";
 import { viewSwarm } from "./swarm-manager.ts";
 
 /** Prints the swarm's join tokens, read from a running manager, or replaces them. */
-export const swarmTokens: Verb = {
+export const swarmTokens: CliCommand = {
   usage: "[rotate]",
   details:
     "belt's own joins do not need this command: they read the tokens from a manager and send them in the body of an API call.",

@@ -1,13 +1,13 @@
 import { BeltError } from "../../../util/errors.ts";
 import { count } from "../../arguments/units.ts";
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { workOnNamed } from "../../named-work.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printText, say } from "../../output.ts";
 
 /** Unlocks managers that were restarted in a swarm with autolock. */
-export const swarmUnlock: Verb = {
+export const swarmUnlock: CliCommand = {
   usage: "[range...]",
   details:
     "In a swarm with autolock, a manager that was restarted waits for the unlock key. belt keeps that key with the cluster's other keys, and unlocks the managers that it restarts itself; this command is for restarts by others. Without names, all managers of the cluster file are unlocked.",
@@ -34,7 +34,7 @@ export const swarmUnlock: Verb = {
 };
 
 /** Prints the swarm's unlock key, or replaces it. */
-export const swarmUnlockKey: Verb = {
+export const swarmUnlockKey: CliCommand = {
   usage: "[rotate]",
   details: "belt needs it for nothing: it has the key. Keep a copy where you keep the passphrase of your backups.",
   options: [],

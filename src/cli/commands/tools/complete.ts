@@ -1,10 +1,10 @@
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import { candidates } from "../../completion/candidates.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { printText } from "../../output.ts";
 
 /** Called by the completion scripts: prints one candidate per line. It only reads files, connects to nothing and never fails. */
-export const complete: Verb = {
+export const complete: CliCommand = {
   usage: "[-- CMD...]",
   options: [],
   examples: [["belt __complete -- ssh no", "What can follow"]],

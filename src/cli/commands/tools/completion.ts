@@ -1,12 +1,12 @@
 import { BeltError } from "../../../util/errors.ts";
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import { completionScripts, completionShells } from "../../completion/scripts.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { printText } from "../../output.ts";
 import { firstWord } from "../../render/plurals.ts";
 
 /** Prints a shell's completion script. */
-export const completion: Verb = {
+export const completion: CliCommand = {
   usage: "<shell>",
   details:
     "For bash, zsh and fish: commands, options, and the names of machines, clusters and templates. In zsh it also turns off globbing for belt, so that ranges need no quotes.",

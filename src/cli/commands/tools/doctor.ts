@@ -1,7 +1,7 @@
 import type { Finding } from "../../../core/plan/planned.ts";
 import { isBeltError, messageOf } from "../../../util/errors.ts";
 import { count } from "../../arguments/units.ts";
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
@@ -11,7 +11,7 @@ import { explainedTerm } from "../../render/wrap.ts";
 import { warningsOf } from "../../warnings.ts";
 
 /** Checks what this host supports, what it lacks, and what is unknown, and what endangers the cluster in use. */
-export const doctor: Verb = {
+export const doctor: CliCommand = {
   usage: "",
   details:
     "Also tells what endangers the managers of the cluster in use. Changes nothing; each manager writes 80 KiB to a file that is removed again, to measure its disk. A manager with another snapshot than the leader's has its state loaded in a throwaway engine and compared. Exits with 1 if there is a problem, and with 0 if there are only warnings or unknowns. What only local machines need is no problem if all clusters are on other providers.",

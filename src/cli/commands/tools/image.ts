@@ -1,7 +1,7 @@
 import type { Images } from "../../../core/machines/images.ts";
 import { bytesText } from "../../../util/text/bytes-text.ts";
 import { count, durationText } from "../../arguments/units.ts";
-import type { Call, OptionSpec, Verb } from "../../command.ts";
+import type { Call, CliCommand, OptionSpec } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { quiet } from "../../open-cluster.ts";
@@ -22,7 +22,7 @@ export function imageDriver(call: Call): string {
 }
 
 /** Builds base images now, so that the first `up` does not have to. */
-export const imageBake: Verb = {
+export const imageBake: CliCommand = {
   usage: "[image...]",
   details:
     "Without an argument: debian-13-docker, the default of the local provider, and the bare image that it is based on.",
@@ -57,7 +57,7 @@ async function bakeOne(context: CliContext, images: Images, name: string): Promi
 }
 
 /** Lists base images. */
-export const imageLs: Verb = {
+export const imageLs: CliCommand = {
   usage: "",
   options: [driverOption],
   examples: [["belt image ls", "The images, with their engine version and size"]],
@@ -89,7 +89,7 @@ export const imageLs: Verb = {
 };
 
 /** Removes base images that no machine uses. */
-export const imageRm: Verb = {
+export const imageRm: CliCommand = {
   usage: "<image...>",
   options: [driverOption],
   examples: [["belt image rm debian-12-docker", "One image; it is rebuilt when a machine next needs it"]],

@@ -1,15 +1,15 @@
 import path from "node:path";
 import type { ListedProvider } from "../../../api/list-providers.ts";
 import { BeltError } from "../../../util/errors.ts";
-import { aimAt } from "../../arguments/target.ts";
-import type { Verb } from "../../command.ts";
+import { resolveTargetAt } from "../../arguments/target.ts";
+import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { printJson, printTable, printText, say } from "../../output.ts";
 import { firstWord } from "../../render/plurals.ts";
 
 /** Lists the providers that a cluster file can name, including third-party ones. */
-export const providerLs: Verb = {
+export const providerLs: CliCommand = {
   usage: "[file]",
   details:
     "Lists the built-in providers, the packages beltkit-provider-NAME in the nearest node_modules, and those that the cluster file names under providers. Third-party code runs only after you trust it in its current state; until then its title is unknown.",
@@ -21,7 +21,7 @@ export const providerLs: Verb = {
   ],
   json: "document",
   run: async (call, context) => {
-    const { target } = await aimAt(context, call.words[0], true);
+    const { target } = await resolveTargetAt(context, call.words[0], true);
     const providers = await context.library.listProviders(target);
     if (context.globals.json) printJson(context, { providers: providers.map(document) });
     else printRows(context, providers);
@@ -55,7 +55,7 @@ function trustText({ kind, standing }: ListedProvider): string {
 }
 
 /** Prints the permissions that a provider's credentials need, in the terms of the provider's own console. */
-export const policy: Verb = {
+export const policy: CliCommand = {
   usage: "<provider>",
   options: [],
   examples: [["belt policy digitalocean", "The scopes to select when you create a token for belt"]],

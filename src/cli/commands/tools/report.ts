@@ -1,6 +1,6 @@
 import path from "node:path";
 import { BeltError } from "../../../util/errors.ts";
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { logsOf } from "../../log/logs-of.ts";
@@ -12,7 +12,7 @@ import { failedSpans, type Run } from "../../report/run.ts";
 import { slowestPath } from "../../report/slowest-path.ts";
 
 /** Writes a page about one run. */
-export const report: Verb = {
+export const report: CliCommand = {
   usage: "[file]",
   details:
     "Reads the log of the last command that changed something or failed, or the file: a log from .belt/NAME/log, or a trace written with --trace. The page is one file without scripts and opens in any browser; only you can read it. Prints its name.",

@@ -1,9 +1,9 @@
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { printText } from "../../output.ts";
 
 /** Prints the JSON Schema of the cluster file, for editors. It is JSON with or without `--json`. */
-export const schema: Verb = {
+export const schema: CliCommand = {
   usage: "",
   options: [],
   examples: [["belt schema > cluster.schema.json", "For completion and checks in an editor"]],

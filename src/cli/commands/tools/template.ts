@@ -1,10 +1,10 @@
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { printJson, printTable, printText } from "../../output.ts";
 import { firstWord } from "../../render/plurals.ts";
 
 /** Lists the built-in templates. */
-export const templateLs: Verb = {
+export const templateLs: CliCommand = {
   usage: "",
   options: [],
   examples: [["belt template ls", "The templates that belt up accepts"]],
@@ -23,7 +23,7 @@ export const templateLs: Verb = {
 };
 
 /** Prints a built-in template: a cluster file to start from. */
-export const templateShow: Verb = {
+export const templateShow: CliCommand = {
   usage: "<template>",
   options: [],
   examples: [["belt template show ha > cluster.yml", "Edit the file, then run: belt up"]],

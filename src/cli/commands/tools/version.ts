@@ -1,9 +1,9 @@
-import type { Verb } from "../../command.ts";
+import type { CliCommand } from "../../command.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { printJson, printText } from "../../output.ts";
 
 /** Prints the version of belt, and with `--json` what it runs on. */
-export const version: Verb = {
+export const version: CliCommand = {
   usage: "",
   options: [{ flags: "--licenses", summary: "Print the licenses of everything inside this program" }],
   examples: [

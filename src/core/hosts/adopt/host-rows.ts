@@ -1,6 +1,6 @@
 import { isAddress, nameFrom } from "./host-fields.ts";
 import { isAddressName, roleIn } from "./host-names.ts";
-import { parseHostWords } from "./host-words.ts";
+import { parseHostArguments } from "./host-words.ts";
 import { type Mention, mentionOf, mentionsIn } from "./mentions.ts";
 
 /**
@@ -18,7 +18,7 @@ export function mentionsInRows(text: string): readonly Mention[] {
     );
   const plain = lines.map((line) => line.replace(/\s#.*/, "").trim());
   if (plain.length > 1 && plain.every((line) => /^[a-z0-9][\w.-]*$/i.test(line)))
-    return parseHostWords(plain).map((host) => mentionOf(host, []));
+    return parseHostArguments(plain).map((host) => mentionOf(host, []));
   const hosts = plain.map(hostsInLine);
   return hosts.every((some) => some.length > 0) ? hosts.flat() : [];
 }
@@ -41,11 +41,11 @@ function hostsInLine(line: string): readonly Mention[] {
   const hosts = words.filter(isHost);
   const [first] = hosts;
   if (first === undefined) return [];
-  if (hosts.length === words.length) return parseHostWords(hosts).map((host) => mentionOf(host, []));
+  if (hosts.length === words.length) return parseHostArguments(hosts).map((host) => mentionOf(host, []));
   const others = words.filter((word) => !hosts.includes(word));
   const purpose = others.find((word) => /^[a-z]+$/i.test(word) && roleIn(word) !== undefined);
   const name = others.find((word) => word !== purpose);
-  return parseHostWords([first]).map((host) =>
+  return parseHostArguments([first]).map((host) =>
     mentionOf({ ...host, name: host.name ?? nameFrom(name ?? ""), purpose }, []),
   );
 }

@@ -30,7 +30,7 @@ const WORD =
  *
  * @throws BeltError `usage.invalid` for a word that is not a host.
  */
-export function parseHostWords(words: readonly string[]): readonly ListedHost[] {
+export function parseHostArguments(words: readonly string[]): readonly ListedHost[] {
   return words.flatMap((word) => {
     const { name, uri, user, v6, host, port } = WORD.exec(word)?.groups ?? {};
     if (v6 === undefined && host === undefined) throw noHost(word);

@@ -1,6 +1,6 @@
 import { isIP } from "node:net";
 import { BeltError } from "../../../util/errors.ts";
-import { quoteWord } from "../../../util/process/shell.ts";
+import { quoteArgument } from "../../../util/process/shell.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
 import type { ListedHost } from "./host-words.ts";
 
@@ -106,7 +106,7 @@ function beside(leftOut: readonly string[]): string {
 function undecided(hosts: readonly Named[], leftOut: readonly string[]): BeltError {
   const list = hosts.map(({ name, address }) => (name === address ? name : `${name} (${address})`)).join(", ");
   const count = usualManagers(hosts);
-  const first = quoteWord(compressNames(hosts.slice(0, count).map(({ name }) => name)));
+  const first = quoteArgument(compressNames(hosts.slice(0, count).map(({ name }) => name)));
   return new BeltError("usage.invalid", `nothing says which of these hosts are managers: ${list}`, {
     hint: `Add their names, or how many of the first: --managers ${first} or --managers ${count}${beside(leftOut)}`,
   });

@@ -1,6 +1,6 @@
 import { parseRange } from "../../../util/ranges/ranges.ts";
 import { hostFrom } from "./host-fields.ts";
-import { parseHostWords } from "./host-words.ts";
+import { parseHostArguments } from "./host-words.ts";
 import { type Mention, mentionOf } from "./mentions.ts";
 
 /** A group of an inventory, wherever it is described. */
@@ -100,7 +100,7 @@ function mentionsOf({ groups, hosts }: Inventory, name: string, path: readonly s
 /** The jump host in the options of ssh: `-J`, ProxyJump, or the login in a ProxyCommand. */
 function jumpsIn(options: string): readonly Mention[] {
   const word = /(?:-J\s*|ProxyJump[= ]|ProxyCommand.*?\s(?=\S+@))([\w.@:[\]-]+)/.exec(options)?.[1];
-  return word === undefined ? [] : parseHostWords([word]).map((host) => mentionOf(host, [`jump host ${word}`]));
+  return word === undefined ? [] : parseHostArguments([word]).map((host) => mentionOf(host, [`jump host ${word}`]));
 }
 
 /** The hosts of a pattern such as `www[01:50].example.com` or `db-[a:f]`. */

@@ -5,14 +5,14 @@ import { mapBounded } from "../../../util/async/concurrency.ts";
 import { isBeltError } from "../../../util/errors.ts";
 import { parseRange } from "../../../util/ranges/ranges.ts";
 import { CopiedHosts } from "../copied-hosts.ts";
-import { parseHostWords } from "./host-words.ts";
-import { type HostReport, type LookedAt, lookAtHost } from "./look.ts";
+import { parseHostArguments } from "./host-words.ts";
+import { type HostReport, type LookedAt, probeHost } from "./look.ts";
 
 /** How many hosts are inspected at a time. */
 const sideBySide = 8;
 
 /** What to compare the hosts with. */
-export interface LookOptions {
+export interface ProbeOptions {
   /** The cluster whose machines can be named; without one, beltkit's default engine settings apply. */
   readonly spec: ClusterSpec | undefined;
   readonly jump: string | undefined;
@@ -29,14 +29,14 @@ type Looked =
  *
  * @throws BeltError `usage.invalid` for a word that is not a host.
  */
-export async function lookAtHosts(
+export async function probeHosts(
   words: readonly string[],
-  options: LookOptions,
+  options: ProbeOptions,
   deps: Pick<Dependencies, "clock" | "env" | "run">,
   signal: AbortSignal,
 ): Promise<readonly Looked[]> {
   const targets = words.flatMap((word) => targetsOf(word, options));
-  const results = await mapBounded(targets, sideBySide, (target) => lookAtHost(target, deps, signal));
+  const results = await mapBounded(targets, sideBySide, (target) => probeHost(target, deps, signal));
   signal.throwIfAborted();
   const copies = new CopiedHosts();
   return targets.map(({ name }, index): Looked => {
@@ -50,7 +50,7 @@ export async function lookAtHosts(
   });
 }
 
-function targetsOf(word: string, { spec, jump, hostKeys }: LookOptions): readonly LookedAt[] {
+function targetsOf(word: string, { spec, jump, hostKeys }: ProbeOptions): readonly LookedAt[] {
   const common = { engineSpec: spec?.engine ?? asUsual, dataPathPort: spec?.swarm.dataPathPort, hostKeys };
   const named = machinesNamed(word, spec);
   if (named.length > 0)
@@ -58,7 +58,7 @@ function targetsOf(word: string, { spec, jump, hostKeys }: LookOptions): readonl
       ...{ ...common, name, hostSpec: spec && hostSpecFor(spec, group), privateAddress: host.privateAddress },
       host: { address: host.address, user: host.user, port: host.port, jump: jump ?? host.jump },
     }));
-  return parseHostWords([word]).map(({ name, address, user, port }) => ({
+  return parseHostArguments([word]).map(({ name, address, user, port }) => ({
     ...{ ...common, name: name ?? address, hostSpec: spec?.host, privateAddress: undefined },
     host: { address, user: user ?? spec?.ssh.user, port, jump: jump ?? spec?.ssh.jump },
   }));

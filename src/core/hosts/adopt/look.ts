@@ -13,9 +13,9 @@ import type { LocalSwarm } from "../../../swarm/engine.ts";
 import { isBeltError } from "../../../util/errors.ts";
 import type { Finding } from "../../plan/planned.ts";
 import { remarks } from "../inspect/fitness.ts";
-import { type Ahead, lookAhead, problemOf } from "../look-ahead.ts";
+import { type Ahead, previewBootstrap, problemOf } from "../look-ahead.ts";
 import { titleOf } from "../packages/systems.ts";
-import type { LookContext } from "../steps/step.ts";
+import type { InspectContext } from "../steps/step.ts";
 import { closedInput, isFiltered } from "../steps/swarm-ports.ts";
 import { joinObstacles, type SwarmToJoin } from "./swarm-to-join.ts";
 
@@ -28,7 +28,7 @@ export interface LookedAt {
   readonly hostSpec?: HostSpec | undefined;
   /** The UDP port of the swarm's overlay traffic, unless it is the usual one. */
   readonly dataPathPort?: number | undefined;
-  readonly otherHosts?: LookContext["otherHosts"];
+  readonly otherHosts?: InspectContext["otherHosts"];
   /** Whether it is to be a node of the swarm; it is, unless given. */
   readonly isNode?: boolean;
   /** The cluster that is to take it; without that, belonging to another one is no obstacle. */
@@ -81,7 +81,7 @@ export interface HostReport {
  *
  * @throws BeltError `ssh.*`, `host.unsupported`.
  */
-export async function lookAtHost(
+export async function probeHost(
   looked: LookedAt,
   deps: Pick<Dependencies, "clock" | "env" | "run">,
   signal: AbortSignal,
@@ -134,7 +134,7 @@ async function lookOver(
 
 /** What a host is like, apart from whose it is. */
 interface Examined extends Ahead {
-  readonly engine: EngineWords;
+  readonly engine: EngineReport;
   readonly warnings: readonly Finding[];
 }
 
@@ -155,7 +155,7 @@ export async function examineHost(
   const { publicAddress, privateAddress } = addresses;
   const machine = machineOf({ name, user: connection.user, publicAddress, privateAddress }, host);
   const context = { machine, connection, engineSpec, hostSpec, dataPathPort, otherHosts, isNode, clock: deps.clock };
-  const [ahead, engine] = await Promise.all([lookAhead(context, signal), askEngine(connection, deps, signal)]);
+  const [ahead, engine] = await Promise.all([previewBootstrap(context, signal), queryEngine(connection, deps, signal)]);
   const { facts, obstacles } = ahead;
   const ofSwarm = joins ? await joinObstacles({ machine, facts, local: engine.local }, joins, signal) : [];
   const ofEngine = isNode && engine.liveRestore ? staleLiveRestore(name, obstacles) : [];
@@ -191,17 +191,17 @@ function noisyLogin(user: string, greeting: string | undefined): readonly string
   return [`${what}: scp, rsync and Docker over SSH fail there until only interactive shells print it`];
 }
 
-type EngineWords = Pick<HostReport, "containers" | "storageDriver"> & {
+type EngineReport = Pick<HostReport, "containers" | "storageDriver"> & {
   readonly local: LocalSwarm | undefined;
   readonly liveRestore?: boolean;
 };
 
 /** What the engine reports; all fields are undefined if it does not answer. */
-async function askEngine(
+async function queryEngine(
   connection: Connection,
   { clock }: Pick<Dependencies, "clock">,
   signal: AbortSignal,
-): Promise<EngineWords> {
+): Promise<EngineReport> {
   const { openEngine } = await import("../../../swarm/api/client.ts");
   await using engine = openEngine({ name: connection.name, dial: overSsh(connection), clock });
   try {

@@ -12,7 +12,7 @@ import { CopiedHosts } from "../copied-hosts.ts";
 import { problemOf } from "../look-ahead.ts";
 import type { HostReading } from "../read-ahead.ts";
 import { dataPathPortOf, otherHostsIn } from "../run-steps.ts";
-import { examineHost, type HostReport, type LookedAt, lookAtHost } from "./look.ts";
+import { examineHost, type HostReport, type LookedAt, probeHost } from "./look.ts";
 import type { SwarmToJoin } from "./swarm-to-join.ts";
 
 /** How many hosts are inspected at a time. */
@@ -34,7 +34,7 @@ type Cluster = Pick<ClusterContext, "deps" | "id" | "journal" | "spec">;
  *
  * @param nodes those of the cluster's swarm, if a manager answered.
  */
-export async function lookAtNewHosts(
+export async function probeNewHosts(
   context: Cluster,
   { machines, nodes }: { readonly machines: readonly MachineSpec[]; readonly nodes: Observed["nodes"] },
   signal: AbortSignal,
@@ -43,7 +43,7 @@ export async function lookAtNewHosts(
   const results = await mapBounded(
     hosts,
     sideBySide,
-    async (host) => await lookAtHost({ ...host, hostKeys: "strict" }, context.deps, signal),
+    async (host) => await probeHost({ ...host, hostKeys: "strict" }, context.deps, signal),
   );
   signal.throwIfAborted();
   const reports = results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
@@ -91,20 +91,20 @@ export async function requireFitting(
 }
 
 type NewMachine = Pick<MachineSpec, "name" | "group" | "host"> & { readonly role?: MachineSpec["role"] | undefined };
-type AskNodes = SwarmToJoin["nodes"];
+type QueryNodes = SwarmToJoin["nodes"];
 
 /** The connection to a host, and its addresses. */
 interface Reached {
   readonly connection: Connection;
   readonly at: Pick<Machine, "publicAddress" | "privateAddress">;
-  readonly nodes: AskNodes;
+  readonly nodes: QueryNodes;
 }
 
 /** What to compare a host of the file with; undefined for one that gets no engine. */
 function newHost(
   context: Cluster,
   { name, role, group, host }: NewMachine,
-  nodes: AskNodes,
+  nodes: QueryNodes,
 ): Omit<LookedAt, "hostKeys"> | undefined {
   if (!host || role === "bare") return undefined;
   const { spec, journal, id: clusterId } = context;

@@ -7,7 +7,7 @@ import type { HostFacts, SwarmPlace } from "../inspect/facts.ts";
 import { daemonJsonFile, ownedFile } from "../steps/paths.ts";
 import { proxyDropIn, proxyVariables } from "../steps/proxy.ts";
 import { decodedField, type Fields, field } from "../steps/script.ts";
-import type { LookContext } from "../steps/step.ts";
+import type { InspectContext } from "../steps/step.ts";
 import {
   conflictsIn,
   type DaemonKeys,
@@ -19,7 +19,7 @@ import {
 import { type Application, type FileChange, socketDropIn } from "./engine-unit.ts";
 
 /** The part of a step's context that determines the configuration. */
-export type Configured = Pick<LookContext, "machine" | "engineSpec" | "facts" | "swarmAddresses">;
+export type Configured = Pick<InspectContext, "machine" | "engineSpec" | "facts" | "swarmAddresses">;
 
 /**
  * Compares the machine's configuration with the expected one: returns what to change, or `undefined` if nothing.

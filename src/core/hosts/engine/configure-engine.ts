@@ -4,9 +4,9 @@ import { BeltError, isBeltError } from "../../../util/errors.ts";
 import type { HostFacts } from "../inspect/facts.ts";
 import { daemonJsonFile, serviceDropInFile, socketDropInFile, tlsGuardFile } from "../steps/paths.ts";
 import { type Fields, field, mustRunScript, runScript, type Script } from "../steps/script.ts";
-import { type Look, type LookContext, lookingFirst, type Step, type StepContext } from "../steps/step.ts";
+import { type InspectContext, inspectingFirst, type Look, type Step, type StepContext } from "../steps/step.ts";
 import { applicationFor, keysAround, tlsAddress } from "./configuration.ts";
-import { type LastWords, lastWords, readLastWords } from "./engine-log.ts";
+import { type LastLog, lastLog, readLastLog } from "./engine-log.ts";
 import { requireSameStorage } from "./engine-storage.ts";
 import {
   type Application,
@@ -29,7 +29,7 @@ const reading: Script = { title: "read the engine's configuration", text: config
  * @throws BeltError `guard.*` if the swarm cannot afford the restart, `engine.unfit` for conflicting settings and for those
  *   that would hide a node's state, `engine.unreachable` if the engine does not start.
  */
-export const configureEngine: Step = lookingFirst({
+export const configureEngine: Step = inspectingFirst({
   phase: "configure",
   title: "Engine configuration",
   reads: reading,
@@ -58,7 +58,7 @@ export const configureEngine: Step = lookingFirst({
  * Lets the engine read its certificates anew if it has not since they changed. Its other settings stay as they are, whatever the
  * cluster file says by now.
  */
-export const readCertificatesAnew: Step = lookingFirst({
+export const readCertificatesAnew: Step = inspectingFirst({
   phase: "configure",
   title: "Engine configuration",
   reads: reading,
@@ -155,14 +155,14 @@ export async function configureBy(context: StepContext, script: Script, signal: 
   if (result.code === applicationFailures.configurationRefused) {
     throw new BeltError(
       "engine.unfit",
-      `${name}: the engine rejects the new daemon.json: ${lastWords(result.output).text}`,
+      `${name}: the engine rejects the new daemon.json: ${lastLog(result.output).text}`,
       {
         hint: "correct engine.daemon in the cluster file; nothing was changed on the host",
       },
     );
   }
-  if (result.code === applicationFailures.notStarted) throw unreachable(context, lastWords(result.output));
-  throw new BeltError("ssh.command-failed", `${name}: cannot configure the engine: ${lastWords(result.output).text}`, {
+  if (result.code === applicationFailures.notStarted) throw unreachable(context, lastLog(result.output));
+  throw new BeltError("ssh.command-failed", `${name}: cannot configure the engine: ${lastLog(result.output).text}`, {
     hint: `check the host: belt ssh ${name}`,
   });
 }
@@ -174,13 +174,13 @@ async function untilItAnswers(context: StepContext, signal: AbortSignal): Promis
     await retry(patience, context, signal, () => context.engine.version(signal));
   } catch (cause) {
     signal.throwIfAborted();
-    throw unreachable(context, await readLastWords(context.connection, signal), cause);
+    throw unreachable(context, await readLastLog(context.connection, signal), cause);
   }
 }
 
 function unreachable(
   { machine: { name }, canRecover }: Pick<StepContext, "machine" | "canRecover">,
-  { text, isAboutSwarm }: LastWords,
+  { text, isAboutSwarm }: LastLog,
   cause?: unknown,
 ): BeltError {
   const isDamaged = canRecover === true && isAboutSwarm;
@@ -193,7 +193,7 @@ function unreachable(
   });
 }
 
-function detailOf(context: LookContext): string {
+function detailOf(context: InspectContext): string {
   const address = tlsAddress(context);
   const version = `Docker Engine ${context.facts.engineVersion ?? ""}`.trim();
   return address === undefined ? `${version}, no TLS endpoint` : `${version}, TLS on ${endpoint(address)}`;

@@ -3,7 +3,7 @@ import { runScript } from "../steps/script.ts";
 import { journalCommand } from "./engine-unit.ts";
 
 /** What the log of an engine that does not start tells of the reason. */
-export interface LastWords {
+export interface LastLog {
   /** What happened, in one line. */
   readonly text: string;
   /** Whether it is the state of the swarm that the engine cannot use. */
@@ -11,9 +11,9 @@ export interface LastWords {
 }
 
 /** Reads why an engine did not start. @throws BeltError `ssh.*` */
-export async function readLastWords(connection: Connection, signal: AbortSignal): Promise<LastWords> {
+export async function readLastLog(connection: Connection, signal: AbortSignal): Promise<LastLog> {
   const { output } = await runScript(connection, { title: "read the engine's log", text: journalCommand }, signal);
-  return lastWords(output);
+  return lastLog(output);
 }
 
 /** A line with which the engine ends. The first line of a panic may only refer to the log entry before it. */
@@ -23,7 +23,7 @@ const end = /^panic: (?!\(\*logrus)|^fatal error: |\blevel=(fatal|panic)\b/;
 const frame = /^(goroutine \d+ |created by |\[signal |panic: \(\*logrus|\S+\(.*\)$|\S+\.go:\d+( |$))/;
 
 /** The line with which an engine ended; or else its last distinct ones, without info and debug messages. Pure. */
-export function lastWords(log: string): LastWords {
+export function lastLog(log: string): LastLog {
   const lines = log.split("\n").map((line) => line.trim());
   const telling = lines.filter((line) => line !== "" && !frame.test(line) && !/\blevel=(info|debug)\b/.test(line));
   const last = telling.at(-1) ?? "";

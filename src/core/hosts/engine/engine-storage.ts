@@ -5,7 +5,7 @@ import { quoteCommand } from "../../../util/process/shell.ts";
 import { isAtLeast } from "../../plan/engine-versions.ts";
 import type { HostFacts } from "../inspect/facts.ts";
 import { mustRunScript } from "../steps/script.ts";
-import type { LookContext } from "../steps/step.ts";
+import type { InspectContext } from "../steps/step.ts";
 import { usualRoot } from "../swarm-state.ts";
 import type { DaemonKeys } from "./daemon-json.ts";
 
@@ -64,7 +64,7 @@ function asChosen(next: Storage, now: Storage, { engineVersion = "", engineActiv
  * @throws BeltError `engine.unfit`
  */
 export async function requireSameStorage(
-  context: LookContext,
+  context: InspectContext,
   { current, merged }: { readonly current: DaemonKeys; readonly merged: DaemonKeys },
   signal: AbortSignal,
 ): Promise<void> {
@@ -74,7 +74,7 @@ export async function requireSameStorage(
     (key) => files[key] !== unset[key] || desired[key] !== unset[key],
   );
   if (set.length === 0) return;
-  const info = facts.engineActive ? await askEngine(context, signal) : undefined;
+  const info = facts.engineActive ? await queryEngine(context, signal) : undefined;
   if (!facts.swarmState && (info?.swarm.state ?? "inactive") === "inactive") return;
   const now = info ? asReported(files, info) : files;
   const next = asChosen(desired, now, facts);
@@ -98,7 +98,10 @@ export async function requireSameStorage(
 }
 
 /** `undefined` if the engine does not answer. */
-async function askEngine({ connection, clock }: LookContext, signal: AbortSignal): Promise<EngineInfo | undefined> {
+async function queryEngine(
+  { connection, clock }: InspectContext,
+  signal: AbortSignal,
+): Promise<EngineInfo | undefined> {
   const { openEngine } = await import("../../../swarm/api/client.ts");
   await using engine = openEngine({ name: connection.name, dial: overSsh(connection), clock });
   try {
@@ -116,7 +119,12 @@ if [ "$1" -ef "$2" ]; then say same yes
 elif ! systemctl -q is-active docker.service && diff -rq "$1/swarm" "$2/swarm" >/dev/null 2>&1; then say same yes
 fi`;
 
-async function isStateAt({ connection }: LookContext, from: string, to: string, signal: AbortSignal): Promise<boolean> {
+async function isStateAt(
+  { connection }: InspectContext,
+  from: string,
+  to: string,
+  signal: AbortSignal,
+): Promise<boolean> {
   const script = { title: "compare the engine's data folders", text: compareScript, args: [from, to] };
   return (await mustRunScript(connection, script, signal)).has("same");
 }

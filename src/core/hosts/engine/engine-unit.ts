@@ -1,4 +1,4 @@
-import { quoteWord } from "../../../util/process/shell.ts";
+import { quoteArgument } from "../../../util/process/shell.ts";
 import { engineState } from "../inspect/engine-state.ts";
 import type { SwarmPlace } from "../inspect/facts.ts";
 import { base64, contentFunction, stageFunctions, writeLines } from "../steps/file-scripts.ts";
@@ -141,7 +141,7 @@ export function applicationScript(application: Application): string {
     `${enable} ${units} || exit 1`,
     "systemctl daemon-reload",
     ...(restart ? [`systemctl stop docker.service ${hasSocket ? "docker.socket" : ""}`] : []),
-    ...(place ? writeLines(quoteWord(place.file), place.text) : []),
+    ...(place ? writeLines(quoteArgument(place.file), place.text) : []),
     `systemctl reset-failed ${units} 2>/dev/null`,
     `systemctl start ${units} 2>/dev/null || not_started`,
     ...(dropIn.kind === "remove" ? [`rm -f ${authorityFile} ${certificateFile} ${keyFile} ${issuedFile}`] : []),

@@ -18,7 +18,7 @@ import {
   tlsGuardFile,
 } from "../steps/paths.ts";
 import { field, mustRunScript } from "../steps/script.ts";
-import { lookingFirst, type Step } from "../steps/step.ts";
+import { inspectingFirst, type Step } from "../steps/step.ts";
 import { configureBy } from "./configure-engine.ts";
 import { engineFunctions, removeFolderOf } from "./engine-unit.ts";
 
@@ -136,7 +136,7 @@ say label "$(cat ${keptFolder}/label)"`;
  * interrupted command did that already. Its node must not have tasks then.
  */
 export function restoreEngine(rollout: string): Step {
-  return lookingFirst({
+  return inspectingFirst({
     phase: "configure",
     title: "Former engine configuration",
     look: async () => ({

@@ -1,10 +1,10 @@
 import { mapBounded } from "../../../util/async/concurrency.ts";
 import type { ClusterContext } from "../../context.ts";
-import { isWalled } from "../../observe/host-firewall-providers.ts";
+import { hasHostFirewall } from "../../observe/host-firewall-providers.ts";
 import type { FirewallFault, Observed } from "../../observe/observed.ts";
 import { readingDeadlineMs } from "../../observe/query-swarm.ts";
 import { field, mustRunScript } from "../steps/script.ts";
-import { lookScript } from "./scripts.ts";
+import { inspectScript } from "./scripts.ts";
 
 /** How many hosts are asked at a time. */
 const sideBySide = 16;
@@ -20,11 +20,11 @@ export async function firewallFaults(
 ): Promise<readonly FirewallFault[]> {
   if (!context.spec.firewall) return [];
   const hosts = machines.flatMap(({ machine, node }) =>
-    machine?.state.kind === "running" && node?.status !== "down" && isWalled(machine, walled) ? [machine] : [],
+    machine?.state.kind === "running" && node?.status !== "down" && hasHostFirewall(machine, walled) ? [machine] : [],
   );
   const results = await mapBounded(hosts, sideBySide, async (machine) => {
     const connection = await context.sessions.connect(machine, readingDeadlineMs, signal);
-    const script = { title: "look at the firewall", text: lookScript, deadlineMs: readingDeadlineMs };
+    const script = { title: "look at the firewall", text: inspectScript, deadlineMs: readingDeadlineMs };
     const fields = await mustRunScript(connection, script, signal);
     return { name: machine.name, loaded: field(fields, "loaded"), recorded: field(fields, "recorded") };
   });

@@ -5,7 +5,7 @@ export const keeperFile = "/etc/beltkit/keep-firewall";
 export const loadedFile = "/etc/beltkit/firewall.loaded";
 export const unitName = "beltkit-firewall.service";
 export const unitFile = `/etc/systemd/system/${unitName}`;
-export const wantedLink = `/etc/systemd/system/sysinit.target.wants/${unitName}`;
+export const desiredLink = `/etc/systemd/system/sysinit.target.wants/${unitName}`;
 
 /** The folder of rules on trial, with their rollback; a reboot clears it. */
 export const trialFolder = "/run/beltkit-firewall";

@@ -2,12 +2,12 @@ import type { Machine, RemoveOutcome } from "../../../providers/provider.ts";
 import { mapBounded } from "../../../util/async/concurrency.ts";
 import { messageOf } from "../../../util/errors.ts";
 import { answerDeadlineMs, type ClusterContext, emit, reach } from "../../context.ts";
-import { isWalled, walledProviders } from "../../observe/host-firewall-providers.ts";
+import { hasHostFirewall, hostFirewallProviders } from "../../observe/host-firewall-providers.ts";
 import type { PhaseResult } from "../../run/results.ts";
 import type { Session } from "../../sessions.ts";
 import { dataPathPortOf, runSteps } from "../run-steps.ts";
 import { firewallSteps } from "../steps/index.ts";
-import type { HostWall } from "../steps/step.ts";
+import type { HostFirewallSpec } from "../steps/step.ts";
 import { memberAddresses } from "./member-addresses.ts";
 import { removeFirewall } from "./remove-firewall.ts";
 
@@ -23,11 +23,11 @@ export type Membership = (signal: AbortSignal) => Promise<readonly Machine[]>;
 export type FirewallKeeper = Pick<ClusterContext, "deps" | "fleet" | "journal" | "keys" | "sessions" | "spec">;
 
 /** The firewall of one host, for its bootstrap. */
-export function wallOf(
+export function hostFirewallOf(
   context: Pick<ClusterContext, "journal" | "sessions" | "spec">,
   machine: Machine,
   membership: Membership,
-): HostWall {
+): HostFirewallSpec {
   const { spec } = context;
   return {
     spec: spec.firewall && { ...spec.firewall, dataPathPort: dataPathPortOf(context) },
@@ -43,7 +43,7 @@ export async function keepFirewall(
   membership: Membership,
   signal: AbortSignal,
 ): Promise<PhaseResult> {
-  const wall = wallOf(context, session.machine, membership);
+  const wall = hostFirewallOf(context, session.machine, membership);
   const { last } = await runSteps(context, { session, operation: "firewall", wall }, firewallSteps, signal);
   return last;
 }
@@ -60,8 +60,8 @@ export async function keepFirewallsOf(
   signal: AbortSignal,
 ): Promise<boolean> {
   if (!context.spec.firewall) return false;
-  const walled = await walledProviders(context);
-  const hosts = candidates.filter((machine) => machine.state.kind === "running" && isWalled(machine, walled));
+  const walled = await hostFirewallProviders(context);
+  const hosts = candidates.filter((machine) => machine.state.kind === "running" && hasHostFirewall(machine, walled));
   const membership: Membership = async () => members;
   const results = await mapBounded(hosts, sideBySide, async (machine) => {
     const session = await reach(context, machine, signal);

@@ -1,4 +1,5 @@
 import {
+  desiredLink,
   keeperFile,
   keeperText,
   linkRulesFile,
@@ -9,7 +10,6 @@ import {
   unitFile,
   unitName,
   unitText,
-  wantedLink,
   wayBackUnit,
 } from "./host-files.ts";
 import { linkTableName } from "./link-rules.ts";
@@ -38,16 +38,16 @@ sum() { sha256sum | cut -d' ' -f1; }
 tables_digest() { listing=$(${tables.map((table) => `nft list table ${table}`).join(" 2>/dev/null && ")} 2>/dev/null) && { printf '%s\\n' "$listing"; outside_links; } | sum; }`;
 
 /** Reports the digests of the tables, `loaded` now and `recorded` when they were confirmed. Changes nothing. */
-export const lookScript = `${listingDigest}
+export const inspectScript = `${listingDigest}
 digest=$(tables_digest) && say loaded "$digest"
 [ ! -r ${loadedFile} ] || say recorded "$(cat ${loadedFile})"`;
 
 /** Reports everything of ours on the host, and the links with outside traffic. Changes nothing. */
-export const checkScript = `${lookScript}
+export const checkScript = `${inspectScript}
 say connection "$SSH_CONNECTION"
 if command -v nft >/dev/null 2>&1; then say nft yes; fi
 [ ! -r ${unitFile} ] || say files "$(cat ${rulesFile} ${linkRulesFile} ${keeperFile} ${unitFile} 2>/dev/null | sum)"
-[ ! -L ${wantedLink} ] || say wanted yes
+[ ! -L ${desiredLink} ] || say wanted yes
 [ ! -e ${trialFolder} ] || say trial yes
 if [ -r ${unitFile} ] && systemctl -q is-active ${unitName}; then say kept yes; fi
 outside_links | while read -r kind link; do say "$kind" "$link"; done`;
@@ -133,7 +133,7 @@ ${takeBackScript}
 if [ -e ${unitFile} ]; then
   systemctl -q --no-reload disable ${unitName} 2>/dev/null
   systemctl stop ${unitName}
-  rm -f ${unitFile} ${wantedLink}
+  rm -f ${unitFile} ${desiredLink}
   systemctl daemon-reload
   systemctl reset-failed ${unitName} 2>/dev/null
 fi

@@ -2,7 +2,7 @@ import type { Connection } from "../../../ssh/connection.ts";
 import type { Clock } from "../../../util/async/clock.ts";
 import { BeltError, isBeltError } from "../../../util/errors.ts";
 import { field, mustRunScript, runScript } from "../steps/script.ts";
-import type { HostWall } from "../steps/step.ts";
+import type { HostFirewallSpec } from "../steps/step.ts";
 import type { Arrival } from "./arrival.ts";
 import { trialSeconds } from "./host-files.ts";
 import { isWithin } from "./merge.ts";
@@ -13,7 +13,7 @@ export interface Trial {
   readonly rules: RuleTexts;
   /** The connection that was open before. */
   readonly connection: Connection;
-  readonly wall: HostWall;
+  readonly wall: HostFirewallSpec;
   readonly arrival: Arrival;
   /** The networks in the file's `firewall.operators`. */
   readonly operators: readonly string[];

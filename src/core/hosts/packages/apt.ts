@@ -2,7 +2,7 @@ import { BeltError } from "../../../util/errors.ts";
 import { folder, heldFile, installingFile } from "../steps/paths.ts";
 import { proxyExports } from "../steps/proxy.ts";
 import { runScript, type Script, type ScriptResult } from "../steps/script.ts";
-import type { LookContext } from "../steps/step.ts";
+import type { InspectContext } from "../steps/step.ts";
 
 const minute = 60_000;
 
@@ -13,7 +13,7 @@ const minute = 60_000;
 export const aptDeadlineMs = 20 * minute;
 
 /** A host, and the engine of the cluster file, whose proxy apt uses too. */
-export type AptHost = Pick<LookContext, "connection" | "engineSpec">;
+export type AptHost = Pick<InspectContext, "connection" | "engineSpec">;
 
 /** Runs a script that uses apt or curl, through the proxy of the cluster file, if it has one. */
 export async function runApt(

@@ -5,7 +5,7 @@ import { isAtLeast, matchesVersion } from "../../plan/engine-versions.ts";
 import { faultsOf, isSound, mayUseDocker } from "../../plan/known-bad.ts";
 import { requireFit } from "../inspect/fitness.ts";
 import { readHostFacts } from "../inspect/host-facts.ts";
-import { type LookContext, lookingFirst, type Step, type StepContext, type StepResult } from "../steps/step.ts";
+import { type InspectContext, inspectingFirst, type Step, type StepContext, type StepResult } from "../steps/step.ts";
 import { waitReady } from "../steps/wait-ready.ts";
 import { type EngineOffer, findDistroEngine } from "./distro-package.ts";
 import { findDockerEngine } from "./docker-repository.ts";
@@ -21,7 +21,7 @@ import { findUpgrade, upgradeEngine } from "./upgrade-engine.ts";
  * @throws BeltError `engine.unfit` for an engine in use of another version than pinned, `engine.install` if apt fails,
  *   `host.busy` if apt stays locked.
  */
-export const installEngine: Step = lookingFirst({
+export const installEngine: Step = inspectingFirst({
   phase: "engine",
   title: "Docker Engine",
   look: async (context) => {
@@ -45,7 +45,7 @@ async function obtainEngine(context: StepContext, signal: AbortSignal): Promise<
 }
 
 /** The version of a suitable engine that is already installed; `undefined` if there is none, or one that may be replaced. */
-function presentEngine(context: LookContext): string | undefined {
+function presentEngine(context: InspectContext): string | undefined {
   const { machine, facts, engineSpec } = context;
   requireFit(machine.name, facts, engineSpec);
   const { engineVersion } = facts;

@@ -3,7 +3,7 @@ import { type EngineUpgrade, outgrowsDistro, upgradeOf } from "../../plan/engine
 import { readMadison } from "../../plan/engine-versions.ts";
 import { mayUseDocker } from "../../plan/known-bad.ts";
 import { field, mustRunScript } from "../steps/script.ts";
-import { lookingFirst, type Step, type StepContext } from "../steps/step.ts";
+import { inspectingFirst, type Step, type StepContext } from "../steps/step.ts";
 import { waitReady } from "../steps/wait-ready.ts";
 import { type AptHost, aptFunctions, runApt } from "./apt.ts";
 import { addDockerRepository, listDockerRepository } from "./docker-repository.ts";
@@ -71,7 +71,7 @@ rm -f "$log"`;
  */
 export function upgradeEngine(upgrade: Omit<EngineUpgrade, "engine">): Step {
   const detail = `Docker Engine ${upgrade.to}`;
-  return lookingFirst({
+  return inspectingFirst({
     phase: "engine",
     title: "Docker Engine",
     look: async ({ facts }) => {

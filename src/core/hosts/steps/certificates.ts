@@ -4,7 +4,7 @@ import { loopbackAddress, tlsAddress } from "../engine/configuration.ts";
 import { stageFunctions, writeLines } from "./file-scripts.ts";
 import { authorityFile, certificateFile, folder, issuedFile, keyFile } from "./paths.ts";
 import { decodedField, type Fields, field, mustRunScript, type Script } from "./script.ts";
-import { type LookContext, lookingFirst, type Step, type StepContext } from "./step.ts";
+import { type InspectContext, inspectingFirst, type Step, type StepContext } from "./step.ts";
 
 /** A certificate with fewer days left than this is replaced. */
 const leastDays = 30;
@@ -39,7 +39,7 @@ done`;
  * others, about to expire, from another cluster, or lack the machine's addresses. With `engine.api: off`, nothing is written.
  * The next step restarts the engine if it has not read them yet.
  */
-export const certificates: Step = lookingFirst({
+export const certificates: Step = inspectingFirst({
   phase: "certificates",
   title: "Certificates",
   reads: reading,
@@ -78,7 +78,7 @@ export interface Subject {
  * address is included only if the engine listens nowhere else, because it is then reached through a tunnel; any other machine could
  * use it to impersonate a victim's local engine.
  */
-export function subjectOf({ machine, engineSpec }: Pick<LookContext, "machine" | "engineSpec">): Subject {
+export function subjectOf({ machine, engineSpec }: Pick<InspectContext, "machine" | "engineSpec">): Subject {
   const { name, privateAddress, publicAddress } = machine;
   if (tlsAddress({ machine, engineSpec }) === loopbackAddress)
     return { names: [name, "localhost"], addresses: [loopbackAddress] };
@@ -87,7 +87,7 @@ export function subjectOf({ machine, engineSpec }: Pick<LookContext, "machine" |
 }
 
 /** The subject that the first release gave every certificate. It stays until its renewal, which spares the engine a restart. */
-function wideSubject({ machine: { name, privateAddress, publicAddress } }: LookContext): Subject {
+function wideSubject({ machine: { name, privateAddress, publicAddress } }: InspectContext): Subject {
   const addresses = [privateAddress, publicAddress, loopbackAddress].filter((each) => each !== undefined);
   return { names: [name, "localhost"], addresses: [...new Set(addresses)] };
 }
@@ -96,7 +96,7 @@ function detailOf(subject: Subject): string {
   return `for ${[...subject.names, ...subject.addresses].join(", ")}`;
 }
 
-function isGood({ authority }: LookContext, subject: Subject, fields: Fields, certificatePem: string): boolean {
+function isGood({ authority }: InspectContext, subject: Subject, fields: Fields, certificatePem: string): boolean {
   return (
     field(fields, "whole") === "yes" &&
     field(fields, "keyMode") === "600:0" &&
@@ -107,7 +107,7 @@ function isGood({ authority }: LookContext, subject: Subject, fields: Fields, ce
   );
 }
 
-function noteRenewal(context: LookContext, certificatePem: string): void {
+function noteRenewal(context: InspectContext, certificatePem: string): void {
   const end = endOfCertificate(certificatePem);
   if (!end) return;
   const renewal = new Date(end.getTime() - leastDays * 86_400_000);

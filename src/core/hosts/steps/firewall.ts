@@ -8,7 +8,14 @@ import { checkScript, filesOf, type RuleTexts } from "../firewall/scripts.ts";
 import { putOnTrial } from "../firewall/trial.ts";
 import { aptFunctions, installFailed, runApt } from "../packages/apt.ts";
 import { type Fields, field, mustRunScript, type Script } from "./script.ts";
-import { type HostWall, type Look, type LookContext, lookingFirst, type Step, type StepContext } from "./step.ts";
+import {
+  type HostFirewallSpec,
+  type InspectContext,
+  inspectingFirst,
+  type Look,
+  type Step,
+  type StepContext,
+} from "./step.ts";
 import { waitReady } from "./wait-ready.ts";
 
 const reading: Script = { title: "read the firewall", text: checkScript };
@@ -20,7 +27,7 @@ const reading: Script = { title: "read the firewall", text: checkScript };
  * @throws BeltError `firewall.lockout` for rules that would lock us out, `host.unfit` for a host that does not support them,
  *   `engine.install` if apt cannot install nft, `host.busy`.
  */
-export const firewall: Step = lookingFirst({
+export const firewall: Step = inspectingFirst({
   phase: "firewall",
   title: "Firewall",
   reads: reading,
@@ -52,8 +59,8 @@ export const firewall: Step = lookingFirst({
 });
 
 interface For {
-  readonly context: LookContext;
-  readonly spec: NonNullable<HostWall["spec"]>;
+  readonly context: InspectContext;
+  readonly spec: NonNullable<HostFirewallSpec["spec"]>;
   readonly members: readonly string[];
   readonly fields: Fields;
   readonly arrival: Arrival;
@@ -94,7 +101,7 @@ function withoutFirewall(fields: Fields): Look {
   };
 }
 
-function detailOf({ operators, publish }: NonNullable<HostWall["spec"]>, members: readonly string[]): string {
+function detailOf({ operators, publish }: NonNullable<HostFirewallSpec["spec"]>, members: readonly string[]): string {
   const open = publish.length === 0 ? "nothing published" : `${publish.length} published`;
   return `${members.length} members, ${operators.length} operator networks, ${open}`;
 }

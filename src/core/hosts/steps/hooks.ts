@@ -8,7 +8,7 @@ import type { Secret } from "../../../util/secret.ts";
 import { base64, stageFunctions, writeLines } from "./file-scripts.ts";
 import { folder } from "./paths.ts";
 import { field, mustRunScript, runScript } from "./script.ts";
-import { lookingFirst, type Step } from "./step.ts";
+import { inspectingFirst, type Step } from "./step.ts";
 
 /** How long a script of the user's may take, in seconds. */
 const secondsFor = (name: HookName): number => (name === "healthy" ? 60 : 600);
@@ -22,7 +22,7 @@ export function hook(name: Exclude<HookName, "healthy">): Step {
   const done = `${folder}/hooks/${name}`;
   const detail = `${name} has run`;
   return {
-    ...lookingFirst({
+    ...inspectingFirst({
       phase: "host",
       title: `Hook ${name}`,
       look: async ({ connection, hostSpec }, signal) => {

@@ -5,7 +5,7 @@ import { BeltError } from "../../../util/errors.ts";
 import { aptDeadlineMs, aptFunctions, installFailed } from "../packages/apt.ts";
 import { stageFunctions, writeLines } from "./file-scripts.ts";
 import { mustRunScript, runScript } from "./script.ts";
-import { lookingFirst, type Step, type StepContext, type StepResult } from "./step.ts";
+import { inspectingFirst, type Step, type StepContext, type StepResult } from "./step.ts";
 import { sysctlScript, undoSysctlScript } from "./sysctl.ts";
 import { waitReady } from "./wait-ready.ts";
 
@@ -15,7 +15,7 @@ import { waitReady } from "./wait-ready.ts";
  * @throws BeltError `engine.install` if apt fails, `host.unfit` if the kernel refuses a setting.
  */
 export const hostSettings: Step = {
-  ...lookingFirst({
+  ...inspectingFirst({
     phase: "host",
     title: "Host settings",
     look: async ({ connection, hostSpec, facts }, signal) => {
@@ -121,7 +121,7 @@ export async function differingFiles(
   if (files.length === 0) return [];
   const script = {
     title: "look at the files of the cluster file",
-    text: lookScript,
+    text: inspectScript,
     args: files.map(({ path }) => path),
   };
   const found = new Set((await mustRunScript(connection, script, signal)).get("file"));
@@ -129,7 +129,7 @@ export async function differingFiles(
   return files.filter(({ path, content, mode }) => !found.has(`${digestOf(content.reveal())} ${mode} ${path}`));
 }
 
-const lookScript = `
+const inspectScript = `
 for file in "$@"; do
   [ ! -f "$file" ] || [ ! -O "$file" ] || say file "$(sha256sum <"$file" | cut -d ' ' -f 1) $(stat -Lc %a "$file") $file"
 done`;

@@ -25,7 +25,7 @@ export const bootstrapSteps: readonly Step[] = [
 ];
 
 /** The steps for a host whose firewall beltkit manages: the firewall is up before the engine listens. */
-export const walledSteps: readonly Step[] = [
+export const stepsWithFirewall: readonly Step[] = [
   inspectHost,
   swarmPorts,
   firewall,

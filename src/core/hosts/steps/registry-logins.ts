@@ -5,7 +5,7 @@ import { type DaemonKeys, mergeDaemonJson, parseKeys } from "../engine/daemon-js
 import { contentFunction, stageFunctions, writeLines } from "./file-scripts.ts";
 import { formerLoginsFile, loginsFile, ownedLoginsFile } from "./paths.ts";
 import { decodedField, type Fields, mustRunScript } from "./script.ts";
-import { lookingFirst, type Step } from "./step.ts";
+import { inspectingFirst, type Step } from "./step.ts";
 
 /**
  * Logs root's docker client on the machine in to the registries of the cluster file, like `docker login`, which would want the
@@ -14,7 +14,7 @@ import { lookingFirst, type Step } from "./step.ts";
  * @throws BeltError `engine.unfit` if the client keeps its logins elsewhere.
  */
 export const registryLogins: Step = {
-  ...lookingFirst({
+  ...inspectingFirst({
     phase: "configure",
     title: "Registry logins",
     look: async ({ connection, engineSpec }, signal) => {

@@ -12,7 +12,7 @@ import type { HostFacts } from "../inspect/facts.ts";
 import type { Script } from "./script.ts";
 
 /** The firewall of a host that only beltkit protects. */
-export interface HostWall {
+export interface HostFirewallSpec {
   /** The firewall of the cluster file; absent if it has none: then ours is removed. */
   readonly spec: FirewallSpec | undefined;
   /** The source addresses of the cluster's machines. Resolves once every new machine has one. */
@@ -22,7 +22,7 @@ export interface HostWall {
 }
 
 /** What a step needs to look at a connected machine. */
-export interface LookContext {
+export interface InspectContext {
   readonly machine: Machine;
   readonly connection: Connection;
   readonly engineSpec: EngineSpec;
@@ -43,7 +43,7 @@ export interface LookContext {
   /** The addresses at which the swarm is to find the engine, if the host has moved. */
   readonly swarmAddresses?: ((facts: HostFacts) => ManagerAddresses) | undefined;
   /** Absent if the machine needs no firewall of its own. */
-  readonly wall?: HostWall | undefined;
+  readonly wall?: HostFirewallSpec | undefined;
   readonly clock: Clock;
 }
 
@@ -56,7 +56,7 @@ export interface EngineChoice {
 }
 
 /** What a step needs to change a connected machine. */
-export interface StepContext extends LookContext {
+export interface StepContext extends InspectContext {
   readonly authority: Authority;
   /** The Engine API of this machine, over the same connection; opened at first use. */
   readonly engine: Engine;
@@ -106,17 +106,17 @@ export interface Step {
   /** The title shown to the user: "Docker Engine". */
   readonly title: string;
   /** Whether it has anything to do with the machine, by its facts; if not, it is left out. Always, unless given. */
-  readonly isDue?: (context: LookContext) => boolean;
+  readonly isDue?: (context: InspectContext) => boolean;
   /** The script with which it looks, if that only reads: it is sent along with that of the first step. */
   readonly reads?: Script;
   /** Only reads. @throws BeltError for a machine on which the step cannot succeed. */
-  look(context: LookContext, signal: AbortSignal): Promise<Look>;
+  look(context: InspectContext, signal: AbortSignal): Promise<Look>;
   /** Makes the change if needed. */
   run(context: StepContext, signal: AbortSignal): Promise<StepResult>;
 }
 
 /** A step that does what its look found to do. */
-export function lookingFirst(step: Omit<Step, "run">): Step {
+export function inspectingFirst(step: Omit<Step, "run">): Step {
   const run: Step["run"] = async (context, signal) => {
     const { act, detail } = await step.look(context, signal);
     return act ? await act(context, signal) : { effect: "unchanged", detail };

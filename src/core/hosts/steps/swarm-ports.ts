@@ -7,7 +7,7 @@ import type { HostFacts } from "../inspect/facts.ts";
 import { allowedOn, firewalldCommands } from "../inspect/firewalld.ts";
 import { inputCommands } from "../inspect/input-rules.ts";
 import { mustRunScript } from "./script.ts";
-import { type LookContext, lookingFirst, type Step } from "./step.ts";
+import { type InspectContext, inspectingFirst, type Step } from "./step.ts";
 
 /**
  * What the machines of a swarm need of each other, each as `2377/tcp`:
@@ -25,7 +25,7 @@ function neededPorts(dataPathPort: number = defaultDataPathPort): readonly strin
  * @throws BeltError `host.unfit`
  */
 export const swarmPorts: Step = {
-  ...lookingFirst({
+  ...inspectingFirst({
     phase: "firewall",
     title: "Swarm ports",
     look: async (context) => {
@@ -73,7 +73,7 @@ export function isFiltered({ ufw, firewalld = [], dropsInput }: HostFacts): bool
  * Warns of rules by hand that drop what they do not name, on a host that is to be a node. Whether they let the other machines in cannot
  * be told for sure, so it is no reason to refuse the host.
  */
-export function closedInput(context: LookContext): readonly Finding[] {
+export function closedInput(context: InspectContext): readonly Finding[] {
   const { machine, facts, dataPathPort, isNode = false } = context;
   const { closedBy } = facts;
   if (closedBy === undefined || !isNode || facts.swarmState) return [];
@@ -97,7 +97,7 @@ interface HostFilter {
   readonly commands: readonly string[];
 }
 
-function filterOn(context: LookContext): HostFilter {
+function filterOn(context: InspectContext): HostFilter {
   const { machine, facts, dataPathPort = defaultDataPathPort } = context;
   const sources = sourcesOf(context);
   const { ufw, firewalld } = facts;
@@ -134,14 +134,14 @@ function covers(ports: string, port: number): boolean {
 }
 
 /** Where the other machines are: in the host's private network, and at the addresses of the file outside of it. Empty if unknown. */
-function sourcesOf({ machine: { privateAddress }, facts, otherHosts = [] }: LookContext): readonly string[] {
+function sourcesOf({ machine: { privateAddress }, facts, otherHosts = [] }: InspectContext): readonly string[] {
   if (privateAddress === undefined || linkOf(privateAddress, facts) === undefined) return [];
   const network = facts.networks.find((one) => isWithin(privateAddress, [one]));
   if (network === undefined) return [];
   return [network, ...otherHosts.filter((address) => isIPv4(address) && !isWithin(address, [network]))];
 }
 
-function linkOf(address: string | undefined, { addresses }: LookContext["facts"]): string | undefined {
+function linkOf(address: string | undefined, { addresses }: InspectContext["facts"]): string | undefined {
   return addresses.find((one) => one.address === address)?.interface;
 }
 

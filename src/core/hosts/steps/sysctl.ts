@@ -1,5 +1,5 @@
 import type { HostSpec } from "../../../config/schema/host-settings.ts";
-import { quoteWord } from "../../../util/process/shell.ts";
+import { quoteArgument } from "../../../util/process/shell.ts";
 import { modulesFile, sysctlFile } from "./paths.ts";
 
 /** The modules that bring settings with them: without a module, its settings do not exist yet when the machine boots. */
@@ -28,7 +28,7 @@ export function sysctlScript({ sysctl }: Pick<HostSpec, "sysctl">, digest: strin
   );
   const wanted = Object.entries(sysctl).map(([key, value]) => `${key} ${value}`);
   return `${functions}
-wanted=${quoteWord(wanted.join("\n"))}
+wanted=${quoteArgument(wanted.join("\n"))}
 mkdir -p /etc/sysctl.d /etc/modules-load.d
 ${needed.length > 0 ? `printf '%s\\n' ${needed.join(" ")} >${modulesFile}` : `rm -f ${modulesFile}`}
 ${needed.map((module) => `modprobe -q ${module}`).join("\n")}

@@ -1,6 +1,6 @@
 import { BeltError, type ErrorCode } from "../../../util/errors.ts";
 import type { Fault } from "../../cloud/fault.ts";
-import { type Answer, type Callee, errorFrom, type Words, wordsWithoutAnswer } from "../../cloud/words.ts";
+import { type Answer, type Callee, errorFrom, messageWithoutAnswer, type Words } from "../../cloud/words.ts";
 
 /** What a call does, for messages. */
 export interface About {
@@ -50,7 +50,8 @@ export function isCapacity(fault: Fault): boolean {
 /** A failed call in the user's words: what could not be done, and what to do about it. The fault stays as the cause. */
 export function explain(fault: Fault | Unsigned, about: About): BeltError {
   if (fault.kind === "unsigned") return unsigned(fault);
-  const words = fault.kind === "answer" ? wordsOfAnswer(fault, about) : wordsWithoutAnswer(fault, about.doing, callee);
+  const words =
+    fault.kind === "answer" ? messageOfAnswer(fault, about) : messageWithoutAnswer(fault, about.doing, callee);
   return errorFrom(fault, words);
 }
 
@@ -210,7 +211,7 @@ const known: readonly Known[] = [
   },
 ];
 
-function wordsOfAnswer(fault: Answer, about: About): Words {
+function messageOfAnswer(fault: Answer, about: About): Words {
   const row = known.find(({ id }) => id.test(fault.id));
   if (row) {
     const { code, what, hint, retryable = false } = row;

@@ -13,7 +13,7 @@ import {
 } from "./security-groups.ts";
 
 /** What a cluster's machines share: a network, an authorized key, security groups. Removed last, and only what beltkit made. */
-export class SharedGround implements SharedResources {
+export class SharedInfrastructure implements SharedResources {
   readonly networks: Networks;
   readonly #cloud: Cloud;
   readonly #groups = new Map<string, ReadonlyMap<string, string>>();

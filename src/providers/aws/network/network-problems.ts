@@ -4,14 +4,14 @@ import { subnetProblems } from "../../cloud/subnet-room.ts";
 import type { Problem, ProviderSpec } from "../../provider.ts";
 import type { Client } from "../client.ts";
 import { hasOwnVpc, optionsOf } from "../options.ts";
-import type { SharedGround } from "./ground.ts";
+import type { SharedInfrastructure } from "./ground.ts";
 import type { Ground, Tenant } from "./networks.ts";
 import { missingGroups } from "./security-groups.ts";
 import { listRoutes, routesOf } from "./vpc-calls.ts";
 
 interface Around {
   readonly client: Client;
-  readonly ground: SharedGround;
+  readonly ground: SharedInfrastructure;
 }
 
 /**

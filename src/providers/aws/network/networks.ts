@@ -112,7 +112,7 @@ export class Networks {
     const made: Subnet[] = [];
     for (const zone of missing) made.push(await this.#makeSubnet(tenant, vpc, zone, signal));
     if (!isOpen(own, vpc)) await this.#open(tenant, vpc, own, signal);
-    const ground = groundOf(vpc.VpcId, [...own.subnets, ...made]);
+    const ground = networkOf(vpc.VpcId, [...own.subnets, ...made]);
     this.#grounds.set(keyOf(tenant), ground);
     return ground;
   }
@@ -127,7 +127,7 @@ export class Networks {
     const { vpc, subnets } = optionsOf(tenant.options);
     if (hasOwnVpc(optionsOf(tenant.options))) {
       const own = await this.#look(tenant.clusterId, signal);
-      return own.vpc && groundOf(own.vpc.VpcId, own.subnets);
+      return own.vpc && networkOf(own.vpc.VpcId, own.subnets);
     }
     const vpcId = vpc === "default" ? await this.#defaultVpc(signal) : vpc;
     if (vpc === "default" && vpcId === undefined) return undefined;
@@ -138,7 +138,7 @@ export class Networks {
     const found = await listSubnets(this.#client, filters, signal);
     const [first] = found;
     if (!first || found.length < subnets.length || found.some(({ VpcId }) => VpcId !== first.VpcId)) return undefined;
-    return groundOf(first.VpcId, found);
+    return networkOf(first.VpcId, found);
   }
 
   async #defaultVpc(signal: AbortSignal): Promise<string | undefined> {
@@ -227,7 +227,7 @@ export class Networks {
   }
 }
 
-function groundOf(vpcId: string, subnets: readonly Subnet[]): Ground {
+function networkOf(vpcId: string, subnets: readonly Subnet[]): Ground {
   return {
     vpcId,
     subnets: new Map(subnets.map(({ AvailabilityZone, SubnetId }) => [AvailabilityZone, SubnetId])),

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { BeltError } from "../../../util/errors.ts";
-import { describeChanges, wantedFirewalls } from "../../cloud/firewall-rules.ts";
+import { describeChanges, desiredFirewalls } from "../../cloud/firewall-rules.ts";
 import { nameFor } from "../../cloud/names.ts";
 import type { ProviderSpec } from "../../provider.ts";
 import { unlessCode } from "../api/codes.ts";
@@ -113,7 +113,7 @@ export async function removeSecurityGroups(
 }
 
 function compare(own: readonly SecurityGroup[], spec: ProviderSpec) {
-  const steps = wantedFirewalls(spec).map(({ group, where, inbound }) => {
+  const steps = desiredFirewalls(spec).map(({ group, where, inbound }) => {
     const name = group === undefined ? nameFor(spec) : nameFor(spec, group);
     // Encrypted overlay networks use ESP.
     const all = group === undefined ? [...inbound, ...encrypted] : inbound;

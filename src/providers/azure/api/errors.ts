@@ -28,7 +28,7 @@ function words(fault: Fault, about: About): Words {
   const { doing } = about;
   switch (fault.kind) {
     case "answer":
-      return wordsOfAnswer(fault, about);
+      return messageOfAnswer(fault, about);
     case "unreached":
       return {
         code: "provider.unavailable",
@@ -54,7 +54,7 @@ function words(fault: Fault, about: About): Words {
 
 type Answer = Extract<Fault, { kind: "answer" }>;
 
-function wordsOfAnswer(fault: Answer, about: About): Words {
+function messageOfAnswer(fault: Answer, about: About): Words {
   const { status, id, message: said } = fault;
   if (status === 401)
     return {

@@ -26,7 +26,7 @@ export const refusals: readonly Refusal[] = [
     id: /^(OperationNotAllowed|QuotaExceeded)$/,
     says: /quota/i,
     code: "provider.capacity",
-    what: quotaWords,
+    what: quotaText,
     hint: "Ask for a higher quota under Quotas at https://portal.azure.com, choose another size or location, or remove machines you do not need.",
   },
   {
@@ -128,7 +128,7 @@ export const refusals: readonly Refusal[] = [
 ];
 
 /** The quota's name, limit and usage, from Azure's long message. */
-function quotaWords(said: string): string {
+function quotaText(said: string): string {
   const name = /approved (?:standard )?(.+?) quota/i.exec(said)?.[1] ?? "quota";
   const [limit, used, wanted] = ["Current Limit", "Current Usage", "Additional Required"].map(
     (word) => new RegExp(`${word}: (\\d+)`).exec(said)?.[1],

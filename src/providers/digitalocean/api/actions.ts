@@ -70,7 +70,7 @@ export async function actOnce(cloud: Cloud, machine: Machine, act: Act, signal: 
 }
 
 /** Like {@link actOnce}, but waits for a droplet that is busy. */
-export async function actPatiently(cloud: Cloud, machine: Machine, act: Act, signal: AbortSignal): Promise<Ending> {
+export async function actWithRetries(cloud: Cloud, machine: Machine, act: Act, signal: AbortSignal): Promise<Ending> {
   const policy = { attempts, firstDelayMs: pauseMs, maxDelayMs: pauseMs, factor: 1, retryIf: isBusy };
   return await retry(policy, { clock: cloud.clock, random: () => 1 }, signal, () =>
     actOnce(cloud, machine, act, signal),

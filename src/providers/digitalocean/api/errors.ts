@@ -1,7 +1,7 @@
 import { BeltError, type ErrorCode } from "../../../util/errors.ts";
 import type { Fault } from "../../cloud/fault.ts";
 import { longestWaitMs } from "../../cloud/json-api.ts";
-import { type Answer, type Callee, errorFrom, type Words, wordsWithoutAnswer } from "../../cloud/words.ts";
+import { type Answer, type Callee, errorFrom, messageWithoutAnswer, type Words } from "../../cloud/words.ts";
 
 /** The environment variable with the token. */
 export const tokenVariable = "DIGITALOCEAN_ACCESS_TOKEN";
@@ -27,7 +27,8 @@ export function missingToken(): BeltError {
 
 /** A failed call in the user's words: what could not be done, and what to do about it. The fault stays as the cause. */
 export function explain(fault: Fault, about: About): BeltError {
-  const words = fault.kind === "answer" ? wordsOfAnswer(fault, about) : wordsWithoutAnswer(fault, about.doing, callee);
+  const words =
+    fault.kind === "answer" ? messageOfAnswer(fault, about) : messageWithoutAnswer(fault, about.doing, callee);
   return errorFrom(fault, words);
 }
 
@@ -37,7 +38,7 @@ const callee: Callee = {
   endpointVariable: "BELT_DIGITALOCEAN_ENDPOINT",
 };
 
-function wordsOfAnswer(fault: Answer, about: About): Words {
+function messageOfAnswer(fault: Answer, about: About): Words {
   const { status, message: said } = fault;
   if (status === 401)
     return {
@@ -60,7 +61,7 @@ function wordsOfAnswer(fault: Answer, about: About): Words {
       hint: statusHint,
       retryable: true,
     };
-  return wordsOfRefusal(fault, about);
+  return messageOfRefusal(fault, about);
 }
 
 function forbidden({ message: said }: Answer, { doing, scope }: About): Words {
@@ -139,7 +140,7 @@ const refusals: readonly Refusal[] = [
   },
 ];
 
-function wordsOfRefusal(fault: Answer, { doing }: About): Words {
+function messageOfRefusal(fault: Answer, { doing }: About): Words {
   const known = refusals.find(({ says }) => says.test(fault.message));
   const said = `"${fault.message}"${requestOf(fault)}`;
   if (known) {

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { faultOf } from "../../cloud/fault.ts";
-import { describeChanges, type InboundRule, members, wantedFirewalls } from "../../cloud/firewall-rules.ts";
+import { describeChanges, desiredFirewalls, type InboundRule, members } from "../../cloud/firewall-rules.ts";
 import { isNameOf, nameFor } from "../../cloud/names.ts";
 import type { ProviderSpec } from "../../provider.ts";
 import type { Client } from "../api/client.ts";
@@ -62,7 +62,7 @@ export async function removeFirewalls(
 }
 
 /** A firewall as it should be, around the droplets with a tag. */
-interface WantedFirewall {
+interface DesiredFirewall {
   readonly name: string;
   readonly tag: string;
   /** What it covers, in the user's words: `all machines`, `workers`. */
@@ -72,7 +72,7 @@ interface WantedFirewall {
 }
 
 interface Step {
-  readonly wanted: WantedFirewall;
+  readonly wanted: DesiredFirewall;
   readonly found: Firewall | undefined;
   /** Empty if it is already as it should be. */
   readonly changes: readonly string[];
@@ -83,7 +83,7 @@ function compare(
   spec: ProviderSpec,
 ): { readonly steps: readonly Step[]; readonly surplus: readonly Firewall[] } {
   const { clusterId } = spec;
-  const all = wantedFirewalls(spec).map(({ group, where, inbound }) => {
+  const all = desiredFirewalls(spec).map(({ group, where, inbound }) => {
     if (group === undefined) return { name: nameFor(spec), tag: clusterTag(clusterId), where, clusterId, inbound };
     return { name: nameFor(spec, group), tag: groupTag(clusterId, group), where, clusterId, inbound };
   });
@@ -123,7 +123,7 @@ async function listOwn(client: Client, clusterId: string, signal: AbortSignal): 
 }
 
 /** Names are unique: after a lost reply, the second call reports a duplicate if the first one took effect. */
-async function make(client: Client, wanted: WantedFirewall, signal: AbortSignal): Promise<void> {
+async function make(client: Client, wanted: DesiredFirewall, signal: AbortSignal): Promise<void> {
   const about = { doing: `create the firewall ${wanted.name}`, scope: "firewall:create" };
   const post = () => client.change(z.unknown(), (sdk) => sdk.firewalls.createFirewall(bodyOf(wanted)), about, signal);
   await post().catch(async (error: unknown) => {
@@ -135,7 +135,7 @@ async function make(client: Client, wanted: WantedFirewall, signal: AbortSignal)
   });
 }
 
-async function replace(client: Client, found: Firewall, wanted: WantedFirewall, signal: AbortSignal): Promise<void> {
+async function replace(client: Client, found: Firewall, wanted: DesiredFirewall, signal: AbortSignal): Promise<void> {
   const about = { doing: `change the firewall ${wanted.name}`, scope: "firewall:update" };
   const body = { ...bodyOf(wanted), id: found.id, droplet_ids: found.droplet_ids ?? [] };
   await client.change(z.unknown(), (sdk) => sdk.firewalls.updateFirewall(body), about, signal);
@@ -151,7 +151,7 @@ async function remove(client: Client, { id, name }: Firewall, signal: AbortSigna
 }
 
 /** All outbound traffic is allowed; inbound traffic only by the rules. */
-function bodyOf({ name, tag, clusterId, inbound }: WantedFirewall) {
+function bodyOf({ name, tag, clusterId, inbound }: DesiredFirewall) {
   const none = { droplet_ids: [], load_balancer_uids: [] };
   const everywhere = { ...none, addresses: ["0.0.0.0/0", "::/0"], tags: [] };
   return {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { parseHostWords } from "../../../../src/core/hosts/adopt/host-words.ts";
+import { parseHostArguments } from "../../../../src/core/hosts/adopt/host-words.ts";
 
 describe("a host as a user types it", () => {
   it.each([
@@ -16,13 +16,18 @@ describe("a host as a user types it", () => {
     ["CORP\\Jane.Doe@box1", { address: "box1", user: "CORP\\Jane.Doe" }],
     ["mg1=jane@corp.example@box1:22", { name: "mg1", address: "box1", user: "jane@corp.example", port: 22 }],
   ])("%s", (word, host) => {
-    const [only, ...others] = parseHostWords([word]);
+    const [only, ...others] = parseHostArguments([word]);
     expect(others).toEqual([]);
     expect(JSON.parse(JSON.stringify(only))).toEqual(host);
   });
 
   it("may be a range of names that ssh knows", () => {
-    expect(parseHostWords(["box[1:3]", "db1"]).map(({ address }) => address)).toEqual(["box1", "box2", "box3", "db1"]);
+    expect(parseHostArguments(["box[1:3]", "db1"]).map(({ address }) => address)).toEqual([
+      "box1",
+      "box2",
+      "box3",
+      "db1",
+    ]);
   });
 
   it.each([
@@ -32,7 +37,7 @@ describe("a host as a user types it", () => {
     ["{a,b}.rack[1:2].example", ["a.rack1.example", "a.rack2.example", "b.rack1.example", "b.rack2.example"]],
     ["box1..2", ["box1", "box2"]],
   ])("%s is the same as each host by itself", (range, single) => {
-    expect(parseHostWords([range])).toEqual(parseHostWords(single));
+    expect(parseHostArguments([range])).toEqual(parseHostArguments(single));
   });
 
   it.each([
@@ -40,10 +45,10 @@ describe("a host as a user types it", () => {
     ["box[1:", '"box[1:" is not a host'],
     ["a[1:9999].b[1:9999]", '"a[1:9999].b[1:9999]" stands for more than 10000 hosts'],
   ])("%s is refused with the reason", (word, message) => {
-    expect(() => parseHostWords([word])).toThrow(expect.objectContaining({ code: "usage.invalid", message }));
+    expect(() => parseHostArguments([word])).toThrow(expect.objectContaining({ code: "usage.invalid", message }));
   });
 
   it.each(["-oProxyCommand=x", "a b", "MG1=x@", "@", "root@-x"])("is not %s", (word) => {
-    expect(() => parseHostWords([word])).toThrow(expect.objectContaining({ code: "usage.invalid" }));
+    expect(() => parseHostArguments([word])).toThrow(expect.objectContaining({ code: "usage.invalid" }));
   });
 });

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { lastWords } from "../../../../src/core/hosts/engine/engine-log.ts";
+import { lastLog } from "../../../../src/core/hosts/engine/engine-log.ts";
 
 const info = 'time="2026-12-24T18:54:00.32Z" level=info msg="Starting up"';
 
@@ -46,5 +46,5 @@ it.each([
   ],
   ["nothing that tells", info, "no output", false],
 ])("an engine's last words: %s", (_, log, text, isAboutSwarm) => {
-  expect(lastWords(log)).toEqual({ text, isAboutSwarm });
+  expect(lastLog(log)).toEqual({ text, isAboutSwarm });
 });

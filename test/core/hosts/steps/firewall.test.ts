@@ -4,7 +4,7 @@ import { linkRules } from "../../../../src/core/hosts/firewall/link-rules.ts";
 import { firewallRules } from "../../../../src/core/hosts/firewall/rules.ts";
 import { filesOf } from "../../../../src/core/hosts/firewall/scripts.ts";
 import { firewall } from "../../../../src/core/hosts/steps/firewall.ts";
-import type { HostWall } from "../../../../src/core/hosts/steps/step.ts";
+import type { HostFirewallSpec } from "../../../../src/core/hosts/steps/step.ts";
 import { type ScriptedCommand, ScriptedConnection } from "../../../support/scripted-connection.ts";
 import { contextOver } from "../../../support/step-context.ts";
 
@@ -39,7 +39,7 @@ const arrives: ScriptedCommand = { command: "SSH_CONNECTION", answer: { stdout: 
 interface Scene {
   readonly fields: Readonly<Record<string, string>>;
   readonly more?: readonly ScriptedCommand[];
-  readonly file?: HostWall["spec"] | "none";
+  readonly file?: HostFirewallSpec["spec"] | "none";
 }
 
 async function run({ fields, more = [], file = spec }: Scene) {
@@ -47,7 +47,7 @@ async function run({ fields, more = [], file = spec }: Scene) {
   const connection = new ScriptedConnection([said(fields), ...(isAsked ? [arrives] : []), ...more]);
   const fresh = new ScriptedConnection([{ command: "confirm the firewall", answer: {} }]);
   let changes = 0;
-  const wall: HostWall = {
+  const wall: HostFirewallSpec = {
     spec: file === "none" ? undefined : file,
     members: async () => ["10.0.0.6", "10.0.0.5"],
     reconnect: async () => fresh,

@@ -4,7 +4,7 @@ import { checkScript, confirmScript, removalScript, trialScript } from "../../..
 import { hostScript, modulesScript, readyScript } from "../../../../src/core/hosts/inspect/host-script.ts";
 import { installScript } from "../../../../src/core/hosts/packages/apt.ts";
 import { nftScript } from "../../../../src/core/hosts/steps/firewall.ts";
-import { bootstrapSteps, walledSteps } from "../../../../src/core/hosts/steps/index.ts";
+import { bootstrapSteps, stepsWithFirewall } from "../../../../src/core/hosts/steps/index.ts";
 import { mustRunScript, runScript, scriptSource } from "../../../../src/core/hosts/steps/script.ts";
 import { runProcess } from "../../../../src/util/process/processes.ts";
 import { ScriptedConnection } from "../../../support/scripted-connection.ts";
@@ -108,7 +108,7 @@ describe("the bootstrap", () => {
   });
 
   it("of a host whose firewall beltkit keeps has that before the engine listens anywhere", () => {
-    expect(walledSteps.map(({ phase }) => phase)).toEqual([
+    expect(stepsWithFirewall.map(({ phase }) => phase)).toEqual([
       "inspect",
       "firewall", // the swarm's ports in ufw
       "firewall",
