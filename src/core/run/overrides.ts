@@ -1,5 +1,5 @@
-/** What the user agreed to beforehand. */
-export interface Leniency {
+/** The guards that were lifted beforehand. */
+export interface Overrides {
   /** Continue even if no manager may fail afterwards, or if the whole cluster stops. */
   readonly acceptNoSpare: boolean;
   /** Restart managers' engines even if the swarm has no quorum until they are back. */
@@ -14,9 +14,12 @@ export interface Leniency {
   readonly outsideWindow?: boolean;
 }
 
+/** The first name of {@link Overrides}. */
+export type Leniency = Overrides;
+
 /** The same options as command-line flags, for the command that continues the work. */
 export function flagsOf(
-  { moveLocalVolumes, force, allowBadEngine }: Pick<Leniency, "moveLocalVolumes" | "force" | "allowBadEngine">,
+  { moveLocalVolumes, force, allowBadEngine }: Pick<Overrides, "moveLocalVolumes" | "force" | "allowBadEngine">,
   writesFile: boolean,
 ): readonly string[] {
   return [
@@ -28,4 +31,4 @@ export function flagsOf(
 }
 
 /** No option is set. */
-export const cautious: Leniency = { acceptNoSpare: false, acceptPause: false, moveLocalVolumes: false, force: false };
+export const cautious: Overrides = { acceptNoSpare: false, acceptPause: false, moveLocalVolumes: false, force: false };

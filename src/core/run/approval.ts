@@ -1,0 +1,53 @@
+import { BeltError } from "../../util/errors.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+import type { MachineView } from "../observe/observed.ts";
+import type { GuardReport } from "../plan/planned.ts";
+import type { Overrides } from "./overrides.ts";
+
+/** One action on one machine or node. The id says which one it is: names may repeat. */
+export interface Action {
+  /** A verb, such as `destroy` or `upgrade`. */
+  readonly action: string;
+  readonly name: string;
+  readonly id: string;
+}
+
+/** The consent of a person or a policy: the actions that may be taken, and the guards that are lifted. */
+export interface Approval extends Overrides {
+  /** Nothing beyond them is done, though fewer may be needed by then. If absent, whatever the operation plans is approved. */
+  readonly actions?: readonly Action[] | undefined;
+}
+
+/** The same action on each of these machines that exists. */
+export function actionsOn(action: string, views: readonly Pick<MachineView, "name" | "machine">[]): readonly Action[] {
+  return views.flatMap(({ name, machine }) => (machine ? [{ action, name, id: machine.id }] : []));
+}
+
+/** Whether an approval covers an action. */
+export function isApproved({ actions }: Pick<Approval, "actions">, { action, id }: Omit<Action, "name">): boolean {
+  return actions?.some((one) => one.action === action && one.id === id) ?? true;
+}
+
+/**
+ * Refuses what goes beyond an approval: other actions, and a loss of fault tolerance that `guard` now asks about.
+ *
+ * @throws BeltError `guard.changed`, naming what is new.
+ */
+export function requireApproved(
+  approval: Pick<Approval, "actions"> & Partial<Overrides>,
+  planned: readonly Action[],
+  guard?: GuardReport,
+): void {
+  if (!approval.actions) return;
+  const beyond = planned.filter((one) => !isApproved(approval, one));
+  const news = [...Map.groupBy(beyond, ({ action }) => action)].map(
+    ([action, some]) => `${verbs[action] ?? action} ${compressNames(some.map(({ name }) => name))}`,
+  );
+  if (guard?.verdict === "ask" && !approval.acceptNoSpare)
+    news.push(`leave no spare manager (${guard.reasons.at(-1)})`);
+  if (news.length === 0) return;
+  const message = `the plan has changed: it would now also ${news.join(", and ")}; nothing was done`;
+  throw new BeltError("guard.changed", message, { hint: "Run the same command again to see the current plan." });
+}
+
+const verbs: Readonly<Record<string, string>> = { "restart-engine": "restart the engine of", destroy: "remove" };
