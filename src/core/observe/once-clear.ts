@@ -1,8 +1,9 @@
 import type { SwarmNode } from "../../swarm/engine.ts";
+import { poll } from "../../util/async/wait.ts";
 import { type ClusterContext, emit } from "../context.ts";
 
-/** How long nodes may be `unknown` after a change of leader, and how often to check. */
-const unknownMs = { deadline: 90_000, poll: 1000 };
+/** How long nodes may be `unknown` after a change of leader. */
+const wait = { ms: 90_000, everyMs: 1000, what: "the new leader does not know the state of all nodes" };
 
 /**
  * Looks again until the managers know the state of all nodes that were seen. After a change of leader, a node is `unknown` until it
@@ -14,13 +15,15 @@ export async function onceClear<Seen>(
   nodesOf: (seen: Seen) => readonly Pick<SwarmNode, "status">[],
   signal: AbortSignal,
 ): Promise<Seen> {
-  const { clock } = context.deps;
-  const end = clock.elapsed() + unknownMs.deadline;
-  for (let isTold = false; ; isTold = true) {
-    const seen = await look();
-    if (nodesOf(seen).every(({ status }) => status !== "unknown") || clock.elapsed() >= end) return seen;
+  const isClear = (seen: Seen): boolean => nodesOf(seen).every(({ status }) => status !== "unknown");
+  let last: Seen | undefined;
+  await poll(context.deps, wait, signal, async () => {
+    const isFirst = last === undefined;
+    last = await look();
+    if (isClear(last)) return true;
     const message = "the swarm has a new leader, which does not know the state of all nodes yet: waiting for it";
-    if (!isTold) emit(context, { event: "note", message });
-    await clock.sleep(unknownMs.poll, signal);
-  }
+    if (isFirst) emit(context, { event: "note", message });
+    return false;
+  });
+  return last as Seen; // it was checked at least once
 }

@@ -1,35 +1,20 @@
 import type { Engine, SwarmNode } from "../../swarm/engine.ts";
 import { mayPass } from "../../swarm/managers.ts";
 import { isMember } from "../../swarm/members.ts";
-import { type Deadline, withDeadline } from "../../util/async/deadline.ts";
+import { type Wait, waitFor } from "../../util/async/wait.ts";
 import { isBeltError } from "../../util/errors.ts";
 import { type ClusterContext, type EngineContext, reach } from "../context.ts";
 import type { PresentView } from "../plan/pick.ts";
 
-/** How long a change may take until everybody sees it, and how often it is checked. */
-const seenDeadlineMs = 60_000;
-const pollMs = 250;
-
-/**
- * Waits until a condition holds; a manager that cannot answer during a leader election is asked again.
- *
- * @throws BeltError `timeout` with the message `what`.
- */
+/** `waitFor` with the defaults for a change of the swarm: everybody sees it within a minute, and an election may come between. */
 export async function until(
   context: Pick<ClusterContext, "deps">,
   what: string,
   signal: AbortSignal,
   isSo: (signal: AbortSignal) => Promise<boolean>,
-  deadline: Partial<Deadline> = {},
+  wait: Partial<Wait> = {},
 ): Promise<void> {
-  await withDeadline({ ms: seenDeadlineMs, what, ...deadline }, context.deps.clock, signal, async (inner) => {
-    const isSoNow = (): Promise<boolean> =>
-      isSo(inner).catch((error: unknown) => {
-        if (inner.aborted || !mayPass(error)) throw error;
-        return false;
-      });
-    while (!(await isSoNow())) await context.deps.clock.sleep(pollMs, inner);
-  });
+  await waitFor(context.deps, { ms: 60_000, everyMs: 250, retryIf: mayPass, what, ...wait }, signal, isSo);
 }
 
 /** How long the vote of an interrupted demotion may take to disappear by itself. */

@@ -21,12 +21,12 @@ import { clusterLabel, formerNodes } from "../../swarm/identity.ts";
 import { initSwarm } from "../../swarm/join/init.ts";
 import { joinSwarm } from "../../swarm/join/join.ts";
 import { applyNodeSettings, hasNodeSettings } from "../../swarm/join/label.ts";
-import { poll } from "../../swarm/join/poll.ts";
 import type { ExpectedNode } from "../../swarm/join/verify.ts";
 import { election, throughElection } from "../../swarm/managers.ts";
 import { hostAndPort, managementPort } from "../../swarm/ports.ts";
 import type { Mutex } from "../../util/async/concurrency.ts";
 import { retry } from "../../util/async/retry.ts";
+import { poll } from "../../util/async/wait.ts";
 import { restoreSpecs } from "../drain/service-specs.ts";
 import { expiredAs } from "./expired.ts";
 import type { Formation } from "./formation.ts";
@@ -184,7 +184,7 @@ async function lead(entry: Entry, local: LocalSwarm, signal: AbortSignal): Promi
   };
   const swarmId = await knownSwarm(entry, local, signal);
   const { clock, random } = context.deps;
-  const init = { request, swarmId, canRecover: entry.canRecover, clock };
+  const init = { request, swarmId, canRecover: entry.canRecover, clock, emit: context.deps.emit };
   // Managers that just started take a few seconds to elect a leader.
   const result = await retry(election, { clock, random }, signal, (attempt) =>
     initSwarm(session.engine, attempt === 1 ? { ...init, local } : init, signal),
@@ -237,6 +237,7 @@ async function join(entry: Entry, leader: Leader, signal: AbortSignal, before?: 
         isExpiredWorker: async () => (await expiredAs(context, session.machine, signal)) === "worker",
         repair: begun || !entry.existed || wasTakenOut(entry),
         clock: context.deps.clock,
+        emit: context.deps.emit,
       },
       signal,
     );
@@ -273,9 +274,9 @@ async function label(entry: Entry, leader: Leader, nodeId: string, signal: Abort
 
 /** The swarm's nodes, once this one is among them: an engine that has just joined may not have reported to the managers yet. */
 async function untilListed({ context }: Entry, { engine }: Leader, nodeId: string, signal: AbortSignal) {
-  const time = { clock: context.deps.clock, deadlineMs: reportDeadlineMs };
+  const wait = { ms: reportDeadlineMs, what: `the managers did not list the node ${nodeId}` };
   let nodes: readonly SwarmNode[] = [];
-  const present = await poll(time, signal, async () => {
+  const present = await poll(context.deps, wait, signal, async () => {
     nodes = await engine.nodes.list(signal);
     return nodes.find(({ id }) => id === nodeId);
   });

@@ -5,9 +5,9 @@ import type { Session } from "../../core/sessions.ts";
 import type { Machine, RemoveOutcome } from "../../providers/provider.ts";
 import type { Engine } from "../../swarm/engine.ts";
 import { clusterLabel } from "../../swarm/identity.ts";
-import { poll } from "../../swarm/join/poll.ts";
 import { throughElection } from "../../swarm/managers.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
+import { poll } from "../../util/async/wait.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 
 /** How many hosts are released at a time. */
@@ -119,10 +119,15 @@ async function unrecordedSwarm(
     (one) => one.kind === "intent" && one.operation === "init" && one.on === engine.name,
   );
   if (!isBegun) return undefined;
-  const local = await poll({ clock, deadlineMs: initMs }, signal, async () => {
-    const { swarm } = await engine.info(signal);
-    return swarm.state === "pending" ? undefined : swarm;
-  });
+  const local = await poll(
+    { clock },
+    { ms: initMs, what: `${engine.name} did not found its swarm` },
+    signal,
+    async () => {
+      const { swarm } = await engine.info(signal);
+      return swarm.state === "pending" ? undefined : swarm;
+    },
+  );
   if (!local?.isManager) return undefined;
   const swarm = await throughElection(clock, signal, () => engine.swarm.inspect(signal));
   return swarm.labels[clusterLabel] === id ? swarm.id : undefined;

@@ -25,7 +25,7 @@ export async function verify(
   signal: AbortSignal,
 ): Promise<void> {
   if (members.length === 0) return;
-  const limits = { deadlineMs: verifyDeadlineMs, clock: context.deps.clock };
+  const limits = { deadlineMs: verifyDeadlineMs, clock: context.deps.clock, emit: context.deps.emit };
   let nodes: readonly SwarmNode[] = [];
   let dead: readonly SwarmNode[] = [];
   let pins: readonly StalePin[] = [];

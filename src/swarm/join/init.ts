@@ -1,12 +1,11 @@
-import type { Clock } from "../../util/async/clock.ts";
+import { poll, type Waiter } from "../../util/async/wait.ts";
 import { BeltError } from "../../util/errors.ts";
 import type { Engine, InitRequest, LocalSwarm } from "../engine.ts";
 import { clusterLabel } from "../identity.ts";
 import { membershipOf } from "./membership.ts";
-import { poll } from "./poll.ts";
 import { foreign, halfJoined } from "./trouble.ts";
 
-export interface SwarmInit {
+export interface SwarmInit extends Waiter {
   /** Its labels should contain the cluster's id under {@link clusterLabel}, to recognize the swarm after an interrupted run. */
   readonly request: InitRequest;
   /** The id of the cluster's existing swarm, if known. */
@@ -15,7 +14,6 @@ export interface SwarmInit {
   readonly canRecover?: boolean;
   /** What the engine has just reported about itself; it is asked unless given. */
   readonly local?: LocalSwarm | undefined;
-  readonly clock: Clock;
   /** How long an engine may take to start its swarm component, in milliseconds; 30,000 by default. */
   readonly deadlineMs?: number;
 }
@@ -50,8 +48,8 @@ export async function initSwarm(engine: Engine, init: SwarmInit, signal: AbortSi
 /** The engine's swarm state, once it is settled: after a restart, the engine needs a moment to find its swarm again. */
 async function settled(engine: Engine, init: SwarmInit, signal: AbortSignal): Promise<LocalSwarm> {
   let last: LocalSwarm | undefined;
-  const time = { clock: init.clock, deadlineMs: init.deadlineMs ?? 30_000 };
-  const found = await poll(time, signal, async () => {
+  const wait = { ms: init.deadlineMs ?? 30_000, what: `${engine.name} did not find its swarm` };
+  const found = await poll(init, wait, signal, async () => {
     last = (last ? undefined : init.local) ?? (await engine.info(signal)).swarm;
     return last.state === "pending" || last.state === "error" ? undefined : last;
   });

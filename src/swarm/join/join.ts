@@ -1,13 +1,12 @@
-import type { Clock } from "../../util/async/clock.ts";
+import { poll, type Waiter } from "../../util/async/wait.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import type { Secret } from "../../util/secret.ts";
 import type { Engine, JoinRequest, LocalSwarm } from "../engine.ts";
 import { mayPass, queryManagers, throughElection } from "../managers.ts";
 import { type Membership, membershipOf } from "./membership.ts";
-import { poll } from "./poll.ts";
 import { foreign, halfJoined } from "./trouble.ts";
 
-export interface SwarmJoin {
+export interface SwarmJoin extends Waiter {
   /** The machine that joins. */
   readonly engine: Engine;
   /** Managers of the swarm to ask for the token and the list of nodes, the most promising first. */
@@ -28,7 +27,6 @@ export interface SwarmJoin {
   readonly canRecover?: boolean;
   /** What the engine has just reported about itself; it is asked unless given. */
   readonly local?: LocalSwarm | undefined;
-  readonly clock: Clock;
   /** How long to watch a join that the engine continues in the background, in milliseconds; 120,000 by default. */
   readonly deadlineMs?: number;
 }
@@ -122,11 +120,10 @@ export async function readJoinToken(
   return role === "manager" ? swarm.managerToken : swarm.workerToken;
 }
 
-export interface WatchedJoin {
+export interface WatchedJoin extends Waiter {
   readonly engine: Engine;
   readonly managers: readonly Engine[];
   readonly request: { readonly managers: readonly string[] };
-  readonly clock: Clock;
   readonly deadlineMs?: number;
 }
 
@@ -138,11 +135,12 @@ export interface WatchedJoin {
  * @throws BeltError `swarm.join` if the engine gives up or the deadline passes.
  */
 export async function watchJoin(join: WatchedJoin, signal: AbortSignal): Promise<string> {
-  const { engine, clock } = join;
+  const { engine } = join;
   const deadlineMs = join.deadlineMs ?? 120_000;
   let last: LocalSwarm | undefined;
   let cause: BeltError | undefined;
-  const nodeId = await poll({ clock, deadlineMs }, signal, async () => {
+  const what = `${engine.name} did not join the swarm`;
+  const nodeId = await poll(join, { ms: deadlineMs, what }, signal, async () => {
     try {
       last = (await engine.info(signal)).swarm;
       if (last.state === "error" || last.state === "inactive") throw gaveUp(join, last);
@@ -154,7 +152,7 @@ export async function watchJoin(join: WatchedJoin, signal: AbortSignal): Promise
     }
   });
   if (nodeId !== undefined) return nodeId;
-  throw new BeltError("swarm.join", `${engine.name} did not join the swarm within ${Math.round(deadlineMs / 1000)} s`, {
+  throw new BeltError("swarm.join", `${what} within ${Math.round(deadlineMs / 1000)} s`, {
     hint: (await authorityHint(join, signal)) ?? reachHint(join),
     retryable: true,
     cause: cause ?? (last?.error ? new Error(last.error) : undefined),

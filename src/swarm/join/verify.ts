@@ -1,9 +1,8 @@
-import type { Clock } from "../../util/async/clock.ts";
+import { poll, type Waiter } from "../../util/async/wait.ts";
 import { BeltError } from "../../util/errors.ts";
 import type { Engine, SwarmNode } from "../engine.ts";
 import { mayPass } from "../managers.ts";
 import { isMember } from "../members.ts";
-import { poll } from "./poll.ts";
 
 /** A node that must be in the swarm. */
 export interface ExpectedNode {
@@ -23,12 +22,13 @@ export interface ExpectedNode {
 export async function verifySwarm(
   manager: Pick<Engine, "name" | "nodes">,
   expected: readonly ExpectedNode[],
-  time: { readonly deadlineMs: number; readonly clock: Clock },
+  time: Waiter & { readonly deadlineMs: number },
   signal: AbortSignal,
 ): Promise<readonly SwarmNode[]> {
   let faults: readonly string[] = [];
   let cause: BeltError | undefined;
-  const found = await poll(time, signal, async () => {
+  const what = () => cause?.message ?? (faults.join("; ") || `${manager.name} did not list the nodes`);
+  const found = await poll(time, { ms: time.deadlineMs, what }, signal, async () => {
     try {
       const nodes = await manager.nodes.list(signal);
       cause = undefined;
