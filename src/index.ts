@@ -1,8 +1,16 @@
 export type { ClusterFile } from "./api/file.ts";
 export type { Nodes } from "./api/nodes.ts";
-export { checkHost, importCluster, type OpenOptions } from "./api/open.ts";
+export {
+  checkHost,
+  importCluster,
+  type OpenOptions,
+  openBackupStore,
+  openWorkspace,
+  type WorkspaceOptions,
+} from "./api/open.ts";
 export { readPlan, type WrittenPlan, writePlan } from "./api/plan-document.ts";
 export type { State } from "./api/state.ts";
+export type { Workspace } from "./api/workspace.ts";
 export { type Cluster, type Machines, openCluster } from "./compat/cluster.ts";
 export type { Engine } from "./compat/engine.ts";
 export type { ClusterSpec, GroupRole, MachineSpec, Role, SpecProblem } from "./config/types.ts";
@@ -17,6 +25,8 @@ export type { Access } from "./ops/access/access.ts";
 export type { KeysAtRest } from "./ops/access/keys-at-rest.ts";
 export type { ScalePlan, ScaleTarget } from "./ops/apply/scale-plan.ts";
 export type { UpOptions } from "./ops/apply/up.ts";
+export { type BackupKey, openBackup } from "./ops/backup/open-backup.ts";
+export { backupsIn } from "./ops/backup/store.ts";
 export type { Resizing } from "./ops/rollout/resize.ts";
 export type { RolloutStatus } from "./ops/rollout/status.ts";
 export { contractVersion, defineProvider, type ProviderDefinition } from "./providers/define.ts";

@@ -1,30 +1,23 @@
 import path from "node:path";
-import { listTemplates } from "../config/templates.ts";
 import type { Finding } from "../core/plan/planned.ts";
 import { withGiven } from "../core/plugins/given-plugins.ts";
-import { pluginSource } from "../core/plugins/plugin-source.ts";
 import type { Sealed } from "../ops/access/import-cluster.ts";
 import type { ProviderPlugin } from "../providers/provider.ts";
 import { providers } from "../providers/registry.ts";
 import { createConnect } from "../ssh/connect.ts";
-import type { Dependencies } from "../state/dependencies.ts";
 import type { Emit } from "../state/events.ts";
-import { folderStore } from "../state/folder-store.ts";
-import { admitted } from "../state/home/foreign.ts";
-import { clusterNames, currentCluster, findHome, type Home } from "../state/home/home.ts";
 import type { Trust } from "../state/offered-provider.ts";
 import { systemClock } from "../util/async/clock.ts";
 import { pathExists } from "../util/fs/host-files.ts";
 import { runProcess } from "../util/process/processes.ts";
-import { type Surroundings, surroundings } from "../util/process/surroundings.ts";
-import { thisHost } from "../util/process/this-host.ts";
+import { surroundings } from "../util/process/surroundings.ts";
 import { jitter } from "../util/random.ts";
 import type { Secret } from "../util/secret.ts";
-import { providersHere } from "./clusters.ts";
-import { openNamed } from "./open-cluster.ts";
-import { openTarget } from "./open-target.ts";
+import { type NamedStore, storeNamed } from "./backup-store.ts";
 import { resolveTargetAround, type Target } from "./target.ts";
 import type { Cluster } from "./types.ts";
+import type { ClusterOpener, Workspace } from "./workspace.ts";
+import { type Surroundings, workspaceOn } from "./workspace-on.ts";
 
 /** Which cluster to open, and where to send events. */
 export type OpenOptions = {
@@ -58,26 +51,30 @@ export type OpenOptions = {
  * @throws BeltError `spec.invalid` with every problem of the file, `usage.no-cluster`, `usage.invalid`, `state.*`.
  */
 export async function openCluster(options: OpenOptions = {}): Promise<Cluster> {
-  const deps = dependencies(options);
-  const home = await homeFor(deps, options);
-  if ("name" in options) return await openNamed(home, options.name, deps);
-  return await openTarget(home, { target: await targetOf(options, home, deps), sets: options.set ?? [] }, deps);
+  const { onEvent = () => {}, set: sets = [] } = options;
+  const workspace = workspaceFor(options);
+  if ("name" in options) return await workspace.open(options.name, onEvent);
+  return await workspace.openDescribed({ target: await targetOf(options, workspace), sets }, onEvent);
 }
 
 async function targetOf(
   options: Exclude<OpenOptions, { readonly name: string }>,
-  home: Home,
-  { cwd, env }: Dependencies,
+  workspace: Workspace,
 ): Promise<Target> {
+  const { cwd, env } = surroundingsOf(options);
   if ("file" in options) return { kind: "file", path: path.resolve(cwd, options.file) };
   if ("template" in options) return { kind: "template", name: options.template };
-  const around = {
-    ...{ cwd, env, exists: pathExists, home: async () => home.path },
-    clusterNames: () => clusterNames(home),
-    currentCluster: () => currentCluster(home),
-    templates: async () => listTemplates().map(({ name }) => name),
-  };
+  const templates = async () => (await workspace.templates()).map(({ name }) => name);
+  const around = { ...workspace, cwd, env, exists: pathExists, templates };
   return (await resolveTargetAround({ word: options.target }, around, true)).target;
+}
+
+/** Where a workspace is, and what it may use. */
+export type WorkspaceOptions = Pick<OpenOptions, "cwd" | "providers" | "trust" | "trustFolder">;
+
+/** Opens the nearest `.belt` at or above a folder, for what is not about one open cluster. Reads and writes nothing by itself. */
+export function openWorkspace(options: WorkspaceOptions = {}): Workspace {
+  return workspaceFor(options);
 }
 
 /**
@@ -85,38 +82,7 @@ async function targetOf(
  * `problem` have to be fixed first.
  */
 export async function checkHost(options: Pick<OpenOptions, "cwd" | "trustFolder"> = {}): Promise<readonly Finding[]> {
-  const { checkHost: check } = await import("../ops/doctor/check-host.ts");
-  const deps = dependencies(options);
-  const home = (): Promise<Home> => homeFor(deps, options);
-  return await check({
-    ...{ host: thisHost(), env: deps.env, home },
-    providers: async () => await providersHere(await home(), deps),
-  });
-}
-
-type Around = Pick<OpenOptions, "cwd" | "onEvent" | "providers" | "trust" | "trustFolder">;
-
-async function homeFor({ cwd, env, uid }: Surroundings, { trustFolder = false }: Around): Promise<Home> {
-  return await admitted(await findHome(cwd, env, uid), () => trustFolder, env);
-}
-
-function dependencies({ cwd, onEvent, providers: given = {}, trust = [], ...more }: Around): Dependencies {
-  const own = surroundings();
-  const folder = cwd === undefined ? own.cwd : path.resolve(own.cwd, cwd);
-  const home = (): Promise<Home> => homeFor({ ...own, cwd: folder }, more);
-  const agreed: Trust = typeof trust === "function" ? trust : ({ name }) => trust.includes(name);
-  return {
-    ...own,
-    cwd: folder,
-    clock: systemClock,
-    random: jitter,
-    run: runProcess,
-    emit: onEvent ?? (() => {}),
-    providers: withGiven(providers, given),
-    plugins: pluginSource({ home, clock: systemClock, trust: agreed }),
-    connect: createConnect({ clock: systemClock }),
-    store: folderStore,
-  };
+  return await workspaceFor(options).checkHost();
 }
 
 /**
@@ -127,9 +93,34 @@ function dependencies({ cwd, onEvent, providers: given = {}, trust = [], ...more
 export async function importCluster(
   sealed: string,
   passphrase: Secret,
-  options: Pick<OpenOptions, "cwd" | "providers" | "trust" | "trustFolder"> & Pick<Sealed, "identity"> = {},
+  options: WorkspaceOptions & Pick<Sealed, "identity"> = {},
 ): Promise<{ readonly name: string; readonly file: string }> {
-  const deps = dependencies(options);
-  const { importCluster: unpack } = await import("../ops/access/import-cluster.ts");
-  return await unpack(await homeFor(deps, options), { sealed, passphrase, identity: options.identity }, deps);
+  return await workspaceFor(options).importCluster(sealed, passphrase, options.identity);
+}
+
+/**
+ * Opens a place for backups: a folder, or `s3://bucket/folder`. A name that ends with `.age` is one file in its place.
+ *
+ * @throws BeltError `usage.invalid`
+ */
+export function openBackupStore(location: string, options: Pick<OpenOptions, "cwd"> = {}): NamedStore {
+  return storeNamed(location, surroundingsOf(options));
+}
+
+function workspaceFor(options: WorkspaceOptions): Workspace & ClusterOpener {
+  const { providers: given = {}, trust = [], trustFolder = false } = options;
+  const parts = {
+    run: runProcess,
+    providers: withGiven(providers, given),
+    connect: createConnect({ clock: systemClock }),
+  };
+  return workspaceOn(surroundingsOf(options), async () => parts, {
+    trust: typeof trust === "function" ? trust : ({ name }) => trust.includes(name),
+    trustFolder: () => trustFolder,
+  });
+}
+
+function surroundingsOf({ cwd = "." }: Pick<OpenOptions, "cwd">): Surroundings {
+  const own = surroundings();
+  return { ...own, cwd: path.resolve(own.cwd, cwd), clock: systemClock, random: jitter };
 }

@@ -126,12 +126,12 @@ function contextOf(
     readonly typed: string | undefined;
   },
 ): CliContext {
-  const trusting = io.library.trusting(
-    async (provider) => (await import("./prompts/trust.ts")).agreedToProvider(context, provider),
-    async (home) => (await import("./prompts/trust-folder.ts")).agreedToFolder(context, home),
-    async (cluster) => (await import("./prompts/passphrase.ts")).passphraseOfKeys(context, cluster),
+  const trusting = io.library.trusting({
+    trust: async (provider) => (await import("./prompts/trust.ts")).agreedToProvider(context, provider),
+    trustFolder: async (home) => (await import("./prompts/trust-folder.ts")).agreedToFolder(context, home),
+    askPassphrase: async (cluster) => (await import("./prompts/passphrase.ts")).passphraseOfKeys(context, cluster),
     typed,
-  );
+  });
   const context: CliContext = {
     io,
     globals: { ...globals, debug: wantsDebug(argv, io) },

@@ -1,9 +1,9 @@
+import { placeOf } from "../api/backup-store.ts";
 import type { Cluster } from "../api/types.ts";
 import type { Observed } from "../core/observe/observed.ts";
 import { backupsIn } from "../ops/backup/store.ts";
 import { withDeadline } from "../util/async/deadline.ts";
 import { messageOf } from "../util/errors.ts";
-import { placeOf } from "./backup-place.ts";
 import type { CliContext, Io } from "./context.ts";
 
 /** How late a backup may be, as a factor of the time between two: making one takes a while. */

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { resolveTargetAround } from "../../src/api/target.ts";
-import type { Description } from "../../src/cli/library.ts";
+import type { Description } from "../../src/api/workspace.ts";
 import { BeltError } from "../../src/util/errors.ts";
 import { belt } from "./fakes.ts";
 

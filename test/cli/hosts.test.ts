@@ -1,7 +1,7 @@
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import { describe, expect, it, vi } from "vitest";
-import type { HostsFrom, InspectedHost } from "../../src/cli/library.ts";
+import type { HostsFrom, InspectedHost } from "../../src/api/workspace.ts";
 import type { HostReport } from "../../src/core/hosts/adopt/look.ts";
 import type { Change } from "../../src/core/plan/planned.ts";
 import type { MachineState } from "../../src/providers/provider.ts";
@@ -118,7 +118,7 @@ describe("belt init", () => {
     expect([code, stdout]).toEqual([0, "version: 1\n"]);
     expect(file).toHaveBeenCalledWith({
       name: "shop",
-      words: ["a", "b"],
+      hosts: ["a", "b"],
       input: undefined,
       managers: 1,
       jump: undefined,
@@ -133,7 +133,7 @@ describe("belt init", () => {
         stdin: '["10.0.0.1"]',
       });
       expect([stdout, stderr]).toEqual(["version: 1\n", "Found 1 manager and 1 worker.\n"]);
-      expect(file).toHaveBeenLastCalledWith(expect.objectContaining({ input: { text: '["10.0.0.1"]' }, words: [] }));
+      expect(file).toHaveBeenLastCalledWith(expect.objectContaining({ input: { text: '["10.0.0.1"]' }, hosts: [] }));
     }
   });
 
@@ -143,7 +143,7 @@ describe("belt init", () => {
     const file = hostsFile();
     await belt(["init", name], { library: { hostsFile: file }, cwd: folder.path });
     const input = { text: "[managers]\nmg1\n", file: name };
-    expect(file).toHaveBeenLastCalledWith(expect.objectContaining({ input, words: [] }));
+    expect(file).toHaveBeenLastCalledWith(expect.objectContaining({ input, hosts: [] }));
   });
 
   it.each([

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { ListedProvider } from "../../src/api/list-providers.ts";
 import type { Library } from "../../src/cli/library.ts";
-import type { Trust, UntrustedProvider } from "../../src/state/offered-provider.ts";
+import type { UntrustedProvider } from "../../src/state/offered-provider.ts";
 import { BeltError } from "../../src/util/errors.ts";
 import { belt, fakeLibrary } from "./fakes.ts";
 
@@ -17,7 +17,7 @@ const untrusted: UntrustedProvider = {
 /** A library whose list of clusters is code by others, and what was decided on it. */
 function asking(standing: "new" | "changed" = "new") {
   const decided: boolean[] = [];
-  const trusting = (trust: Trust): Library =>
+  const trusting = ({ trust }): Library =>
     fakeLibrary({
       clusterNames: async () => {
         const agreed = await trust({ ...untrusted, standing });

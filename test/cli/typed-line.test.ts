@@ -6,8 +6,8 @@ import { belt, fakeLibrary } from "./fakes.ts";
 async function told(line: string): Promise<string | undefined> {
   let typed: string | undefined;
   const library = fakeLibrary();
-  const trusting: Library["trusting"] = (_trust, _folder, _ask, words) => {
-    typed = words;
+  const trusting: Library["trusting"] = (prompts) => {
+    typed = prompts.typed;
     return library;
   };
   await belt(line.split(" "), { library: { trusting } });

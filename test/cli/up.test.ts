@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { Description } from "../../src/cli/library.ts";
+import type { Description } from "../../src/api/workspace.ts";
 import type { MachineView } from "../../src/core/observe/observed.ts";
 import type { Change, Finding } from "../../src/core/plan/planned.ts";
 import type { BeltEvent, Emit } from "../../src/state/events.ts";

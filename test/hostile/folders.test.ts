@@ -139,7 +139,7 @@ describe("a .belt of one's own is never asked about", () => {
 describe("at a terminal", () => {
   const home = { path: "/home/me/.belt", clusters: ["shop"] };
   const asking: Partial<Library> = {
-    trusting: (_, trustFolder) =>
+    trusting: ({ trustFolder }) =>
       fakeLibrary({ clusterNames: async () => [(await trustFolder(home)) ? "agreed" : "declined"] }),
   };
 

@@ -1,12 +1,13 @@
 import { homedir, hostname, userInfo } from "node:os";
 import { isatty } from "node:tty";
+import type { Surroundings } from "../../api/workspace-on.ts";
 import type { TerminalStreams } from "../../ssh/connection.ts";
 import { systemClock } from "../../util/async/clock.ts";
 import type { Io } from "../context.ts";
 import { exitCodes } from "../exit-code.ts";
 import { createInterrupts, type Interrupts } from "./interrupts.ts";
 import { realHost } from "./real-host.ts";
-import { realLibrary, realParts, type Surroundings } from "./real-library.ts";
+import { realLibrary, realParts } from "./real-library.ts";
 
 /**
  * The real environment: the process, its streams and signals, this host, and the library on top of them.

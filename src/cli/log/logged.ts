@@ -118,6 +118,6 @@ export function listening(library: Library, hear: Emit, named: (cluster: string)
       named(imported.name);
       return imported;
     },
-    openImages: async (provider, emit) => await library.openImages(provider, both(emit)),
+    openImages: async (provider, emit = () => {}) => await library.openImages(provider, both(emit)),
   };
 }

@@ -1,7 +1,7 @@
 import { mkdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { describe, expect, it } from "vitest";
-import type { Parts } from "../../../src/cli/host/real-library.ts";
+import type { Parts } from "../../../src/api/workspace-on.ts";
 import { markerFile } from "../../../src/providers/ssh/marker.ts";
 import { inodeOf } from "../../../src/util/fs/file-contents.ts";
 import { JumpingClock } from "../../support/jumping-clock.ts";

@@ -1,13 +1,14 @@
 import { existsSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
-import { pathToFileURL } from "node:url";
-import type { Parts, realLibrary, realParts } from "../../../src/cli/host/real-library.ts";
+import type { Parts } from "../../../src/api/workspace-on.ts";
+import type { realLibrary, realParts } from "../../../src/cli/host/real-library.ts";
 import type { main } from "../../../src/cli/main.ts";
 import type { providers } from "../../../src/providers/registry.ts";
 import type { Clock } from "../../../src/util/async/clock.ts";
 import { readTextIfThere } from "../../../src/util/fs/files.ts";
 import { Captured, fakeIo, type Run } from "../../cli/fakes.ts";
+import { importFrom } from "../sources.ts";
 
 /** The command line of a release, or of this checkout, as modules. */
 export interface Program {
@@ -19,8 +20,8 @@ export interface Program {
 
 /** Loads the program of an installed checkout. */
 export async function loadProgram(checkout: string): Promise<Program> {
-  const files = ["cli/main.ts", "cli/real-library.ts", "providers/registry.ts"];
-  const modules = files.map((file) => import(pathToFileURL(path.resolve(checkout, "src", file)).href));
+  const files = ["cli/main.ts", "cli/host/real-library.ts", "providers/registry.ts"];
+  const modules = files.map((file) => importFrom(checkout, `src/${file}`));
   return Object.assign({}, ...(await Promise.all(modules)));
 }
 

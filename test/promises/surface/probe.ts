@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
-import path from "node:path";
 import { Writable } from "node:stream";
 import { JumpingClock } from "../../support/jumping-clock.ts";
+import { importFrom } from "../sources.ts";
 import { commandFacts, outputFacts, refusedCombinations, schemaFacts } from "./facts.ts";
 import type { Step } from "./session.ts";
 
@@ -24,7 +24,7 @@ export interface Answer {
 
 const [checkout = ""] = process.argv.slice(2);
 const { steps, errorCodes }: Question = JSON.parse(readFileSync(0, "utf8"));
-const load = (file: string) => import(path.join(checkout, file));
+const load = (file: string) => importFrom(checkout, file);
 
 const { realIo } = await load("src/cli/host/dependencies.ts");
 const { exitCodeOf, exitCodes } = await load("src/cli/exit-code.ts");

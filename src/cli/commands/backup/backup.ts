@@ -1,10 +1,10 @@
+import { type NamedStore, placeOf, storeNamed } from "../../../api/backup-store.ts";
 import type { Cluster } from "../../../api/types.ts";
 import type { BackupProof } from "../../../ops/backup/prove-backup.ts";
 import type { BackupReaders } from "../../../ops/backup/take-backup.ts";
 import { countsText } from "../../../swarm/inventory.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { bytesText } from "../../../util/text/bytes-text.ts";
-import { type NamedStore, placeOf, storeNamed } from "../../backup-place.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";

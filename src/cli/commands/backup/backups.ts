@@ -1,3 +1,4 @@
+import { type NamedStore, placeOf, storeNamed } from "../../../api/backup-store.ts";
 import type { Backups } from "../../../ops/backup/backups.ts";
 import { type BackupKey, openBackup } from "../../../ops/backup/open-backup.ts";
 import { parseKeep, superfluous } from "../../../ops/backup/retention.ts";
@@ -7,7 +8,6 @@ import { BeltError, isBeltError, messageOf } from "../../../util/errors.ts";
 import { Secret } from "../../../util/secret.ts";
 import { bytesText } from "../../../util/text/bytes-text.ts";
 import { count } from "../../arguments/units.ts";
-import { type NamedStore, placeOf, storeNamed } from "../../backup-place.ts";
 import type { Call, CliCommand, OptionSpec } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";

@@ -1,7 +1,7 @@
 import type { Cluster } from "../../../api/types.ts";
+import type { Description } from "../../../api/workspace.ts";
 import type { Change } from "../../../core/plan/planned.ts";
 import type { CliContext } from "../../context.ts";
-import type { Description } from "../../library.ts";
 import { say } from "../../output.ts";
 
 /** Accepts and shows the unknown host keys of hosts that are about to join the cluster. */

@@ -1,10 +1,10 @@
 import { clusterFile } from "../../../api/target.ts";
+import type { Description, InspectedHost } from "../../../api/workspace.ts";
 import { isBeltError } from "../../../util/errors.ts";
 import { resolveTargetAt } from "../../arguments/target.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodeOf, exitCodes } from "../../exit-code.ts";
-import type { Description, InspectedHost } from "../../library.ts";
 import { printJson, printText, say } from "../../output.ts";
 import { confirm } from "../../prompts/prompt.ts";
 import { renderError } from "../../render/error.ts";

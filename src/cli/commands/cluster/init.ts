@@ -1,4 +1,5 @@
 import path from "node:path";
+import type { HostsFrom } from "../../../api/workspace.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { kindOf } from "../../../util/fs/file-contents.ts";
 import { readTextIfThere } from "../../../util/fs/files.ts";
@@ -6,7 +7,6 @@ import { parseRange } from "../../../util/ranges/ranges.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
-import type { HostsFrom } from "../../library.ts";
 import { printText, say } from "../../output.ts";
 
 /** Prints a cluster file for existing hosts. */
@@ -33,7 +33,7 @@ export const init: CliCommand = {
     const input = await inputOf(call.words, context);
     const { text, understood } = await context.library.hostsFile({
       name: call.text("--name") ?? nameFrom(context.io.cwd),
-      words: input === undefined ? call.words : [],
+      hosts: input === undefined ? call.words : [],
       input,
       managers: managersOf(call),
       jump: call.text("--jump"),

@@ -1,5 +1,6 @@
 import { planJson } from "../../../api/plan-document.ts";
 import type { Cluster } from "../../../api/types.ts";
+import type { Description } from "../../../api/workspace.ts";
 import type { ChangeAction, Finding, Plan } from "../../../core/plan/planned.ts";
 import { type Agreement, agreementTo } from "../../../core/run/agreement.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
@@ -17,7 +18,6 @@ import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { followManager } from "../../docker/context.ts";
 import { exitCodes } from "../../exit-code.ts";
-import type { Description } from "../../library.ts";
 import { notesTo } from "../../open-cluster.ts";
 import { printJson, printText, say } from "../../output.ts";
 import { type Performed, perform } from "../../perform.ts";

@@ -1,9 +1,9 @@
 import { expect, it } from "vitest";
-import { hostsLibrary } from "../../src/cli/host/real-hosts-library.ts";
-import type { HostsFrom } from "../../src/cli/library.ts";
+import { hostsOn } from "../../src/api/hosts.ts";
+import type { HostsFrom } from "../../src/api/workspace.ts";
 import { testDependencies } from "../support/dependencies.ts";
 
-const { hostsFile } = hostsLibrary(
+const { hostsFile } = hostsOn(
   async () => testDependencies("/"),
   async () => {
     throw new Error("no cluster is opened");
@@ -11,7 +11,7 @@ const { hostsFile } = hostsLibrary(
 );
 
 async function managersOf(words: readonly string[], managers?: HostsFrom["managers"]): Promise<readonly string[]> {
-  const { text } = await hostsFile({ name: "shop", words, input: undefined, managers, jump: undefined });
+  const { text } = await hostsFile({ name: "shop", hosts: words, input: undefined, managers, jump: undefined });
   const [, group = ""] = /managers:([\s\S]*?)(?:workers:|$)/.exec(text) ?? [];
   return [...group.matchAll(/^ {6}([\w-]+):/gm)].map(([, name = ""]) => name);
 }
@@ -38,7 +38,7 @@ it.each([
 });
 
 it("belt init says which managers it chose by their order, and only then", async () => {
-  const from = { name: "shop", words: ["box[1:5]"], input: undefined, jump: undefined };
+  const from = { name: "shop", hosts: ["box[1:5]"], input: undefined, jump: undefined };
   expect((await hostsFile({ ...from, managers: undefined })).understood).toEqual([
     "Managers, by the order of the hosts: box[1:3]. To choose others: --managers NAMES",
   ]);
@@ -50,10 +50,10 @@ it("belt init has as many managers as were asked for, whatever the names say", a
 });
 
 it.each([
-  ["words", { words: ["mg1=10.0.0.1", "mg2=10.0.0.2", "a=10.0.0.3"], input: undefined }, []],
+  ["words", { hosts: ["mg1=10.0.0.1", "mg2=10.0.0.2", "a=10.0.0.3"], input: undefined }, []],
   [
     "a list",
-    { words: [], input: { text: "mg1=10.0.0.1\nmg2=10.0.0.2\na=10.0.0.3\n" } },
+    { hosts: [], input: { text: "mg1=10.0.0.1\nmg2=10.0.0.2\na=10.0.0.3\n" } },
     ["Found 2 managers and 1 worker."],
   ],
 ])("belt init says that an even number of managers helps nothing: %s", async (_, from, found) => {

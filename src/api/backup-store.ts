@@ -1,8 +1,8 @@
 import path from "node:path";
-import type { Cluster } from "../api/types.ts";
 import { bucketStore } from "../ops/backup/bucket.ts";
 import { type BackupPlace, backupFolder } from "../ops/backup/store.ts";
-import type { Io } from "./context.ts";
+import type { Dependencies } from "../state/dependencies.ts";
+import type { Cluster } from "./types.ts";
 
 /** A place for backups, and one file in it if the words named that. */
 export interface NamedStore {
@@ -10,7 +10,7 @@ export interface NamedStore {
   readonly file: string | undefined;
 }
 
-type Around = Pick<Io, "cwd" | "env" | "clock">;
+type Around = Pick<Dependencies, "cwd" | "env" | "clock">;
 
 /** Opens what the user named: a name that ends with `.age` is a file, every other one a folder, here or in a bucket. */
 export function storeNamed(word: string, { cwd, env, clock }: Around): NamedStore {

@@ -1,31 +1,29 @@
-import type { Cluster } from "../../api/types.ts";
-import type { ClusterSpec, MachineSpec } from "../../config/types.ts";
-import type { Understood } from "../../core/hosts/adopt/gather-hosts.ts";
-import type { ListedHost } from "../../core/hosts/adopt/host-words.ts";
-import type { Dependencies } from "../../state/dependencies.ts";
-import { BeltError } from "../../util/errors.ts";
-import { compressNames } from "../../util/ranges/ranges.ts";
-import { count } from "../arguments/units.ts";
-import type { Description, Library } from "../library.ts";
+import type { ClusterSpec, MachineSpec } from "../config/types.ts";
+import type { Understood } from "../core/hosts/adopt/gather-hosts.ts";
+import type { ListedHost } from "../core/hosts/adopt/host-words.ts";
+import type { Dependencies } from "../state/dependencies.ts";
+import { BeltError } from "../util/errors.ts";
+import { compressNames } from "../util/ranges/ranges.ts";
+import type { Description, Workspace } from "./workspace.ts";
 
-/** The part of the library for existing hosts, loaded at first use. */
-export function hostsLibrary(
+/** The part of a workspace for existing hosts, loaded at first use. */
+export function hostsOn(
   dependencies: () => Promise<Dependencies>,
-  open: (description: Description) => Promise<Cluster>,
-): Pick<Library, "probeHosts" | "hostsFile" | "swarmFile"> {
+  specOf: (description: Description) => Promise<ClusterSpec>,
+): Pick<Workspace, "probeHosts" | "hostsFile" | "swarmFile"> {
   return {
-    probeHosts: async (words, { description, ...options }, signal) => {
-      const { probeHosts } = await import("../../core/hosts/adopt/look-at-hosts.ts");
-      const cluster = description && (await open(description));
-      await cluster?.[Symbol.asyncDispose]();
-      return await probeHosts(words, { ...options, spec: cluster?.spec }, await dependencies(), signal);
+    probeHosts: async (hosts, { description, jump, hostKeys = "strict" }, signal) => {
+      const { probeHosts } = await import("../core/hosts/adopt/look-at-hosts.ts");
+      const spec = description && (await specOf(description));
+      return await probeHosts(hosts, { jump, hostKeys, spec }, await dependencies(), signal);
     },
-    hostsFile: async ({ words, input, ...file }) => {
+    hostsFile: async ({ hosts: words = [], input, name, managers, jump }) => {
+      const file = { name, managers, jump };
       const [{ parseHostArguments }, { readHosts }, { withNamedRoles }, { hostsFileText }] = await Promise.all([
-        import("../../core/hosts/adopt/host-words.ts"),
-        import("../../core/hosts/adopt/read-hosts.ts"),
-        import("../../core/hosts/adopt/named-roles.ts"),
-        import("../../core/hosts/adopt/hosts-file.ts"),
+        import("../core/hosts/adopt/host-words.ts"),
+        import("../core/hosts/adopt/read-hosts.ts"),
+        import("../core/hosts/adopt/named-roles.ts"),
+        import("../core/hosts/adopt/hosts-file.ts"),
       ]);
       const found =
         input === undefined
@@ -38,10 +36,10 @@ export function hostsLibrary(
       const isByOrder = file.managers === undefined && hosts.every(({ role }) => role === undefined);
       return { text, understood: describeFoundHosts(found && { ...found, hosts }, machines, isByOrder) };
     },
-    swarmFile: async (word, options, signal) => {
-      const { swarmFileText } = await import("../../core/hosts/adopt/swarm-hosts.ts");
+    swarmFile: async (manager, { name, jump }, signal) => {
+      const { swarmFileText } = await import("../core/hosts/adopt/swarm-hosts.ts");
       const deps = await dependencies();
-      const text = await swarmFileText({ manager: await oneHost(word), ...options }, deps, signal);
+      const text = await swarmFileText({ manager: await oneHost(manager), name, jump }, deps, signal);
       await checked(text, deps);
       return text;
     },
@@ -49,7 +47,7 @@ export function hostsLibrary(
 }
 
 async function oneHost(word: string): Promise<ListedHost> {
-  const { parseHostArguments } = await import("../../core/hosts/adopt/host-words.ts");
+  const { parseHostArguments } = await import("../core/hosts/adopt/host-words.ts");
   const [host, ...others] = parseHostArguments([word]);
   if (host && others.length === 0) return host;
   throw new BeltError("usage.invalid", `${word} names several hosts`, { hint: "Name one manager of the swarm." });
@@ -57,7 +55,7 @@ async function oneHost(word: string): Promise<ListedHost> {
 
 /** Makes sure that `up` accepts the printed cluster file. @throws BeltError `spec.invalid` */
 async function checked(text: string, deps: Dependencies): Promise<ClusterSpec> {
-  const { parseText } = await import("../../core/load-spec.ts");
+  const { parseText } = await import("../core/load-spec.ts");
   return await parseText({ file: "the new cluster file", text }, [], deps);
 }
 
@@ -65,7 +63,7 @@ async function checked(text: string, deps: Dependencies): Promise<ClusterSpec> {
  * What `belt init` found in a document, and what is risky about the machines of the new cluster file, one sentence a line. `found` is
  * absent if the user named the hosts. `isByOrder` says that the first hosts became managers because nothing named any.
  */
-export function describeFoundHosts(
+function describeFoundHosts(
   found: Understood | undefined,
   machines: readonly MachineSpec[],
   isByOrder: boolean,
@@ -83,7 +81,7 @@ export function describeFoundHosts(
 function describe({ jump, leftOut, keyFiles }: Understood, machines: readonly MachineSpec[]): readonly string[] {
   const counts = (["manager", "worker"] as const).flatMap((role) => {
     const number = machines.filter((one) => one.role === role).length;
-    return number === 0 ? [] : [count(number, role)];
+    return number === 0 ? [] : [`${number} ${role}${number === 1 ? "" : "s"}`];
   });
   const lines = [`Found ${counts.join(" and ")}${jump === undefined ? "" : `, behind the jump host ${jump}`}.`];
   if (leftOut.length > 0) lines.push(`Left out, as not part of the swarm: ${leftOut.join(", ")}.`);
