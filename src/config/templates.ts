@@ -1,5 +1,5 @@
 import { BeltError } from "../util/errors.ts";
-import { templates } from "../util/fs/own-files.ts";
+import { templates } from "../util/own-files.ts";
 import { nearest } from "../util/text/nearest.ts";
 
 /** A cluster file to start from. */

@@ -14,7 +14,7 @@ export function realHost({ searchPath, umask, ...facts }: HostFacts): Host {
   const folders = searchPath.split(path.delimiter).filter((folder) => folder !== "");
   return {
     ...facts,
-    beltVersion: async () => (await import("../../util/fs/own-files.ts")).version,
+    beltVersion: async () => (await import("../../util/own-files.ts")).version,
     findProgram: async (name) => {
       const { findProgram } = await import("../../util/fs/host-files.ts");
       return await findProgram(name, folders);

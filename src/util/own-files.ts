@@ -5,7 +5,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 
-const root = path.resolve(import.meta.dirname, "../../..");
+const root = path.resolve(import.meta.dirname, "../..");
 const manifest: { readonly version: string } = JSON.parse(readFileSync(path.join(root, "package.json"), "utf8"));
 
 /** The version of beltkit. */
