@@ -154,6 +154,26 @@ test("arrows point down, packages stay at home, and the outside world comes in t
   expect(files.flatMap((file) => faultsOf(file, readFileSync(path.join(src, file), "utf8")))).toEqual([]);
 });
 
+/** The asynchronous functions that a file of the command line takes from below the API. Those are the ones that read or act. */
+function effectsIn(file: string): readonly string[] {
+  const read = (one: string): string => readFileSync(path.join(src, one), "utf8");
+  const taken = read(file).matchAll(
+    /\{([^{}]*)\} (?:from |= await import\()"(\.[^"]+)"|import\("(\.[^"]+)"\)\)\.(\w+)/g,
+  );
+  return [...taken].flatMap(([, names, from, lateFrom, lateName]) => {
+    const target = path.join(path.dirname(file), from ?? lateFrom);
+    if (!/^(?:ops|core|state|config)\//.test(target)) return [];
+    return (names ?? lateName).match(/\w+/g).filter((name) => read(target).includes(`export async function ${name}(`));
+  });
+}
+
+test("the command line reads and acts only through what programs can use", () => {
+  const effects = new Set(files.filter((file) => file.startsWith("cli/")).flatMap(effectsIn));
+  const exported = new Set(readFileSync(path.join(src, "index.ts"), "utf8").match(/\w+/g));
+  expect(effects).toContain("openBackup");
+  expect([...effects].filter((name) => !exported.has(name))).toEqual([]);
+});
+
 test("the picture in ARCHITECTURE.md is that of the imports: npm run layers", () => {
   expect(pictureIn(readFileSync(path.join(src, "../ARCHITECTURE.md"), "utf8"))).toBe(picture());
 });

@@ -5,6 +5,8 @@ import { typed } from "../support/typed.ts";
 
 /** On a real file system, as the engine needs it. */
 const folder = "/var/lib/containerd/moved";
+/** From Engine 29 on, images are in containerd's store by default. */
+const usesContainerd = Number.parseInt(process.env["BELT_TEST_ENGINE"] ?? "26", 10) >= 29;
 let rig: Rig;
 
 const describe = (daemon: string, workers = 1) =>
@@ -26,7 +28,7 @@ it.each([
   [`graph: ${folder}`, "data-root"],
   ["storage-driver: vfs", "storage-driver"],
   ["userns-remap: default", "userns-remap"],
-  ["features: { containerd-snapshotter: true }", "containerd-snapshotter"],
+  [`features: { containerd-snapshotter: ${!usesContainerd} }`, "containerd-snapshotter"],
   ["containerd-namespace: other", "containerd-namespace"],
   ["cluster-store: etcd", "cluster-store"],
 ])("refuses %s on nodes, in plan and up", async (setting, named) => {
@@ -40,7 +42,7 @@ it.each([
 });
 
 it("allows what the engines have already", async () => {
-  await describe("data-root: /var/lib/docker/, storage-driver: overlay2");
+  await describe(`data-root: /var/lib/docker/, storage-driver: ${usesContainerd ? "overlayfs" : "overlay2"}`);
   expect(endingOf(await rig.up())).toBe("done");
 });
 

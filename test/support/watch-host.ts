@@ -28,5 +28,7 @@ export const engineLog = "journalctl --sync && journalctl -u docker.service -o c
 
 /** The calls of the Engine API in such a log, such as `POST /v1.45/swarm/init`. */
 export function callsIn(log: string): readonly string[] {
-  return [...log.matchAll(/Calling ([A-Z]+ \S+)"/g)].map(([, call]) => call ?? "");
+  // Newer engines log a request in the second form.
+  const calls = log.matchAll(/Calling ([A-Z]+) (\S+)"|handling ([A-Z]+) request".* request-url="?([^\s"]+)/g);
+  return [...calls].map((call) => call.slice(1).filter(Boolean).join(" "));
 }
