@@ -1,0 +1,130 @@
+import { afterAll, beforeAll, expect, it } from "vitest";
+import type { Cluster } from "../../src/api/types.ts";
+import { Secret } from "../../src/util/secret.ts";
+
+/** A swarm of the manager mg1 and the workers node1 and node2, with a service `web` that has one task, on node1. */
+export interface SwarmUnderTest extends AsyncDisposable {
+  with<T>(work: (cluster: Cluster) => Promise<T>): Promise<T>;
+  /** Lets time pass. */
+  wait(ms: number): Promise<void>;
+  /** Cuts a machine's power. */
+  kill(name: string): Promise<void>;
+}
+
+const signal = new AbortController().signal;
+
+/** What belt relies on in a swarm. The simulated one and a real one pass the same steps, each from where the last one ended. */
+export function swarmSituations(open: () => Promise<SwarmUnderTest>): void {
+  let swarm: SwarmUnderTest;
+  beforeAll(async () => {
+    swarm = await open();
+  });
+  afterAll(() => swarm[Symbol.asyncDispose]());
+
+  const on = (name: string, call) => swarm.with(async ({ machines }) => call(await machines.engine(name, signal)));
+  const local = (name: string) => on(name, async (engine) => (await engine.info(signal)).swarm);
+  const list = () => on("mg1", ({ nodes }) => nodes.list(signal));
+  const nodeOf = async (name: string) => {
+    const { nodeId } = await local(name);
+    return (await list()).find(({ id }) => id === nodeId);
+  };
+  const byId = (id: string) => async () => (await list()).find((node) => node.id === id);
+  const update = async (name: string, change) => {
+    const node = await nodeOf(name);
+    await on("mg1", ({ nodes }) => nodes.update(node, change, signal));
+  };
+  const remove = (id: string, force: boolean) => on("mg1", ({ nodes }) => nodes.remove(id, force, signal));
+  const runningOn = async () => {
+    const [tasks, nodes] = [await on("mg1", (engine) => engine.tasks.list(undefined, signal)), await list()];
+    const running = tasks.filter(({ state, isEnding }) => state === "running" && !isEnding);
+    return { names: running.map(({ nodeId }) => nodes.find(({ id }) => id === nodeId)?.hostname).join() };
+  };
+
+  /** Reads again and again, for up to two minutes of the swarm's time, until the value matches. */
+  async function eventually(read: () => Promise<unknown>, expected: object): Promise<void> {
+    for (let left = 240; ; left--) {
+      try {
+        return expect(await read()).toMatchObject(expected);
+      } catch (error) {
+        if (left === 0) throw error;
+        await swarm.wait(500);
+      }
+    }
+  }
+
+  it("update: a new constraint moves the task, the spec before is kept, and an old version is refused", async () => {
+    const [{ id }] = await on("mg1", ({ services }) => services.list(signal));
+    const specs = () => on("mg1", ({ services }) => services.specs(id, signal));
+    const before = await specs();
+    const Placement = { Constraints: ["node.hostname==node2"] };
+    const spec = { ...before.spec, TaskTemplate: { ...before.spec.TaskTemplate, Placement } };
+    const replace = () => on("mg1", ({ services }) => services.replaceSpec(before, spec, signal));
+    await replace();
+    await expect(replace()).rejects.toMatchObject({ code: "engine.conflict" });
+    await eventually(runningOn, { names: "node2" });
+    expect((await specs()).previous.TaskTemplate.Placement).toEqual(before.spec.TaskTemplate.Placement);
+  });
+
+  it("drain: a paused node keeps its task, a drained one loses it, and an old version is refused", async () => {
+    const stale = await nodeOf("node2");
+    await update("node2", { availability: "pause" });
+    await expect(on("mg1", ({ nodes }) => nodes.update(stale, {}, signal))).rejects.toMatchObject({
+      code: "engine.conflict",
+    });
+    await swarm.wait(2000);
+    expect(await runningOn()).toEqual({ names: "node2" });
+    await update("node2", { availability: "drain" });
+    await eventually(runningOn, { names: "" });
+  });
+
+  it("leave: a ready node is not removed; one that left stays listed, and is down only later", async () => {
+    const { id } = await nodeOf("node2");
+    await expect(remove(id, false)).rejects.toThrow("is not down and can't be removed");
+    await on("node2", (engine) => engine.swarm.leave(false, signal));
+    expect(await local("node2")).toMatchObject({ state: "inactive", nodeId: "" });
+    await eventually(byId(id), { status: "down" });
+    await expect(on("mg1", (engine) => engine.swarm.leave(false, signal))).rejects.toThrow("attempting to leave");
+  });
+
+  it("join: needs a token, makes a new node beside the old one, and works once", async () => {
+    const { workerToken } = await on("mg1", (engine) => engine.swarm.inspect(signal));
+    const [leader, old] = [await nodeOf("mg1"), (await list()).find(({ hostname }) => hostname === "node2")];
+    const at = { advertiseAddress: old.address, dataPathAddress: old.address, listenAddress: `${old.address}:2377` };
+    const join = (token: Secret) =>
+      on("node2", (engine) => engine.swarm.join({ ...at, managers: [leader.manager.address], token }, signal));
+    const wrong = workerToken.reveal().replace(/.$/, (last: string) => (last === "a" ? "b" : "a"));
+    await expect(join(new Secret(wrong))).rejects.toMatchObject({ code: "swarm.token" });
+    await join(workerToken);
+    await eventually(() => nodeOf("node2"), { role: "worker", status: "ready", availability: "active", labels: {} });
+    expect((await nodeOf("node2")).id).not.toBe(old.id);
+    await expect(join(workerToken)).rejects.toThrow("already part of a swarm");
+    await remove(old.id, false);
+    expect(await byId(old.id)()).toBeUndefined();
+  });
+
+  it("promote: the node becomes a member of Raft, its engine a manager, and it cannot be removed", async () => {
+    await expect(on("node1", ({ nodes }) => nodes.list(signal))).rejects.toThrow("not a swarm manager");
+    await update("node1", { role: "manager" });
+    await eventually(() => nodeOf("node1"), { manager: { leader: false, reachability: "reachable" } });
+    await eventually(() => local("node1"), { isManager: true });
+    await expect(remove((await nodeOf("node1")).id, true)).rejects.toThrow("must be demoted to worker");
+  });
+
+  it("demote: the reverse, but not of the last manager", async () => {
+    await update("node1", { role: "worker" });
+    await eventually(() => nodeOf("node1"), { role: "worker", manager: undefined });
+    await eventually(() => local("node1"), { isManager: false, state: "active" });
+    await expect(update("mg1", { role: "worker" })).rejects.toThrow("demote the last manager");
+  });
+
+  it("kill: a dead worker is listed as down, and one dead manager of two leaves no leader", async () => {
+    const { id } = await nodeOf("node2");
+    await swarm.kill("node2");
+    await eventually(byId(id), { status: "down" });
+    await update("node1", { role: "manager" });
+    await eventually(() => nodeOf("node1"), { manager: { reachability: "reachable" } });
+    await swarm.kill("node1");
+    await eventually(() => list().catch((error) => error), { code: "swarm.no-leader" });
+    expect(await local("mg1")).toMatchObject({ isManager: true });
+  });
+}
