@@ -31,7 +31,7 @@ const toBeLicenses = "the licenses, once it is known what is inside";
 const ownFiles: Plugin = {
   name: "own-files",
   load: {
-    filter: { id: /\/src\/util\/(?:fs\/own-files|licenses)\.ts$/ },
+    filter: { id: /\/src\/util\/(?:own-files|licenses)\.ts$/ },
     handler: async (file) => {
       const exported = file.endsWith("licenses.ts") ? { licenses: toBeLicenses } : await import(file);
       const lines = Object.entries(exported).map(([name, value]) => `export const ${name} = ${JSON.stringify(value)};`);
