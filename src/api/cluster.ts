@@ -87,7 +87,7 @@ function changing(
       if (!options.allowSameName) await refuseSecond(context, outer);
       return await underLock(
         context,
-        { command: "up", machines: all, file: options.file, signal: outer },
+        { command: "up", machines: all, file: options.file, signal: outer, appliesFile: true },
         async ({ context: inner, save, signal }) => {
           const { up } = await import("../ops/apply/up.ts");
           const listed = options.followsPlan ? await justListed() : undefined;
@@ -96,7 +96,7 @@ function changing(
       );
     },
     down: (options, outer) =>
-      underLock(context, { command: "down", machines: [], signal: outer }, async ({ signal }) =>
+      underLock(context, { command: "down", machines: [], signal: outer, endsCluster: true }, async ({ signal }) =>
         (await import("../ops/apply/down.ts")).down(context, options, signal),
       ),
     recover: (options, outer) =>
@@ -108,7 +108,7 @@ function changing(
       const file = writesFile ? plan.file : undefined;
       return underLock(
         context,
-        { command: "scale", machines, file, signal: outer },
+        { command: "scale", machines, file, signal: outer, takesAway: true },
         async ({ context: inner, save, signal }) => {
           const { scale } = await import("../ops/apply/scale.ts");
           const scaled = { ...requireFresh(inner), spec: plan.file.spec };

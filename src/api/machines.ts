@@ -108,7 +108,7 @@ export function machinesOn(context: ClusterContext, { find }: ObservationCache):
     remove: (names, { file, ...options }, outer) =>
       underLock(
         context,
-        { command: "rm", machines: names, file, signal: outer },
+        { command: "rm", machines: names, file, signal: outer, takesAway: true },
         async ({ context: inner, save, signal }) => {
           const { removeNamed } = await import("../ops/membership/remove.ts");
           return await removeNamed(inner, { names, file, save }, { ...cautious, ...options }, signal);
@@ -117,7 +117,7 @@ export function machinesOn(context: ClusterContext, { find }: ObservationCache):
     resize: (names, { file, ...options }, outer) =>
       underLock(
         context,
-        { command: "resize", machines: names, file, signal: outer },
+        { command: "resize", machines: names, file, signal: outer, takesAway: true },
         async ({ context: inner, save, takeBack, signal }) =>
           (await import("../ops/rollout/resize.ts")).resize(inner, { ...options, names, file, save, takeBack }, signal),
       ),
@@ -128,15 +128,23 @@ export function machinesOn(context: ClusterContext, { find }: ObservationCache):
     planUpgrade: async (names, options, signal) =>
       (await upgrades()).planUpgrade(requireFresh(context), { ...options, names }, signal),
     power: (names, { action, ...options }, outer) =>
-      underLock(context, { command: action, machines: names, signal: outer }, async ({ signal }) => {
-        const { changePower } = await import("../ops/membership/power.ts");
-        return await changePower(context, { action, names, ...cautious, ...options }, signal);
-      }),
+      underLock(
+        context,
+        { command: action, machines: names, signal: outer, takesAway: action === "stop" },
+        async ({ signal }) => {
+          const { changePower } = await import("../ops/membership/power.ts");
+          return await changePower(context, { action, names, ...cautious, ...options }, signal);
+        },
+      ),
     restart: (names, options, outer) =>
-      underLock(context, { command: "restart", machines: names, signal: outer }, async ({ signal }) => {
-        const { restartMachines } = await import("../ops/rollout/restart.ts");
-        return await restartMachines(context, { ...cautious, ...options, names }, signal);
-      }),
+      underLock(
+        context,
+        { command: "restart", machines: names, signal: outer, takesAway: true },
+        async ({ signal }) => {
+          const { restartMachines } = await import("../ops/rollout/restart.ts");
+          return await restartMachines(context, { ...cautious, ...options, names }, signal);
+        },
+      ),
     connect: async (name, signal) => await context.sessions.connect(await find(name, signal), answerDeadlineMs, signal),
     engine: async (name, signal) => (await reach(context, await find(name, signal), signal)).engine,
     limits: async ({ machine }, outer) => {

@@ -74,10 +74,19 @@ export function nodesOn(context: ClusterContext, { look }: ObservationCache): No
         (await import("../ops/apply/ad-hoc.ts")).joinNamed(requireFresh(context), { ...options, names }, signal),
       ),
     change: (names, { change, ...options }, outer) =>
-      underLock(context, { command: `swarm ${change.kind}`, machines: names, signal: outer }, async ({ signal }) => {
-        const { changeNodes } = await import("../ops/membership/change-nodes.ts");
-        return await changeNodes(context, { ...cautious, ...options, change, names }, signal);
-      }),
+      underLock(
+        context,
+        {
+          command: `swarm ${change.kind}`,
+          machines: names,
+          signal: outer,
+          takesAway: change.kind === "demote" || change.kind === "leave",
+        },
+        async ({ signal }) => {
+          const { changeNodes } = await import("../ops/membership/change-nodes.ts");
+          return await changeNodes(context, { ...cautious, ...options, change, names }, signal);
+        },
+      ),
     unlock: (names, outer) =>
       underLock(context, { command: "swarm unlock", machines: names, signal: outer }, async ({ signal }) =>
         (await import("../ops/membership/unlock-swarm.ts")).unlockNamed(context, names, signal),

@@ -21,6 +21,19 @@ export interface ChangeCommand {
   /** The edited cluster file. */
   readonly file?: EditedFile | undefined;
   readonly signal: AbortSignal;
+  /**
+   * Whether it takes machines away and relies on the quorum guard. It then fails without the lock in the swarm, because the guard's
+   * verdict is out of date. Other commands run without that lock, because they may be the repair.
+   */
+  readonly takesAway?: boolean;
+  /** Whether it applies the file: the cluster becomes the one in use, and later commands read the file with the same values. */
+  readonly appliesFile?: boolean;
+  /** Whether it does only a part of the command's work, and so does not complete an interrupted one. */
+  readonly isPartial?: boolean;
+  /** Whether it completes an interrupted restore. */
+  readonly endsRestore?: boolean;
+  /** Whether it removes the cluster with its journal. That works without the keys, on a full disk, and in the middle of a restore. */
+  readonly endsCluster?: boolean;
 }
 
 /** The state of a command while it holds the lock. */
@@ -38,50 +51,30 @@ export interface Held {
 /** What a command does under the lock. */
 export type Work = (held: Held) => Promise<Outcome>;
 
-/** The commands that complete an interrupted restore, or end its cluster. */
-const mayEndRestore: ReadonlySet<string> = new Set(["restore", "down", "release"]);
-
-/**
- * The commands that exist to take machines away, and rely on the quorum guard. If the manager that it has heard cannot take the lock,
- * its verdict is out of date. Others go on without that lock, because they may be the repair.
- */
-const takingAway: ReadonlySet<string> = new Set([
-  "stop",
-  "restart",
-  "resize",
-  "rm",
-  "scale",
-  "swarm demote",
-  "swarm leave",
-]);
-
 /**
  * Runs a command that changes the cluster under the lock. Records the current cluster file in the journal first, and emits a
  * final event even if the command is interrupted or fails.
  */
-export async function underLock(
-  before: ClusterContext,
-  { command, machines, file, signal }: ChangeCommand,
-  work: Work,
-): Promise<Outcome> {
+export async function underLock(before: ClusterContext, operation: ChangeCommand, work: Work): Promise<Outcome> {
+  const { command, machines, file, signal, takesAway = false, appliesFile, endsCluster } = operation;
   const context = file ? withEdited(before, file) : before;
   await makeHome(context.home);
   await makeFolder(context.folder.path, 0o700);
-  if (command === "down") await freeReserve(context.folder);
-  await openKeys(context, command);
+  if (endsCluster) await freeReserve(context.folder);
+  await openKeys(context, operation);
   const { username: user, hostname: host, typed } = context.deps;
   const claim = { command: `belt ${command}`, typed, after: context.journal.state.fence };
-  await using lock = await takeClusterLock(context.lock.place, claim, context.deps, takingAway.has(command));
+  await using lock = await takeClusterLock(context.lock.place, claim, context.deps, takesAway);
   context.lock.hold(lock);
   const opened = context.journal.state.clusterId;
   await context.journal.reload(); // no other command writes while we hold the lock
   await requireIdentity(context, opened);
-  if (!mayEndRestore.has(command)) refuseHalfRestored(context.journal.state, context.spec.name);
+  if (!operation.endsRestore && !endsCluster) refuseHalfRestored(context.journal.state, context.spec.name);
   context.journal.writeAs({ command: `belt ${command}`, typed, user, host, fence: lock });
   const { spec } = context;
-  if (command !== "down") await keepReserve(context.folder, spec.machines.length);
+  if (!endsCluster) await keepReserve(context.folder, spec.machines.length);
   await begin(before);
-  if (command === "up") await setCurrentCluster(context.home, spec.name);
+  if (appliesFile) await setCurrentCluster(context.home, spec.name);
   emit(context, {
     event: "started",
     command,
@@ -93,7 +86,7 @@ export async function underLock(
   let isFileChanged = false;
   try {
     const save = async (): Promise<void> => {
-      await remember(context, command);
+      await remember(context, operation);
       if (!file) return;
       // The swarm may refuse its lock only now: then the file must not have changed either.
       if (file.change.before !== file.change.after) await lock.assertHeld();
@@ -110,10 +103,10 @@ export async function underLock(
     };
     const outcome = await work({ context, save, takeBack, signal: AbortSignal.any([signal, lock.lost]) });
     const isDone = outcome.kind === "done" || outcome.kind === "unchanged";
-    if (isDone && command !== "down") await forgetInterrupted(context.journal, command); // after `down` there is no journal
+    if (isDone && !endsCluster && !operation.isPartial) await forgetInterrupted(context.journal, command);
     return outcome;
   } catch (error) {
-    if (isFileChanged) reportUnapplied(context, command);
+    if (isFileChanged) reportUnapplied(context, operation);
     const outcome = (["interrupted", "partial"] as const).find((code) => isBeltError(error, code)) ?? "failed";
     if (outcome === "interrupted")
       await noteInterrupted(context.journal, { command, fence: lock.number }).catch(() => {}); // a lost lock or a full disk
@@ -122,8 +115,8 @@ export async function underLock(
   }
 }
 
-function reportUnapplied(context: ClusterContext, command: string): void {
-  const again = command === "up" ? upCommand(context) : context.deps.typed;
+function reportUnapplied(context: ClusterContext, { appliesFile }: ChangeCommand): void {
+  const again = appliesFile ? upCommand(context) : context.deps.typed;
   const how = again === undefined ? "by running the same command again" : `with: ${again}`;
   emit(context, { event: "note", message: `${sourceName(context)} was changed already. Apply the change ${how}` });
 }
@@ -132,12 +125,15 @@ function reportUnapplied(context: ClusterContext, command: string): void {
  * Asks for the passphrase of encrypted keys before taking the lock and showing progress. A lost passphrase does not prevent `down`:
  * the machines of a cluster can be removed without connecting to them.
  */
-async function openKeys({ vault, deps }: Pick<ClusterContext, "deps" | "vault">, command: string): Promise<void> {
+async function openKeys(
+  { vault, deps }: Pick<ClusterContext, "deps" | "vault">,
+  { endsCluster }: ChangeCommand,
+): Promise<void> {
   if (!(await vault.isLocked())) return;
   try {
     await vault.identity();
   } catch (error) {
-    if (command !== "down") throw error;
+    if (!endsCluster) throw error;
     const message = `${messageOf(error)}: machines are removed without a connection to them`;
     deps.emit({ event: "note", at: deps.clock.now(), message });
   }
@@ -174,10 +170,11 @@ async function begin({ journal, id, home, spec, source }: ClusterContext): Promi
 }
 
 /** Records the defaults and, for `up`, the values that the file was read with, so that later commands read it the same way. */
-async function remember({ journal, given }: Pick<ClusterContext, "given" | "journal">, command: string): Promise<void> {
+async function remember(
+  { journal, given }: Pick<ClusterContext, "given" | "journal">,
+  { appliesFile }: ChangeCommand,
+): Promise<void> {
   await journal.recordAssumed();
-  if (command === "up" && !isDeepStrictEqual(journal.state.given, given))
-    await journal.record({
-      ...{ kind: "given", sets: [...given.sets], env: given.env, hidden: [...given.hidden] },
-    });
+  if (appliesFile && !isDeepStrictEqual(journal.state.given, given))
+    await journal.record({ kind: "given", sets: [...given.sets], env: given.env, hidden: [...given.hidden] });
 }

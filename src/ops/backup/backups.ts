@@ -62,12 +62,15 @@ export function backupsOn(context: ClusterContext): Backups {
         : [],
     restore: (backup, { again, allowBadEngine, lost = [], ...watching }, outer) => {
       const machines = context.spec.machines.map(({ name }) => name);
-      return underLock(context, { command: "restore", machines, signal: outer }, async ({ signal }) =>
-        (await import("./restore-swarm.ts")).restoreSwarm(
-          requireFresh(context),
-          { backup, watching, again, lost, allowBadEngine },
-          signal,
-        ),
+      return underLock(
+        context,
+        { command: "restore", machines, signal: outer, endsRestore: true },
+        async ({ signal }) =>
+          (await import("./restore-swarm.ts")).restoreSwarm(
+            requireFresh(context),
+            { backup, watching, again, lost, allowBadEngine },
+            signal,
+          ),
       );
     },
   };
