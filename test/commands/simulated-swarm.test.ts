@@ -5,6 +5,10 @@ import { powerIn } from "../support/world/power.ts";
 swarmSituations(async () => {
   const all = await openInWorld(groupsOf("mg1", "node[1:2]"), { hasPower: true });
   await all.up();
-  all.change(() => ({ tasks: [{ on: "node1", service: "web", constraints: ["node.hostname==node1"] }] }));
-  return { ...all, kill: (name) => powerIn(all.folder).stop(all.world().machines[name].machine) };
+  return {
+    ...all,
+    createService: async () =>
+      all.change(() => ({ tasks: [{ on: "node1", service: "web", constraints: ["node.hostname==node1"] }] })),
+    kill: (name) => powerIn(all.folder).stop(all.world().machines[name].machine),
+  };
 });

@@ -2,9 +2,11 @@ import { afterAll, beforeAll, expect, it } from "vitest";
 import type { Cluster } from "../../src/api/types.ts";
 import { Secret } from "../../src/util/secret.ts";
 
-/** A swarm of the manager mg1 and the workers node1 and node2, with a service `web` that has one task, on node1. */
+/** A swarm of the manager mg1 and the workers node1 and node2. */
 export interface SwarmUnderTest extends AsyncDisposable {
   with<T>(work: (cluster: Cluster) => Promise<T>): Promise<T>;
+  /** Creates a service with one task, which a constraint keeps on node1. */
+  createService(): Promise<void>;
   /** Lets time pass. */
   wait(ms: number): Promise<void>;
   /** Cuts a machine's power. */
@@ -53,6 +55,7 @@ export function swarmSituations(open: () => Promise<SwarmUnderTest>): void {
   }
 
   it("update: a new constraint moves the task, the spec before is kept, and an old version is refused", async () => {
+    await swarm.createService();
     const [{ id }] = await on("mg1", ({ services }) => services.list(signal));
     const specs = () => on("mg1", ({ services }) => services.specs(id, signal));
     const before = await specs();
@@ -114,7 +117,7 @@ export function swarmSituations(open: () => Promise<SwarmUnderTest>): void {
     await update("node1", { role: "worker" });
     await eventually(() => nodeOf("node1"), { role: "worker", manager: undefined });
     await eventually(() => local("node1"), { isManager: false, state: "active" });
-    await expect(update("mg1", { role: "worker" })).rejects.toThrow("demote the last manager");
+    await expect(update("mg1", { role: "worker" })).rejects.toThrow("loss of quorum");
   });
 
   it("kill: a dead worker is listed as down, and one dead manager of two leaves no leader", async () => {

@@ -4,17 +4,18 @@ import { expect } from "vitest";
 import { openCluster } from "../../src/index.ts";
 import { swarmSituations } from "../contract/swarm.ts";
 import { endingOf, managersAndWorkers, openRig } from "../support/rig.ts";
-import { createIdle, loadIdleImage, untilRunning } from "../support/swarm-content.ts";
+import { createIdle, loadIdleImage } from "../support/swarm-content.ts";
 
 swarmSituations(async () => {
   const rig = await openRig("situations", managersAndWorkers(2));
   expect(endingOf(await rig.up())).toBe("done");
-  await loadIdleImage(rig, ["node1", "node2"]);
-  await createIdle(rig, "web", "--constraint", "node.hostname==node1");
-  await untilRunning(rig, "web");
   const cluster = await openCluster({ name: rig.name, cwd: path.resolve(rig.state, "../..") });
   return {
     with: (work) => work(cluster),
+    createService: async () => {
+      await loadIdleImage(rig, ["node1", "node2"]);
+      await createIdle(rig, "web", "--constraint", "node.hostname==node1");
+    },
     wait,
     kill: async (name) => (await rig.machine(name)).kill(),
     [Symbol.asyncDispose]: async () => {

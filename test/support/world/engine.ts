@@ -239,7 +239,6 @@ function mustBeDemotable({ id, manager }: SwarmNode, nodes: readonly SwarmNode[]
   const refuse = (why: string) => new Refused(400, `rpc error: code = FailedPrecondition desc = ${why}`);
   if (!manager) throw refuse("can't find manager in raft memberlist");
   const others = nodes.filter((node) => node.manager && node.id !== id);
-  if (others.length === 0) throw refuse("attempting to demote the last manager of the swarm");
   const reachable = others.filter((node) => node.manager?.reachability === "reachable");
   if (reachable.length * 2 <= others.length)
     throw refuse("can't remove member from the raft: this would result in a loss of quorum");
