@@ -83,6 +83,8 @@ export interface SwarmTask {
   readonly isEnding: boolean;
   /** Whether it may not start yet, for example because the task before it has just failed. */
   readonly isHeld: boolean;
+  /** Whether it belongs to a job and is to run to its end, which no drain changes. */
+  readonly isJob?: boolean;
   /** The volumes of this node that its spec mounts for writing, whether or not they hold data. */
   readonly localVolumes: readonly string[];
   /** The engine's error message for the task; empty if there is none. */

@@ -1,4 +1,5 @@
 import type { Move } from "../../swarm/tasks/moves.ts";
+import { jobReason } from "../../swarm/tasks/moving.ts";
 import { table } from "./table.ts";
 
 /** What happens to each service when nodes are evacuated, as a table without a heading. Empty if nothing runs there. */
@@ -6,7 +7,7 @@ export function moveLines(moves: readonly Move[]): readonly string[] {
   const rows = moves.map(({ service, tasks, of, how, why }) => [
     `  ${service}`,
     `${tasks} of ${of}`,
-    why === "" ? words[how] : `${words[how]}: ${why}`,
+    why === jobReason ? `run to their end: ${why}` : why === "" ? words[how] : `${words[how]}: ${why}`,
   ]);
   return rows.length === 0 ? [] : table(["  SERVICE", "TASKS", "WHAT HAPPENS"], rows).trimEnd().split("\n");
 }

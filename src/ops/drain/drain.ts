@@ -1,10 +1,16 @@
-import type { ClusterContext } from "../../core/context.ts";
+import { type ClusterContext, emit } from "../../core/context.ts";
 import { until } from "../../core/run/node-wait.ts";
 import type { Engine, SwarmNode, SwarmTask } from "../../swarm/engine.ts";
+import { election } from "../../swarm/managers.ts";
+import { retry } from "../../util/async/retry.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 
-/** How long the last task that leaves a node may take to stop. */
-const deadlineMs = 120_000;
+/** How long the tasks of a node may take to stop, unless one has a longer grace period. */
+const stopMs = 120_000;
+/** How long after a task's grace period the managers may take to hear of its end. */
+export const reportMs = 30_000;
+/** How long a job may run on after a drain. */
+const jobMs = 3_600_000;
 
 /** The node that tasks leave, and a manager to ask. */
 interface Leaving {
@@ -12,39 +18,57 @@ interface Leaving {
   readonly node: SwarmNode;
   /** Whether the node was not drained, and keeps the tasks that were not told to stop. */
   readonly keepsOthers?: boolean;
+  /** Whether not to wait for jobs, which no drain stops. */
+  readonly skipsJobs?: boolean;
 }
 
 /**
- * Waits until a drained node has no tasks left: one that was told to stop still answers requests for a while. A node that is down runs
- * nothing, whatever the swarm still lists for it.
+ * Waits until a drained node has no tasks left: one that was told to stop has its grace period, and a job runs to its end. A node that
+ * is down runs nothing, whatever the swarm still lists for it.
  *
  * @throws BeltError `timeout`, naming the remaining tasks and the reasons, if known.
  */
 export async function untilIdle(
   context: Pick<ClusterContext, "deps">,
-  { manager, node, keepsOthers = false }: Leaving,
+  { manager, node, keepsOthers = false, skipsJobs = false }: Leaving,
   signal: AbortSignal,
 ): Promise<void> {
   if (node.status === "down") return;
-  let left: readonly SwarmTask[] = [];
-  const isIdle = async (inner: AbortSignal): Promise<boolean> => {
-    left = (await manager.tasks.list(node.id, inner)).filter(({ isEnding }) => isEnding || !keepsOthers);
-    if (left.length === 0) return true;
-    const now = await manager.nodes.get(node.id, inner);
-    return !now || now.status === "down";
-  };
-  const what = keepsOthers
-    ? `new tasks run elsewhere, but the old ones on ${node.hostname}`
-    : `${node.hostname} was drained, but its tasks`;
-  await until(context, `${what} did not stop`, signal, isIdle, { ms: deadlineMs }).catch(async (error: unknown) => {
-    if (signal.aborted || !isBeltError(error, "timeout")) throw error;
-    const names = await serviceNames(manager, signal);
-    const tasks = left.map((task) => `${names.get(task.serviceId) ?? task.serviceId} ${whyLeft(task)}`);
-    throw new BeltError("timeout", `${error.message}: ${tasks.join("; ")}`, {
-      hint: `Details: belt docker node ps ${node.hostname}.`,
-      cause: error,
+  const { hostname } = node;
+  const remaining = async (inner: AbortSignal): Promise<readonly SwarmTask[]> =>
+    (await manager.tasks.list(node.id, inner)).filter(
+      ({ isEnding, isJob }) => isEnding || !(keepsOthers || (isJob && skipsJobs)),
+    );
+  let left = await retry(election, context.deps, signal, () => remaining(signal));
+  const wait = async (what: string, ms: number, counts: (task: SwarmTask) => boolean): Promise<void> => {
+    if (!left.some(counts)) return;
+    const isIdle = async (inner: AbortSignal): Promise<boolean> => {
+      left = await remaining(inner);
+      if (!left.some(counts)) return true;
+      const now = await manager.nodes.get(node.id, inner);
+      if (!now || now.status === "down") left = [];
+      return left.length === 0;
+    };
+    await until(context, what, signal, isIdle, { ms }).catch(async (error: unknown) => {
+      if (signal.aborted || !isBeltError(error, "timeout")) throw error;
+      const names = await serviceNames(manager, signal);
+      const tasks = left.map((task) => `${names.get(task.serviceId) ?? task.serviceId} ${whyLeft(task)}`);
+      const hint = `Details: belt docker node ps ${hostname}.`;
+      throw new BeltError("timeout", `${error.message}: ${tasks.join("; ")}`, { hint, cause: error });
     });
-  });
+  };
+  const whose = keepsOthers
+    ? `new tasks run elsewhere, but the old ones on ${hostname}`
+    : `${hostname} was drained, but its tasks`;
+  const longestMs = Math.max(stopMs, ...left.map(({ stopGraceMs = 0 }) => stopGraceMs + reportMs));
+  await wait(`${whose} did not stop`, longestMs, ({ isJob }) => !isJob);
+  if (left.length === 0) return;
+  const names = await retry(election, context.deps, signal, () => serviceNames(manager, signal));
+  for (const id of new Set(left.map(({ serviceId }) => serviceId))) {
+    const message = `the job ${names.get(id) ?? id} runs to its end; waiting up to an hour. To end it now: belt docker service rm ${names.get(id) ?? id}`;
+    emit(context, { event: "note", machine: hostname, message });
+  }
+  await wait(`the jobs on ${hostname} did not end`, jobMs, () => true);
 }
 
 /** The names of all services, by their ids. */
@@ -56,10 +80,10 @@ export async function serviceNames(
 }
 
 /** The state of a task that does not stop, and the reason, if known. */
-function whyLeft({ state, isEnding, error, stopGraceMs = 0 }: SwarmTask): string {
+function whyLeft({ state, isEnding, isJob, error, stopGraceMs = 0 }: SwarmTask): string {
   const reasons = [
-    isEnding ? "was told to stop" : "was not told to stop yet",
-    ...(stopGraceMs >= deadlineMs ? [`its stop grace period is ${stopGraceMs / 1000} s`] : []),
+    isJob ? "a job runs to its end" : isEnding ? "was told to stop" : "was not told to stop yet",
+    ...(stopGraceMs >= stopMs ? [`its stop grace period is ${stopGraceMs / 1000} s`] : []),
     ...(error === "" ? [] : [error]),
   ];
   return `is ${state} (${reasons.join(", ")})`;

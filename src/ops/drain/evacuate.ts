@@ -54,7 +54,7 @@ export async function evacuateNamed(
     results.phase(view.name, "node", async () => {
       await moving;
       const node = nodeOf(view);
-      await untilIdle(context, { manager, node }, signal);
+      await untilIdle(context, { manager, node, skipsJobs: options.force }, signal);
       return { effect: node.availability === "drain" ? "unchanged" : "changed", detail: "is drained" };
     }),
   );

@@ -92,11 +92,16 @@ function paused({ availability, labels }: SwarmNode): NodeUpdate | undefined {
   return { availability: "pause", labels: { ...labels, [cordonLabel]: availability } };
 }
 
-/** Lets tasks onto a node again that {@link evacuate} paused. */
+/** The end of the cordon label on a node that is drained only while its engine stops. */
+export const stoppingMark = " stopping";
+
+/** Lets tasks onto a node again that {@link evacuate} paused, or that was drained while its engine stopped. */
 export function unpaused({
   availability,
   labels: { [cordonLabel]: before, ...labels },
 }: SwarmNode): NodeUpdate | undefined {
+  if (availability === "drain" && before?.endsWith(stoppingMark))
+    return { availability: before.startsWith("pause") ? "pause" : "active", labels };
   return availability === "pause" && before !== undefined ? { availability: "active", labels } : undefined;
 }
 

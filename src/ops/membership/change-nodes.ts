@@ -144,7 +144,7 @@ async function apply(
       return { effect: "changed", detail: "is a worker" };
     case "drain":
       await emptyNodes(context, { manager, nodes: [node] }, { ...wanted, drained: drainedByHand }, signal);
-      await untilIdle(context, { manager, node }, signal);
+      await untilIdle(context, { manager, node, skipsJobs: wanted.force }, signal);
       return { effect: node.availability === "drain" ? "unchanged" : "changed", detail: "is drained" };
     case "activate":
       if (node.availability === "active") return { effect: "unchanged", detail: "is already active" };

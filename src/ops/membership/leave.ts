@@ -176,14 +176,14 @@ export async function settled(
   return await nodeNow(manager, node, signal);
 }
 
-/** Waits until the last task has stopped; with force, no longer than the drain timeout. */
+/** Waits until the last task has stopped; with force, not for jobs, and no longer than the drain timeout. */
 async function idle(
   context: Pick<ClusterContext, "deps">,
   { manager, node }: Pick<NodeAtHand, "manager" | "node">,
   { force }: Leniency,
   signal: AbortSignal,
 ): Promise<void> {
-  await untilIdle(context, { manager, node }, signal).catch((error: unknown) => {
+  await untilIdle(context, { manager, node, skipsJobs: force }, signal).catch((error: unknown) => {
     if (signal.aborted || !isBeltError(error, "timeout")) throw error;
     if (!force)
       throw new BeltError("timeout", error.message, {

@@ -1,5 +1,7 @@
-import type { ClusterContext, HostKeeper, LiveCluster } from "../../core/context.ts";
+import { type ClusterContext, emit, type HostKeeper, type LiveCluster } from "../../core/context.ts";
+import { managerNow } from "../../core/observe/manager-client.ts";
 import { observe } from "../../core/observe/observe.ts";
+import type { Observed } from "../../core/observe/observed.ts";
 import { enforce, judgeChange } from "../../core/plan/guards.ts";
 import { type PresentView, pickViews } from "../../core/plan/pick.ts";
 import { keepLockBeyond } from "../../core/run/check-swarm-lock.ts";
@@ -7,10 +9,12 @@ import { conclude } from "../../core/run/outcome.ts";
 import { type PhaseResult, RunResults } from "../../core/run/results.ts";
 import type { Outcome } from "../../state/result.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
-import { BeltError, isBeltError } from "../../util/errors.ts";
+import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { guardStop } from "../drain/data-guard.ts";
+import { endInterrupted, unpaused } from "../drain/move-tasks.ts";
+import { withTasksStopped } from "../drain/stop-tasks.ts";
 import { type Certified, noteCertificates, type Returning, reachAgain } from "./reach-again.ts";
 import { holdUnlockKey, unlockAgain } from "./unlock.ts";
 
@@ -45,11 +49,21 @@ export async function changePower(
   }
   const results = new RunResults(context);
   const certified: Certified[] = [];
-  await mapBounded(targets, maxPowerAtOnce, async (view) => {
-    const result = await results.phase(view.name, "power", () => applyPower(context, action, view, signal));
-    if (result.certified) certified.push(result.certified);
-  });
+  const change = () =>
+    mapBounded(targets, maxPowerAtOnce, async (view) => {
+      const result = await results.phase(view.name, "power", () => switchPower(context, action, view, signal));
+      if (result.certified) certified.push(result.certified);
+    });
+  const managers = observed.machines.filter(({ role, node }) => (node?.role ?? role) === "manager");
+  const running = managers.filter(({ name, machine }) =>
+    names.includes(name) ? action === "start" : machine?.state.kind === "running",
+  );
+  const hasQuorum = running.length * 2 > managers.length;
+  // All are drained before the first is switched off, which may be a manager.
+  if (action === "stop") await withTasksStopped(context, { targets, losesQuorum: !hasQuorum }, change, signal);
+  else await change();
   signal.throwIfAborted();
+  if (action === "start" && hasQuorum && results.failures.length === 0) await undrain(context, observed, signal);
   await noteCertificates(context, certified, signal);
   const failed = new Set(results.failures.map(({ machine }) => machine));
   await context.journal.closeOpen(
@@ -57,6 +71,17 @@ export async function changePower(
   );
   const done = targets.filter(({ name }) => !failed.has(name)).map(({ machine }) => machine);
   return conclude(context, results, done, quoteCommand(["belt", action, compressNames([...failed])]));
+}
+
+/** Lets tasks onto the nodes again that were drained when the swarm was stopped. */
+async function undrain(context: LiveCluster, { nodes: seen }: Observed, signal: AbortSignal): Promise<void> {
+  if (seen ? !seen.some(unpaused) : context.journal.state.swarmId === undefined) return;
+  try {
+    await endInterrupted(context, { manager: await managerNow(context, signal), seen }, signal);
+  } catch (error) {
+    signal.throwIfAborted();
+    emit(context, { event: "note", message: `${messageOf(error)}; if belt stop left nodes drained, run belt up` });
+  }
 }
 
 /** Refuses machines whose provider has no power switch. @throws BeltError `usage.invalid` with what to do instead. */
@@ -69,13 +94,30 @@ export async function requirePower(
     if (!(await fleet.open(machine.provider)).provider.power) throw powerless(machine, action);
 }
 
-/** Changes one machine's power; after a start, waits until it answers. Does nothing if it is in that state already. */
+/** A machine, and its node if the swarm is to stop its tasks. */
+type Powered = Pick<PresentView, "machine"> & Partial<Pick<PresentView, "node">>;
+type PowerResult = PhaseResult & { readonly certified?: Certified | undefined };
+
+/**
+ * Changes one machine's power, after its tasks have had their grace periods; after a start, waits until it answers. Does nothing if
+ * it is in that state already.
+ */
 export async function applyPower(
+  context: LiveCluster & Returning,
+  action: PowerAction,
+  target: Powered,
+  signal: AbortSignal,
+): Promise<PowerResult> {
+  const targets = action === "start" || target.machine.state.kind !== "running" ? [] : [target];
+  return await withTasksStopped(context, { targets }, () => switchPower(context, action, target, signal), signal);
+}
+
+async function switchPower(
   context: Returning & Pick<ClusterContext, "unlockKeys">,
   action: PowerAction,
-  { machine, node }: Pick<PresentView, "machine"> & Partial<Pick<PresentView, "node">>,
+  { machine, node }: Powered,
   signal: AbortSignal,
-): Promise<PhaseResult & { readonly certified?: Certified | undefined }> {
+): Promise<PowerResult> {
   const { power } = (await context.fleet.open(machine.provider)).provider;
   if (!power) throw powerless(machine, action);
   const stopped = machine.state.kind === "stopped";

@@ -10,6 +10,7 @@ import type { SwarmNode, SwarmService } from "../../swarm/engine.ts";
 import { Mutex } from "../../util/async/concurrency.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { endInterrupted } from "../drain/move-tasks.ts";
+import { withTasksStopped } from "../drain/stop-tasks.ts";
 import { holdUnlockKey, unlockAgain } from "../membership/unlock.ts";
 import { requireConverged, servicesBefore, untilWell } from "./converged.ts";
 import { keepBefore } from "./keep-before.ts";
@@ -186,7 +187,8 @@ export class EngineRestarts {
       if (view.node?.role === "manager") await unlockAgain(this.#context, engine, signal);
       await untilBack(this.#context, view, signal);
     };
-    const before = await withTasksMoved(this.#context, node, restart, signal);
+    const stopFirst = () => withTasksStopped(this.#context, { targets: [view] }, restart, signal);
+    const before = await withTasksMoved(this.#context, node, stopFirst, signal);
     const { holdMs, canary } = rolloutOf(this.#context.spec, view.group);
     // All get the same settings: once those have proven themselves, nothing has to be watched for long.
     await untilWell(this.#context, view, { before, holdMs: this.#restarted < canary ? holdMs : 0 }, signal);

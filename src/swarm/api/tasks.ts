@@ -94,6 +94,7 @@ const taskSchema = z
       isEnding: raw.DesiredState === "shutdown" || raw.DesiredState === "remove",
       localVolumes: local.map(({ Source }) => Source || "an anonymous volume"),
       isHeld: raw.DesiredState === "ready",
+      ...(raw.DesiredState === "complete" && { isJob: true }),
       error: raw.Status.Err,
       stopGraceMs: graceNs == null ? undefined : graceNs / nanosecondsPerMillisecond,
     };

@@ -23,9 +23,13 @@ export function movesOf(work: SwarmWork, leaving: ReadonlySet<string>): readonly
 }
 
 function moveOf({ service, running, moving, names, fitting, hindrance }: Moving): Move {
-  const ends = service.isGlobal || fitting.length === 0;
+  const ends = !service.isReplicated || fitting.length === 0;
   return {
-    ...{ id: service.id, service: service.name, nodes: names, tasks: moving.length, of: running.length },
+    id: service.id,
+    service: service.name,
+    nodes: names,
+    tasks: moving.length,
+    of: running.length,
     how: hindrance === undefined ? "starts-first" : ends ? "ends" : "stops-first",
     why: hindrance ?? "",
   };

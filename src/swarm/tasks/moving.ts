@@ -8,6 +8,9 @@ export const dataLabel = "belt.data";
 /** The label of a service that must never run a task twice: `stop-first`. The default is `start-first`. */
 export const moveLabel = "belt.move";
 
+/** Why the tasks of a job do not move. */
+export const jobReason = "it is a job";
+
 /** The data that services keep on nodes, as their machines tell it, by node id. */
 export type TaskData = ReadonlyMap<string, readonly { readonly serviceId: string; readonly name: string }[]>;
 
@@ -76,7 +79,7 @@ function hindranceOf(
 ): string | undefined {
   const { constraints, hostPorts, maxPerNode } = service;
   const volumes = [...new Set(moving.flatMap(({ localVolumes }) => localVolumes))];
-  if (!service.isReplicated) return service.isGlobal ? "it runs on every node" : "it is a job";
+  if (!service.isReplicated) return service.isGlobal ? "it runs on every node" : jobReason;
   if (fitting.length === 0)
     return constraints.length > 0 ? `no other node fits ${constraints.join(", ")}` : "no other node takes tasks";
   if (volumes.length > 0 && service.dataLabel !== "disposable") return `it keeps data there: ${volumes.join(", ")}`;

@@ -55,11 +55,6 @@ describe("waiting for a drained node", () => {
     ["was told to stop", { isEnding: true }, "service web is running (was told to stop)"],
     ["was not told to stop", {}, "service web is running (was not told to stop yet)"],
     [
-      "may take longer by its service's word",
-      { isEnding: true, stopGraceMs: 600_000 },
-      "service web is running (was told to stop, its stop grace period is 600 s)",
-    ],
-    [
       "failed in some way",
       { state: "preparing", error: "no such image" },
       "service web is preparing (was not told to stop yet, no such image)",
@@ -74,6 +69,16 @@ describe("waiting for a drained node", () => {
     });
     await expect(waiting).rejects.toThrow(words);
     expect(clock.elapsed()).toBe(120_000);
+  });
+
+  it.for<[string, Partial<SwarmTask>, number, string]>([
+    ["a long grace period", { isEnding: true, stopGraceMs: 600_000 }, 630_000, "its stop grace period is 600 s"],
+    ["a job", { isJob: true }, 3_600_000, "a job runs to its end"],
+  ])("waits longer for %s, but not for ever", async ([, change, ms, text]) => {
+    const { manager, clock, context } = scene([aTask("web", change)]);
+    const waiting = untilIdle(context, { manager, node: aNode("node1") }, signal);
+    await expect(clock.runUntil(waiting)).rejects.toThrow(text);
+    expect(clock.elapsed()).toBe(ms);
   });
 
   it("stops when the command is stopped, with its word", async () => {

@@ -23,7 +23,7 @@ describe("when node1 is evacuated, a service", () => {
     ["with some there", {}, ["node1", "node1", "node2"], ["2/3 starts-first"]],
     ["with none there", {}, ["node2"], []],
     ["that runs everywhere", { isReplicated: false, isGlobal: true }, ["node1"], ["1/1 ends: it runs on every node"]],
-    ["that is a job", { isReplicated: false }, ["node1"], ["1/1 stops-first: it is a job"]],
+    ["that is a job", { isReplicated: false }, ["node1"], ["1/1 ends: it is a job"]],
     [
       "that fits only there",
       { constraints: ["node.labels.disk==ssd"] },

@@ -18,11 +18,11 @@ const defaultTimeout = "5m";
 export const evacuate: CliCommand = {
   usage: "<range...>",
   details:
-    "Drains nodes, but starts new tasks elsewhere before the old ones stop, so that services keep all their replicas. Lists the services for which that is impossible, such as those with the label belt.move=stop-first. Refuses to move a task away from its data. If new tasks do not start, no task is stopped. Asks first if no other node takes tasks. The nodes stay drained until belt swarm activate.",
+    "Drains nodes, but starts new tasks elsewhere before the old ones stop, so that services keep all their replicas. Lists the services for which that is impossible, such as those with the label belt.move=stop-first. Refuses to move a task away from its data. If new tasks do not start, the old ones run on. Waits up to an hour for running jobs. Asks first if no other node takes tasks. The nodes stay drained until belt swarm activate.",
   options: [
     { flags: "--dry-run", summary: "Show what would happen to each service and stop" },
     moveLocalVolumes,
-    { flags: "--force", summary: "Drain the nodes even if new tasks do not start elsewhere" },
+    { flags: "--force", summary: "Drain the nodes even if new tasks do not start elsewhere, and do not wait for jobs" },
     { flags: "--timeout <duration>", summary: `How long new tasks may take to start (default: ${defaultTimeout})` },
   ],
   examples: [
