@@ -57,16 +57,35 @@ interface SessionsOptions {
   readonly ssh: Pick<ClusterSpec["ssh"], "jump" | "reach">;
 }
 
-/** One connection per machine, opened at first use, shared within the command, and closed at its end. */
+/** A machine's connection, from the moment that it is dialed. */
+interface Line {
+  /** The deadline and the signal of the caller that dialed. */
+  readonly deadlineMs: number;
+  readonly signal: AbortSignal;
+  readonly dialed: Promise<Connection>;
+  /** Set once it is open. */
+  connection?: Connection;
+  session?: Promise<Session>;
+}
+
+/** How long to dial for an engine whose connection has died. */
+const redialMs = 2500;
+
+/** One shared connection per machine, opened at first use. One that fails or dies is forgotten, so the next use dials again. */
 export class Sessions implements AsyncDisposable {
   readonly #options: SessionsOptions;
-  readonly #connections: Attempts<Connection> = new Map();
-  readonly #sessions: Attempts<Session> = new Map();
-  /** Aborts pending connections when the command ends. */
+  /** By machine id: after a replacement, another machine has the name. */
+  readonly #lines = new Map<string, Line>();
+  /** Aborts pending connections when the cluster is closed. */
   readonly #closing = new AbortController();
 
   constructor(options: SessionsOptions) {
     this.#options = options;
+  }
+
+  /** The number of connections that are open or being dialed. */
+  get size(): number {
+    return this.#lines.size;
   }
 
   /**
@@ -74,19 +93,21 @@ export class Sessions implements AsyncDisposable {
    *
    * @throws BeltError `ssh.*` naming the machine, `machine.stopped`, `machine.missing`.
    */
-  connect(machine: Machine, deadlineMs: number, signal: AbortSignal): Promise<Connection> {
-    const patience = { deadlineMs, signal };
-    return shared(this.#connections, machine.id, patience, () => this.#reach(machine, deadlineMs, signal));
+  async connect(machine: Machine, deadlineMs: number, signal: AbortSignal): Promise<Connection> {
+    return await (await this.#line(machine, deadlineMs, signal)).dialed;
   }
 
   /** The connection with the machine's engine. @throws BeltError like `connect`. */
-  open(machine: Machine, deadlineMs: number, signal: AbortSignal): Promise<Session> {
-    return shared(this.#sessions, machine.id, { deadlineMs, signal }, async () => {
-      const connection = await this.connect(machine, deadlineMs, signal);
+  async open(machine: Machine, deadlineMs: number, signal: AbortSignal): Promise<Session> {
+    const line = await this.#line(machine, deadlineMs, signal);
+    line.session ??= line.dialed.then(async (connection) => {
       const { openEngine } = await import("../swarm/api/client.ts");
-      const dial = overSsh(connection);
+      const dial = overSsh({
+        openSocket: (path, inner) => this.#successor(machine, connection).openSocket(path, inner),
+      });
       return { machine, connection, engine: openEngine({ name: machine.name, dial, clock: this.#options.clock }) };
     });
+    return await line.session;
   }
 
   /**
@@ -98,19 +119,58 @@ export class Sessions implements AsyncDisposable {
     return this.#reach(machine, deadlineMs, signal);
   }
 
-  /** Forgets a machine's connection, because it was powered off or removed. */
+  /** Closes a machine's connection, because it was powered off or removed. */
   async drop({ id }: Pick<Machine, "id">): Promise<void> {
-    const session = this.#sessions.get(id)?.made;
-    const connection = this.#connections.get(id)?.made;
-    this.#sessions.delete(id);
-    this.#connections.delete(id);
-    await (await session?.catch(() => undefined))?.engine[Symbol.asyncDispose]();
-    await (await connection?.catch(() => undefined))?.[Symbol.asyncDispose]();
+    const line = this.#lines.get(id);
+    this.#lines.delete(id);
+    const connection = await line?.dialed.catch(() => undefined);
+    await (await line?.session)?.engine[Symbol.asyncDispose]();
+    await connection?.[Symbol.asyncDispose]();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#closing.abort(new BeltError("ssh.closed", "the command has ended"));
-    await Promise.all([...this.#connections.keys()].map((id) => this.drop({ id })));
+    await Promise.all([...this.#lines.keys()].map((id) => this.drop({ id })));
+  }
+
+  /** The machine's open line. Callers share a dial and its failure, unless the one who dialed gave up earlier than they would. */
+  async #line(machine: Machine, deadlineMs: number, signal: AbortSignal): Promise<Line> {
+    const line = this.#lines.get(machine.id) ?? this.#dial(machine, deadlineMs, signal);
+    try {
+      await line.dialed;
+      return line;
+    } catch (error) {
+      const gaveUpEarly = line.signal.aborted || line.deadlineMs < deadlineMs;
+      if (signal.aborted || !gaveUpEarly) throw error;
+      return await this.#line(machine, deadlineMs, signal);
+    }
+  }
+
+  #dial(machine: Machine, deadlineMs: number, signal: AbortSignal): Line {
+    const line: Line = { deadlineMs, signal, dialed: this.#reach(machine, deadlineMs, signal) };
+    this.#lines.set(machine.id, line);
+    const forget = (): void => {
+      if (this.#lines.get(machine.id) !== line) return;
+      this.#lines.delete(machine.id);
+      line.connection?.[Symbol.asyncDispose]().catch(() => {}); // OpenSSH leaves files behind
+    };
+    line.dialed.then((connection) => {
+      line.connection = connection;
+      if (connection.lost?.aborted) forget();
+      else connection.lost?.addEventListener("abort", forget, { once: true });
+    }, forget);
+    return line;
+  }
+
+  /**
+   * The connection for an engine that may have outlived its own. If there is none, the call fails at once on the dead one, and the
+   * machine is dialed for the next call: nobody waits for a machine that may be gone.
+   */
+  #successor(machine: Machine, own: Connection): Connection {
+    if (!own.lost?.aborted || this.#closing.signal.aborted) return own;
+    const { connection } = this.#lines.get(machine.id) ?? this.#dial(machine, redialMs, this.#closing.signal);
+    // A replacement may have taken over the name and the address.
+    return connection?.hostKey === own.hostKey ? connection : own;
   }
 
   async #reach(machine: Machine, deadlineMs: number, caller: AbortSignal): Promise<Connection> {
@@ -141,35 +201,5 @@ export class Sessions implements AsyncDisposable {
   #jumpTo(machine: Machine, address: string): OwnHost | undefined {
     const jump = jumpTo(this.#options.ssh, machine);
     return jump === undefined ? undefined : { address, user: machine.user, port: machine.port, jump };
-  }
-}
-
-/** A caller's deadline, in milliseconds, and its signal. */
-interface Patience {
-  readonly deadlineMs: number;
-  readonly signal: AbortSignal;
-}
-
-/** Existing or pending connections by machine id (another machine may have the name after a replacement), with the patience of the caller that started them. */
-type Attempts<T> = Map<string, Patience & { readonly made: Promise<T> }>;
-
-/**
- * Returns the existing or pending value for a machine, or starts a new one. Failures are not kept: later callers try again, and so
- * does a caller whose deadline is longer than that of the failed attempt.
- */
-async function shared<T>(attempts: Attempts<T>, id: string, patience: Patience, start: () => Promise<T>): Promise<T> {
-  const there = attempts.get(id);
-  if (!there) {
-    const made = start();
-    attempts.set(id, { ...patience, made });
-    made.catch(() => attempts.get(id)?.made === made && attempts.delete(id));
-    return await made;
-  }
-  try {
-    return await there.made;
-  } catch (error) {
-    const gaveUpEarly = there.signal.aborted || there.deadlineMs < patience.deadlineMs;
-    if (patience.signal.aborted || !gaveUpEarly) throw error;
-    return await shared(attempts, id, patience, start);
   }
 }

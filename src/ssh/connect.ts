@@ -40,7 +40,7 @@ export function createConnect(options: ConnectOptions): Connect {
     keys.set(text, key);
     const link = await dial(
       target,
-      { ...{ clock, key, tcpMs, handshakeMs, keepaliveMs, env, onWaiting }, run: runProcess },
+      { clock, key, tcpMs, handshakeMs, keepaliveMs, env, onWaiting, run: runProcess },
       signal,
     );
     const connection = connectionOver(link);
@@ -59,7 +59,12 @@ function connectionOver(link: Link): Connection {
   const { name, user, address } = link.target;
   const exec: Connection["exec"] = (argv, options) => execute(link, argv, options);
   return {
-    ...{ name, user, address, exec, hostKey: link.hostKey },
+    name,
+    user,
+    address,
+    exec,
+    hostKey: link.hostKey,
+    lost: link.lost,
     writeFile: (path, content, mode, signal) => writeFile({ name, exec }, { path, content, mode }, signal),
     openSocket: socketOpener(link),
     terminal: (streams, argv, signal) => runTerminal(link, { streams, argv }, signal),

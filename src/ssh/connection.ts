@@ -67,6 +67,8 @@ export interface Connection extends AsyncDisposable {
   readonly address: string;
   /** The pinned host key that the machine presented: `ssh-ed25519 AAAA…`. */
   readonly hostKey: string;
+  /** Aborts when the connection has ended, also because the machine stopped answering. */
+  readonly lost?: AbortSignal;
   /** Runs a command given as words; the remote shell passes on exactly these words. */
   exec(argv: readonly string[], options: ExecOptions): Promise<ExecResult>;
   /** Writes a file as root, atomically, through stdin. The mode is set before the content is written. Creates parent folders. */

@@ -22,6 +22,7 @@ export const projects = [
       "test/ssh/{config,connect,exec,fan-out,login-shell,open-socket,terminal,write-file}.test.ts",
       "test/ssh/openssh/{connect-as-operator,master}.test.ts",
       "test/hostile/own-ssh.test.ts",
+      "test/core/redial.test.ts",
       "test/integration/{full-disk,refused-hosts}.test.ts",
     ],
   },

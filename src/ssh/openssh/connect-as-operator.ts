@@ -89,7 +89,13 @@ function connectionOver(over: Over): OwnConnection {
   const { name, user, host } = over.login;
   const exec: Connection["exec"] = (argv, options) => execute(over, argv, options);
   return {
-    ...{ name, user, address: host.address, hostKey: "", verified: over.master.hostKey, exec },
+    name,
+    user,
+    address: host.address,
+    hostKey: "",
+    verified: over.master.hostKey,
+    lost: over.master.lost,
+    exec,
     writeFile: (path, content, mode, signal) => writeFile({ name, exec }, { path, content, mode }, signal),
     openSocket: (path, signal) => openSocket(over, path, signal),
     terminal: async () => {
