@@ -21,6 +21,7 @@ import { fromStored } from "../state/stored-spec.ts";
 import { BeltError, isBeltError, messageOf } from "../util/errors.ts";
 import { randomHex } from "../util/random.ts";
 import { clusterOn } from "./cluster.ts";
+import { journalViews } from "./journal-views.ts";
 import { refuseMoved, renamed } from "./named.ts";
 import type { Cluster } from "./types.ts";
 
@@ -103,7 +104,7 @@ async function recallNamed(home: Home, name: string, deps: Dependencies): Promis
   const names = await clusterNames(home);
   if (!names.includes(name)) throw noCluster(home, name, names);
   const folder = clusterFolder(home, name);
-  const journal = await openJournal(deps.store.journal(folder.journal), deps.clock);
+  const journal = await openJournal(deps.store.journal(folder.journal), deps.clock, journalViews);
   return { journal, source: sourceFrom(home, journal.state) ?? { kind: "file", path: folder.ownFile } };
 }
 
@@ -128,7 +129,8 @@ async function contextFor(home: Home, described: Described, outside: Dependencie
   const folder = clusterFolder(home, spec.name);
   const username = (await operatorHere(folder)) ?? outside.username;
   const deps = { ...outside, username, providers: await registryFor(outside, placeOf(source, spec, outside.cwd)) };
-  const journal = described.journal ?? (await openJournal(deps.store.journal(folder.journal), deps.clock));
+  const journal =
+    described.journal ?? (await openJournal(deps.store.journal(folder.journal), deps.clock, journalViews));
   refuseMoved(folder, spec.name, journal.state);
   const vault = new Vault(folder, spec.name, deps);
   const sshKey = once(async () => {

@@ -18,10 +18,10 @@ export interface JournalLines {
   readonly name: string;
   /** All complete lines. Changes nothing. */
   read(): Promise<readonly string[]>;
-  /** Resolves once the lines are stored durably. If it fails, some of them may be stored. */
+  /** Resolves once the lines are stored durably. If it fails, some of them may be stored, but only whole. */
   append(lines: readonly string[]): Promise<void>;
-  /** Replaces all lines in one step. */
-  replace(lines: readonly string[]): Promise<void>;
+  /** Replaces all lines in one step, unless `confirm` rejects or someone else writes after it was called. */
+  replace(lines: readonly string[], confirm?: () => Promise<void>): Promise<void>;
   /** Removes the journal, if there is one. */
   remove(): Promise<void>;
 }

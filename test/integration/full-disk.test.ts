@@ -1,9 +1,12 @@
 import { execFileSync } from "node:child_process";
-import { mkdir, readdir, readFile, writeFile } from "node:fs/promises";
+import { mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { describe, expect, it } from "vitest";
 import { inspectDisk, risksOf } from "../../src/core/hosts/disk-risks.ts";
 import { folderStore } from "../../src/state/folder-store.ts";
+import { journalFile } from "../../src/state/journal/file.ts";
+import { openJournal } from "../../src/state/journal/journal.ts";
+import { systemClock } from "../../src/util/async/clock.ts";
 import { makeFolder, writeFileAtomic } from "../../src/util/fs/files.ts";
 import { runProcess } from "../../src/util/process/processes.ts";
 import { accepting, groupsOf, type InWorld, openInWorld } from "../support/in-world.ts";
@@ -38,6 +41,23 @@ function appended(file: string, bytes: number): Promise<boolean> {
 }
 
 describe("a disk that is full", () => {
+  it("cuts a line of the journal short, and the same journal carries on once there is room", async () => {
+    await using folder = await temporaryFolder();
+    execFileSync("mount", ["-t", "tmpfs", "-o", "size=128k", "tmpfs", folder.path]);
+    using _ = { [Symbol.dispose]: () => void execFileSync("umount", [folder.path]) };
+    const file = path.join(folder.path, "journal");
+    const journal = await openJournal(journalFile(file), systemClock);
+    await journal.intend("create", "node1");
+    await fill(folder.path);
+    await expect(journal.intend("create", "ü".repeat(40_000))).rejects.toMatchObject({ code: "disk.full" });
+    expect(await readFile(file, "utf8")).not.toMatch(/\n$/);
+    await rm(path.join(folder.path, "fill-65536"));
+    await journal.intend("create", "node2");
+    const { records } = await openJournal(journalFile(file), systemClock);
+    expect(records).toMatchObject([{ on: "node1" }, { on: "node2" }]);
+    expect(journal.records).toEqual(records);
+  });
+
   it("stops what would change anything before it changes something, and lets the cluster go all the same", async () => {
     await using all = await openInWorld(groupsOf("mg1", "node[1:2]"), {}, folderStore);
     await using state = await mountState(all, "-t", "tmpfs", "-o", "size=512k", "tmpfs");

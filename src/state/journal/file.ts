@@ -1,5 +1,5 @@
 import { BeltError } from "../../util/errors.ts";
-import { appendDurably, cutFile, readTextIfThere, removePath, writeFileAtomic } from "../../util/fs/files.ts";
+import { appendLines, readTextIfThere, removePath, replaceDurably, revokeReplacements } from "../../util/fs/files.ts";
 import type { JournalLines } from "../store.ts";
 
 /** Enough for dozens of clusters of 10,000 machines, one after the other. */
@@ -8,34 +8,38 @@ const mostBytes = 256 * 2 ** 20;
 const longestLine = 16 * 2 ** 20;
 
 /**
- * A journal in a file. An incomplete last line from a crash is ignored, because nothing was done after it, and cut off before the
- * next line is written.
+ * A journal in a file. An incomplete last line, from a crash or a full disk, is ignored, because nothing was done after it, and cut
+ * off before the next line is written.
  */
 export function journalFile(file: string): JournalLines {
-  let cutTo: number | undefined;
+  let isOnlyWriter = false;
+  /** An earlier holder of the lock may be suspended just before it replaces the file, and would undo what is written now. */
+  const takeOver = async (): Promise<void> => {
+    if (!isOnlyWriter) await revokeReplacements(file);
+    isOnlyWriter = true;
+  };
   return {
     name: file,
     read: async () => {
-      const text = (await readTextIfThere(file, mostBytes)) ?? "";
-      const whole = text.slice(0, text.lastIndexOf("\n") + 1);
-      if (text.length - whole.length > longestLine)
-        throw new BeltError("state.damaged", `${file} ends in a line that is too long for a journal`, {
-          hint: "Restore the file from a copy, or move it away and run `belt refresh`; the machines are not affected.",
-        });
-      cutTo = whole === text ? undefined : Buffer.byteLength(whole);
-      return whole.split("\n").slice(0, -1);
+      isOnlyWriter = false;
+      const lines = ((await readTextIfThere(file, mostBytes)) ?? "").split("\n");
+      if ((lines.pop() ?? "").length <= longestLine) return lines;
+      throw new BeltError("state.damaged", `${file} ends in a line that is too long for a journal`, {
+        hint: "Restore the file from a copy, or move it away and run `belt refresh`; the machines are not affected.",
+      });
     },
     append: async (lines) => {
-      // In place: this needs no disk space, which may have been the problem.
-      if (cutTo !== undefined) await cutFile(file, cutTo);
-      cutTo = undefined;
-      await appendDurably(file, textOf(lines));
+      await takeOver();
+      await appendLines(file, textOf(lines));
     },
-    replace: async (lines) => {
-      await writeFileAtomic(file, textOf(lines), 0o600);
-      cutTo = undefined;
+    replace: async (lines, confirm) => {
+      await takeOver();
+      await replaceDurably(file, textOf(lines), confirm);
     },
-    remove: () => removePath(file),
+    remove: async () => {
+      await revokeReplacements(file);
+      await removePath(file);
+    },
   };
 }
 

@@ -2,6 +2,7 @@ import { Gathering } from "../../util/async/batching.ts";
 import type { Clock } from "../../util/async/clock.ts";
 import { BeltError } from "../../util/errors.ts";
 import type { JournalLines } from "../store.ts";
+import { compact, recentRecords, type Views } from "./compact.ts";
 import { type JournalEntry, type JournalRecord, type Operation, readRecords, toRecord } from "./records.ts";
 import { JournalFold, type JournalState, type OpenIntent } from "./state.ts";
 
@@ -69,136 +70,148 @@ export interface Journal {
  * Reads a cluster's journal, one JSON document per line. Damage is an error. Reading changes nothing: the lines are converted to
  * the current format before the first new one is written.
  *
+ * @param views what readers need of old commands. With it, a long journal is compacted before a command writes its first record.
  * @throws BeltError `state.damaged` with the file and the line, `state.newer`.
  */
-export async function openJournal(lines: JournalLines, clock: Clock): Promise<Journal> {
-  const log = new Log(lines);
-  await log.read();
-  return journalOn(log, clock);
+export async function openJournal(lines: JournalLines, clock: Clock, views?: Views): Promise<Journal> {
+  const journal = new StoredJournal(lines, clock, views);
+  await journal.reload();
+  return journal;
 }
 
-/** The stored lines, and their records in memory. */
-class Log {
+/** A record enters the memory only once it is stored, so a failed write leaves nothing behind that the next one could trip over. */
+class StoredJournal implements Journal {
   records: JournalRecord[] = [];
-  /** What is part of the state, but not written. */
-  assumed: JournalRecord[] = [];
+  readonly #lines: JournalLines;
+  readonly #clock: Clock;
+  readonly #views: Views | undefined;
+  /** Records that arrive while the store is busy are written together: one wait for many machines. */
+  readonly #batches = new Gathering<JournalRecord>((records) => this.#write(records));
   #fold = new JournalFold();
-  readonly #stored: JournalLines;
-  /** Lines that arrive while the store is busy are written together: one wait for many machines. */
-  readonly #gathered = new Gathering<JournalRecord>((records) => this.#write(records));
-  /** The records in the current format, if the stored lines must be converted before one is added. */
-  #converted: readonly JournalRecord[] | undefined;
-  #broken: { readonly why: unknown } | undefined;
+  /** What is part of the state, but not written. */
+  #assumed: JournalRecord[] = [];
+  #seq = 0;
+  #isOldFormat = false;
+  #writer: Writer | undefined;
+  /** Whether the writer's `command` record is stored. */
+  #isWriterNamed = false;
+  /** Whether nothing was written since the lines were read. */
+  #isJustRead = false;
 
-  constructor(stored: JournalLines) {
-    this.#stored = stored;
-  }
-
-  async read(): Promise<void> {
-    const { records, migrated } = readRecords(this.#stored.name, await this.#stored.read());
-    if (records.length !== this.records.length) this.assumed = [];
-    this.records = [...records];
-    this.#fold = new JournalFold();
-    for (const record of [...records, ...this.assumed]) this.#fold.add(record);
-    this.#converted = migrated ? records : undefined;
-  }
-
-  remove(): Promise<void> {
-    return this.#stored.remove();
+  constructor(lines: JournalLines, clock: Clock, views: Views | undefined) {
+    this.#lines = lines;
+    this.#clock = clock;
+    this.#views = views;
   }
 
   get state(): JournalState {
     return this.#fold.state;
   }
 
-  assume(record: JournalRecord): void {
-    this.assumed.push(record);
+  async reload(): Promise<void> {
+    const { records, migrated } = readRecords(this.#lines.name, await this.#lines.read());
+    if (JSON.stringify(records.at(-1)) !== JSON.stringify(this.records.at(-1))) this.#assumed = [];
+    this.records = [...records];
+    this.#fold = new JournalFold([...records, ...this.#assumed]);
+    this.#seq = records.reduce((highest, record) => ("seq" in record ? Math.max(highest, record.seq) : highest), 0);
+    this.#isOldFormat = migrated;
+    this.#isJustRead = true;
+  }
+
+  writeAs(writer: Writer): void {
+    this.#writer = writer;
+    this.#isWriterNamed = false;
+  }
+
+  async record(entry: JournalEntry): Promise<void> {
+    await this.#assertHeld();
+    await this.#batches.add([toRecord(entry, this.#clock.now())]);
+  }
+
+  assume(entry: JournalEntry): void {
+    const record = toRecord(entry, this.#clock.now());
+    this.#assumed.push(record);
     this.#fold.add(record);
   }
 
-  async append(lines: readonly JournalRecord[]): Promise<void> {
-    this.records.push(...lines);
-    for (const line of lines) this.#fold.add(line);
-    await this.#gathered.add(lines);
+  async recordAssumed(): Promise<void> {
+    const assumed = this.#assumed.splice(0);
+    await Promise.all(assumed.map((record) => this.record(record))).catch((error: unknown) => {
+      this.#assumed.unshift(...assumed);
+      throw error;
+    });
   }
 
-  /** A failed write may have left half a line: nothing is written after it, so the command stops. */
-  async #write(records: readonly JournalRecord[]): Promise<void> {
-    if (this.#broken) throw this.#broken.why;
+  async closeOpen(isDone: (intent: OpenIntent) => boolean = () => true): Promise<void> {
+    for (const { seq } of this.state.open.filter(isDone))
+      await this.record({ kind: "outcome", seq, ok: false, detail: "superseded" });
+  }
+
+  async intend(operation: Operation, on: string): Promise<CloseIntent> {
+    this.#seq += 1;
+    const seq = this.#seq;
+    await this.record({ kind: "intent", seq, operation, on });
+    await this.#assertHeld(); // the process may have been suspended while it waited for the disk
+    return (error) =>
+      this.record({ kind: "outcome", seq, ok: error === undefined, detail: error === undefined ? "" : codeOf(error) });
+  }
+
+  intendLate(operation: Operation, on: string): LateIntent {
+    return lateIntent(() => this.intend(operation, on), this.#assertHeld);
+  }
+
+  async around<T>(operation: Operation, on: string, work: () => Promise<T>): Promise<T> {
+    const close = await this.intend(operation, on);
+    let result: T;
     try {
-      if (this.#converted) await this.#stored.replace(this.#converted.map(lineOf));
-      this.#converted = undefined;
-      await this.#stored.append(records.map(lineOf));
+      result = await work();
     } catch (error) {
-      this.#broken = { why: error };
+      await close(error);
       throw error;
     }
+    await close();
+    return result;
   }
-}
 
-function journalOn(log: Log, clock: Clock): Journal {
-  let seq = highestSeq(log.records);
-  let writer: Writer | undefined;
-  let named = false;
-  const record = async (entry: JournalEntry): Promise<void> => {
-    await writer?.fence.assertHeld();
-    const lines = [toRecord(entry, clock.now())];
-    if (writer && !named && entry.kind !== "cluster") {
-      named = true;
+  remove(): Promise<void> {
+    return this.#lines.remove();
+  }
+
+  readonly #assertHeld = async (): Promise<void> => await this.#writer?.fence.assertHeld();
+
+  async #write(batch: readonly JournalRecord[]): Promise<void> {
+    const records = [...batch];
+    const first = batch.find(({ kind }) => kind !== "cluster");
+    const writer = first && !this.#isWriterNamed ? this.#writer : undefined;
+    if (first && writer) {
       const { fence, ...by } = writer;
-      lines.unshift(toRecord({ kind: "command", ...by, fence: fence.number }, clock.now()));
+      records.splice(
+        batch.indexOf(first),
+        0,
+        toRecord({ kind: "command", ...by, fence: fence.number }, Date.parse(first.at)),
+      );
     }
-    await log.append(lines);
-  };
-  const intend = async (operation: Operation, on: string): Promise<CloseIntent> => {
-    seq += 1;
-    const own = seq;
-    await record({ kind: "intent", seq: own, operation, on });
-    await writer?.fence.assertHeld(); // the process may have been suspended while it waited for the disk
-    return (error) =>
-      record({ kind: "outcome", seq: own, ok: error === undefined, detail: error === undefined ? "" : codeOf(error) });
-  };
-  return {
-    get state() {
-      return log.state;
-    },
-    get records() {
-      return log.records;
-    },
-    reload: async () => {
-      await log.read();
-      seq = highestSeq(log.records);
-    },
-    writeAs: (command) => {
-      writer = command;
-      named = false;
-    },
-    record,
-    assume: (entry) => log.assume(toRecord(entry, clock.now())),
-    recordAssumed: async () => void (await Promise.all(log.assumed.splice(0).map(record))),
-    closeOpen: async (isDone = () => true) => {
-      for (const { seq } of log.state.open.filter(isDone))
-        await record({ kind: "outcome", seq, ok: false, detail: "superseded" });
-    },
-    intend,
-    intendLate: (operation, on) =>
-      lateIntent(
-        () => intend(operation, on),
-        async () => await writer?.fence.assertHeld(),
-      ),
-    around: async (operation, on, work) => {
-      const close = await intend(operation, on);
-      try {
-        const result = await work();
-        await close();
-        return result;
-      } catch (error) {
-        await close(error);
-        throw error;
-      }
-    },
-    remove: () => log.remove(),
-  };
+    if (this.#isOldFormat) await this.#lines.replace(this.records.map(lineOf), this.#assertHeld);
+    this.#isOldFormat = false;
+    if (this.#isJustRead && this.#writer) await this.#compact();
+    this.#isJustRead = false;
+    await this.#lines.append(records.map(lineOf));
+    if (writer) this.#isWriterNamed = true;
+    for (const record of records) {
+      this.records.push(record);
+      this.#fold.add(record);
+    }
+  }
+
+  /** Only the stored lines shrink. The memory follows at the next reload, so that records keep their positions during a command. */
+  async #compact(): Promise<void> {
+    if (!this.#views || this.records.length < 4 * recentRecords) return;
+    const kept = compact(this.records, this.#views);
+    if (kept.length > this.records.length / 2) return;
+    // Without room for a second file, a later command tries again.
+    await this.#lines.replace(kept.map(lineOf), this.#assertHeld).catch(() => {});
+    await this.#assertHeld();
+  }
 }
 
 function lateIntent(intend: () => Promise<CloseIntent>, assertHeld: () => Promise<void>): LateIntent {
@@ -215,10 +228,6 @@ function lateIntent(intend: () => Promise<CloseIntent>, assertHeld: () => Promis
     },
     close: async (error) => await (await close)?.(error),
   };
-}
-
-function highestSeq(records: readonly JournalRecord[]): number {
-  return records.reduce((highest, record) => ("seq" in record ? Math.max(highest, record.seq) : highest), 0);
 }
 
 function lineOf(record: JournalRecord): string {

@@ -145,9 +145,19 @@ export class JournalFold {
   readonly #outdated = new Set<string>();
   #rebuilt: Omit<Rebuilt, "outdated"> | undefined;
   #header: Header = {
-    ...{ clusterId: undefined, clusterName: undefined, swarmId: undefined, dataPathPort: undefined },
-    ...{ spec: undefined, source: undefined, given: undefined, fence: 0 },
+    clusterId: undefined,
+    clusterName: undefined,
+    swarmId: undefined,
+    dataPathPort: undefined,
+    spec: undefined,
+    source: undefined,
+    given: undefined,
+    fence: 0,
   };
+
+  constructor(records: readonly JournalRecord[] = []) {
+    for (const record of records) this.add(record);
+  }
 
   add(record: JournalRecord): void {
     this.#header = { ...this.#header, ...headerIn(record, this.#header) };

@@ -1,4 +1,4 @@
-import { appendFile, chmod, link, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
+import { chmod, link, mkdir, open, readdir, rename, rm, stat, truncate } from "node:fs/promises";
 import path from "node:path";
 import { diskFault, onDisk } from "./disk-faults.ts";
 import { readText } from "./read-text.ts";
@@ -94,22 +94,53 @@ export async function movePath(from: string, to: string): Promise<boolean> {
   }
 }
 
-/** Appends text to a file and waits until it is on disk. */
-export async function appendDurably(file: string, text: string): Promise<void> {
-  await onDisk("write", file, () => appendFile(file, text, { flush: true, mode: 0o600 }));
+/**
+ * Appends whole lines to a file and waits until they are on disk. An incomplete last line is cut off first, which needs no free
+ * space.
+ */
+export async function appendLines(file: string, text: string): Promise<void> {
+  await onDisk("write", file, async () => {
+    await using handle = await open(file, "a+", 0o600);
+    const { size } = await handle.stat();
+    let end = size;
+    while (end > 0) {
+      const from = Math.max(0, end - 4096);
+      const { buffer } = await handle.read(Buffer.alloc(end - from), 0, end - from, from);
+      end = from + buffer.lastIndexOf("\n") + 1;
+      if (end > from) break;
+    }
+    if (end < size) await truncate(file, end);
+    await handle.appendFile(text);
+    await handle.sync();
+  });
 }
 
-/** Truncates a file to this many bytes and syncs it; that needs no free space. */
-export async function cutFile(file: string, bytes: number): Promise<void> {
-  await onDisk("write", file, async () => {
-    const handle = await open(file, "r+");
-    try {
-      await handle.truncate(bytes);
-      await handle.sync();
-    } finally {
-      await handle.close();
-    }
+/**
+ * Replaces a private file atomically, if `confirm` resolves once the new content is on disk. From then until the file is replaced,
+ * {@link revokeReplacements} makes it fail.
+ */
+export async function replaceDurably(file: string, content: string, confirm?: () => Promise<void>): Promise<void> {
+  await withTemporary(file, { content, mode: 0o600 }, async (temporary) => {
+    await confirm?.();
+    await rename(temporary, file);
   });
+  try {
+    await using folder = await open(path.dirname(file));
+    await folder.sync(); // or a power cut could bring back the old file, without what is appended next
+  } catch {
+    // not every system can sync a folder
+  }
+}
+
+/** Removes the temporary files of all processes that are about to replace a file, or were killed at it. */
+export async function revokeReplacements(file: string): Promise<void> {
+  const folder = path.dirname(file);
+  const names = await onDisk("write", file, () =>
+    readdir(folder).catch((error) => (isMissing(error) ? [] : Promise.reject(error))),
+  );
+  for (const name of names)
+    if (name.startsWith(`${path.basename(file)}.`) && /\.\d+\.\w+\.tmp$/.test(name))
+      await removePath(path.join(folder, name));
 }
 
 /** The size of a file in bytes; `undefined` if it does not exist. */

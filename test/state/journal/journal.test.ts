@@ -1,4 +1,4 @@
-import { appendFile, mkdir, readFile, rm, writeFile } from "node:fs/promises";
+import { appendFile, mkdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { describe, expect, it } from "vitest";
 import { journalFile } from "../../../src/state/journal/file.ts";
@@ -81,16 +81,33 @@ describe("the journal", () => {
     expect(open).toEqual(Array.from({ length: 50 }, (_, index) => `node${index}`));
   });
 
-  it("writes nothing behind a line that could not be written, so that nothing more is done", async () => {
+  it("forgets what it could not write, and writes again once it can", async () => {
     await using folder = await temporaryFolder();
     const home = path.join(folder.path, "home");
-    await mkdir(home);
-    const journal = await openJournal(journalFile(path.join(home, "journal")), systemClock);
-    await rm(home, { recursive: true });
+    const file = path.join(home, "journal");
+    const journal = await openJournal(journalFile(file), systemClock);
+    journal.writeAs({ command: "belt up", user: "me", host: "here", fence: { number: 1, assertHeld: async () => {} } });
+    journal.assume({ kind: "swarm", swarmId: "s1" });
     await expect(journal.intend("create", "node1")).rejects.toThrow("ENOENT");
+    await expect(journal.recordAssumed()).rejects.toThrow("ENOENT");
+    expect([journal.records, journal.state.open]).toEqual([[], []]);
     await mkdir(home);
-    await expect(journal.intend("create", "node2")).rejects.toThrow("ENOENT");
-    await expect(readFile(path.join(home, "journal"))).rejects.toThrow("ENOENT");
+    await journal.intend("create", "node2");
+    await journal.recordAssumed();
+    expect(journal.records).toMatchObject([{ kind: "command" }, { on: "node2" }, { swarmId: "s1" }]);
+    expect((await openJournal(journalFile(file), systemClock)).records).toEqual(journal.records);
+  });
+
+  it("does not record work as failed because its outcome could not be written", async () => {
+    await using folder = await temporaryFolder();
+    const lines = journalFile(path.join(folder.path, "journal"));
+    const failures = [];
+    const append = (more) => (failures.length > 0 ? Promise.reject(failures.pop()) : lines.append(more));
+    const journal = await openJournal({ ...lines, append }, systemClock);
+    await expect(journal.around("create", "node1", async () => failures.push(new Error("full")))).rejects.toThrow(
+      "full",
+    );
+    expect((await openJournal(lines, systemClock)).state.open).toMatchObject([{ on: "node1" }]);
   });
 
   it("leaves the file alone while it only reads, since another command may be writing there", async () => {

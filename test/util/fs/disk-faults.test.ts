@@ -4,9 +4,8 @@ import { describe, expect, test } from "vitest";
 import { BeltError } from "../../../src/util/errors.ts";
 import { diskFault, onDisk } from "../../../src/util/fs/disk-faults.ts";
 import {
-  appendDurably,
+  appendLines,
   createFileOnce,
-  cutFile,
   makeFolder,
   readTextIfThere,
   writeFileAtomic,
@@ -56,8 +55,7 @@ describe("a path in the way", () => {
     await mkdir(path.join(taken, "full"), { recursive: true });
     await writeFile(path.join(folder.path, "file"), "");
     await expect(writeFileAtomic(taken, "x")).rejects.toMatchObject(refused(/taken is a folder/));
-    await expect(appendDurably(taken, "x")).rejects.toMatchObject(refused(/taken is a folder/));
-    await expect(cutFile(taken, 0)).rejects.toMatchObject(refused(/taken is a folder/));
+    await expect(appendLines(taken, "x")).rejects.toMatchObject(refused(/taken is a folder/));
     await expect(readTextIfThere(taken)).rejects.toMatchObject(refused(/taken is a folder/));
     await expect(makeFolder(below)).rejects.toMatchObject(refused(/cannot write .*below: one of its parent folders/));
     await expect(createFileOnce(long, "x")).rejects.toMatchObject(refused(/too long for the file system: .*n$/));

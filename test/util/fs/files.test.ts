@@ -3,7 +3,7 @@ import os from "node:os";
 import path from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import {
-  appendDurably,
+  appendLines,
   createFileOnce,
   foldersIn,
   isMissing,
@@ -71,8 +71,8 @@ test("a file made once is made by one of many, and never changed", async () => {
 
 test("appending keeps what is there and makes the file for its owner only", async () => {
   const file = path.join(folder, "journal");
-  await appendDurably(file, "a\n");
-  await appendDurably(file, "b\n");
+  await appendLines(file, "a\n");
+  await appendLines(file, "b\n");
   expect([await readFile(file, "utf8"), await modeOf(file)]).toEqual(["a\nb\n", 0o600]);
 });
 
