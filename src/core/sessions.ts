@@ -152,7 +152,7 @@ export class Sessions implements AsyncDisposable {
     const forget = (): void => {
       if (this.#lines.get(machine.id) !== line) return;
       this.#lines.delete(machine.id);
-      line.connection?.[Symbol.asyncDispose]().catch(() => {}); // OpenSSH leaves files behind
+      line.connection?.[Symbol.asyncDispose]().then(undefined, () => {}); // OpenSSH leaves files behind
     };
     line.dialed.then((connection) => {
       line.connection = connection;

@@ -9,7 +9,7 @@ export type Views = (records: readonly JournalRecord[]) => unknown;
 export const recentRecords = 1000;
 
 /** How many rollouts before those stay whole too: one that no view shows yet may matter once it is resumed. */
-const wholeRollouts = 5;
+const wholeRollouts = 10;
 
 /** A `command` record with what follows it, or the records before the first one. */
 type Command = readonly JournalRecord[];

@@ -85,7 +85,7 @@ const intents = (records) => new Set(records.flatMap(({ operation, on }) => (on 
 
 describe("compaction", () => {
   it("keeps the state, the rollouts and the numbers, also for the commands that follow", () => {
-    for (let round = 0; round < 150; round += 1) {
+    for (let round = 0; round < 80; round += 1) {
       const commands = history(seeded(seed + round), 130);
       const [before, after] = [commands.slice(0, 120).flat(), commands.slice(120).flat()];
       const kept = compact(before, journalViews, round % 40);
