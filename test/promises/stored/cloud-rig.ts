@@ -45,7 +45,7 @@ export function withoutDeadlines(clock: Clock): Clock {
     now: () => clock.now(),
     elapsed: () => clock.elapsed(),
     sleep: async (ms, signal) => {
-      if (!new Error().stack?.split("\n")[2]?.includes("/util/deadline.")) return await clock.sleep(ms, signal);
+      if (!new Error().stack?.split("\n")[2]?.includes("/util/async/deadline.")) return await clock.sleep(ms, signal);
       if (!signal.aborted) await once(signal, "abort");
       throw signal.reason;
     },
