@@ -12,6 +12,7 @@ import type { EvacuateOptions, EvacuationPlan } from "../ops/drain/evacuate.ts";
 import type { LocalVolumes } from "../ops/drain/local-volumes.ts";
 import type { RebalanceOptions } from "../ops/drain/rebalance.ts";
 import type { Shift } from "../ops/drain/rebalance-plan.ts";
+import type { RollbackOptions } from "../ops/drain/rollback.ts";
 import type { Outcome } from "../state/result.ts";
 import type { Shortage } from "../swarm/tasks/shortage.ts";
 import { BeltError } from "../util/errors.ts";
@@ -51,6 +52,13 @@ export interface Nodes {
   rebalance(options: RebalanceOptions, signal: AbortSignal): Promise<Outcome>;
   /** The tasks that rebalancing these services would move; of all if none are named. Changes nothing. */
   shifts(services: readonly string[], signal: AbortSignal): Promise<readonly Shift[]>;
+  /**
+   * Returns a service to the spec before its owner's last update, also if beltkit has moved its tasks since, and waits until they run.
+   * A second call goes forth again.
+   *
+   * @throws BeltError `usage.invalid` if there is no such service or no previous spec; `swarm.rollback-failed`, `timeout`.
+   */
+  rollback(service: string, options: RollbackOptions, signal: AbortSignal): Promise<Outcome>;
   /** The quorum guard's current verdict on a change to these machines. Changes nothing. */
   judge(names: readonly string[], change: JudgedChange, signal: AbortSignal): Promise<GuardReport>;
   /** The services that would lack replicas without these machines. Changes nothing. */
@@ -104,6 +112,10 @@ export function nodesOn(context: ClusterContext, { look }: ObservationCache): No
         (await import("../ops/drain/rebalance.ts")).rebalance(context, options, signal),
       ),
     shifts: async (services, signal) => (await import("../ops/drain/rebalance.ts")).movesFor(context, services, signal),
+    rollback: (name, options, outer) =>
+      underLock(context, { command: "rollback", machines: [], signal: outer }, async ({ signal }) =>
+        (await import("../ops/drain/rollback.ts")).rollBack(context, { ...options, name }, signal),
+      ),
     judge: async (names, change, signal) => {
       const { judgeChange } = await import("../core/plan/guards.ts");
       const observed = await observe(context, true, signal); // the guard needs a reliable answer: wait for an election

@@ -101,6 +101,7 @@ export const program: readonly Entry[] = [
   { name: "swarm label", heading: "Swarm", summary: "Set or remove node labels", load: async () => (await import("./commands/swarm/nodes.ts")).swarmLabel },
   { name: "swarm leave", heading: "Swarm", summary: "Remove nodes from the swarm; the machines stay", load: async () => (await import("./commands/swarm/nodes.ts")).swarmLeave },
   { name: "rebalance", heading: "Swarm", summary: "Spread tasks evenly over the nodes", load: async () => (await import("./commands/swarm/rebalance.ts")).rebalance },
+  { name: "rollback", heading: "Swarm", summary: "Undo the last update of a service", load: async () => (await import("./commands/swarm/rollback.ts")).rollback },
   { name: "provider ls", heading: "Help and upkeep", summary: "List the providers, including third-party ones", load: async () => (await import("./commands/tools/provider.ts")).providerLs },
   { name: "template ls", heading: "Help and upkeep", summary: "List the built-in templates", load: async () => (await import("./commands/tools/template.ts")).templateLs },
   { name: "template show", heading: "Help and upkeep", summary: "Print a built-in template", load: async () => (await import("./commands/tools/template.ts")).templateShow },

@@ -123,6 +123,12 @@ export interface SwarmService {
   readonly hostPorts: readonly string[];
   /** Whether an update of its tasks is running, or stopped after a failure. */
   readonly update: "none" | "running" | "paused";
+  /** Whether that update, or the last one, is a rollback. */
+  readonly isRollback?: boolean;
+  /** Whether its owner made the last update, so that `docker service rollback` would undo that. */
+  readonly isOwnersUpdate?: boolean;
+  /** Rises with every change, also of the state of its update. */
+  readonly version?: number;
   /** Which of its specs has the note of {@link awaySpec}: its own, or only the one that a rollback would restore. */
   readonly note: "none" | "current" | "previous";
   /** What the spec mounts in each of its tasks. */
@@ -325,11 +331,11 @@ export interface EngineServices {
   /** `undefined` if the swarm has no such service. */
   specs(serviceId: string, signal: AbortSignal): Promise<ServiceSpecs | undefined>;
   /**
-   * Replaces its spec, if the service still has this version.
+   * Replaces its spec, if the service still has this version. `previous` asks for the engine's own rollback.
    *
    * @throws BeltError `engine.conflict` if it was changed since it was read.
    */
-  replaceSpec(service: ServiceSpecs, spec: RawObject, signal: AbortSignal): Promise<void>;
+  replaceSpec(service: ServiceSpecs, spec: RawObject | "previous", signal: AbortSignal): Promise<void>;
 }
 
 /**

@@ -269,6 +269,8 @@ export type ErrorCode =
    * Fix: Fix what the message names, then run the command again.
    */
   | "swarm.unverified"
+  /** A service's tasks fail with its previous spec, or someone changed it during `belt rollback`. Fix: see why with `belt docker service ps --no-trunc SERVICE`. */
+  | "swarm.rollback-failed"
   /**
    * The `.belt` folder or the cluster belongs to someone else, or the folder came from a clone, copy or archive.
    * Fix: Run belt as its owner, or review the folder and add `--trust-folder`.

@@ -258,6 +258,7 @@ const fakeNodes: Cluster["nodes"] = {
   evacuate: unscripted("evacuate"),
   planEvacuation: async () => ({ moves: [], bound: [], isOutage: false }),
   rebalance: unscripted("rebalance"),
+  rollback: unscripted("rollback"),
   shifts: async () => [],
   judge: async () => ({ verdict: "allowed", reasons: [], offer: undefined }),
   shortages: async () => [],

@@ -66,9 +66,11 @@ async function untilComplete(services: Readonly<Record<string, number>> = { ...m
     );
 }
 
-/** The specs of all services, as the engine writes them. */
+/** The specs of all services, as the engine writes them, but for the label that keeps the previous one. */
 async function specs(): Promise<string> {
-  return await docker("service", "inspect", ...Object.keys({ ...movable, ...others }), "--format", "{{json .Spec}}");
+  const names = Object.keys({ ...movable, ...others });
+  const text = await docker("service", "inspect", ...names, "--format", "{{json .Spec}}");
+  return text.replaceAll(/"belt\.previous":"[^"]*",?/g, "");
 }
 
 async function tasksOn(name: string): Promise<string> {

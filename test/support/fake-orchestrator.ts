@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { RawObject, ServiceSpecs, SwarmNode, SwarmService, SwarmTask } from "../../src/swarm/engine.ts";
-import { isNoted } from "../../src/swarm/tasks/away-spec.ts";
+import { isNoted, isOwnersUpdate } from "../../src/swarm/tasks/away-spec.ts";
 import { fits, isOpen } from "../../src/swarm/tasks/placement.ts";
 import { aService, aTask } from "./world.ts";
 
@@ -42,10 +42,12 @@ export class FakeOrchestrator {
   }
 
   list(): readonly SwarmService[] {
-    return [...this.services.values()].map(({ id, name, spec, previous }) => {
+    return [...this.services.values()].map(({ id, name, version, spec, previous }) => {
       const tasks = this.tasks.filter((task) => task.serviceId === id);
       const [own, old] = [spec, previous].map((one) => isNoted(Object(one?.["Labels"])));
       return aService(id, {
+        version,
+        isOwnersUpdate: isOwnersUpdate({ spec, previous }),
         ...{ name, constraints: constraintsOf(spec), running: tasks.length, desired: tasks.length },
         ...{ note: own ? "current" : old ? "previous" : "none", update: this.#updateOf(id) },
       });
@@ -65,7 +67,7 @@ export class FakeOrchestrator {
     if (!isDeepStrictEqual(spec, now.spec)) this.#waiting.delete(id);
     const slots = Map.groupBy(this.tasks, (task) => (task.serviceId === id ? task.slot : 0));
     slots.delete(0);
-    let most = Object(spec["UpdateConfig"]).Parallelism || slots.size;
+    let most = (Object(spec["UpdateConfig"]).Delay && Object(spec["UpdateConfig"]).Parallelism) || slots.size;
     for (const slot of slots.values()) if (this.#replaceTask(slot, constraintsOf(spec), most > 0)) most -= 1;
     return true;
   }

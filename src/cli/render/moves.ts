@@ -9,7 +9,11 @@ export function moveLines(moves: readonly Move[]): readonly string[] {
     `${tasks} of ${of}`,
     why === jobReason ? `run to their end: ${why}` : why === "" ? words[how] : `${words[how]}: ${why}`,
   ]);
-  return rows.length === 0 ? [] : table(["  SERVICE", "TASKS", "WHAT HAPPENS"], rows).trimEnd().split("\n");
+  if (rows.length === 0) return [];
+  const rollbacks = moves
+    .filter(({ endsRollback }) => endsRollback)
+    .map(({ service }) => `  Afterwards, belt rollback ${service} takes the place of docker service rollback.`);
+  return [...table(["  SERVICE", "TASKS", "WHAT HAPPENS"], rows).trimEnd().split("\n"), ...rollbacks];
 }
 
 const words: Readonly<Record<Move["how"], string>> = {

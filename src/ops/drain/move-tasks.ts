@@ -4,23 +4,24 @@ import { cordonLabel } from "../../core/plan/owned-labels.ts";
 import { nodeNow } from "../../core/run/node-wait.ts";
 import type { Engine, NodeUpdate, SwarmNode, SwarmService } from "../../swarm/engine.ts";
 import { election } from "../../swarm/managers.ts";
+import { lackingSince, lackText } from "../../swarm/tasks/lacking.ts";
 import { movesOf } from "../../swarm/tasks/moves.ts";
-import { isOverdue, type SwarmWork, type TaskData, withData } from "../../swarm/tasks/moving.ts";
+import { isOwnersTurn, type SwarmWork, type TaskData, withData } from "../../swarm/tasks/moving.ts";
 import { retry } from "../../util/async/retry.ts";
+import { poll } from "../../util/async/wait.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
-import { type Recorder, restoreSpecs, sendAway } from "./service-specs.ts";
+import { beginMs, type Recorder, restoreSpecs, sendAway, stopwatch } from "./service-specs.ts";
 
 /** How long new tasks may take to run elsewhere, unless the user says otherwise. */
 const startDeadlineMs = 300_000;
 /** How long a task may find no suitable node before it counts as stuck: nodes may have just joined. */
 const pendingMs = 15_000;
 /** How long an update may leave old tasks beside new ones that run, until it is begun anew. */
-const idleMs = 5_000;
-const pollMs = 250;
-/** After how long the user is told what a command waits for. */
-const quietMs = 10_000;
+const overdueMs = 5_000;
+/** The longest that a move waits out a service's update delay, which may be hours: its tasks stay the same. */
+const longestRestMs = 15_000;
 
 /** The nodes to evacuate, and a manager to ask. */
 export interface Evacuation {
@@ -43,7 +44,7 @@ export interface Evacuation {
  * keeps its tasks off all these nodes; once they have moved, it gets its own spec back, and the nodes are drained.
  * Tasks that cannot start elsewhere first stop with the drain. After an interruption, the next call continues.
  *
- * @throws BeltError `timeout` if new tasks do not start: then no task was stopped, and the nodes are as before.
+ * @throws BeltError `timeout` if new tasks do not start: then their old ones run on, and the nodes are as before.
  */
 export async function evacuate(context: Recorder, wanted: Evacuation, signal: AbortSignal): Promise<void> {
   const { manager, force, deadlineMs = startDeadlineMs, drain } = wanted;
@@ -55,11 +56,7 @@ export async function evacuate(context: Recorder, wanted: Evacuation, signal: Ab
   } catch (error) {
     if (signal.aborted || !isBeltError(error, "timeout")) throw error;
     if (!force) {
-      const restored = restoreSpecs(context, { manager }, signal);
-      await restored.then(
-        () => changeEach(context, { manager, nodes }, unpaused, signal),
-        () => signal.throwIfAborted(),
-      );
+      await reopen(context, { manager, nodes }, signal).catch(() => signal.throwIfAborted());
       throw error;
     }
     emit(context, { event: "note", message: `${error.message}; continuing anyway` });
@@ -118,70 +115,93 @@ export async function endInterrupted(
 ): Promise<boolean> {
   const list = seen ?? (await retry(election, context.deps, signal, () => manager.nodes.list(signal)));
   const nodes = list.filter((node) => unpaused(node));
-  const isRestored = await restoreSpecs(context, { manager }, signal); // first: on an active node, tasks would stop that are still moving
+  return await reopen(context, { manager, nodes }, signal);
+}
+
+/** Restores all services, and then the nodes that none excludes: on an active node, tasks would stop that are still moving. */
+export async function reopen(
+  context: Recorder,
+  { manager, nodes: all }: Pick<Evacuation, "manager" | "nodes">,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const { isChanged, excluded } = await restoreSpecs(context, { manager }, signal);
+  const nodes = all.filter(({ id }) => !excluded.has(id));
   await changeEach(context, { manager, nodes }, unpaused, signal);
-  return isRestored || nodes.length > 0;
+  return isChanged || nodes.length > 0;
 }
 
 /** Sends services away from the nodes until no task is left there that could start elsewhere first. */
 async function moveTasks(
   context: Recorder,
-  wanted: Evacuation & { readonly deadlineMs: number },
+  evacuation: Evacuation & { readonly deadlineMs: number },
   signal: AbortSignal,
 ): Promise<void> {
-  const { manager, nodes, only, deadlineMs, data = new Map() } = wanted;
-  const { clock } = context.deps;
+  const { manager, nodes, only, deadlineMs, data = new Map() } = evacuation;
   const leaving = new Set(nodes.map(({ id }) => id));
-  let isTold = false;
-  let most: number | undefined; // how many tasks may stay where only some move
+  const lasted = stopwatch(context.deps);
   /** How often each service was sent away. */
   const sent = new Map<string, number>();
-  const [pendingSince, idleSince] = [new Map<string, number>(), new Map<string, number>()];
-  const lasted = (since: Map<string, number>, id: string, isSo: boolean): number => {
-    if (!isSo) since.delete(id);
-    else if (!since.has(id)) since.set(id, clock.elapsed());
-    return clock.elapsed() - (since.get(id) ?? clock.elapsed());
+  let isPaused = false;
+  let staying: number | undefined; // how many tasks may stay where only some move
+  let first: SwarmWork | undefined;
+  let work: SwarmWork;
+  let moving: readonly SwarmService[] = [];
+  const failure = (services: readonly SwarmService[], what: string) =>
+    notStarted(evacuation, { before: first ?? work, now: work, services, what }, signal);
+
+  /** Whether a service needs a write now: its first, or one that begins our update anew. */
+  const isDue = (service: SwarmService): boolean => {
+    const { id, note, update, isOwnersUpdate } = service;
+    const tasks = work.tasks.filter(({ serviceId, isEnding }) => serviceId === id && !isEnding);
+    const isCalm = !isOwnersTurn(service) && tasks.every(({ state }) => state === "running");
+    const calmMs = lasted(
+      `calm ${id} ${service.version} ${tasks.length} ${tasks.filter(({ nodeId }) => leaving.has(nodeId)).length}`,
+      isCalm,
+    );
+    if (note === "none" && !sent.has(id)) return update === "none";
+    if (note !== "current" || isOwnersUpdate) return lasted(`over ${id}`, update === "none") >= beginMs;
+    // Old tasks beside new ones that run: the update waits for a task whose node has died. Otherwise it rests.
+    return calmMs >= (new Set(tasks.map(({ slot }) => slot)).size < tasks.length ? overdueMs : longestRestMs);
   };
-  for (const end = clock.elapsed() + deadlineMs; ; await clock.sleep(pollMs, signal)) {
-    const work = await readWorkload(context, manager, signal);
-    const moves = movesOf(withData(work, data), leaving)
-      .filter(({ how, id }) => how === "starts-first" || sent.has(id))
-      .filter(({ id, tasks }) => {
-        if (!only) return true;
-        if (id === only.id) most ??= tasks - only.tasks;
-        return id === only.id && tasks > (most ?? 0);
-      });
-    if (moves.length === 0) return;
-    const moving = work.services.filter(({ id }) => moves.some((move) => move.id === id));
-    if (!isTold && end - clock.elapsed() <= deadlineMs - quietMs) {
-      const message = `waiting until new tasks run elsewhere: ${moving.map(({ name }) => name).join(", ")}`;
-      emit(context, { event: "note", message });
-      isTold = true;
+
+  /** Does what is due, and tells how many tasks have yet to leave. */
+  const step = async (): Promise<number> => {
+    work = await readWorkload(context, manager, signal);
+    first ??= work;
+    const left = new Map<string, number>();
+    for (const { id, how, tasks } of movesOf(withData(work, data), leaving)) {
+      if ((how !== "starts-first" && !sent.has(id)) || (only && only.id !== id)) continue;
+      staying ??= only ? tasks - only.tasks : 0;
+      if (tasks > staying) left.set(id, tasks - staying);
     }
-    const stuck = moving.filter(({ id, update, note }) => {
+    moving = work.services.filter(({ id }) => left.has(id));
+    const stuck = moving.filter((service) => {
+      const { id, update, note, isRollback } = service;
       const waits = work.tasks.some((task) => task.serviceId === id && task.state === "pending" && task.nodeId === "");
-      const isPending = lasted(pendingSince, id, waits) >= pendingMs;
-      return note === "current" && (update === "paused" || isPending);
+      const isPending = lasted(`pending ${id}`, waits && !isOwnersTurn(service)) >= pendingMs;
+      return sent.has(id) && (update === "paused" || (note === "current" ? isPending : isRollback));
     });
-    if (stuck.length > 0) throw await notStarted(wanted, stuck, "do not start elsewhere", signal);
-    if (clock.elapsed() >= end)
-      throw await notStarted(wanted, moving, `did not start elsewhere within ${deadlineMs / 1000} s`, signal);
-    const isIdle = ({ id, update }: SwarmService): boolean => {
-      const tasks = work.tasks.filter(({ serviceId }) => serviceId === id);
-      return lasted(idleSince, id, update === "running" && isOverdue(tasks, leaving)) >= idleMs;
-    };
-    // An update by the owner ends first. If one has replaced our spec, this sends the service away again.
-    const ready = moving.filter((one) => (one.note === "current" ? isIdle(one) : one.update !== "running"));
+    if (stuck.length > 0) throw await failure(stuck, "do not start elsewhere");
+    const due = moving.filter(isDue);
     // On an active node, the managers stop a task at once that its service's constraints no longer allow there.
-    if (sent.size === 0 && ready.length > 0) await changeEach(context, { manager, nodes }, paused, signal);
-    const away = { nodeIds: [...leaving], tasks: only?.tasks ?? 0 };
-    for (const [again, services] of Map.groupBy(ready, ({ id }) => sent.get(id) ?? 0)) {
-      for (const { id } of services) {
-        sent.set(id, again + 1);
-        idleSince.delete(id);
-      }
-      await sendAway(context, { manager, services, away: again === 0 ? away : { ...away, again } }, signal);
+    if (!isPaused && due.length > 0) await changeEach(context, { manager, nodes }, paused, signal);
+    isPaused ||= due.length > 0;
+    for (const [again, services] of Map.groupBy(due, ({ id }) => sent.get(id) ?? 0)) {
+      const away = { nodeIds: [...leaving], tasks: only ? (left.get(only.id) ?? 1) : 0, ...(again > 0 && { again }) };
+      for (const id of await sendAway(context, { manager, services, away }, signal)) sent.set(id, again + 1);
     }
+    return left.values().reduce((sum, tasks) => sum + tasks, 0);
+  };
+
+  const what = () => `new tasks do not run elsewhere yet: ${moving.map(({ name }) => name).join(", ")}`;
+  // Services move at their own pace, so each task that has left starts the deadline anew.
+  for (let left = await step(); left > 0; ) {
+    const fewer = await poll(context.deps, { ms: deadlineMs, everyMs: 250, what }, signal, async () => {
+      const now = await step();
+      return now < left ? now : undefined;
+    });
+    if (fewer === undefined) throw await failure(moving, `did not start elsewhere within ${deadlineMs / 1000} s`);
+    left = fewer;
   }
 }
 
@@ -207,23 +227,41 @@ export async function readWorkload(
   );
 }
 
+/** Services whose tasks did not move, and the swarm before and after the attempt. */
+interface Failed {
+  readonly services: readonly SwarmService[];
+  readonly what: string;
+  readonly before: SwarmWork;
+  readonly now: SwarmWork;
+}
+
 async function notStarted(
   { manager, nodes, only }: Evacuation,
-  services: readonly SwarmService[],
-  what: string,
+  { services, what, before, now }: Failed,
   signal: AbortSignal,
 ): Promise<BeltError> {
-  const reasons = services.map(async ({ id, name }) => {
-    const error = await manager.tasks.lastError(id, signal);
-    return error === "" ? name : `${name} (${error})`;
+  const reasons = services.map(async (service) => {
+    const error = await manager.tasks.lastError(service.id, signal);
+    const state = service.update === "paused" ? "failed" : "is running";
+    const facts = [
+      isOwnersTurn(service) && service.isOwnersUpdate && `an update by someone else ${state}`,
+      error,
+    ].filter(Boolean);
+    return facts.length === 0 ? service.name : `${service.name} (${facts.join(": ")})`;
   });
+  const there = ({ tasks }: SwarmWork): number =>
+    tasks.filter(({ nodeId, isEnding }) => !isEnding && nodes.some(({ id }) => id === nodeId)).length;
+  const lacks = lackingSince(before.services, now.services);
+  const intact = there(now) < there(before) ? "Some tasks have left; no service lacks any." : "No task was stopped.";
+  const broken = services.find((one) => one.update === "paused" && one.isOwnersUpdate);
   const names = compressNames(nodes.map(({ hostname }) => hostname));
-  const anyway = quoteCommand(["belt", "evacuate", names, "--force"]);
   // Tasks that only change their place gain nothing if they stop first.
-  const wayOut = only
-    ? "Repair the service, or rebalance others: belt rebalance SERVICE"
-    : `To stop the old ones anyway: ${anyway}`;
+  const wayOut = broken
+    ? `To undo that update: belt rollback ${broken.name}`
+    : only
+      ? "Repair the service, or rebalance others: belt rebalance SERVICE"
+      : `To stop the old ones anyway: ${quoteCommand(["belt", "evacuate", names, "--force"])}`;
   return new BeltError("timeout", `new tasks ${what}: ${(await Promise.all(reasons)).join(", ")}`, {
-    hint: `No task was stopped. ${wayOut}`,
+    hint: `${lacks.length > 0 ? `Now ${lackText(lacks)}.` : intact} ${wayOut}`,
   });
 }

@@ -15,27 +15,45 @@ export interface Shift {
 
 /**
  * The tasks to move until each service is spread evenly over its placement preferences and over the nodes that may run it, and all
- * tasks are as even as that allows. Every move makes it more even, so the list has an end. Services that cannot run twice for a
+ * tasks are as even as that allows. Every move makes it more even, so the list has an end, and no task is in it twice. Services that cannot run twice for a
  * moment, those with data, and those that are being updated, stay as they are.
  *
  * @param only the ids of the services to move; all by default.
  */
 export function planRebalance(work: SwarmWork, only?: ReadonlySet<string>): readonly Shift[] {
   const services = work.services.filter((service) => (only?.has(service.id) ?? true) && isMovable(service, work.tasks));
-  const shifts: Shift[] = [];
-  let tasks = work.tasks.filter(({ isEnding, nodeId }) => !isEnding && nodeId !== "");
-  for (let before = -1; before < shifts.length; ) {
-    before = shifts.length;
-    for (const service of services)
-      for (let move = bestMove(service, { ...work, tasks }); move; move = bestMove(service, { ...work, tasks })) {
-        const { from, to } = move;
-        const moved = tasks.findIndex(({ serviceId, nodeId }) => serviceId === service.id && nodeId === from.id);
-        tasks = tasks.map((task, index) => (index === moved ? { ...task, nodeId: to.id } : task));
-        const names = { from: from.hostname, to: to.hostname, fromId: from.id };
-        shifts.push({ id: service.id, service: service.name, ...names });
-      }
-  }
-  return shifts;
+  const placed = work.tasks.filter(({ isEnding, nodeId }) => !isEnding && nodeId !== "");
+  const tasks = [...placed];
+  /** The indexes of the tasks that have moved, in that order. */
+  const moved = new Set<number>();
+  /** Makes a service's best move, if there is one; with `isForAll`, also one that only evens out the nodes' totals. */
+  const move = (service: SwarmService, isForAll: boolean): boolean => {
+    const best = bestMove(service, { ...work, tasks });
+    if (!best || (!isForAll && compare(best.change.slice(0, -1), []) === 0)) return false;
+    const isThere = (task: SwarmTask | undefined) => task?.serviceId === service.id && task.nodeId === best.from.id;
+    const index = moved.values().find((one) => isThere(tasks[one])) ?? tasks.findIndex(isThere);
+    tasks[index] = { ...(tasks[index] as SwarmTask), nodeId: best.to.id };
+    moved.add(index);
+    return true;
+  };
+  // The totals come last: spreading the services changes them.
+  for (const isForAll of [false, true])
+    for (let isMoving = true; isMoving; ) {
+      isMoving = false;
+      for (const service of services) while (move(service, isForAll)) isMoving = true;
+    }
+  const names = new Map([
+    ...work.nodes.map(({ id, hostname }) => [id, hostname] as const),
+    ...services.map(({ id, name }) => [id, name] as const),
+  ]);
+  return [...moved].flatMap((index) => {
+    const [{ serviceId: id, nodeId: fromId }, { nodeId: toId }] = [placed[index], tasks[index]] as [
+      SwarmTask,
+      SwarmTask,
+    ];
+    const [service = "", from = "", to = ""] = [id, fromId, toId].map((one) => names.get(one));
+    return fromId === toId ? [] : [{ id, service, from, to, fromId }];
+  });
 }
 
 function isMovable(service: SwarmService, tasks: readonly SwarmTask[]): boolean {

@@ -6,12 +6,11 @@ import type { Outcome } from "../../state/result.ts";
 import { election } from "../../swarm/managers.ts";
 import { type SwarmWork, type TaskData, whyNeverTwice, withData } from "../../swarm/tasks/moving.ts";
 import { retry } from "../../util/async/retry.ts";
-import { BeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
-import { nearestName } from "../../util/text/nearest.ts";
 import { dataOfTasks } from "./data-guard.ts";
-import { changeEach, type Evacuation, endInterrupted, evacuate, readWorkload, unpaused } from "./move-tasks.ts";
+import { type Evacuation, endInterrupted, evacuate, readWorkload, reopen } from "./move-tasks.ts";
 import { planRebalance, type Shift } from "./rebalance-plan.ts";
+import { serviceNamed } from "./service-specs.ts";
 
 /** What to spread evenly, and how fast. */
 export interface RebalanceOptions {
@@ -68,7 +67,12 @@ async function spread(
   const planned = await planNow(context, { manager, services, data }, signal);
   for (const message of planned.staying) emit(context, { event: "note", message });
   let next = planned.shifts;
-  for (let moved = 0; moved < planned.shifts.length && next[0]; ) {
+  // The scheduler may choose other nodes than the plan. No service moves more often for that, and none returns to a node that it left.
+  const done: Shift[] = [];
+  const countOf = (shifts: readonly Shift[], id: string): number => shifts.filter((one) => one.id === id).length;
+  const isOpen = ({ id, to }: Shift): boolean =>
+    countOf(done, id) < countOf(planned.shifts, id) && !done.some((one) => one.id === id && one.from === to);
+  while (next[0]) {
     const [{ id, fromId, from, service }] = next;
     const same = next.filter((shift) => shift.id === id && shift.fromId === fromId).slice(0, atOnce);
     const all = await retry(election, context.deps, signal, () => manager.nodes.list(signal));
@@ -76,11 +80,11 @@ async function spread(
     await results.phase(from, "node", async () => {
       const only = { id, tasks: same.length };
       await evacuate(context, { manager, nodes, only, data, force: false, drain: async () => {} }, signal);
-      await changeEach(context, { manager, nodes }, unpaused, signal);
+      await reopen(context, { manager, nodes }, signal);
       return { effect: "changed", detail: `${same.length} of ${service} moved` };
     });
-    moved += same.length;
-    next = (await planNow(context, { manager, services, data }, signal)).shifts;
+    done.push(...same);
+    next = (await planNow(context, { manager, services, data }, signal)).shifts.filter(isOpen);
   }
 }
 
@@ -108,17 +112,7 @@ async function planNow(
   signal: AbortSignal,
 ): Promise<{ readonly shifts: readonly Shift[]; readonly staying: readonly string[] }> {
   const work = await readWorkload(context, manager, signal);
-  const ids = names.map((name) => {
-    const service = work.services.find((one) => one.name === name);
-    if (service) return service.id;
-    const near = nearestName(
-      name,
-      work.services.map((one) => one.name),
-    );
-    throw new BeltError("usage.invalid", `the swarm has no service ${name}`, {
-      hint: near === undefined ? "List the services: belt docker service ls" : `Did you mean ${near}?`,
-    });
-  });
+  const ids = names.map((name) => serviceNamed(work.services, name).id);
   const only = ids.length === 0 ? undefined : new Set(ids);
   const unasked = { ...work, tasks: work.tasks.map((task) => ({ ...task, localVolumes: [] })) };
   const fresh = new Set<string>();

@@ -1,18 +1,29 @@
-import type { ClusterContext } from "../../core/context.ts";
-import type { Engine, RawObject, ServiceSpecs, SwarmService } from "../../swarm/engine.ts";
+import { type ClusterContext, emit } from "../../core/context.ts";
+import type { Engine, RawObject, ServiceSpecs, SwarmNode, SwarmService } from "../../swarm/engine.ts";
 import { election } from "../../swarm/managers.ts";
-import { type Away, awaySpec, specToRestore } from "../../swarm/tasks/away-spec.ts";
-import { isHalfway } from "../../swarm/tasks/moving.ts";
+import {
+  type Away,
+  awaySpec,
+  isOwnersUpdate,
+  keepingPrevious,
+  nodesLeft,
+  ownersPrevious,
+  specToRestore,
+} from "../../swarm/tasks/away-spec.ts";
+import { isHalfway, isOwnersTurn } from "../../swarm/tasks/moving.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { retry } from "../../util/async/retry.ts";
+import { poll } from "../../util/async/wait.ts";
 import { BeltError } from "../../util/errors.ts";
+import { nearestName } from "../../util/text/nearest.ts";
 
 /** How many services are changed at a time. */
 const maxAtOnce = 8;
-const pollMs = 250;
+/** How long after an update the engine may take to say that it has begun. */
+export const beginMs = 1000;
 
 /** How the journal names a service. */
-const ofService = "service ";
+export const ofService = "service ";
 
 /** A manager, for its services. */
 type Manager = Pick<Engine, "services" | "tasks">;
@@ -26,69 +37,153 @@ interface Changing {
   readonly services: readonly SwarmService[];
 }
 
-/** Moves services' tasks away from nodes, the new ones starting first; {@link restoreSpecs} ends that. */
+/** The service of a name. @throws BeltError `usage.invalid` */
+export function serviceNamed(services: readonly SwarmService[], name: string): SwarmService {
+  const service = services.find((one) => one.name === name);
+  if (service) return service;
+  const names = services.map((one) => one.name);
+  const near = nearestName(name, names);
+  throw new BeltError("usage.invalid", `the swarm has no service ${name}`, {
+    hint: near === undefined ? "List the services: belt docker service ls" : `Did you mean ${near}?`,
+  });
+}
+
+/** Tells for how many milliseconds something has been so without a break, by a key. */
+export function stopwatch({ clock }: Recorder["deps"]): (key: string, isSo: boolean) => number {
+  const since = new Map<string, number>();
+  return (key, isSo) => {
+    if (!isSo) since.delete(key);
+    else if (!since.has(key)) since.set(key, clock.elapsed());
+    return clock.elapsed() - (since.get(key) ?? clock.elapsed());
+  };
+}
+
+/**
+ * Moves services' tasks away from nodes, the new ones starting first; {@link restoreSpecs} ends that.
+ *
+ * @returns the ids of the services that were changed: not those that someone else has just updated.
+ */
 export async function sendAway(
   context: Recorder,
-  { away, ...changing }: Changing & { readonly away: Away },
+  { away, manager, services }: Changing & { readonly away: Away },
   signal: AbortSignal,
-): Promise<void> {
-  await rewriteAll(context, changing, ({ spec }) => awaySpec(spec, away), signal);
+): Promise<readonly string[]> {
+  // A write of its own: if the engine rolls the move back, it returns to this spec and forgets the one before.
+  const keep = (now: ServiceSpecs): RawObject => {
+    const spec = keepingPrevious(now);
+    const way = ownersPrevious({ id: now.id, spec, previous: undefined })
+      ? `use belt rollback ${now.name}`
+      : "its previous spec is too large to keep";
+    const message = `after this move, docker service rollback cannot undo the last update of ${now.name}; ${way}`;
+    emit(context, { event: "note", message });
+    return spec;
+  };
+  const updated = services.filter(({ isOwnersUpdate, note }) => isOwnersUpdate && note !== "current");
+  await rewriteAll(context, { manager, services: updated }, keep, signal);
+  const rest = services.map((one) => (updated.includes(one) ? { ...one, isOwnersUpdate: false } : one));
+  return await rewriteAll(context, { manager, services: rest }, (now) => awaySpec(keepingPrevious(now), away), signal);
+}
+
+/** What {@link restoreSpecs} did. */
+export interface Restored {
+  /** Whether there was anything to do. */
+  readonly isChanged: boolean;
+  /** The ids of the nodes that services still exclude. If one became active, the swarm would stop their tasks there at once. */
+  readonly excluded: ReadonlySet<string>;
 }
 
 /**
  * Gives every service its own spec back, including those that an interrupted command left. While the new task of a service is
- * still starting, this waits: its old one would stop.
+ * still starting, this waits: its old one would stop. It also waits for an update of the owner's, and leaves a service as it is, with
+ * a note, if that has failed or takes too long: a write would start the update anew.
  *
- * @returns whether there was anything to do.
- * @throws BeltError `timeout` if that takes longer than the deadline; the tasks run on.
+ * @throws BeltError `timeout` if new tasks take longer than the deadline; the tasks run on.
  */
 export async function restoreSpecs(
   context: Recorder,
   { manager, deadlineMs = 30_000 }: { readonly manager: Manager; readonly deadlineMs?: number },
   signal: AbortSignal,
-): Promise<boolean> {
-  const { clock } = context.deps;
+): Promise<Restored> {
+  const answered = <T>(call: () => Promise<T>): Promise<T> => retry(election, context.deps, signal, call);
+  const lasted = stopwatch(context.deps);
   let isChanged = false;
-  for (const end = clock.elapsed() + deadlineMs; ; await clock.sleep(pollMs, signal)) {
-    const answered = <T>(call: () => Promise<T>): Promise<T> => retry(election, context.deps, signal, call);
-    const services = await answered(() => manager.services.list(signal));
-    const noted = services.filter(({ note }) => note !== "none");
-    if (noted.length === 0) {
-      await context.journal.closeOpen(({ on }) => on.startsWith(ofService)); // of interrupted commands
-      return isChanged;
-    }
-    isChanged = true;
+  let noted: readonly SwarmService[] = [];
+  let starting: readonly SwarmService[] = [];
+  const namesOf = (services: readonly SwarmService[]): string => services.map(({ name }) => name).join(", ");
+  const wait = { ms: deadlineMs, everyMs: 250, what: () => `services are being updated: ${namesOf(noted)}` };
+  await poll(context.deps, wait, signal, async () => {
+    noted = (await answered(() => manager.services.list(signal))).filter(({ note }) => note !== "none");
+    starting = [];
+    if (noted.every((one) => isOwnersTurn(one) && one.update === "paused")) return true;
     const all = await answered(() => manager.tasks.list(undefined, signal));
     const tasks = Map.groupBy(all, ({ serviceId }) => serviceId);
-    const waiting = noted.filter(({ id }) => isHalfway(tasks.get(id) ?? []));
-    const ready = noted.filter((service) => !waiting.includes(service));
-    await rewriteAll(context, { manager, services: ready }, specToRestore, signal);
-    if (waiting.length === 0 || clock.elapsed() < end) continue;
-    const names = waiting.map(({ name }) => name).join(", ");
-    throw new BeltError("timeout", `new tasks are still starting, so these services keep a temporary spec: ${names}`, {
-      hint: "Run the same command again to restore them.",
-    });
+    const isCalm = (one: SwarmService): boolean =>
+      lasted(one.id, one.isOwnersUpdate === true && !isOwnersTurn(one)) >= beginMs ||
+      !(one.isOwnersUpdate || isOwnersTurn(one));
+    const free = noted.filter(isCalm);
+    starting = free.filter(({ id }) => isHalfway(tasks.get(id) ?? []));
+    const services = free.filter((service) => !starting.includes(service));
+    if ((await rewriteAll(context, { manager, services }, specToRestore, signal)).length > 0) isChanged = true;
+    return false;
+  });
+  if (starting.length > 0) {
+    const message = `new tasks are still starting, so these services keep a temporary spec: ${namesOf(starting)}`;
+    throw new BeltError("timeout", message, { hint: "Run the same command again to restore them." });
   }
+  await context.journal.closeOpen(({ on }) => on.startsWith(ofService)); // of interrupted commands
+  const excluded = new Set<string>();
+  for (const { id, name, update } of noted) {
+    const ids = nodesLeft((await answered(() => manager.services.specs(id, signal)))?.spec ?? {});
+    for (const nodeId of ids) excluded.add(nodeId);
+    const [state, next] = update === "paused" ? ["failed", `belt rollback ${name}`] : ["has not ended", "belt up"];
+    const message = `${name} keeps the constraint and update order of its move, because an update by someone else ${state}. To restore it: ${next}`;
+    if (ids.length > 0) emit(context, { event: "note", message });
+  }
+  return { isChanged, excluded };
+}
+
+/** {@link restoreSpecs} before a node becomes active. @throws BeltError `timeout` if the swarm would then stop tasks there. */
+export async function restoreSpecsFor(
+  context: Recorder,
+  { manager, node }: { readonly manager: Manager; readonly node: Pick<SwarmNode, "id" | "hostname"> },
+  signal: AbortSignal,
+): Promise<void> {
+  if (!(await restoreSpecs(context, { manager }, signal)).excluded.has(node.id)) return;
+  if ((await retry(election, context.deps, signal, () => manager.tasks.list(node.id, signal))).length === 0) return;
+  throw new BeltError(
+    "timeout",
+    `${node.hostname} cannot become active: a service with an unfinished update excludes it`,
+    {
+      hint: "Let that update end, or undo it with belt rollback SERVICE. Then run the same command again.",
+    },
+  );
 }
 
 /**
  * Replaces services' specs by what `next` makes of the latest ones. If someone else changes a service at the same time, it is read
- * again: neither change is lost.
+ * again; if its owner has updated it since it was listed, it is left alone.
+ *
+ * @returns the ids of the services that were written.
  */
 async function rewriteAll(
   { deps, journal }: Recorder,
   { manager, services }: Changing,
   next: (service: ServiceSpecs) => RawObject | undefined,
   signal: AbortSignal,
-): Promise<void> {
-  const results = await mapBounded(services, maxAtOnce, ({ id, name }) =>
-    journal.around("update", `${ofService}${name}`, () =>
+): Promise<readonly string[]> {
+  const results = await mapBounded(services, maxAtOnce, (listed) =>
+    journal.around("update", `${ofService}${listed.name}`, () =>
       retry(election, deps, signal, async () => {
-        const now = await manager.services.specs(id, signal);
-        const spec = now && next(now);
+        const now = await manager.services.specs(listed.id, signal);
+        if (!now || (isOwnersUpdate(now) && !(listed.isOwnersUpdate && listed.version === now.version))) return [];
+        const spec = next(now);
         if (spec) await manager.services.replaceSpec(now, spec, signal);
+        return spec ? [now.id] : [];
       }),
     ),
   );
-  for (const result of results) if (result.status === "rejected") throw result.reason;
+  return results.flatMap((result) => {
+    if (result.status === "rejected") throw result.reason;
+    return result.value;
+  });
 }

@@ -26,7 +26,7 @@ import { compressNames } from "../../util/ranges/ranges.ts";
 import { untilIdle } from "../drain/drain.ts";
 import { activated, drainedByHand, emptyNodes } from "../drain/empty.ts";
 import { changeEach } from "../drain/move-tasks.ts";
-import { restoreSpecs } from "../drain/service-specs.ts";
+import { restoreSpecsFor } from "../drain/service-specs.ts";
 import { guardNewManagers } from "./engine-guard.ts";
 import { demote, type Leaving, leaveSwarm, type NodeAtHand, settled } from "./leave.ts";
 import { setRole } from "./set-role.ts";
@@ -148,7 +148,7 @@ async function apply(
       return { effect: node.availability === "drain" ? "unchanged" : "changed", detail: "is drained" };
     case "activate":
       if (node.availability === "active") return { effect: "unchanged", detail: "is already active" };
-      await restoreSpecs(context, { manager }, signal); // otherwise an active node would lose tasks that are still moving
+      await restoreSpecsFor(context, { manager, node }, signal);
       await changeEach(context, { manager, nodes: [node] }, activated, signal);
       return { effect: "changed", detail: "is active" };
     case "leave":

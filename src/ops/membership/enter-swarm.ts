@@ -27,7 +27,7 @@ import { hostAndPort, managementPort } from "../../swarm/ports.ts";
 import type { Mutex } from "../../util/async/concurrency.ts";
 import { retry } from "../../util/async/retry.ts";
 import { poll } from "../../util/async/wait.ts";
-import { restoreSpecs } from "../drain/service-specs.ts";
+import { restoreSpecsFor } from "../drain/service-specs.ts";
 import { expiredAs } from "./expired.ts";
 import type { Formation } from "./formation.ts";
 import { choosePools } from "./swarm-pools.ts";
@@ -257,7 +257,7 @@ async function label(entry: Entry, leader: Leader, nodeId: string, signal: Abort
     : present && availabilityToSet(node, present);
   // On an active node, tasks that an interrupted command was moving would stop.
   if (availability === "active" && present?.availability !== "active")
-    await restoreSpecs(context, { manager: leader.engine }, signal);
+    await restoreSpecsFor(context, { manager: leader.engine, node: { id: nodeId, hostname: node.name } }, signal);
   const { zone } = session.machine;
   const inherited = before && { ...inheritedLabels(before), ...present?.labels };
   const labels = { ...inherited, ...labelsFor(node, present, { zone, settings: entry.settings }) };

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { isBeltError } from "../../util/errors.ts";
-import type { EngineServices, ServiceSpecs, SwarmService } from "../engine.ts";
-import { isNoted } from "../tasks/away-spec.ts";
+import type { EngineServices, RawObject, ServiceSpecs, SwarmService } from "../engine.ts";
+import { isNoted, isOwnersUpdate } from "../tasks/away-spec.ts";
 import { dataLabel, moveLabel } from "../tasks/moving.ts";
 import type { EngineCalls } from "./calls.ts";
 import { labels, resources, text } from "./values.ts";
@@ -10,13 +10,16 @@ import { labels, resources, text } from "./values.ts";
 export function servicesOf(calls: EngineCalls): EngineServices {
   const at = (serviceId: string) => `/services/${encodeURIComponent(serviceId)}`;
   return {
-    list: (signal) => calls.list("/services?status=true", serviceSchema, signal),
+    list: (signal) => calls.list("/services?status=true", listedSchema, signal),
     specs: (serviceId, signal) =>
       calls.getExactly(at(serviceId), specsSchema, signal).catch((error: unknown) => {
         if (!isBeltError(error, "engine.missing")) throw error;
         return undefined;
       }),
-    replaceSpec: ({ id, version }, spec, signal) => calls.post(`${at(id)}/update?version=${version}`, spec, signal),
+    replaceSpec: ({ id, version, spec: current }, spec, signal) =>
+      spec === "previous"
+        ? calls.post(`${at(id)}/update?version=${version}&rollback=previous`, current, signal)
+        : calls.post(`${at(id)}/update?version=${version}`, spec, signal),
   };
 }
 
@@ -48,6 +51,7 @@ const portSchema = z.object({
 const serviceSchema = z
   .object({
     ID: z.string(),
+    Version: z.object({ Index: z.number() }).nullish(),
     Spec: z.object({
       Name: z.string(),
       Labels: labels,
@@ -77,6 +81,8 @@ const serviceSchema = z
         PublishMode === "host" && PublishedPort ? [`${PublishedPort}/${Protocol ?? "tcp"}`] : [],
       ),
       update: updateOf(rest.UpdateStatus?.State ?? ""),
+      ...(rest.UpdateStatus?.State?.startsWith("rollback") && { isRollback: true }),
+      ...(rest.Version && { version: rest.Version.Index }),
       note: isNoted(Labels) ? "current" : isNoted(rest.PreviousSpec?.Labels) ? "previous" : "none",
       mounts: TaskTemplate?.ContainerSpec?.Mounts ?? [],
       // A stack file's `labels` outside of `deploy` go to the containers.
@@ -93,12 +99,26 @@ function updateOf(state: string): SwarmService["update"] {
 
 const raw = z.record(z.string(), z.unknown());
 
+/** The same item, with what only its whole specs tell. */
+const listedSchema = z
+  .intersection(
+    z.unknown().transform((item) => ({ item })),
+    serviceSchema.transform((service) => ({ service })),
+  )
+  .transform(({ item, service }): SwarmService => {
+    const { Spec: spec, PreviousSpec: previous } = item as { Spec: RawObject; PreviousSpec?: RawObject | null };
+    return previous && isOwnersUpdate({ spec, previous }) ? { ...service, isOwnersUpdate: true } : service;
+  });
+
 /** `GET /services/{id}` */
 const specsSchema = z
   .object({ ID: z.string(), Version: z.object({ Index: z.number() }), Spec: raw, PreviousSpec: raw.nullish() })
   .transform(
     ({ ID, Version, Spec, PreviousSpec }): ServiceSpecs => ({
-      ...{ id: ID, name: String(Spec["Name"]), version: Version.Index },
-      ...{ spec: Spec, previous: PreviousSpec ?? undefined },
+      id: ID,
+      name: String(Spec["Name"]),
+      version: Version.Index,
+      spec: Spec,
+      previous: PreviousSpec ?? undefined,
     }),
   );

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { parseExactly } from "../../util/text/exact-json.ts";
 import type { RawObject, ServiceSpecs } from "../engine.ts";
+import { isObject, isSameSpec, objectAt, openPrevious, present, sealPrevious } from "./previous-spec.ts";
 
 /**
  * The label on a service whose spec beltkit has changed for a moment, with the values before. Any command of any operator can
@@ -8,38 +9,57 @@ import type { RawObject, ServiceSpecs } from "../engine.ts";
  */
 const noteLabel = "belt.away";
 
+/** The label with the owner's previous spec: the engine keeps only one, and every move replaces it. */
+const previousLabel = "belt.previous";
+
 /** Which nodes a service's tasks should leave. */
 export interface Away {
   readonly nodeIds: readonly string[];
-  /** How many tasks move; the others stay until the spec is restored. 0 for all. */
+  /** How many tasks move before the update rests, so that the spec can be restored. 0 for all. */
   readonly tasks: number;
   /** How often the same was asked for before. The engine begins an update anew only for another spec. */
   readonly again?: number;
 }
 
-/** How long the engine waits after so many tasks before it replaces more: longer than any move takes, in nanoseconds. */
-const pauseNs = 24 * 3_600_000_000_000;
+/** What {@link noteLabel} holds. */
+interface Note extends Away {
+  readonly before: RawObject;
+  /** Absent in the notes of 0.1.0, which replaced all update settings. */
+  readonly keepsPace?: boolean;
+}
+
+type Specs = Pick<ServiceSpecs, "spec" | "previous">;
+
+/** The least rest of an update that moves only some tasks, in nanoseconds. */
+const restNs = 10e9;
+
+/** What the engine does where a spec has no update or rollback settings. */
+const usualSettings = { Parallelism: 1, FailureAction: "pause", MaxFailureRatio: 0, Order: "stop-first" };
 
 /**
- * A service's spec with which its tasks leave nodes, each new one running before its old one stops; after a failure, the old ones
- * stay. The tasks on other nodes stay, too: the engine replaces only tasks whose node no longer fits.
+ * A service's spec with which its tasks leave nodes, each new one running before its old one stops. The tasks on other nodes stay:
+ * the engine replaces only tasks whose node no longer fits. Pace and failure action stay the owner's, because any update that is made
+ * meanwhile inherits them.
  */
 export function awaySpec(spec: RawObject, away: Away): RawObject {
   const own = ownSpec(spec);
-  const before = changedPart(own);
-  const note = JSON.stringify({ ...away, before });
-  return withPart({ ...own, Labels: { ...objectAt(own, "Labels"), [noteLabel]: note } }, partAway(before, away));
+  const note = { ...away, keepsPace: true, before: changedPart(own) };
+  return withPart(withLabel(own, noteLabel, JSON.stringify(note)), partAway(note));
 }
 
-/** A service's spec as its owner wants it: without what {@link awaySpec} changed, with everything that was changed since. */
+/** A service's spec without what {@link awaySpec} changed, with everything that was changed since. */
 export function ownSpec(spec: RawObject): RawObject {
-  const { [noteLabel]: text, ...labels } = objectAt(spec, "Labels");
+  const text = objectAt(spec, "Labels")[noteLabel];
   if (typeof text !== "string") return spec;
   const note = readNote(text);
-  const own = { ...spec, Labels: labels };
+  const own = withLabel(spec, noteLabel, undefined);
   if (!note) return own;
-  const part = undo(changedPart(spec), partAway(note.before, note), note.before);
-  return withPart(own, isObject(part) ? part : {});
+  const now = changedPart(spec);
+  const restored = Object.entries(partAway(note)).map(([key, ours]) => {
+    const isPartly = key !== "Placement" && !isDeepStrictEqual(now[key], ours);
+    return [key, undo(now[key], ours, isPartly ? (note.before[key] ?? usualSettings) : note.before[key])];
+  });
+  return withPart(own, { ...now, ...Object.fromEntries(restored) });
 }
 
 /** Whether the labels of a spec have the note of {@link awaySpec}. */
@@ -47,36 +67,79 @@ export function isNoted(labels: RawObject | undefined): boolean {
   return labels?.[noteLabel] !== undefined;
 }
 
+/** Whether the last update of a service was its owner's: beltkit's own change nothing but what they note. */
+export function isOwnersUpdate({ spec, previous }: Specs): boolean {
+  return previous !== undefined && !isSameSpec(ownersSpec(spec), ownersSpec(previous));
+}
+
+/** The spec that a service's owner had before their last update, however often beltkit has moved it since. */
+export function ownersPrevious({ id, spec, previous }: Specs & Pick<ServiceSpecs, "id">): RawObject | undefined {
+  if (previous && isOwnersUpdate({ spec, previous })) return ownersSpec(previous);
+  const sealed = objectAt(spec, "Labels")[previousLabel];
+  return typeof sealed === "string" ? openPrevious(id, ownersSpec(spec), sealed) : undefined;
+}
+
+/** A service's spec with {@link ownersPrevious} in a label; without the label if there is none, or it is too large. */
+export function keepingPrevious(service: Specs & Pick<ServiceSpecs, "id">): RawObject {
+  const previous = ownersPrevious(service);
+  const sealed = previous && sealPrevious(service.id, ownersSpec(service.spec), previous);
+  return withLabel(service.spec, previousLabel, sealed);
+}
+
 /**
  * The spec to write next so that a service has its own one again, and so that a rollback does not bring ours back; `undefined`
- * if nothing is left to do. The engine keeps one spec for a rollback: the one before the last update.
+ * if nothing is left to do.
  */
-export function specToRestore({ spec, previous }: Pick<ServiceSpecs, "spec" | "previous">): RawObject | undefined {
-  if (isNoted(objectAt(spec, "Labels"))) return ownSpec(spec);
-  return previous && isNoted(objectAt(previous, "Labels")) ? spec : undefined;
+export function specToRestore(service: Specs & Pick<ServiceSpecs, "id">): RawObject | undefined {
+  return hasNote(service) ? ownSpec(keepingPrevious(service)) : undefined;
 }
 
-/** The part of a spec that moving tasks changes: `Placement` of its task template, and `UpdateConfig`. */
-function changedPart(spec: RawObject): RawObject {
+/** Whether a service's spec, or the one that the engine would roll back to, sends tasks away. */
+export function hasNote({ spec, previous = {} }: Specs): boolean {
+  return [spec, previous].some((one) => isNoted(objectAt(one, "Labels")));
+}
+
+/** The ids of the nodes that a spec sends tasks away from. */
+export function nodesLeft(spec: RawObject): readonly string[] {
+  return readNote(String(objectAt(spec, "Labels")[noteLabel]))?.nodeIds ?? [];
+}
+
+/** A spec with nothing of beltkit in it. */
+export function ownersSpec(spec: RawObject): RawObject {
+  return withLabel(ownSpec(spec), previousLabel, undefined);
+}
+
+function withLabel(spec: RawObject, key: string, value: string | undefined): RawObject {
+  const labels = objectAt(spec, "Labels");
+  return labels[key] === value ? spec : { ...spec, Labels: present({ ...labels, [key]: value }) };
+}
+
+/** The part of a spec that moving tasks changes. */
+function changedPart({ UpdateConfig, RollbackConfig, ...spec }: RawObject): RawObject {
   const { Placement } = objectAt(spec, "TaskTemplate");
-  return present({ Placement, UpdateConfig: spec["UpdateConfig"] });
+  return present({ Placement, UpdateConfig, RollbackConfig });
 }
 
-function withPart(spec: RawObject, { Placement, UpdateConfig }: RawObject): RawObject {
+function withPart(spec: RawObject, { Placement, UpdateConfig, RollbackConfig }: RawObject): RawObject {
   const TaskTemplate = present({ ...objectAt(spec, "TaskTemplate"), Placement });
-  return present({ ...spec, TaskTemplate, UpdateConfig });
+  return present({ ...spec, TaskTemplate, UpdateConfig, RollbackConfig });
 }
 
-function partAway(before: RawObject, { nodeIds, tasks }: Away): RawObject {
+function partAway({ before, nodeIds, tasks, keepsPace }: Note): RawObject {
   const placement = objectAt(before, "Placement");
   const { Constraints: constraints } = placement;
   const own = Array.isArray(constraints) ? constraints : [];
   const added = nodeIds.map((id) => `node.id!=${id}`).filter((constraint) => !own.includes(constraint));
-  const order = { Parallelism: tasks, FailureAction: "pause", MaxFailureRatio: 0, Order: "start-first" };
-  return {
-    Placement: { ...placement, Constraints: [...own, ...added] },
-    UpdateConfig: tasks === 0 ? order : { ...order, Delay: pauseNs },
-  };
+  const Placement = { ...placement, Constraints: [...own, ...added] };
+  const startingFirst = (settings: unknown): RawObject => ({
+    ...(isObject(settings) ? settings : usualSettings),
+    Order: "start-first",
+  });
+  const update = startingFirst(keepsPace ? before["UpdateConfig"] : { ...usualSettings, Parallelism: 0 });
+  const Delay = keepsPace ? Math.max(restNs, Number(update["Delay"]) || 0) : 24 * 3600e9;
+  const UpdateConfig = tasks === 0 ? update : { ...update, Parallelism: tasks, Delay };
+  // A failed update rolls back to this spec, and so goes on with the move.
+  return { Placement, UpdateConfig, ...(keepsPace && { RollbackConfig: startingFirst(before["RollbackConfig"]) }) };
 }
 
 /** The value before our change, with what others have changed since. */
@@ -92,25 +155,14 @@ function undo(now: unknown, ours: unknown, before: unknown): unknown {
   return present(Object.fromEntries(keys.map((key) => [key, undo(now[key], ours[key], old[key])])));
 }
 
-function readNote(text: string): (Away & { readonly before: RawObject }) | undefined {
+function readNote(text: string): Note | undefined {
   try {
     const note: unknown = parseExactly(text);
-    if (!isObject(note) || !isObject(note["before"]) || !Array.isArray(note["nodeIds"])) return undefined;
-    return { nodeIds: note["nodeIds"].map(String), tasks: Number(note["tasks"]), before: note["before"] };
+    if (!isObject(note)) return undefined;
+    const { before, nodeIds, tasks, keepsPace } = note;
+    if (!isObject(before) || !Array.isArray(nodeIds)) return undefined;
+    return { nodeIds: nodeIds.map(String), tasks: Number(tasks), before, keepsPace: keepsPace === true };
   } catch {
     return undefined; // someone else changed the label
   }
-}
-
-function objectAt(value: RawObject, key: string): RawObject {
-  const inner = value[key];
-  return isObject(inner) ? inner : {};
-}
-
-function isObject(value: unknown): value is RawObject {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}
-
-function present(value: RawObject): RawObject {
-  return Object.fromEntries(Object.entries(value).filter(([, inner]) => inner !== undefined));
 }

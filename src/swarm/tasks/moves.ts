@@ -13,6 +13,8 @@ export interface Move {
   readonly how: "starts-first" | "stops-first" | "ends";
   /** Why they cannot start elsewhere first; empty if they can. */
   readonly why: string;
+  /** Set if the move ends `docker service rollback` for the service; `belt rollback` then does that. */
+  readonly endsRollback?: boolean;
 }
 
 /** What happens to each service with tasks on these nodes, in the order of its name. */
@@ -32,5 +34,6 @@ function moveOf({ service, running, moving, names, fitting, hindrance }: Moving)
     of: running.length,
     how: hindrance === undefined ? "starts-first" : ends ? "ends" : "stops-first",
     why: hindrance ?? "",
+    ...(hindrance === undefined && service.isOwnersUpdate && { endsRollback: true }),
   };
 }

@@ -118,24 +118,17 @@ export function roomOn(
   return Math.max(0, Math.min(most, ports, free("nanoCpus"), free("memoryBytes")));
 }
 
-/**
- * Whether an update of these tasks' service would stop a task before its replacement runs: the engine keeps one task of each
- * slot, and it may be the one that is still starting.
- */
-export function isHalfway(tasks: readonly SwarmTask[]): boolean {
-  const live = tasks.filter(({ isEnding, isHeld, nodeId }) => !isEnding && !isHeld && nodeId !== "");
-  const slots = Map.groupBy(live, ({ slot }) => slot).values();
-  return slots.some((slot) => slot.length > 1 && slot.some(({ state }) => state !== "running"));
+/** Whether an update that is not beltkit's runs, or has failed and waits for its owner. Any write would begin it anew. */
+export function isOwnersTurn({ update, isOwnersUpdate = false, isRollback = false }: SwarmService): boolean {
+  return update === "running" ? isOwnersUpdate || isRollback : update === "paused" && isOwnersUpdate;
 }
 
 /**
- * Whether new tasks run beside the old ones on nodes that these tasks' service leaves, and nothing else is on its way. An update that
- * does not stop the old ones then waits for a task that will never come: its node died.
+ * Whether an update of these tasks' service would stop a task before its replacement runs: the engine keeps one task of each
+ * slot, and it may be the one that is still starting, or is about to get a node.
  */
-export function isOverdue(tasks: readonly SwarmTask[], leaving: ReadonlySet<string>): boolean {
-  const live = tasks.filter(({ isEnding }) => !isEnding);
-  const moving = [...Map.groupBy(live, ({ slot }) => slot).values()].filter((slot) =>
-    slot.some(({ nodeId }) => leaving.has(nodeId)),
-  );
-  return moving.some((slot) => slot.length > 1) && moving.flat().every(({ state }) => state === "running");
+export function isHalfway(tasks: readonly SwarmTask[]): boolean {
+  const live = tasks.filter(({ isEnding, isHeld, nodeId, error }) => !isEnding && !isHeld && (nodeId || !error));
+  const slots = Map.groupBy(live, ({ slot }) => slot).values();
+  return slots.some((slot) => slot.length > 1 && slot.some(({ state }) => state !== "running"));
 }

@@ -94,7 +94,7 @@ describe("evacuating nodes", () => {
     orchestrator.broken.set("one", "No such image: web:2");
     await expect(go(["node1"])).rejects.toMatchObject({
       ...{ code: "timeout", message: "new tasks do not start elsewhere: one (No such image: web:2)" },
-      hint: "No task was stopped. To stop the old ones anyway: belt evacuate node1 --force",
+      hint: "Some tasks have left; no service lacks any. To stop the old ones anyway: belt evacuate node1 --force",
     });
     expect(now()).toMatchObject({ nodes: ["active", "active", "active"], fewest: whole });
     expect(now().on).toContain("one n-node1 running");

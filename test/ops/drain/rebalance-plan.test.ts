@@ -60,6 +60,11 @@ describe("a plan to rebalance", () => {
     expect(countsOf(rebalanced(workOf(named(2), ...placed)))).toEqual([2, 2]);
   });
 
+  it("leaves a single replica alone if spreading another service evens out the nodes", () => {
+    const work = workOf(named(2), [aService("one"), [1, 0]], [aService("four"), [4, 0]]);
+    expect(planRebalance(work).map(({ service }) => service)).toEqual(["four", "four"]);
+  });
+
   it("moves only what was named, and nothing with a local volume", () => {
     const work = workOf(named(2), [aService("web"), [2, 0]], [aService("db"), [2, 0]]);
     expect(planRebalance(work, new Set(["db"]))).toMatchObject([{ service: "db", from: "node1", to: "node2" }]);
@@ -83,7 +88,11 @@ describe("a plan to rebalance", () => {
         const before = workOf(nodes, ...placed);
         const shifts = planRebalance(before);
         const now = rebalanced(before);
-        expect(shifts.length).toBeLessThanOrEqual(before.tasks.length * 2);
+        expect(shifts.length).toBeLessThanOrEqual(before.tasks.length);
+        for (const { id } of before.services)
+          expect(shifts.filter((one) => one.id === id).length).toBeLessThanOrEqual(
+            countsOf(before, id).reduce((a, b) => a + b),
+          );
         expect(planRebalance(now)).toEqual([]);
         for (const { id, constraints, spreadOver } of now.services) {
           const [old, even] = [countsOf(before, id), countsOf(now, id)];

@@ -44,10 +44,11 @@ export function updateService(
   const id = path.split("/")[2];
   const now = servicesIn(readWorld(folder)).find(({ ID }) => ID === id);
   if (!now || String(now.Version.Index) !== query.get("version")) return false;
-  const spec: WorldService["spec"] = Object(body);
+  const spec: WorldService["spec"] = query.get("rollback") === "previous" ? now.PreviousSpec : Object(body);
   const constraints: readonly string[] = Object(spec["TaskTemplate"]).Placement?.Constraints ?? [];
   const isFit = (node: SwarmNode): boolean => constraints.every((constraint) => fits(constraint, node));
-  let most: number = Object(spec["UpdateConfig"]).Parallelism || Number.POSITIVE_INFINITY;
+  const { Delay, Parallelism } = Object(spec["UpdateConfig"]);
+  let most: number = (Delay && Parallelism) || Number.POSITIVE_INFINITY; // without a delay, the next batches follow at once
   changeWorld(folder, ({ nowMs, tasks, stopping: before = [], services, ledger }) => {
     const moved = [...tasks];
     const stopping = [...before];

@@ -366,6 +366,7 @@ describe("what a node has to do", () => {
     });
     expect(await engine.services.list(signal)).toEqual([
       {
+        isRollback: true,
         ...{ id: "s1", name: "web", isReplicated: true, isGlobal: false, running: 2, desired: 3 },
         ...{ constraints: ["node.labels.disk==ssd"], maxPerNode: 2, spreadOver: ["zone"], hostPorts: ["80/tcp"] },
         reserves: { nanoCpus: 500_000_000, memoryBytes: 0 },

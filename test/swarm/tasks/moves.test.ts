@@ -65,7 +65,8 @@ describe("a service is halfway", () => {
   it.each<[string, boolean, readonly Partial<SwarmTask>[]]>([
     ["while a new task starts beside the old one", true, [{ state: "starting", nodeId: "n2" }]],
     ["not when both run", false, [{ nodeId: "n2" }]],
-    ["not while the new one has no node", false, [{ state: "pending", nodeId: "" }]],
+    ["while the new one is about to get a node", true, [{ state: "pending", nodeId: "" }]],
+    ["not while the new one finds no node", false, [{ state: "pending", nodeId: "", error: "no suitable node" }]],
     ["not while the new one is held back", false, [{ state: "ready", nodeId: "n2", isHeld: true }]],
     ["not while another replica starts", false, [{ state: "starting", nodeId: "n2", slot: 2 }]],
     ["not once the old one was told to stop", false, [{ state: "starting", nodeId: "n2", isEnding: true }]],

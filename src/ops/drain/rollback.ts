@@ -1,0 +1,97 @@
+import { emit, type LiveCluster, machinesByName } from "../../core/context.ts";
+import { type ManagerClient, managerAmong } from "../../core/observe/manager-client.ts";
+import { until } from "../../core/run/node-wait.ts";
+import { conclude } from "../../core/run/outcome.ts";
+import { RunResults } from "../../core/run/results.ts";
+import type { Outcome } from "../../state/result.ts";
+import type { SwarmService } from "../../swarm/engine.ts";
+import { election } from "../../swarm/managers.ts";
+import { hasNote, isOwnersUpdate, ownersPrevious, ownersSpec } from "../../swarm/tasks/away-spec.ts";
+import { isSameSpec } from "../../swarm/tasks/previous-spec.ts";
+import { retry } from "../../util/async/retry.ts";
+import { BeltError } from "../../util/errors.ts";
+import { endInterrupted } from "./move-tasks.ts";
+import { beginMs, ofService, serviceNamed, stopwatch } from "./service-specs.ts";
+
+/** How to roll a service back. */
+export interface RollbackOptions {
+  /** How long to wait for the result, in milliseconds; 5 minutes by default. The swarm goes on after that. */
+  readonly timeoutMs?: number | undefined;
+}
+
+/**
+ * Returns a service to the spec before its owner's last update, and waits until its tasks run. A second call goes forth again.
+ *
+ * @throws BeltError `usage.invalid` before anything is done; `swarm.rollback-failed`, `timeout`.
+ */
+export async function rollBack(
+  context: LiveCluster,
+  { name, timeoutMs = 300_000 }: RollbackOptions & { readonly name: string },
+  signal: AbortSignal,
+): Promise<Outcome> {
+  const machines = await machinesByName(context, signal);
+  const manager = await managerAmong(context, machines, "", signal);
+  const results = new RunResults(context);
+  const answered = <T>(call: () => Promise<T>): Promise<T> => retry(election, context.deps, signal, call);
+  const service = serviceNamed(await answered(() => manager.services.list(signal)), name);
+  const read = () => answered(() => manager.services.specs(service.id, signal));
+  const first = await read();
+  const previous = first && ownersPrevious(first);
+  if (!first || !previous)
+    throw new BeltError("usage.invalid", `${name} has no previous spec`, {
+      hint: "It was never updated, or Docker has rolled it back already, or belt 0.1.0 has moved it since. Deploy the spec that you want.",
+    });
+  // Docker's own rollback has the service's rollback settings, and the former registry login.
+  const isNative = isOwnersUpdate(first) && !hasNote(first);
+  await context.journal.around("update", `${ofService}${name}`, () =>
+    answered(async () => {
+      const now = await read();
+      // Also if our write arrived and its answer did not: a second one would go forth again.
+      if (!now || !isSameSpec(now.spec, first.spec)) return;
+      await manager.services.replaceSpec(now, isNative ? "previous" : previous, signal);
+    }),
+  );
+  const now = await read();
+  if (!now || !isSameSpec(ownersSpec(now.spec), previous))
+    throw new BeltError("swarm.rollback-failed", `${name} was changed by someone else at the same time`, {
+      hint: `See what it is now: belt docker service inspect --pretty ${name}`,
+    });
+  results.changed = true;
+  emit(context, { event: "note", message: `${name} has its previous spec again` });
+  if (service.isReplicated || service.isGlobal)
+    await untilRolledBack(context, { manager, service, isNative, timeoutMs }, signal);
+  if (hasNote(first)) await endInterrupted(context, { manager }, signal);
+  return conclude(context, results, [...machines.values()], `belt docker service ps ${name}`);
+}
+
+interface RollingBack {
+  readonly manager: ManagerClient;
+  readonly service: SwarmService;
+  readonly isNative: boolean;
+  readonly timeoutMs: number;
+}
+
+async function untilRolledBack(
+  context: LiveCluster,
+  { manager, service: { id, name }, isNative, timeoutMs }: RollingBack,
+  signal: AbortSignal,
+): Promise<void> {
+  const lasted = stopwatch(context.deps);
+  const details = `belt docker service ps --no-trunc ${name}`;
+  const isOver = async (inner: AbortSignal): Promise<boolean> => {
+    const [services, all] = await Promise.all([manager.services.list(inner), manager.tasks.list(undefined, inner)]);
+    const now = services.find((one) => one.id === id);
+    if (!now) throw new BeltError("swarm.rollback-failed", `${name} was removed during its rollback`);
+    if (now.update === "paused" || (now.isRollback && !isNative)) {
+      const error = await manager.tasks.lastError(id, inner);
+      const end = now.update === "paused" ? "the rollback is paused" : "Docker returns to the newer one";
+      const message = `tasks of ${name} fail with its previous spec${error && ` (${error})`}, so ${end}`;
+      throw new BeltError("swarm.rollback-failed", message, { hint: `Details: ${details}` });
+    }
+    const tasks = all.filter(({ serviceId, isEnding }) => serviceId === id && !isEnding);
+    const runs = tasks.length === now.desired && tasks.every(({ state }) => state === "running");
+    return lasted(id, runs && now.update === "none") >= beginMs;
+  };
+  const hint = `The swarm goes on with it, and another belt rollback would go forth again. To watch it: ${details}`;
+  await until(context, `the rollback of ${name} did not end`, signal, isOver, { ms: timeoutMs, hint });
+}
