@@ -14,7 +14,7 @@ import type { RebalanceOptions } from "../ops/drain/rebalance.ts";
 import type { Shift } from "../ops/drain/rebalance-plan.ts";
 import type { RollbackOptions } from "../ops/drain/rollback.ts";
 import type { Outcome } from "../state/result.ts";
-import type { Shortage } from "../swarm/tasks/shortage.ts";
+import type { Shortage } from "../swarm/tasks/moves.ts";
 import { BeltError } from "../util/errors.ts";
 import { readTextIfThere, writeFileAtomic } from "../util/fs/files.ts";
 import type { Secret } from "../util/secret.ts";

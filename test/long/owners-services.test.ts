@@ -193,6 +193,15 @@ it("rolls back to the owner's previous spec after moves, and forth again", async
   }
 });
 
+it("fails a rollback whose tasks fail, and says why", async () => {
+  await create("web", `[ -z "$BAD" ] || exit 7; ${idle}`, "--env", "BAD=1", "--restart-delay", "1s");
+  await update("--env-rm", "BAD", "web");
+  await untilRuns([mg1, node1], "web", 1);
+  const ended = await rig.belt("rollback", "web");
+  expect(ended.code).not.toBe(0);
+  expect(said(ended)).toMatch(/tasks of web fail with its previous spec \(.*7.*\), so the rollback is paused/);
+});
+
 it("does not move a single replica there and back", async () => {
   // The engine lists services by their random ids, and the order decided.
   const names = ["a", "b", "c", "d", "e", "f"];

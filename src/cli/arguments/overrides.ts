@@ -1,4 +1,5 @@
 import type { Leniency } from "../../core/run/overrides.ts";
+import type { DataForecast } from "../../ops/drain/data-guard.ts";
 import type { Call } from "../command.ts";
 
 /** The flag that allows the loss of local data. */
@@ -62,8 +63,8 @@ export function agreedByForce(call: Call): Leniency {
 }
 
 /** Refuses if tasks would leave this local data, unless the user allowed it. @throws BeltError `guard.data` */
-export async function refuseLeavingData(call: Call, bound: readonly string[]): Promise<void> {
+export async function refuseLeavingData(call: Call, { bound, dataRefusals }: DataForecast): Promise<void> {
   if (call.flag("--move-local-volumes")) return;
-  const { refuseBound } = await import("../../ops/drain/data-guard.ts");
-  refuseBound(bound);
+  const { refuseDataLoss } = await import("../../ops/drain/data-guard.ts");
+  refuseDataLoss(dataRefusals ?? bound.map((message) => ({ kind: "left", message })));
 }

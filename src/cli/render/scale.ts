@@ -1,5 +1,5 @@
 import type { ScalePlan } from "../../ops/apply/scale-plan.ts";
-import type { Shortage } from "../../swarm/tasks/shortage.ts";
+import type { Shortage } from "../../swarm/tasks/moves.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { count } from "../arguments/units.ts";
 import { guardLines } from "./guard.ts";

@@ -10,7 +10,7 @@ import { BeltError } from "../../util/errors.ts";
 import { removePath } from "../../util/fs/files.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { removeMachines } from "../membership/destroy.ts";
-import { leaveAll } from "../membership/let-go.ts";
+import { leaveAll } from "../membership/leave.ts";
 import { refuseProtected } from "./protection.ts";
 
 /** The options of `down`. */

@@ -10,10 +10,10 @@ import { plan } from "../../core/plan/plan.ts";
 import type { ChangeAction, GuardReport } from "../../core/plan/planned.ts";
 import { type EditedFile, editFile, groupNames } from "../../core/run/file-edit.ts";
 import { idsOf, type Shown } from "../../core/run/shown.ts";
-import type { Shortage } from "../../swarm/tasks/shortage.ts";
+import type { Shortage } from "../../swarm/tasks/moves.ts";
 import { BeltError } from "../../util/errors.ts";
 import { nearestName } from "../../util/text/nearest.ts";
-import { boundVolumes } from "../drain/data-guard.ts";
+import { type DataForecast, forecastData } from "../drain/data-guard.ts";
 import { serviceShortages } from "../drain/shortages.ts";
 import { type Choice, chooseLeaving, nextNames } from "./scale-choice.ts";
 
@@ -24,7 +24,7 @@ export interface ScaleTarget {
 }
 
 /** The effects of a new size: the machines to bring up and to remove, the edited file, and the guards' verdicts. */
-export interface ScalePlan {
+export interface ScalePlan extends DataForecast {
   readonly targets: readonly ScaleTarget[];
   readonly coming: readonly string[];
   /** Those of them that exist, but are not what the file says yet: they are off, for example. */
@@ -37,8 +37,6 @@ export interface ScalePlan {
   readonly file: EditedFile;
   /** The verdict on removing managers, once the new ones have joined. */
   readonly guard: GuardReport;
-  /** The local data on machines to remove: a sentence for each that has some, or that cannot be asked. */
-  readonly bound: readonly string[];
   /** The services that will lack replicas afterwards. */
   readonly shortages: readonly Shortage[];
 }
@@ -87,7 +85,7 @@ export async function planScale(
     replaced,
     file,
     guard,
-    bound: await boundVolumes(context, { observed, targets: leaving, removed: true }, signal),
+    ...(await forecastData(context, { observed, targets: leaving, removed: true }, signal)),
     shortages: await serviceShortages(context, { observed, targets: leaving, joining }, signal),
   };
 }

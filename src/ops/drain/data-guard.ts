@@ -35,6 +35,31 @@ export interface Leaving extends Fate {
   readonly targets: readonly MachineView[];
 }
 
+/** One reason for which the data guard refuses a change. */
+export interface DataRefusal {
+  /** `destroyed`: data goes with its machine; `left`: tasks move away from it; `unknown`: a machine or the swarm cannot be asked. */
+  readonly kind: "destroyed" | "left" | "unknown";
+  readonly message: string;
+}
+
+/** What a plan says about the data guard. */
+export interface DataForecast {
+  /** The local data for which the change is refused unless `moveLocalVolumes` is set: a sentence for each machine. */
+  readonly bound: readonly string[];
+  /** The same, each with its kind. */
+  readonly dataRefusals?: readonly DataRefusal[];
+}
+
+/** What the data guard would say about these machines. Changes nothing. */
+export async function forecastData(
+  context: SwarmContext,
+  leaving: Leaving,
+  signal: AbortSignal,
+): Promise<DataForecast> {
+  const dataRefusals = await findRefusals(context, leaving, signal);
+  return { bound: dataRefusals.map(({ message }) => message), ...(dataRefusals.length > 0 && { dataRefusals }) };
+}
+
 /** Refuses to destroy data, or to move tasks away from it, before anything is done to these machines. @throws BeltError `guard.data` */
 export async function guardVolumes(
   context: SwarmContext,
@@ -42,29 +67,29 @@ export async function guardVolumes(
   consent: Consent,
   signal: AbortSignal,
 ): Promise<void> {
-  if (!consent.moveLocalVolumes) refuseBound(await boundVolumes(context, leaving, signal));
+  if (!consent.moveLocalVolumes) refuseDataLoss(await findRefusals(context, leaving, signal));
 }
 
 /**
- * The data that these machines or their tasks would lose: a sentence for each machine that has some, or that cannot be asked. Empty
+ * The data that these machines or their tasks would lose: a refusal for each machine that has some, or that cannot be asked. Empty
  * if the cluster file allows the loss.
  */
-export async function boundVolumes(
+async function findRefusals(
   context: SwarmContext,
   { observed, targets: all, ...fate }: Leaving,
   signal: AbortSignal,
-): Promise<readonly string[]> {
+): Promise<readonly DataRefusal[]> {
   const targets = all.filter(({ machine }) => machine && machine.state.kind !== "removing");
   if (context.spec.drain.localVolumes === "move" || targets.length === 0) return [];
   const answer = observed.nodes && (await querySwarm(context, machinesIn(observed), signal));
   const manager = answer?.kind === "answered" ? answer.by.engine : undefined;
   const nodes = targets.filter(({ role }) => role !== undefined).map(({ name }) => name);
-  if (!manager && nodes.length > 0 && context.journal.state.swarmId !== undefined)
-    return [
-      `no manager answers, so it is unknown whether tasks keep data on ${compressNames(nodes)}; bring one back first`,
-    ];
+  if (!manager && nodes.length > 0 && context.journal.state.swarmId !== undefined) {
+    const message = `no manager answers, so it is unknown whether tasks keep data on ${compressNames(nodes)}; bring one back first`;
+    return [{ kind: "unknown", message }];
+  }
   const work = manager ? await readWorkload(context, manager, signal) : { services: [], tasks: [], nodes: [] };
-  return sentencesOf(await risksOf(context, { work, targets, ...fate }, signal));
+  return refusalsOf(await risksOf(context, { work, targets, ...fate }, signal));
 }
 
 /**
@@ -79,27 +104,22 @@ export async function guardStop(
   signal: AbortSignal,
 ): Promise<void> {
   const ready = targets.filter(({ node }) => node?.status === "ready");
-  const bound = await boundVolumes(context, { observed, targets: ready, returns: true }, signal);
-  refuseBound(bound.filter((sentence) => !isUnknown(sentence)));
+  const refusals = await findRefusals(context, { observed, targets: ready, returns: true }, signal);
+  refuseDataLoss(refusals.filter(({ kind }) => kind !== "unknown"));
 }
 
-function isUnknown(sentence: string): boolean {
-  return /^(no manager answers, so )?it is unknown /.test(sentence);
-}
-
-/** Refuses what {@link boundVolumes} found, if it found anything. @throws BeltError `guard.data` */
-export function refuseBound(bound: readonly string[]): void {
-  if (bound.length === 0) return;
-  const unknown = bound.filter(isUnknown);
-  const isMove = bound.some((sentence) => sentence.startsWith("tasks on "));
+/** Refuses for these reasons, if there are any, with the ways out that fit them. @throws BeltError `guard.data` */
+export function refuseDataLoss(refusals: readonly DataRefusal[]): void {
+  if (refusals.length === 0) return;
+  const kinds = new Set(refusals.map(({ kind }) => kind));
   const waysOut = [
-    ...(unknown.length > 0 ? ["Start or repair what does not answer, so that it can be asked."] : []),
-    ...(isMove
+    ...(kinds.has("unknown") ? ["Start or repair what does not answer, so that it can be asked."] : []),
+    ...(kinds.has("left")
       ? [
           "If the machine comes back, a task with a constraint on its node waits for it, and keeps named volumes and bind mounts.",
         ]
       : []),
-    ...(unknown.length < bound.length
+    ...(kinds.has("left") || kinds.has("destroyed")
       ? [
           "To move the data, copy it elsewhere, then delete it there.",
           `If a service can do without its data: belt docker service update --label-add ${dataLabel}=disposable SERVICE.`,
@@ -107,7 +127,7 @@ export function refuseBound(bound: readonly string[]): void {
       : []),
     "To go on and accept the loss: --move-local-volumes",
   ];
-  throw new BeltError("guard.data", bound.join("; "), { hint: waysOut.join(" ") });
+  throw new BeltError("guard.data", refusals.map(({ message }) => message).join("; "), { hint: waysOut.join(" ") });
 }
 
 /** Nodes that lose their tasks now, and a manager to ask. */
@@ -131,7 +151,7 @@ export async function guardMove(
   const work = await readWorkload(context, manager, signal);
   const isAllowed = allows(context, consent);
   const risks = await risksOn(context, { work, nodes, returns, measures: !isAllowed }, signal);
-  if (!isAllowed) refuseBound(sentencesOf(risks));
+  if (!isAllowed) refuseDataLoss(refusalsOf(risks));
   return taskDataOf(risks);
 }
 
@@ -155,7 +175,7 @@ export async function guardDrained(
   if (allows(context, consent) || targets.length === 0) return;
   const services = await retry(election, context.deps, signal, () => manager.services.list(signal));
   const work = { services, tasks: [], nodes: [] };
-  refuseBound(sentencesOf(await risksOf(context, { work, targets, removed: true }, signal)));
+  refuseDataLoss(refusalsOf(await risksOf(context, { work, targets, removed: true }, signal)));
 }
 
 function allows({ spec }: Pick<SwarmContext, "spec">, { moveLocalVolumes }: Consent): boolean {
@@ -246,13 +266,16 @@ function neverAnswered({ journal: { state } }: SwarmContext, { name, machine, no
   return hasFailed && !node && sawMade(state, name) && !state.met.has(name);
 }
 
-function sentencesOf(risks: readonly Risk[]): readonly string[] {
-  return risks.flatMap(({ name, isDestroyed, data, unknown }) => {
-    if (unknown !== undefined) return [`it is unknown whether ${name} holds data: ${unknown}`];
+function refusalsOf(risks: readonly Risk[]): readonly DataRefusal[] {
+  return risks.flatMap(({ name, isDestroyed, data, unknown }): DataRefusal | [] => {
+    if (unknown !== undefined)
+      return { kind: "unknown", message: `it is unknown whether ${name} holds data: ${unknown}` };
     if (data.length === 0) return [];
     const more = data.length > maxNamed ? [`and ${data.length - maxNamed} smaller ones`] : [];
     const list = [...data.slice(0, maxNamed).map(describeHolding), ...more].join(", ");
-    return [isDestroyed ? `data on ${name} would be destroyed: ${list}` : `tasks on ${name} keep data there: ${list}`];
+    return isDestroyed
+      ? { kind: "destroyed", message: `data on ${name} would be destroyed: ${list}` }
+      : { kind: "left", message: `tasks on ${name} keep data there: ${list}` };
   });
 }
 

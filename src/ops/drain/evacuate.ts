@@ -17,7 +17,7 @@ import { mapBounded } from "../../util/async/concurrency.ts";
 import { BeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
-import { boundVolumes, dataOfTasks, guardMove } from "./data-guard.ts";
+import { type DataForecast, dataOfTasks, forecastData, guardMove } from "./data-guard.ts";
 import { untilIdle } from "./drain.ts";
 import { drainedByHand } from "./empty.ts";
 import { changeEach, evacuate, readWorkload } from "./move-tasks.ts";
@@ -72,11 +72,9 @@ export async function evacuateNamed(
 }
 
 /** What evacuating machines means. */
-export interface EvacuationPlan {
+export interface EvacuationPlan extends DataForecast {
   /** What happens to each service with tasks there. */
   readonly moves: readonly Move[];
-  /** The local data for which it is refused unless `moveLocalVolumes` is set: a sentence for each node. */
-  readonly bound: readonly string[];
   /** Whether no other node takes tasks: all services end then. */
   readonly isOutage: boolean;
 }
@@ -92,11 +90,11 @@ export async function planEvacuation(
   const targets = pickViews(names, observed.machines);
   const nodes = targets.map(nodeOf);
   const work = await workOf(context, observed, signal);
-  const [bound, data] = await Promise.all([
-    boundVolumes(context, { observed, targets }, signal),
+  const [forecast, data] = await Promise.all([
+    forecastData(context, { observed, targets }, signal),
     dataOfTasks(context, { work, nodes }, signal),
   ]);
-  return { ...movesFrom(withData(work, data), new Set(nodes.map(({ id }) => id))), bound };
+  return { ...movesFrom(withData(work, data), new Set(nodes.map(({ id }) => id))), ...forecast };
 }
 
 /** The guard's verdict on machines that leave the swarm, or are out of it already. Changes nothing. */
@@ -117,7 +115,7 @@ async function workOf(context: LiveCluster, observed: Observed, signal: AbortSig
   return await readWorkload(context, await managerAmong(context, machinesIn(observed), "", signal), signal);
 }
 
-function movesFrom(work: SwarmWork, leaving: ReadonlySet<string>): Omit<EvacuationPlan, "bound"> {
+function movesFrom(work: SwarmWork, leaving: ReadonlySet<string>): Omit<EvacuationPlan, keyof DataForecast> {
   const moves = movesOf(work, leaving);
   return { moves, isOutage: moves.length > 0 && !work.nodes.some((node) => isOpen(node) && !leaving.has(node.id)) };
 }

@@ -2,9 +2,9 @@ import { isNodeSpec, type MachineSpec } from "../../config/types.ts";
 import type { LiveCluster } from "../../core/context.ts";
 import { machinesIn } from "../../core/observe/observed.ts";
 import { querySwarm } from "../../core/observe/query-swarm.ts";
+import { type Shortage, shortagesOf } from "../../swarm/tasks/moves.ts";
 import { withData } from "../../swarm/tasks/moving.ts";
 import type { PlacementNode } from "../../swarm/tasks/placement.ts";
-import { type Shortage, shortagesOf } from "../../swarm/tasks/shortage.ts";
 import { dataOfTasks, type Leaving } from "./data-guard.ts";
 
 /** Machines that are about to lose their tasks, and those that join first. */

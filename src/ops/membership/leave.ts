@@ -3,21 +3,126 @@ import { queryOwnNode } from "../../core/observe/identity.ts";
 import { type ManagerClient, managerAmong } from "../../core/observe/manager-client.ts";
 import { observe } from "../../core/observe/observe.ts";
 import type { OwnWord } from "../../core/observe/observed.ts";
+import { querySwarm } from "../../core/observe/query-swarm.ts";
 import { enforce, judgeNode } from "../../core/plan/guards.ts";
-import type { PresentView } from "../../core/plan/pick.ts";
+import { isPresent, managersInOrder, type PresentView } from "../../core/plan/pick.ts";
+import { checkSwarmLock } from "../../core/run/check-swarm-lock.ts";
 import { demotionEnds, nodeNow, until, untilItLeads } from "../../core/run/node-wait.ts";
-import type { Leniency } from "../../core/run/overrides.ts";
-import type { PhaseResult } from "../../core/run/results.ts";
+import { cautious, type Leniency } from "../../core/run/overrides.ts";
+import type { PhaseResult, RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { Engine, SwarmNode } from "../../swarm/engine.ts";
 import { election } from "../../swarm/managers.ts";
 import { isManager, isMember } from "../../swarm/members.ts";
+import { unlabelNodes, unlabelSwarm } from "../../swarm/own-labels.ts";
+import { mapBounded } from "../../util/async/concurrency.ts";
 import { retry } from "../../util/async/retry.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { guardDrained } from "../drain/data-guard.ts";
 import { untilIdle } from "../drain/drain.ts";
 import { drainedToLeave, emptyNodes } from "../drain/empty.ts";
+import { endInterrupted } from "../drain/move-tasks.ts";
 import { setRole } from "./set-role.ts";
+
+/**
+ * Lets go of the swarm, before all of its machines leave the cluster. It ends with them, unless the cluster file only named its nodes:
+ * then it goes on without beltkit, with its services and nodes as they were before an interrupted command, and without our labels. The
+ * machines that beltkit had joined to it leave it first, and keep its quorum; failures go to the results.
+ *
+ * @returns whether the machines may leave the cluster now.
+ * @throws BeltError `guard.lock` if another command is changing the cluster.
+ */
+export async function leaveAll(
+  context: LiveCluster,
+  machines: ReadonlyMap<string, Machine>,
+  results: RunResults,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const answer = await checkSwarmLock(context, machines, signal);
+  const staying = new Map([...machines].filter(([, { given }]) => given?.taken === false));
+  let manager: Engine | undefined;
+  if (staying.size > 0 && answer?.kind === "answered") {
+    await endInterrupted(context, { manager: answer.by.engine }, signal); // the labels say what to restore
+    const going = await goingFrom(context, staying, signal);
+    // Whoever ends the cluster has agreed to what its machines do; only the quorum of the others is not theirs.
+    const overrides = { ...cautious, acceptNoSpare: true, moveLocalVolumes: true, force: true, among: machines };
+    const left = await leaveInOrder(context, going, { overrides, results }, signal);
+    if (left.length < going.length) return false;
+    const isGone = left.some(({ name }) => name === answer.by.machine.name);
+    const after = isGone ? await querySwarm(context, staying, signal) : answer;
+    if (after.kind === "answered") manager = after.by.engine;
+  }
+  if (manager) {
+    const asked = manager;
+    await context.journal.around("update", asked.name, () => unlabelNodes(asked, signal));
+  } else if (staying.size > 0 && answer)
+    emit(context, { event: "note", message: "no manager answers, so labels that begin with belt. stay on the nodes" });
+  context.lock.leaveSwarm();
+  if (manager) await unlabelSwarm(manager, signal);
+  return true;
+}
+
+/** The machines that leave a swarm of others, which has managers beside them; none if it ends with its last managers. */
+async function goingFrom(
+  context: LiveCluster,
+  staying: ReadonlyMap<string, Machine>,
+  signal: AbortSignal,
+): Promise<readonly PresentView[]> {
+  const { machines, nodes = [] } = await observe(context, true, signal);
+  const going = machines.filter(isPresent).filter(({ name, node }) => node && !staying.has(name));
+  const ids = new Set(going.map(({ node }) => node?.id));
+  return nodes.some((node) => isMember(node) && !ids.has(node.id)) ? going : [];
+}
+
+/** How many workers leave at a time. */
+const maxAtOnce = 8;
+
+/**
+ * Removes nodes from the swarm; failures go to the results. After a manager's failure, no further manager is touched. Returns the
+ * machines that are now outside the swarm.
+ */
+export async function leaveInOrder(
+  context: LiveCluster,
+  targets: readonly PresentView[],
+  { overrides, results }: { readonly overrides: Leaving; readonly results: RunResults },
+  signal: AbortSignal,
+): Promise<readonly PresentView[]> {
+  const left = new Set(targets.filter(({ node, former }) => node === undefined && former === undefined));
+  const leave = async (view: PresentView, ready = Promise.resolve()): Promise<void> => {
+    await results.phase(view.name, "leave", async () => {
+      await ready;
+      return await leaveSwarm(context, view, overrides, signal);
+    });
+    left.add(view);
+  };
+  const managers = managersInOrder(targets);
+  const workers = targets.filter((view) => !left.has(view) && !managers.includes(view));
+  const emptied = emptyWorkers(context, workers, overrides, signal);
+  await mapBounded(workers, maxAtOnce, (view) => leave(view, emptied));
+  signal.throwIfAborted();
+  for (const [index, view] of managers.entries()) {
+    await leave(view).catch(() => signal.throwIfAborted());
+    if (left.has(view)) continue;
+    const kept = managers.slice(index + 1).map(({ name }) => name);
+    for (const machine of kept)
+      emit(context, { event: "note", machine, message: `not removed, because ${view.name} did not leave the swarm` });
+    break;
+  }
+  return targets.filter((view) => left.has(view));
+}
+
+/** Drains all workers together: a task that leaves one of them does not move to the next. */
+async function emptyWorkers(
+  context: LiveCluster,
+  workers: readonly PresentView[],
+  { among, ...overrides }: Leaving,
+  signal: AbortSignal,
+): Promise<void> {
+  const nodes = workers.flatMap(({ node }) => (node && node.status !== "down" ? [node] : []));
+  if (nodes.length < 2) return; // one alone is drained as it leaves
+  const manager = await managerAmong(context, among, "", signal);
+  await emptyNodes(context, { manager, nodes }, { ...overrides, drained: drainedToLeave }, signal);
+}
 
 /** How to leave, and the machines as they were last listed: a manager among them is asked. */
 export interface Leaving extends Leniency {

@@ -8,12 +8,15 @@ import { keepLockBeyond } from "../../core/run/check-swarm-lock.ts";
 import { conclude } from "../../core/run/outcome.ts";
 import { type PhaseResult, RunResults } from "../../core/run/results.ts";
 import type { Outcome } from "../../state/result.ts";
+import type { SwarmNode } from "../../swarm/engine.ts";
+import { election } from "../../swarm/managers.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
+import { retry } from "../../util/async/retry.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { guardStop } from "../drain/data-guard.ts";
-import { endInterrupted, unpaused } from "../drain/move-tasks.ts";
+import { changeEach, unpaused } from "../drain/move-tasks.ts";
 import { withTasksStopped } from "../drain/stop-tasks.ts";
 import { type Certified, noteCertificates, type Returning, reachAgain } from "./reach-again.ts";
 import { holdUnlockKey, unlockAgain } from "./unlock.ts";
@@ -75,9 +78,14 @@ export async function changePower(
 
 /** Lets tasks onto the nodes again that were drained when the swarm was stopped. */
 async function undrain(context: LiveCluster, { nodes: seen }: Observed, signal: AbortSignal): Promise<void> {
-  if (seen ? !seen.some(unpaused) : context.journal.state.swarmId === undefined) return;
+  const isDue = (node: SwarmNode): boolean => node.availability === "drain" && unpaused(node) !== undefined;
+  if (seen ? !seen.some(isDue) : context.journal.state.swarmId === undefined) return;
   try {
-    await endInterrupted(context, { manager: await managerNow(context, signal), seen }, signal);
+    const manager = await managerNow(context, signal);
+    const nodes = (seen ?? (await retry(election, context.deps, signal, () => manager.nodes.list(signal)))).filter(
+      isDue,
+    );
+    await changeEach(context, { manager, nodes }, unpaused, signal);
   } catch (error) {
     signal.throwIfAborted();
     emit(context, { event: "note", message: `${messageOf(error)}; if belt stop left nodes drained, run belt up` });

@@ -17,9 +17,7 @@ import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { guardDrained, guardVolumes } from "../drain/data-guard.ts";
 import { removeMachines } from "./destroy.ts";
-import type { Leaving } from "./leave.ts";
-import { leaveInOrder } from "./leave-in-order.ts";
-import { leaveAll } from "./let-go.ts";
+import { type Leaving, leaveAll, leaveInOrder } from "./leave.ts";
 import { abandoned } from "./release.ts";
 
 /**

@@ -37,3 +37,52 @@ function moveOf({ service, running, moving, names, fitting, hindrance }: Moving)
     ...(hindrance === undefined && service.isOwnersUpdate && { endsRollback: true }),
   };
 }
+
+/** A service that will lack tasks once nodes are removed. */
+export interface Shortage {
+  readonly service: string;
+  /** The host names of the removed nodes that run its tasks. */
+  readonly nodes: readonly string[];
+  /**
+   * `stuck`: no remaining node accepts its tasks; `crowded`: the remaining nodes accept only some; `away`: none of it runs until
+   * it has started elsewhere.
+   */
+  readonly kind: "stuck" | "crowded" | "away";
+  /** The end of a sentence that begins with the service's name. */
+  readonly says: string;
+}
+
+/**
+ * Which services will lack tasks when nodes are removed: their tasks fit nowhere else, or all of their running tasks are on these
+ * nodes and cannot start elsewhere first. A global service has one task per node, so it lacks none.
+ */
+export function shortagesOf(
+  work: SwarmWork,
+  leaving: ReadonlySet<string>,
+  how: "evacuate" | "at-once",
+): readonly Shortage[] {
+  return movingOf(work, leaving).flatMap((one) => {
+    const found = one.service.isReplicated ? judge(one, how === "evacuate" && one.hindrance === undefined) : undefined;
+    return found ? [{ service: one.service.name, nodes: one.names, ...found }] : [];
+  });
+}
+
+function judge(one: Moving, startsFirst: boolean): Pick<Shortage, "kind" | "says"> | undefined {
+  const { desired, constraints, maxPerNode } = one.service;
+  const [moving, running, fitting] = [one.moving.length, one.running.length, one.fitting.length];
+  const where = one.names.join(" and ");
+  const what = moving === 1 ? "its task" : `its ${moving} tasks`;
+  if (fitting === 0) {
+    const why = constraints.length > 0 ? ` fits ${constraints.join(", ")}` : " takes tasks";
+    return { kind: "stuck", says: `cannot move ${what} from ${where}: no remaining node${why}` };
+  }
+  const room = maxPerNode === 0 ? Number.POSITIVE_INFINITY : fitting * maxPerNode;
+  if (room < desired)
+    return {
+      kind: "crowded",
+      says: `keeps only ${room} of ${desired} replicas: at most ${maxPerNode} may run per node`,
+    };
+  if (moving < running || startsFirst) return undefined;
+  const all = running === 1 ? "its only replica runs" : `all its ${running} replicas run`;
+  return { kind: "away", says: `is down until it has started elsewhere: ${all} on ${where}` };
+}

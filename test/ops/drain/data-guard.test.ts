@@ -1,13 +1,21 @@
 import { describe, expect, it } from "vitest";
-import { refuseBound } from "../../../src/ops/drain/data-guard.ts";
+import { refuseDataLoss } from "../../../src/ops/drain/data-guard.ts";
 import { accepting, groupsOf, openInWorld } from "../../support/in-world.ts";
 
 const signal = new AbortController().signal;
 
 describe("the guard of data", () => {
   it("has nothing against nothing, and says all that it found at once", () => {
-    expect(() => refuseBound([])).not.toThrow();
-    expect(() => refuseBound(["a keeps data", "b keeps data"])).toThrow("a keeps data; b keeps data");
+    expect(() => refuseDataLoss([])).not.toThrow();
+    const refusals = ["a keeps data", "b keeps data"].map((message) => ({ kind: "left", message }));
+    expect(() => refuseDataLoss(refusals)).toThrow("a keeps data; b keeps data");
+  });
+
+  it("chooses the ways out by the kind of a refusal, whatever its sentence says", () => {
+    const hint = expect.stringMatching(/^Start or repair[^.]*\. To go on/);
+    expect(() => refuseDataLoss([{ kind: "unknown", message: "tasks on a" }])).toThrow(
+      expect.objectContaining({ hint }),
+    );
   });
 });
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import type { SwarmNode, SwarmService } from "../../../src/swarm/engine.ts";
-import { shortagesOf } from "../../../src/swarm/tasks/shortage.ts";
+import { shortagesOf } from "../../../src/swarm/tasks/moves.ts";
 import { aManagerNode, aNode, aService, aTask } from "../../support/world.ts";
 
 const service = (change: Partial<SwarmService> = {}): SwarmService => aService("s1", { name: "db", ...change });

@@ -130,10 +130,10 @@ function show(context: CliContext, call: Call, plan: ScalePlan): void {
 }
 
 /** Refuses before asking, where a yes would not help. @throws BeltError `guard.quorum`, `guard.data` */
-async function refuse(call: Call, { guard, bound }: ScalePlan): Promise<void> {
+async function refuse(call: Call, plan: ScalePlan): Promise<void> {
   const { enforce } = await import("../../../core/plan/guards.ts");
-  enforce(guard, true);
-  await refuseLeavingData(call, bound);
+  enforce(plan.guard, true);
+  await refuseLeavingData(call, plan);
 }
 
 function readTargets(words: readonly string[]): readonly ScaleTarget[] {

@@ -57,10 +57,11 @@ export const evacuate: CliCommand = {
 async function dryRun(context: CliContext, call: Call): Promise<number> {
   await using cluster = await openCluster(context);
   const names = (await selectMachines(cluster, call.words, context.signal)).map(({ name }) => name);
-  const { moves, bound } = await cluster.nodes.planEvacuation(names, context.signal);
+  const plan = await cluster.nodes.planEvacuation(names, context.signal);
+  const { moves, bound } = plan;
   for (const line of moveLines(moves)) say(context, line);
   if (context.globals.json) printJson(context, { cluster: cluster.name, machines: names, moves, bound });
   else if (moves.length === 0) say(context, "Nothing runs there.");
-  await refuseLeavingData(call, bound);
+  await refuseLeavingData(call, plan);
   return exitCodes.done;
 }

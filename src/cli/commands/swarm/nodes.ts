@@ -12,26 +12,37 @@ import { emptying } from "./emptying.ts";
 
 /** Promotes workers to managers. */
 export const swarmPromote = nodeCommand({
-  ...{ kind: "promote", doing: "Promoting", done: "Promoted", guard: "promote" },
+  kind: "promote",
+  doing: "Promoting",
+  done: "Promoted",
+  guard: "promote",
   already: ["a manager", "managers"],
 });
 
 /** Demotes managers to workers. */
 export const swarmDemote = nodeCommand({
-  ...{ kind: "demote", doing: "Demoting", done: "Demoted", guard: "demote" },
+  kind: "demote",
+  doing: "Demoting",
+  done: "Demoted",
+  guard: "demote",
   already: ["a worker", "workers"],
 });
 
 /** Moves all tasks away from nodes and keeps new ones off. */
 export const swarmDrain = nodeCommand({
   details: "Asks first if no other node takes tasks.",
-  ...{ kind: "drain", doing: "Draining", done: "Drained", moves: true },
+  kind: "drain",
+  doing: "Draining",
+  done: "Drained",
+  moves: true,
   already: ["drained"],
 });
 
 /** Lets nodes run tasks again. */
 export const swarmActivate = nodeCommand({
-  ...{ kind: "activate", doing: "Activating", done: "Activated" },
+  kind: "activate",
+  doing: "Activating",
+  done: "Activated",
   already: ["active"],
 });
 

@@ -40,7 +40,8 @@ function rowsOf(swarm: SwarmView): readonly Row[] {
   const named = swarm.nodes.map((node) => ({ node, name: swarm.machineOf.get(node.id)?.name ?? node.hostname }));
   const sorted = named.sort((a, b) => a.node.role.localeCompare(b.node.role) || naturalCompare(a.name, b.name));
   return sorted.map(({ node, name }) => ({
-    ...{ name, hostname: node.hostname },
+    name,
+    hostname: node.hostname,
     cells: [node.role, node.status, heldText(node) ?? "active", managerStatus(node) ?? "", node.engineVersion, node.id],
     json: {
       name,
