@@ -220,6 +220,8 @@ export type LiveChange = { readonly [Key in keyof LiveSettings]?: LiveSettings[K
 export interface SwarmObject {
   readonly id: string;
   readonly version: number;
+  /** When it was last changed, by the clock of the leader of that time, in milliseconds since the epoch. */
+  readonly updatedMs?: number | undefined;
   readonly labels: Readonly<Record<string, string>>;
   readonly workerToken: Secret;
   readonly managerToken: Secret;

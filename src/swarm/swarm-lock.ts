@@ -21,7 +21,10 @@ const schema = z.object({
   user: z.string(),
   command: z.string(),
   since: z.string(),
+  /** The last renewal, by the holder's clock. */
   beatMs: z.number(),
+  /** The same by the swarm's clock. Others add it before their own write hides it; the holder's next renewal removes it. */
+  swarmBeatMs: z.number().optional(),
   /** Who has asked the holder to pause its rollout. */
   pause: z.string().optional(),
 });
@@ -48,56 +51,28 @@ export function lockIn(swarm: SwarmObject): SwarmLockState {
   return { swarm, holder: parse(swarm.labels[lockLabel]) };
 }
 
-/** The command that wants the lock. */
-export interface Asker {
-  readonly owner: string;
-  readonly nowMs: number;
-  /** Whether a lock's owner is known to have ended. */
-  readonly isGone: (holder: SwarmHolder) => Promise<boolean>;
+/** Writes the lock by compare-and-set: of two commands that try at once, one fails with `engine.conflict`. */
+export async function writeSwarmLock(
+  manager: ManagerClient,
+  swarm: SwarmObject,
+  holder: SwarmHolder,
+  signal: AbortSignal,
+): Promise<void> {
+  await manager.swarm.setLabels({ ...swarm.labels, [lockLabel]: JSON.stringify(holder) }, swarm.version, signal);
 }
 
-/** The current holder, if it is another command that renewed the lock recently and has not ended. */
-export async function otherHolder({ holder }: SwarmLockState, asker: Asker): Promise<SwarmHolder | undefined> {
-  if (!holder || holder.owner === asker.owner || asker.nowMs - holder.beatMs > swarmLockExpiryMs) return undefined;
-  return (await asker.isGone(holder)) ? undefined : holder;
-}
-
-/** The result of an attempt to write the lock; `lost` names the command that holds it or was faster. */
-export type SwarmLockTry =
-  | { readonly kind: "written" }
-  | { readonly kind: "outdated" }
-  | { readonly kind: "lost"; readonly to: SwarmHolder | undefined };
-
-/** What to write. A renewal must find its own lock: if that is gone, someone else may have held the lock in between. */
-export interface SwarmLockWrite {
-  readonly holder: SwarmHolder;
-  readonly isRenewal: boolean;
-  readonly isGone: Asker["isGone"];
-  /** If the cluster object no longer has this version, the result is `outdated`: each command that takes the lock changes it. */
-  readonly version?: number | undefined;
+/** For how long a lease is known not to have been renewed, in milliseconds. Both times are the swarm's own. */
+export function provenAgeMs({ swarm: { updatedMs }, holder }: SwarmLockState): number {
+  return updatedMs === undefined ? 0 : updatedMs - (holder?.swarmBeatMs ?? updatedMs);
 }
 
 /**
- * Writes or renews the lock by compare-and-set on the version of the cluster object: if two commands try at once, one of them
- * finds the other's name. `fence` is raised above the previous value.
+ * Brings {@link provenAgeMs} up to date. The leader shows its clock only by stamping what is written, so the lease is written
+ * again, with the time of its last renewal.
  */
-export async function writeSwarmLock(
-  manager: ManagerClient,
-  { holder, isRenewal, isGone, version }: SwarmLockWrite,
-  signal: AbortSignal,
-): Promise<SwarmLockTry> {
-  return await despiteConflicts(async () => {
-    const state = await readSwarmLock(manager, signal);
-    const other = await otherHolder(state, { owner: holder.owner, nowMs: holder.beatMs, isGone });
-    if (other || (isRenewal && state.holder?.owner !== holder.owner)) return { kind: "lost", to: state.holder };
-    const isOwn = state.holder?.owner === holder.owner;
-    if (!isOwn && version !== undefined && state.swarm.version !== version) return { kind: "outdated" };
-    const fence = isOwn ? holder.fence : Math.max(holder.fence, (state.holder?.fence ?? 0) + 1);
-    const pause = isOwn ? state.holder?.pause : undefined;
-    const labels = { ...state.swarm.labels, [lockLabel]: JSON.stringify({ ...holder, fence, pause }) };
-    await manager.swarm.setLabels(labels, state.swarm.version, signal);
-    return { kind: "written" };
-  });
+export async function measureLease(manager: ManagerClient, signal: AbortSignal): Promise<SwarmLockState> {
+  await amend(manager, signal, () => ({}));
+  return await readSwarmLock(manager, signal);
 }
 
 /** Asks the lock's owner to pause its rollout; `by` is told to it. Nothing happens if it has released the lock meanwhile. */
@@ -106,11 +81,19 @@ export async function askToPause(
   { owner, by }: { readonly owner: string; readonly by: string },
   signal: AbortSignal,
 ): Promise<void> {
+  await amend(manager, signal, (holder) => (holder.owner === owner ? { pause: by } : undefined));
+}
+
+/** Changes another command's lease without renewing it. */
+async function amend(
+  manager: ManagerClient,
+  signal: AbortSignal,
+  changeOf: (holder: SwarmHolder) => Partial<SwarmHolder> | undefined,
+): Promise<void> {
   await despiteConflicts(async () => {
     const { swarm, holder } = await readSwarmLock(manager, signal);
-    if (holder?.owner !== owner) return;
-    const labels = { ...swarm.labels, [lockLabel]: JSON.stringify({ ...holder, pause: by }) };
-    await manager.swarm.setLabels(labels, swarm.version, signal);
+    const change = holder && changeOf(holder);
+    if (change) await writeSwarmLock(manager, swarm, { swarmBeatMs: swarm.updatedMs, ...holder, ...change }, signal);
   });
 }
 

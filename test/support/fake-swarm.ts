@@ -43,6 +43,9 @@ export class FakeSwarm {
   /** Its secrets and configs. */
   stored: readonly StoredObject[] = [];
   version = 10;
+  /** The leader's clock, and what it showed at the last change of the labels. */
+  now = (): number => 0;
+  updatedMs = 0;
   settings: SwarmSettings = {
     ...{ dataPathPort: 4789, addressPools: ["10.0.0.0/8"], subnetSize: 24, autolock: false, externalCas: [] },
     ...{ certExpiryHours: 2160, taskHistory: 5, snapshotInterval: 10_000 },
@@ -149,10 +152,11 @@ export class FakeEngine implements Engine {
     },
     inspect: async () => {
       this.#begin("swarm.inspect");
-      const { id, version, labels, tokens, settings } = this.#manager();
+      const { id, version, updatedMs, labels, tokens, settings } = this.#manager();
       return {
         id,
         version,
+        updatedMs,
         labels,
         settings,
         workerToken: new Secret(tokens.worker),
@@ -165,6 +169,7 @@ export class FakeEngine implements Engine {
       if (swarm.version !== version)
         throw this.refuses("POST /swarm/update", "rpc error: code = Unknown desc = update out of sequence", 500);
       swarm.version += 1;
+      swarm.updatedMs = swarm.now();
       swarm.labels = labels;
     },
     configure: async (change) => {

@@ -21,7 +21,7 @@ export async function lockState(context: LiveCluster, signal: AbortSignal): Prom
   return { folder: here, swarm: await swarmHolder(context, answer.by.engine, signal), swarmError: undefined };
 }
 
-/** Who holds the lock in the swarm, according to a manager. */
+/** Who holds the lock in the swarm, according to a manager. `expired` is an estimate by this host's clock, and permits no takeover. */
 export async function swarmHolder(
   { deps }: Pick<LiveCluster, "deps">,
   manager: Engine,

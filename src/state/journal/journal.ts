@@ -4,7 +4,7 @@ import { BeltError } from "../../util/errors.ts";
 import type { JournalLines } from "../store.ts";
 import { compact, recentRecords, type Views } from "./compact.ts";
 import { type JournalEntry, type JournalRecord, type Operation, readRecords, toRecord } from "./records.ts";
-import { JournalFold, type JournalState, type OpenIntent } from "./state.ts";
+import { JournalFold, type JournalState, machineIn, type OpenIntent } from "./state.ts";
 
 /** Writes the outcome of an intent: pass an error if it failed. */
 export type CloseIntent = (error?: unknown) => Promise<void>;
@@ -38,6 +38,8 @@ export interface Writer {
     readonly number: number;
     /** @throws BeltError `guard.lock` if another command has taken the lock: nothing more may be done. */
     assertHeld(): Promise<void>;
+    /** Called before the work of each intent. `isManager` tells whether the cluster file has it on a manager. */
+    intends?(intent: Pick<OpenIntent, "on" | "operation">, isManager: () => boolean): void;
   };
 }
 
@@ -152,6 +154,7 @@ class StoredJournal implements Journal {
     const seq = this.#seq;
     await this.record({ kind: "intent", seq, operation, on });
     await this.#assertHeld(); // the process may have been suspended while it waited for the disk
+    this.#writer?.fence.intends?.({ operation, on }, () => machineIn(this.state.spec, on)?.role === "manager");
     return (error) =>
       this.record({ kind: "outcome", seq, ok: error === undefined, detail: error === undefined ? "" : codeOf(error) });
   }

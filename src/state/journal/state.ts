@@ -95,6 +95,12 @@ export interface Lacking {
   readonly unhealthy?: true | undefined;
 }
 
+/** A machine in a spec as it is stored. */
+export function machineIn(spec: unknown, name: string): { readonly role?: unknown } | undefined {
+  const machines: unknown = Reflect.get(Object(spec), "machines");
+  return Array.isArray(machines) ? machines.find((one) => one?.name === name) : undefined;
+}
+
 /** Operations that need a machine that has run. */
 const touching: ReadonlySet<Operation> = new Set([
   ...(["power", "resize", "host-key", "bootstrap", "init", "join", "update", "upgrade", "leave"] as const),
@@ -227,8 +233,7 @@ export class JournalFold {
 
   /** Whether the last applied spec has a machine. */
   #isNamed(name: string): boolean {
-    const machines: unknown = Reflect.get(Object(this.#header.spec), "machines");
-    return Array.isArray(machines) && machines.some((one) => one?.name === name);
+    return machineIn(this.#header.spec, name) !== undefined;
   }
 
   /** A success clears earlier failures of the same machine. */

@@ -1,43 +1,34 @@
+import { despiteConflicts } from "../../swarm/conflict.ts";
 import type { Engine, SwarmObject } from "../../swarm/engine.ts";
 import { throughElection } from "../../swarm/managers.ts";
 import {
   clearSwarmLock,
   lockIn,
-  otherHolder,
+  measureLease,
+  provenAgeMs,
   readSwarmLock,
   type SwarmHolder,
-  type SwarmLockTry,
+  type SwarmLockState,
   swarmLockExpiryMs,
   writeSwarmLock,
 } from "../../swarm/swarm-lock.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
+import { poll, waitFor } from "../../util/async/wait.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { randomHex } from "../../util/random.ts";
-import type { Claim, Lock, LockPlace, LockRequester } from "../store.ts";
+import type { OpenIntent } from "../journal/state.ts";
+import type { Claim, Holder, Lock, LockPlace, LockRequester } from "../store.ts";
 import { hasEnded, heldBy } from "./folder-lock.ts";
 
 /** How often the lock in the swarm is renewed while it is held. */
 const renewEveryMs = 20_000;
+/** How long a strict lock tries to renew a lease that is about to expire, or expired while the process was suspended. */
+const lastChanceMs = 5000;
 /** How long a release may take. An unreleased lock expires. */
 const releaseMs = 3000;
 
 /** The owners in this process that ended without reaching the swarm: the next command of a program need not wait for them. */
 const unreleased = new Set<string>();
-
-/** A cluster's lock: a file in its folder and, once a manager is known, a label in the swarm. */
-export interface ClusterLock extends Lock {
-  /**
-   * Adds a manager of the swarm. Nothing is written there until something is about to be changed.
-   *
-   * @param swarm what the manager has just told of the swarm; it is asked otherwise.
-   * @throws BeltError `guard.lock` if a command in another folder or on another host is changing the cluster.
-   */
-  meet(manager: Engine, signal: AbortSignal, swarm?: SwarmObject): Promise<void>;
-  /** Forgets the swarm, which is about to be removed: there is nothing to release in it. */
-  leaveSwarm(): void;
-  /** Who has asked in the swarm to pause this command's rollout, if anyone. */
-  pausedBy(signal: AbortSignal): Promise<string | undefined>;
-}
 
 /** The lock of the current command; none while nothing is being changed. */
 export class HeldLock {
@@ -75,115 +66,235 @@ export class HeldLock {
 }
 
 /**
- * Takes the lock where the cluster is remembered. The lock in the swarm follows with the first change (`assertHeld`), so that a command
- * that changes nothing writes nothing. It is a lease: no other command can take it while it is renewed in time. After a gap, such
- * as a laptop's sleep, the swarm is asked again before anything more is done.
+ * Takes the lock where the cluster is stored. The lock in the swarm follows with the first change (`assertHeld`), so that a command
+ * that changes nothing writes nothing.
  *
- * @param isStrict whether the first change fails with `guard.lock` if a manager that was met does not take the lock, or if
- *   another command may have held it since.
+ * @param isStrict whether the command ends with `guard.lock` if a manager that was met does not take the lock, if another command may
+ *   have held it since, or if the lease cannot be renewed. Otherwise it carries on, as it may be the repair.
  */
 export async function takeClusterLock(
   place: LockPlace,
   claim: Claim,
-  asker: SwarmContext,
+  requester: LockRequester,
   isStrict = false,
 ): Promise<ClusterLock> {
-  const local = await place.take(claim);
-  const swarm = new SwarmLease(local, asker, isStrict);
-  return {
-    number: local.number,
-    holder: local.holder,
-    lost: AbortSignal.any([local.lost, swarm.lost]),
-    meet: (manager, signal, told) => swarm.meet(manager, signal, told),
-    leaveSwarm: () => swarm.forget(),
-    pausedBy: (signal) => swarm.pausedBy(signal),
-    assertHeld: async () => {
-      await local.assertHeld();
-      await swarm.assertHeld();
-    },
-    [Symbol.asyncDispose]: async () => {
-      await swarm[Symbol.asyncDispose]();
-      await local[Symbol.asyncDispose]();
-    },
-  };
+  return new ClusterLock(await place.take(claim), requester, isStrict);
 }
 
-type SwarmContext = Pick<LockRequester, "clock" | "hostname">;
-
-class SwarmLease implements AsyncDisposable {
-  readonly #asker: SwarmContext;
+/**
+ * A cluster's lock: a file in its folder and, once a manager is known, a label in the swarm. The label is a lease: no other command
+ * can take it while it is renewed in time. After a gap, such as a laptop's sleep, the swarm is asked again before anything is done.
+ */
+export class ClusterLock implements Lock {
+  readonly number: number;
+  readonly holder: Holder;
+  readonly lost: AbortSignal;
+  readonly #local: Lock;
+  readonly #requester: LockRequester;
   readonly #ended = new AbortController();
   readonly #loss = new AbortController();
   readonly #own: Omit<SwarmHolder, "beatMs">;
   /** Known managers of the swarm, the most recent one last. Some may have been demoted since. */
   readonly #managers = new Map<string, Engine>();
-  #writing: Promise<void> | undefined;
-  #renewedMs: number | undefined;
-  /** When the last attempt to write the lock ended. */
-  #triedMs = 0;
-  #beating: Promise<void> | undefined;
-  /** Until the lock was written once. */
   #isStrict: boolean;
+  /** Whether this command has started the swarm, perhaps from a state with somebody's lease in it. */
+  #hasStartedSwarm = false;
   /** The version of the swarm's cluster object when this command first looked. */
   #seenVersion: number | undefined;
+  /** Another command's lease that was found to have expired. */
+  #expired: SwarmHolder | undefined;
+  /** When the last successful renewal began. */
+  #renewed: { readonly nowMs: number; readonly elapsedMs: number } | undefined;
+  /** When the last attempt to renew ended. */
+  #triedMs = 0;
+  #renewing: Promise<void> | undefined;
+  #beating: Promise<void> | undefined;
 
-  constructor({ holder }: Lock, asker: SwarmContext, isStrict: boolean) {
+  constructor(local: Lock, requester: LockRequester, isStrict: boolean) {
+    this.number = local.number;
+    this.holder = local.holder;
+    this.lost = AbortSignal.any([local.lost, this.#loss.signal]);
+    this.#local = local;
+    this.#requester = requester;
     this.#isStrict = isStrict;
-    this.#asker = asker;
-    const { number: fence, typed: _, ...rest } = holder;
+    const { number: fence, typed: _, ...rest } = local.holder;
     this.#own = { owner: randomHex(8), fence, ...rest };
   }
 
-  readonly #isGone = async (holder: SwarmHolder): Promise<boolean> =>
-    unreleased.has(holder.owner) || (await hasEnded(holder, this.#asker));
-
+  /**
+   * Adds a manager of the swarm. The lease is not taken until something is about to be changed.
+   *
+   * @param swarm what the manager has just reported of the swarm; it is asked otherwise.
+   * @throws BeltError `guard.lock` if a command in another folder or on another host is changing the cluster.
+   */
   async meet(manager: Engine, signal: AbortSignal, swarm?: SwarmObject): Promise<void> {
+    if (this.#ended.signal.aborted) return;
     const isFirst = this.#managers.size === 0;
     this.#managers.delete(manager.name);
     this.#managers.set(manager.name, manager);
     if (!isFirst) return;
-    const asker = { owner: this.#own.owner, nowMs: this.#asker.clock.now(), isGone: this.#isGone };
-    const read = () => throughElection(this.#asker.clock, signal, () => readSwarmLock(manager, signal));
-    const state = swarm ? lockIn(swarm) : await read();
-    this.#seenVersion = state.swarm.version;
-    const other = await otherHolder(state, asker);
-    if (other) throw heldBy(other);
+    const free = await throughElection(this.#requester.clock, signal, async () =>
+      this.#requireFree(manager, swarm ? lockIn(swarm) : await readSwarmLock(manager, signal), signal),
+    );
+    this.#seenVersion = free.swarm.version;
   }
 
-  /** See {@link Lock.lost}. */
-  get lost(): AbortSignal {
-    return this.#loss.signal;
-  }
-
-  forget(): void {
+  /** Forgets the swarm, which is about to be removed or switched off: there is nothing to release in it. */
+  leaveSwarm(): void {
     this.#managers.clear();
-    this.#renewedMs = undefined;
+    this.#renewed = undefined;
   }
 
+  /** Learns what the command is about to do. One that switches off a manager, or removes the last, must outlast the outage. */
+  intends({ operation, on }: Pick<OpenIntent, "on" | "operation">, isManager: () => boolean): void {
+    if (operation === "init") this.#hasStartedSwarm = true;
+    const isKnown = this.#managers.has(on);
+    if ((operation === "power" || operation === "resize") && (isKnown || isManager())) this.#isStrict = false;
+    if ((operation === "leave" || operation === "remove") && isKnown && this.#managers.size === 1)
+      this.#isStrict = false;
+  }
+
+  /** Who has asked in the swarm to pause this command's rollout, if anyone. */
   async pausedBy(signal: AbortSignal): Promise<string | undefined> {
     if (this.#managers.size === 0) return undefined;
     const { holder } = await this.#byAny((manager) => readSwarmLock(manager, signal));
     return holder?.owner === this.#own.owner ? holder.pause : undefined;
   }
 
-  /** Concurrent calls share one write. */
   async assertHeld(): Promise<void> {
+    await this.#local.assertHeld();
     this.lost.throwIfAborted();
-    if (this.#managers.size === 0 || this.#isFresh()) return;
-    this.#writing ??= this.#write().finally(() => {
-      this.#writing = undefined;
-    });
-    await this.#writing;
+    if (this.#ageMs() >= swarmLockExpiryMs / 2) await this.#renew();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    if (this.#ended.signal.aborted) return;
     this.#ended.abort();
     await this.#beating;
-    if (this.#renewedMs === undefined) return;
-    const deadline = { ms: releaseMs, what: "the lock in the swarm was not released" };
-    const { signal } = new AbortController();
-    const release = (inner: AbortSignal) => this.#byAny((manager) => clearSwarmLock(manager, this.#own.owner, inner));
-    await withDeadline(deadline, this.#asker.clock, signal, release).catch(() => unreleased.add(this.#own.owner)); // it expires
+    if (this.#renewed) {
+      const { owner } = this.#own;
+      const deadline = { ms: releaseMs, what: "the lock in the swarm was not released" };
+      const release = (inner: AbortSignal) => this.#byAny((manager) => clearSwarmLock(manager, owner, inner));
+      await withDeadline(deadline, this.#requester.clock, new AbortController().signal, release).catch(() =>
+        unreleased.add(owner),
+      );
+    }
+    await this.#local[Symbol.asyncDispose]();
+  }
+
+  /** The age of the own lease. The monotonic clock stands still during a sleep, and the other one can be set back. */
+  #ageMs(): number {
+    const { clock } = this.#requester;
+    if (!this.#renewed) return Number.POSITIVE_INFINITY;
+    return Math.max(clock.now() - this.#renewed.nowMs, clock.elapsed() - this.#renewed.elapsedMs);
+  }
+
+  /** Concurrent calls share one write. */
+  async #renew(): Promise<void> {
+    if (this.#managers.size === 0) return;
+    this.#renewing ??= (this.#isStrict ? this.#renewOrEnd() : this.#renewIfPossible()).finally(() => {
+      this.#renewing = undefined;
+      this.#triedMs = this.#requester.clock.now();
+    });
+    await this.#renewing;
+  }
+
+  /** The first write gets one attempt; a renewal is repeated until the lease expires. */
+  async #renewOrEnd(): Promise<void> {
+    const { signal } = this.#ended;
+    if (!this.#renewed)
+      return await this.#write(signal).catch((error: unknown) => {
+        throw this.#end(`cannot take the lock in the swarm: ${messageOf(error)}`, error);
+      });
+    let cause: unknown;
+    const retryIf = (error: unknown): boolean => {
+      cause = error;
+      return !this.lost.aborted;
+    };
+    const what = "the lock in the swarm was not renewed";
+    const wait = { ms: Math.max(swarmLockExpiryMs - this.#ageMs(), lastChanceMs), everyMs: 1000, what, retryIf };
+    const isSettled = async (inner: AbortSignal): Promise<true> => {
+      if (this.#isStrict && this.#managers.size > 0) await this.#write(inner);
+      return true;
+    };
+    await waitFor(this.#requester, wait, signal, isSettled).catch(() => {
+      signal.throwIfAborted();
+      if (!this.#isStrict) return;
+      throw this.#end(`${what} in time: ${cause === undefined ? "no manager answered" : messageOf(cause)}`, cause);
+    });
+  }
+
+  /**
+   * If the swarm does not answer, nobody can change it, and the lock file still protects the cluster. A lease is given up only when it
+   * has expired: the swarm may be between two leaders. If it expired while this process was suspended, another command may have run,
+   * and may be why the manager is unreachable.
+   */
+  async #renewIfPossible(): Promise<void> {
+    const isExpired = this.#ageMs() >= swarmLockExpiryMs;
+    const wasSuspended = this.#renewed && this.#requester.clock.now() - this.#triedMs > 2 * renewEveryMs;
+    await this.#write(this.#ended.signal).catch((error: unknown) => {
+      if (isBeltError(error, "engine.conflict", "guard.lock")) throw error;
+      if (isExpired && wasSuspended)
+        throw this.#end("the lock in the swarm expired while this command was suspended", error);
+      if (isExpired) this.leaveSwarm();
+    });
+  }
+
+  async #write(signal: AbortSignal): Promise<void> {
+    const { clock } = this.#requester;
+    const write = async (manager: Engine): Promise<void> => {
+      const seen = await readSwarmLock(manager, signal);
+      const isOwn = seen.holder?.owner === this.#own.owner;
+      // If the own lease is gone, someone else may have held the lock in between.
+      if (this.#renewed && !isOwn) throw this.#end(`the lock in the swarm was lost: ${whoHas(seen.holder)}`);
+      const { swarm, holder } = await this.#requireFree(manager, seen, signal);
+      if (this.#isStrict && !isOwn && seen.swarm.version !== (this.#seenVersion ?? seen.swarm.version))
+        throw this.#end("the swarm has changed since this command looked at it; nothing was changed here");
+      const began = { nowMs: clock.now(), elapsedMs: clock.elapsed() };
+      const fence = Math.max(this.#own.fence, (holder?.fence ?? 0) + (isOwn ? 0 : 1));
+      const pause = isOwn ? holder?.pause : undefined;
+      await writeSwarmLock(manager, swarm, { ...this.#own, beatMs: began.nowMs, fence, pause }, signal);
+      this.#renewed = began;
+    };
+    await this.#byAny((manager) => despiteConflicts(() => write(manager))).catch((error: unknown) => {
+      if (isBeltError(error, "guard.lock")) this.#loss.abort(error);
+      throw error;
+    });
+    this.#beating ??= this.#beat().catch(() => {}); // it ends with the lock
+  }
+
+  async #beat(): Promise<void> {
+    while (!this.lost.aborted) {
+      await this.#requester.clock.sleep(renewEveryMs, this.#ended.signal);
+      await this.#renew().catch(() => {}); // unless the lock is lost, the next change asks again
+    }
+  }
+
+  /**
+   * The swarm's state, once it is certain that no other command holds the lock. A lease has expired if the swarm's own timestamps
+   * say so, or if it stays unchanged while this command watches it.
+   *
+   * @throws BeltError `guard.lock`, naming the holder.
+   */
+  async #requireFree(manager: Engine, seen: SwarmLockState, signal: AbortSignal): Promise<SwarmLockState> {
+    if (!seen.holder || seen.holder.owner === this.#own.owner || isSame(seen.holder, this.#expired)) return seen;
+    if (unreleased.has(seen.holder.owner) || (await hasEnded(seen.holder, this.#requester))) return seen;
+    const state = provenAgeMs(seen) > swarmLockExpiryMs ? seen : await measureLease(manager, signal);
+    const { swarm, holder } = state;
+    const leftMs = swarmLockExpiryMs - provenAgeMs(state);
+    if (!holder || leftMs < 0) return state;
+    // Any change of the swarm's settings hides a lease's age. The holder's own timestamp only tells whether watching is worthwhile.
+    if ((swarm.updatedMs ?? this.#requester.clock.now()) - holder.beatMs <= swarmLockExpiryMs) throw heldBy(holder);
+    const what = `\`${holder.command}\` of ${holder.user} on ${holder.host} did not renew its lock in the swarm`;
+    const changed = this.#hasStartedSwarm
+      ? undefined
+      : await poll(this.#requester, { ms: leftMs, everyMs: 1000, what }, signal, async () => {
+          const now = await readSwarmLock(manager, signal);
+          return !isSame(holder, now.holder) && now;
+        });
+    if (changed?.holder) throw heldBy(changed.holder);
+    this.#expired = holder;
+    return changed ?? state;
   }
 
   /** Asks the managers one at a time, the most recent one first: older ones may no longer be managers. */
@@ -193,99 +304,25 @@ class SwarmLease implements AsyncDisposable {
       try {
         return await ask(manager);
       } catch (error) {
-        if (isBeltError(error, "engine.conflict")) throw error;
+        if (isBeltError(error, "engine.conflict", "guard.lock")) throw error;
         last = error;
       }
     }
     throw last;
   }
 
-  #isFresh(): boolean {
-    return this.#renewedMs !== undefined && this.#asker.clock.now() - this.#renewedMs < swarmLockExpiryMs / 2;
-  }
-
-  async #write(): Promise<void> {
-    if (this.#managers.size === 0) return;
-    const beatMs = this.#asker.clock.now();
-    const tried = await this.#tryToWrite(beatMs);
-    if (!tried) return;
-    if (tried.kind === "outdated") throw this.#lostTo(changedMeanwhile());
-    if (tried.kind === "lost") {
-      if (this.#renewedMs === undefined && tried.to) throw this.#lostTo(heldBy(tried.to));
-      const now = tried.to ? `\`${tried.to.command}\` of ${tried.to.user} on ${tried.to.host} has it` : "it is gone";
-      throw this.#lostTo(
-        new BeltError("guard.lock", `the lock in the swarm was lost: ${now}`, {
-          hint: "Nothing more was done. Check with: belt status. Then run the same command again.",
-        }),
-      );
-    }
-    this.#renewedMs = beatMs;
-    this.#isStrict = false;
-    this.#beating ??= this.#beat();
-  }
-
-  /** Ends the whole command, also what works on other machines meanwhile. */
-  #lostTo(error: BeltError): BeltError {
-    this.#loss.abort(error);
-    return error;
-  }
-
-  /**
-   * If the swarm does not answer, nobody can change it, and the lock file in the folder still protects the cluster. A lock that is there
-   * is given up only when it has expired: the swarm may be between two leaders. If it expired while this process was suspended,
-   * another command may have run, and may be why the manager is silent.
-   */
-  async #tryToWrite(beatMs: number): Promise<SwarmLockTry | undefined> {
-    const isRenewal = this.#renewedMs !== undefined;
-    const wasSuspended = beatMs - this.#triedMs > 2 * renewEveryMs;
-    const version = this.#isStrict ? this.#seenVersion : undefined;
-    const lock = { holder: { ...this.#own, beatMs }, isRenewal, version, isGone: this.#isGone };
-    try {
-      return await this.#byAny((manager) => writeSwarmLock(manager, lock, this.#ended.signal));
-    } catch (error) {
-      if (isBeltError(error, "engine.conflict")) throw error;
-      if (this.#isStrict) throw this.#lostTo(notTaken(error));
-      const isExpired = this.#renewedMs !== undefined && beatMs - this.#renewedMs >= swarmLockExpiryMs;
-      if (isExpired && wasSuspended) throw this.#lostTo(overslept(error));
-      if (this.#renewedMs === undefined || isExpired) this.forget();
-      return undefined;
-    } finally {
-      this.#triedMs = this.#asker.clock.now();
-    }
-  }
-
-  async #beat(): Promise<void> {
-    try {
-      for (;;) {
-        await this.#asker.clock.sleep(renewEveryMs, this.#ended.signal);
-        await this.#write().catch(() => {}); // unless the lock is lost, the next change asks again
-      }
-    } catch {
-      // the lock has ended
-    }
+  /** Ends the whole command, also what works on other machines meanwhile. Returns the first reason for that. */
+  #end(message: string, cause?: unknown): unknown {
+    const hint = "Nothing more was done. Check with: belt status. Then run the same command again.";
+    this.#loss.abort(new BeltError("guard.lock", message, { hint, cause }));
+    return this.#loss.signal.reason;
   }
 }
 
-function changedMeanwhile(): BeltError {
-  return new BeltError(
-    "guard.lock",
-    "the swarm has changed since this command looked at it; nothing was changed here",
-    {
-      hint: "Another operator may have just run a command. Check with: belt status. Then run the same command again.",
-    },
-  );
+function isSame(lease: SwarmHolder, other: SwarmHolder | undefined): boolean {
+  return lease.owner === other?.owner && lease.beatMs === other.beatMs;
 }
 
-function overslept(cause: unknown): BeltError {
-  return new BeltError("guard.lock", "the lock in the swarm expired while this command was suspended", {
-    hint: "Check with: belt status. Then run the same command again.",
-    cause,
-  });
-}
-
-function notTaken(cause: unknown): BeltError {
-  return new BeltError("guard.lock", `cannot take the lock in the swarm: ${messageOf(cause)}`, {
-    hint: "A manager may have just failed. Check with: belt status. Then run the same command again.",
-    cause,
-  });
+function whoHas(holder: SwarmHolder | undefined): string {
+  return holder ? `\`${holder.command}\` of ${holder.user} on ${holder.host} has it` : "it is gone";
 }

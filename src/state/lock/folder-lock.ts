@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { poll } from "../../util/async/wait.ts";
 import { BeltError } from "../../util/errors.ts";
 import {
   changedAt,
@@ -8,6 +9,7 @@ import {
   nameOnce,
   readTextIfThere,
   removePath,
+  untouchedFor,
 } from "../../util/fs/files.ts";
 import { type HeldFile, holdNewFile } from "../../util/fs/held-file.ts";
 import { bootId, processStartTime } from "../../util/process/liveness.ts";
@@ -48,13 +50,26 @@ export async function takeLock(file: string, claim: Claim, asker: LockRequester)
     if (held) return keep(file, held, { own, asker });
     const identity = await fileIdentity(file);
     const seen = await readLock(file, asker);
-    if (seen?.owner === "alive") throw heldBy(seen);
+    if (seen && (await isAlive(file, seen, asker))) throw heldBy(seen);
     if (seen) number = Math.max(number, seen.number + 1);
     if (identity !== undefined && (await removeAndReplace(file, identity, { own, asker })) && seen) tell(seen, asker);
   }
   throw new BeltError("guard.lock", "other commands keep taking the cluster's lock", {
     hint: "Try again in a moment.",
   });
+}
+
+/**
+ * In a folder that hosts share, the time of a renewal is from another host's clock, so the file system is asked when it happened. If
+ * only that calls it recent, the file was just copied or the clocks differ: the next renewal tells which.
+ */
+async function isAlive(file: string, seen: SeenLock, asker: LockRequester): Promise<boolean> {
+  if (seen.host === asker.hostname) return seen.owner === "alive";
+  if (((await untouchedFor(file)) ?? Number.POSITIVE_INFINITY) > expiryMs) return false;
+  if (seen.owner === "alive") return true;
+  const wait = { ms: 2 * beatEveryMs, everyMs: 500, what: `${seen.host} did not renew the cluster's lock` };
+  const isRenewed = async (): Promise<boolean> => ((await changedAt(file)) ?? seen.beatMs) !== seen.beatMs;
+  return (await poll(asker, wait, new AbortController().signal, isRenewed)) ?? false;
 }
 
 /** The current lock; `undefined` if nobody holds it. */

@@ -172,6 +172,7 @@ const swarmSchema = z
   .object({
     ID: z.string(),
     Version: z.object({ Index: z.number() }),
+    UpdatedAt: z.string().nullish(),
     Spec: specSchema,
     DataPathPort: z.number().nullish(),
     DefaultAddrPool: z.array(z.string()).nullish(),
@@ -182,6 +183,7 @@ const swarmSchema = z
     (raw): SwarmObject => ({
       id: raw.ID,
       version: raw.Version.Index,
+      updatedMs: raw.UpdatedAt ? Date.parse(raw.UpdatedAt) : undefined,
       labels: raw.Spec.Labels,
       workerToken: new Secret(raw.JoinTokens.Worker),
       managerToken: new Secret(raw.JoinTokens.Manager),

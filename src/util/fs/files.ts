@@ -61,6 +61,19 @@ export async function changedAt(file: string): Promise<number | undefined> {
   }
 }
 
+/**
+ * How long ago a file or its times were last changed, in milliseconds, by the clock of its file system alone, which may be another
+ * host's. It writes a temporary file to read that clock. `undefined` if the file does not exist.
+ */
+export async function untouchedFor(file: string): Promise<number | undefined> {
+  let ms: number | undefined;
+  await withTemporary(file, { content: "", mode: 0o600 }, async (temporary) => {
+    const [now, then] = await Promise.all([stat(temporary), stat(file).catch(() => undefined)]);
+    ms = then && now.ctimeMs - then.ctimeMs;
+  });
+  return ms;
+}
+
 /** Identifies a file regardless of its name: a new file with its name differs. `undefined` if it does not exist. */
 export async function fileIdentity(file: string): Promise<string | undefined> {
   try {

@@ -15,10 +15,12 @@ async function setting() {
   const space = await temporaryFolder();
   const clock = new FakeClock();
   const swarm = new FakeSwarm("s1");
+  swarm.now = () => clock.now();
   const [mg1, mg2] = [new FakeEngine("mg1"), new FakeEngine("mg2")];
   for (const engine of [mg1, mg2]) engine.enter(swarm, "manager");
-  const take = (operator: string, command = "belt up", isStrict = false): Promise<ClusterLock> => {
-    const deps = testDependencies(space.path, { clock, username: operator, hostname: `${operator}-host` });
+  const take = (operator: string, command = "belt up", isStrict = false, aheadMs = 0): Promise<ClusterLock> => {
+    const own = { now: () => clock.now() + aheadMs, elapsed: () => clock.elapsed(), sleep: clock.sleep.bind(clock) };
+    const deps = testDependencies(space.path, { clock: own, username: operator, hostname: `${operator}-host` });
     return takeClusterLock(
       folderStore.lock(path.join(space.path, operator, "lock"), deps),
       { command, after: 0 },
@@ -247,5 +249,152 @@ describe("the lock in the swarm", () => {
       Array.from({ length: 20 }, () => new Error("cut off")),
     );
     await expect(lock.assertHeld()).resolves.toBeUndefined();
+  });
+});
+
+const cutOff = (engine) =>
+  engine.next.set(
+    "swarm.inspect",
+    Array.from({ length: 1000 }, () => new Error("cut off")),
+  );
+
+/** A lock that was taken in the swarm through mg1. */
+async function held(all, ...given) {
+  const lock = await all.take(...given);
+  await lock.meet(all.mg1, signal);
+  await lock.assertHeld();
+  return lock;
+}
+
+describe("a strict lock", () => {
+  it("allows no change without a fresh lease, and ends its command when that expires", async () => {
+    await using all = await setting();
+    await using ann = await held(all, "ann", "belt rm", true);
+    cutOff(all.mg1);
+    await all.clock.advance(40_000);
+    const change = ann.assertHeld().catch((error) => error);
+    await all.clock.advance(19_000);
+    expect(ann.lost.aborted).toBe(false);
+    await all.clock.advance(1000);
+    expect(ann.lost.aborted).toBe(true);
+    expect(await change).toMatchObject({ code: "guard.lock", message: expect.stringContaining("cut off") });
+  });
+
+  it("ends its command in time although a renewal hangs", async () => {
+    await using all = await setting();
+    await using ann = await held(all, "ann", "belt rm", true);
+    const { inspect } = all.mg1.swarm;
+    all.mg1.swarm.inspect = (inner) => all.clock.sleep(3_600_000, inner);
+    await all.clock.advance(60_000);
+    all.mg1.swarm.inspect = inspect;
+    expect(ann.lost).toMatchObject({ aborted: true, reason: { code: "guard.lock" } });
+  });
+
+  it("holds a change back during an election, and then allows it", async () => {
+    await using all = await setting();
+    await using ann = await held(all, "ann", "belt rm", true);
+    cutOff(all.mg1);
+    await all.clock.advance(35_000);
+    let isAllowed = false;
+    void ann.assertHeld().then(() => {
+      isAllowed = true;
+    });
+    await all.clock.advance(15_000);
+    expect(isAllowed).toBe(false);
+    all.mg1.next.clear();
+    await all.clock.advance(120_000);
+    expect([isAllowed, ann.lost.aborted]).toEqual([true, false]);
+  });
+
+  it.each([
+    ["mg2", true, false],
+    ["node1", false, true],
+  ])("outlasts an outage only if it has switched off a manager itself: %s", async (on, isManager, isLost) => {
+    await using all = await setting();
+    await using ann = await held(all, "ann", "belt restart", true);
+    ann.intends({ operation: "power", on }, () => isManager);
+    cutOff(all.mg1);
+    await all.clock.advance(180_000);
+    expect(ann.lost.aborted).toBe(isLost);
+  });
+});
+
+describe.each([
+  ["the holder's is ahead", 3_600_000, 0, 0],
+  ["the holder's is behind", -3_600_000, 0, 0],
+  ["the other's is ahead", 0, 3_600_000, 0],
+  ["the other's is behind", 0, -3_600_000, 0],
+  ["the swarm's is ahead", 0, 0, 3_600_000],
+  ["the swarm's is behind", 0, 0, -3_600_000],
+])("with clocks that differ, where %s, the lock", (_, annMs, bobMs, swarmMs) => {
+  it("is not taken from a command that renews it", async () => {
+    await using all = await setting();
+    all.swarm.now = () => all.clock.now() + swarmMs;
+    await using ann = await held(all, "ann", "belt up", false, annMs);
+    await all.clock.advance(130_000);
+    await using bob = await all.take("bob", "belt up", false, bobMs);
+    const meeting = bob.meet(all.mg2, signal).catch((error) => error);
+    await all.clock.advance(21_000);
+    expect(await meeting).toMatchObject({ code: "guard.lock" });
+    await ann.assertHeld();
+  });
+
+  it("is taken without a wait a minute after its last renewal", async () => {
+    await using all = await setting();
+    all.swarm.now = () => all.clock.now() + swarmMs;
+    await using _ann = await held(all, "ann", "belt up", false, annMs);
+    cutOff(all.mg1);
+    await all.clock.advance(61_000);
+    await using bob = await all.take("bob", "belt rm", true, bobMs);
+    await bob.meet(all.mg2, signal);
+    await bob.assertHeld();
+    expect(label(all.swarm)).toMatchObject({ user: "bob", fence: 2 });
+  });
+});
+
+describe("the lock of a command that was killed", () => {
+  /** As the releases write it. */
+  async function killed() {
+    const all = await setting();
+    const process = { host: "desk", pid: 1, startTime: "1", boot: "b", user: "ann", command: "belt up" };
+    const lease = { owner: "x", fence: 4, ...process, since: "then", beatMs: all.clock.now() };
+    await all.mg1.swarm.setLabels({ "belt.lock": JSON.stringify(lease) }, all.swarm.version);
+    return { ...all, lease, change: () => all.mg1.swarm.setLabels(all.swarm.labels, all.swarm.version) };
+  }
+
+  it("expires no later for being asked for, and stays as the releases read it", async () => {
+    await using all = await killed();
+    for (const name of ["bob", "carl", "dora"]) {
+      await all.clock.advance(19_000);
+      await using early = await all.take(name);
+      await expect(early.meet(all.mg2, signal)).rejects.toMatchObject({ code: "guard.lock" });
+      expect(label(all.swarm)).toMatchObject(all.lease);
+    }
+    await all.clock.advance(4000);
+    await using _next = await held(all, "eve");
+    expect(label(all.swarm)).toMatchObject({ user: "eve", fence: 5 });
+  });
+
+  it("is watched for the rest of a minute if another change of the swarm hides its age", async () => {
+    await using all = await killed();
+    await all.clock.advance(600_000);
+    await all.change();
+    await all.clock.advance(45_000);
+    await using bob = await all.take("bob");
+    const from = all.clock.elapsed();
+    await all.clock.runUntil(bob.meet(all.mg2, signal));
+    await bob.assertHeld();
+    expect([all.clock.elapsed() - from, label(all.swarm)?.user]).toEqual([15_000, "bob"]);
+  });
+
+  it("does not hold up the command that has rebuilt the swarm", async () => {
+    await using all = await killed();
+    await all.clock.advance(600_000);
+    await using bob = await all.take("bob", "belt restore");
+    bob.intends({ operation: "init", on: "mg1" }, () => true);
+    await all.change();
+    await bob.meet(all.mg1, signal);
+    await bob.assertHeld();
+    expect(label(all.swarm)?.user).toBe("bob");
   });
 });

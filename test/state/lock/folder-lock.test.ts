@@ -8,6 +8,7 @@ import type { Clock } from "../../../src/util/async/clock.ts";
 import { changedAt } from "../../../src/util/fs/files.ts";
 import { FakeClock } from "../../support/clock.ts";
 import { testDependencies } from "../../support/dependencies.ts";
+import { quickClock } from "../../support/quick-clock.ts";
 import { until } from "../../support/sshd.ts";
 import { temporaryFolder } from "../../support/temporary.ts";
 
@@ -72,6 +73,21 @@ describe("the cluster's lock", () => {
     await expect(takeLock(file, claim("belt up"), testDependencies(folder.path))).rejects.toMatchObject({
       code: "guard.lock",
     });
+  });
+
+  it("is not taken from another host whose clock is behind, unless it is really not renewed", async () => {
+    await using folder = await temporaryFolder();
+    const file = path.join(folder.path, "lock");
+    const clock = { ...quickClock(5), now: Date.now };
+    const behind = { ...clock, now: () => clock.now() - 3_600_000 };
+    const there = testDependencies(folder.path, { clock: behind, hostname: "elsewhere" });
+    const take = () => takeLock(file, claim("belt down"), testDependencies(folder.path, { clock }));
+    const alive = await takeLock(file, claim("belt up"), there);
+    await expect(take()).rejects.toMatchObject({ code: "guard.lock" });
+    await alive[Symbol.asyncDispose]();
+    await using _asleep = await takeLock(file, claim("belt up"), { ...there, clock: stopped(new FakeClock()) });
+    await using mine = await take();
+    expect(mine.number).toBe(2);
   });
 
   it("lets one of many at once in", async () => {

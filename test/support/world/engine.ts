@@ -116,9 +116,10 @@ async function look(engine: FakeEngine, { path, query }: DaemonRequest, world: W
       return nodeBody(withEngine(world, node));
     }
     case "/swarm": {
-      const { id, version, labels, workerToken, managerToken } = await engine.swarm.inspect();
+      const { id, version, updatedMs = 0, labels, workerToken, managerToken } = await engine.swarm.inspect();
       const JoinTokens = { Worker: workerToken.reveal(), Manager: managerToken.reveal() };
-      return { ID: id, Version: { Index: version }, Spec: { Labels: labels }, JoinTokens };
+      const UpdatedAt = new Date(updatedMs).toISOString();
+      return { ID: id, Version: { Index: version }, UpdatedAt, Spec: { Labels: labels }, JoinTokens };
     }
     case "/swarm/unlockkey":
       return { UnlockKey: "" };
@@ -256,10 +257,12 @@ function restore(world: World, name: string): { engine: FakeEngine; swarms: Read
   const network = new Map<string, FakeSwarm>();
   const swarms = new Map<string, FakeSwarm>();
   const alive = new Set(Object.values(world.machines).map(({ local }) => local?.nodeId));
-  for (const [id, { labels, version, nodes }] of Object.entries(world.swarms)) {
+  for (const [id, { labels, version, updatedMs = 0, nodes }] of Object.entries(world.swarms)) {
     const swarm = new FakeSwarm(id);
     swarm.labels = labels;
     swarm.version = version;
+    swarm.updatedMs = updatedMs;
+    swarm.now = () => world.nowMs;
     for (const node of nodes) {
       swarm.nodes.set(node.id, node);
       if (node.manager && alive.has(node.id)) network.set(node.manager.address, swarm);
@@ -290,10 +293,13 @@ function keep(folder: string, { engine, swarms, name }: Kept, { entry, node, isN
     const machines = own
       ? { ...world.machines, [name]: { ...own, local: engine.local, swarmId: engine.member?.id } }
       : world.machines;
-    const kept = [...all].map(([id, { labels, version, nodes }]) => {
+    const kept = [...all].map(([id, { labels, version, updatedMs, nodes }]) => {
       const before = world.swarms[id];
       const asked = node && isNewRole ? { [node.id]: { role: node.role, at: world.nowMs } } : {};
-      return [id, { ...before, labels, version, nodes: [...nodes.values()], roles: { ...before?.roles, ...asked } }];
+      return [
+        id,
+        { ...before, labels, version, updatedMs, nodes: [...nodes.values()], roles: { ...before?.roles, ...asked } },
+      ];
     });
     const isHit = ({ on, stops }: World["tasks"][number]): boolean =>
       node?.availability === "drain" && on === node.hostname && stops !== false;

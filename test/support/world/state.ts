@@ -67,6 +67,7 @@ export const engines = ["26.1.5+dfsg1-9", "26.1.9+dfsg1-9"] as const;
 export interface WorldSwarm {
   readonly labels: Readonly<Record<string, string>>;
   readonly version: number;
+  readonly updatedMs?: number;
   readonly nodes: readonly SwarmNode[];
   /** Since when no engine is a node any more, by the node's id. */
   readonly gone?: Readonly<Record<string, number>>;
