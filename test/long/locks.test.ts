@@ -1,5 +1,6 @@
 import { cp, readFile } from "node:fs/promises";
 import path from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
 import { describe, expect, it } from "vitest";
 import { endingOf, managersAndWorkers, openRig, type Rig, startBelt, starts, whileHeld } from "../support/rig.ts";
 import { temporaryFolder } from "../support/temporary.ts";
@@ -34,6 +35,27 @@ describe("two commands at once", () => {
     const shown = JSON.parse((await rig.belt("lock", "show", "--json")).stdout);
     expect([shown.folder, shown.swarm]).toEqual([null, null]);
     expect(endingOf(await startBelt(copy.path, ["rm", "node1", "--yes", "--json"]).ended)).toBe("done");
+  });
+
+  it("on a host whose clock is an hour ahead: its lease lasts a minute by the swarm's clock, through an election", async () => {
+    await using rig = await openRig("lk-clock", managersAndWorkers(1));
+    expect((await rig.up()).code).toBe(0);
+    const manager = await rig.machine("mg1");
+    const { Version, Spec } = await manager.queryEngine("/swarm");
+    const process = { host: "desk", pid: 1, startTime: "1", boot: "b", user: "ann", command: "belt up" };
+    const lease = JSON.stringify({ owner: "x", fence: 4, ...process, since: "then", beatMs: Date.now() + 3_600_000 });
+    const labels = { ...Spec.Labels, "belt.lock": lease };
+    await manager.queryEngine(`/swarm/update?version=${Version.Index}`, { ...Spec, Labels: labels });
+    const expired = delay(61_000);
+    const early = await rig.belt("rm", "node1", "--yes", "--json");
+    expect([early.code, early.stderr]).toEqual([4, expect.stringContaining("`belt up` of ann on desk")]);
+    const { UpdatedAt } = await manager.queryEngine("/swarm");
+    await manager.run("systemctl", "restart", "docker");
+    await expired;
+    expect(await manager.queryEngine("/swarm")).toMatchObject({ UpdatedAt });
+    const late = await rig.belt("rm", "node1", "--yes", "--json");
+    expect(endingOf(late), late.stderr).toBe("done");
+    expect(JSON.stringify(late.events)).not.toContain("did not renew");
   });
 
   it("after a kill -9: the lock of the dead is taken over, and that is told", async () => {

@@ -1,7 +1,7 @@
 import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { readdir, readFile } from "node:fs/promises";
-import { get } from "node:http";
+import { get, request } from "node:http";
 import { text } from "node:stream/consumers";
 import { promisify } from "node:util";
 import { hostCgroups, processesIn } from "../../src/providers/local/cgroup.ts";
@@ -18,8 +18,8 @@ export interface Outside {
    * the swarm changed that at the same time.
    */
   run(...argv: readonly string[]): Promise<string>;
-  /** Gives what the machine's engine answers to a GET. No process is started for it; rejects at once if the machine is off. */
-  queryEngine(path: string): Promise<unknown>;
+  /** Gives what the machine's engine answers to a GET, or to a POST of `body`. No process is started for it; rejects at once if the machine is off. */
+  queryEngine(path: string, body?: object): Promise<unknown>;
   /** The containers whose process lives, also while the engine is stopped or busy. A machine that is off has none. */
   containers(): Promise<readonly Container[]>;
   /** Runs a shell script inside as root. */
@@ -51,12 +51,14 @@ export function outside({ id, name }: Pick<Machine, "id" | "name">): Outside {
   };
   return {
     run,
-    queryEngine: async (path) => {
+    queryEngine: async (path, body) => {
       const init = await initOf(id);
       if (init === undefined) throw new Error(`${name} is off`);
-      const call = get({ socketPath: `/proc/${init}/root/run/docker.sock`, path, agent: false });
+      const options = { socketPath: `/proc/${init}/root/run/docker.sock`, path, agent: false };
+      const post = { ...options, method: "POST", headers: { "Content-Type": "application/json" } };
+      const call = body ? request(post).end(JSON.stringify(body)) : get(options);
       const [response] = await once(call, "response");
-      return JSON.parse(await text(response));
+      return JSON.parse((await text(response)) || "null");
     },
     containers: async () => {
       const init = await initOf(id);
