@@ -215,11 +215,11 @@ describe("scaling", () => {
       all.watch((call) => {
         if (isTaken || call !== "GET /swarm on mg1") return;
         isTaken = true;
-        all.change(({ swarms }) => ({
+        all.change(({ swarms, nowMs }) => ({
           swarms: Object.fromEntries(
             Object.entries(swarms).map(([id, swarm]) => [
               id,
-              { ...swarm, labels: { ...swarm.labels, "belt.lock": lock } },
+              { ...swarm, updatedMs: nowMs, labels: { ...swarm.labels, "belt.lock": lock } },
             ]),
           ),
         }));

@@ -1,4 +1,5 @@
 import type { JournalRecord } from "../../state/journal/records.ts";
+import { poll } from "../../util/async/wait.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { type ClusterContext, emit } from "../context.ts";
 import type { OpenProvider } from "../fleet.ts";
@@ -22,17 +23,16 @@ export async function awaitLostCreates(
   const young = ages.filter(({ restMs }) => restMs > 0);
   if (young.length === 0) return;
   const names = young.map(({ name }) => name);
-  const until = clock.elapsed() + Math.max(...young.map(({ restMs }) => restMs));
-  const seconds = Math.ceil((until - clock.elapsed()) / 1000);
-  const message = `an earlier command that was cut off may have created ${compressNames(names)}: looking for up to ${seconds} s`;
+  const ms = Math.max(...young.map(({ restMs }) => restMs));
+  const message = `an earlier command that was cut off may have created ${compressNames(names)}: looking for up to ${Math.ceil(ms / 1000)} s`;
   emit(context, { event: "note", message });
-  while (clock.elapsed() < until) {
+  const wait = { ms, everyMs: pollMs, what: `the provider does not list ${compressNames(names)}` };
+  await poll(context.deps, wait, signal, async () => {
     // Ignore a failing list: the problem shows again when the machines are requested.
     const listed = await provider.list(context.id, signal).catch(() => []);
     const there = new Set(listed.map(({ name }) => name));
-    if (names.every((name) => there.has(name))) return;
-    await clock.sleep(Math.min(pollMs, until - clock.elapsed()), signal);
-  }
+    return names.every((name) => there.has(name));
+  });
 }
 
 /** When each of these machines was last requested, in milliseconds since the epoch, if the result is unknown. */

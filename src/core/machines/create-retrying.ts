@@ -1,6 +1,6 @@
 import type { CreateOutcome, Machine, MachineRequest } from "../../providers/provider.ts";
-import { withDeadline } from "../../util/async/deadline.ts";
 import { type RetryPolicy, retry } from "../../util/async/retry.ts";
+import { waitFor } from "../../util/async/wait.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { type ClusterContext, emit } from "../context.ts";
@@ -92,10 +92,9 @@ async function removeAndWait(
   const going = new Set(machines.map(({ id }) => id).filter((id) => !errors.has(id)));
   const { clock, random } = context.deps;
   const list = (inner: AbortSignal) => retry(listing, { clock, random }, inner, () => provider.list(context.id, inner));
-  const deadline = { ms: goneDeadlineMs, what: "the machines to replace did not disappear from the provider's list" };
-  await withDeadline(deadline, clock, signal, async (inner) => {
-    while ((await list(inner)).some(({ id }) => going.has(id))) await clock.sleep(plugin.pace.pollMs, inner);
-  });
+  const what = "the machines to replace did not disappear from the provider's list";
+  const areGone = async (inner: AbortSignal) => !(await list(inner)).some(({ id }) => going.has(id));
+  await waitFor(context.deps, { ms: goneDeadlineMs, everyMs: plugin.pace.pollMs, what }, signal, areGone);
   return errors;
 }
 

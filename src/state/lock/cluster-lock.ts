@@ -279,7 +279,9 @@ export class ClusterLock implements Lock {
   async #requireFree(manager: Engine, seen: SwarmLockState, signal: AbortSignal): Promise<SwarmLockState> {
     if (!seen.holder || seen.holder.owner === this.#own.owner || isSame(seen.holder, this.#expired)) return seen;
     if (unreleased.has(seen.holder.owner) || (await hasEnded(seen.holder, this.#requester))) return seen;
-    const state = provenAgeMs(seen) > swarmLockExpiryMs ? seen : await measureLease(manager, signal);
+    const unmeasured = (): SwarmLockState => ({ ...seen, swarm: { ...seen.swarm, updatedMs: undefined } });
+    const state = provenAgeMs(seen) > swarmLockExpiryMs ? seen : await measureLease(manager, signal).catch(unmeasured);
+    signal.throwIfAborted();
     const { swarm, holder } = state;
     const leftMs = swarmLockExpiryMs - provenAgeMs(state);
     if (!holder || leftMs < 0) return state;

@@ -121,7 +121,8 @@ describe("a name that is taken by a machine on its way out", () => {
     expect(clock.elapsed()).toBeGreaterThanOrEqual(2 * minute);
     expect(fake.removes).toEqual([["b"]]);
     expect(journal).toEqual(["remove b", "remove b: done"]);
-    expect(notes).toEqual(["recreated because the old machine is being removed"]);
+    expect(notes[0]).toBe("recreated because the old machine is being removed");
+    expect(notes.at(-1)).toMatch(/^still waiting \(120 s of at most 600 s\): the machines to replace/);
   });
 
   it("is refused when that is still there after ten minutes", async () => {

@@ -375,6 +375,13 @@ describe("the lock of a command that was killed", () => {
     expect(label(all.swarm)).toMatchObject({ user: "eve", fence: 5 });
   });
 
+  it("is respected if its age cannot be measured", async () => {
+    await using all = await killed();
+    await using bob = await all.take("bob");
+    all.mg2.next.set("swarm.setLabels", [new Error("cut off")]);
+    await expect(bob.meet(all.mg2, signal)).rejects.toThrow("`belt up` of ann on desk");
+  });
+
   it("is watched for the rest of a minute if another change of the swarm hides its age", async () => {
     await using all = await killed();
     await all.clock.advance(600_000);

@@ -92,7 +92,7 @@ function marksRebuild({ body }: DaemonRequest): boolean {
 /** Whether it is the lock of a command that tests run very often, and that goes on without it. */
 function isSparedLock({ body }: DaemonRequest): boolean {
   const lock = Reflect.get(Object(Reflect.get(Object(body), "Labels")), "belt.lock");
-  return /"command":"belt (up|down|recover|restore)"/.test(String(lock));
+  return /"command":"belt (up|down|recover|restore)"/.test(String(lock)) && !String(lock).includes("swarmBeatMs");
 }
 
 function mustBeLed(world: World, { member }: FakeEngine): void {

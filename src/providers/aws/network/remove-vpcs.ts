@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { poll } from "../../../util/async/wait.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { codeOf, unlessCode, unlessGone } from "../api/codes.ts";
 import type { Client } from "../client.ts";
@@ -58,20 +59,14 @@ export async function removeOnceUnused(
   act: Parameters<Client["call"]>[1],
 ): Promise<void> {
   const about = { doing: `remove the ${what}`, action };
-  for (const until = clock.elapsed() + releasingMs; ; ) {
-    try {
-      await client.call(z.unknown(), act, about, signal).catch(unlessGone);
-      return;
-    } catch (error) {
-      signal.throwIfAborted();
-      if (
-        !/^(DependencyViolation|ResourceInUse|InvalidGroup\.InUse|InvalidIPAddress\.InUse)$/.test(codeOf(error) ?? "")
-      )
-        throw error;
-      if (clock.elapsed() >= until) throw inUse(what);
-      await clock.sleep(pauseMs, signal);
-    }
-  }
+  const retryIf = (error: unknown): boolean =>
+    /^(DependencyViolation|ResourceInUse|InvalidGroup\.InUse|InvalidIPAddress\.InUse)$/.test(codeOf(error) ?? "");
+  const remove = (): Promise<true> =>
+    client
+      .call(z.unknown(), act, about, signal)
+      .catch(unlessGone)
+      .then(() => true);
+  if (!(await poll({ clock }, { ms: releasingMs, everyMs: pauseMs, what, retryIf }, signal, remove))) throw inUse(what);
 }
 
 function inUse(what: string): BeltError {

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import type { Clock } from "../../../util/async/clock.ts";
+import { poll } from "../../../util/async/wait.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { faultOf } from "../../cloud/fault.ts";
 import { isNameOf, nameFor } from "../../cloud/names.ts";
@@ -111,18 +112,14 @@ export class Vpcs {
   async #removeOne({ id, name }: Vpc, signal: AbortSignal): Promise<void> {
     const about = { doing: `remove the VPC ${name}`, scope: "vpc:delete" };
     const call = { method: "DELETE", path: `/vpcs/${id}` } as const;
-    for (const until = this.#clock.elapsed() + emptyingMs; ; ) {
-      try {
-        await this.#client.send(call, z.unknown(), about, signal);
-        return;
-      } catch (error) {
-        signal.throwIfAborted();
-        if (isGone(error)) return;
-        if (!hasMembers(error)) throw error;
-        if (this.#clock.elapsed() >= until) throw inUse(name);
-        await this.#clock.sleep(pauseMs, signal);
-      }
-    }
+    const wait = { ms: emptyingMs, everyMs: pauseMs, what: `the VPC ${name} is in use`, retryIf: hasMembers };
+    const isRemoved = await poll({ clock: this.#clock }, wait, signal, async () => {
+      await this.#client
+        .send(call, z.unknown(), about, signal)
+        .catch((error) => isGone(error) || Promise.reject(error));
+      return true;
+    });
+    if (!isRemoved) throw inUse(name);
   }
 }
 
