@@ -40,7 +40,7 @@ export async function openChannel(link: Link, open: OpenChannel, place: Place): 
 /** How long a machine may take to start a command or a shell, including PAM. */
 const OPEN_MS = 30_000;
 /** How often sshd may refuse a session while no other is open, and the growing pauses in between. */
-const PATIENCE = { refusals: 12, firstPauseMs: 10, longestPauseMs: 250, growth: 1.5 } as const;
+const RETRIES = { refusals: 12, firstPauseMs: 10, longestPauseMs: 250, growth: 1.5 } as const;
 
 /**
  * Opens a session channel (RFC 4254 section 6) for a command, a shell or a terminal, within the number of sessions that sshd
@@ -57,8 +57,8 @@ export async function openSession(link: Link, open: OpenChannel, signal: AbortSi
     code: "ssh.deadline",
     hint: `Check what ${link.target.name} is busy with: belt console ${link.target.name}`,
   } as const;
-  let pauseMs: number = PATIENCE.firstPauseMs;
-  for (let refusals = 0; ; pauseMs = Math.min(PATIENCE.longestPauseMs, pauseMs * PATIENCE.growth)) {
+  let pauseMs: number = RETRIES.firstPauseMs;
+  for (let refusals = 0; ; pauseMs = Math.min(RETRIES.longestPauseMs, pauseMs * RETRIES.growth)) {
     const opened = await withDeadline(deadline, link.clock, signal, (inner) =>
       openChannel(link, open, { release, signal: inner, owes: "start a command", ms: OPEN_MS }),
     );
@@ -68,7 +68,7 @@ export async function openSession(link: Link, open: OpenChannel, signal: AbortSi
     }
     refusals = link.sessionCount === 0 ? refusals + 1 : 0;
     try {
-      if (refusals >= PATIENCE.refusals) throw sessionRefused(link.target.name, opened.error);
+      if (refusals >= RETRIES.refusals) throw sessionRefused(link.target.name, opened.error);
       link.kept.makeRoom();
       await link.clock.sleep(pauseMs, signal);
     } catch (error) {

@@ -42,16 +42,16 @@ export async function connectWithin(
   const done = new AbortController();
   const signal = AbortSignal.any([caller, over.signal]);
   const afterRefusal = refusedPauses();
-  const patience = new Patience(target, wait);
+  const progress = new Progress(target, wait);
   let last: unknown;
   wait.clock.sleep(wait.deadlineMs, AbortSignal.any([caller, done.signal])).then(
-    () => over.abort(patience.late() ?? last ?? timedOut(target, wait.deadlineMs)),
+    () => over.abort(progress.late() ?? last ?? timedOut(target, wait.deadlineMs)),
     () => {}, // done, or given up by the caller
   );
   try {
     for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(LONGEST_PAUSE_MS, pauseMs * GROWTH)) {
       try {
-        return await patience.run((hear) => connect(target, signal, hear));
+        return await progress.run((hear) => connect(target, signal, hear));
       } catch (error) {
         if (signal.aborted || !passes(error, wait)) throw error;
         last = error;
@@ -67,11 +67,11 @@ export async function connectWithin(
 }
 
 /** Reports what a machine takes long to do, and at the end knows what is still pending. */
-class Patience {
+class Progress {
   readonly #target: Target;
   readonly #wait: WaitOptions;
   readonly #until: number;
-  readonly #told = new Set<string>();
+  readonly #reported = new Set<string>();
   #owes: string | undefined;
 
   constructor(target: Target, wait: WaitOptions) {
@@ -87,8 +87,8 @@ class Patience {
     const connection = await connect((waiting) => {
       if (isOpen) return this.#wait.onWaiting?.(waiting);
       this.#owes = waiting.owes;
-      if (this.#told.has(waiting.owes)) return;
-      this.#told.add(waiting.owes);
+      if (this.#reported.has(waiting.owes)) return;
+      this.#reported.add(waiting.owes);
       this.#wait.onWaiting?.({ ...waiting, until: this.#until });
     });
     isOpen = true;

@@ -129,14 +129,14 @@ async function authenticated({ target, settings, socket, pinned, handshake }: En
   const client = new ssh2.Client();
   const { clock, onWaiting } = settings;
   const link = new Link(target, clock, { client, socket, onWaiting }); // first, so that its listeners run before ssh2's
-  let stranger: string | undefined;
+  let unknownKey: string | undefined;
   const verify = (presented: Buffer): boolean => {
     const known = pinned.find((key) => key.blob.equals(presented));
     if (known) {
       link.hostKey = publicKeyLine(known);
       return true;
     }
-    stranger = fingerprint(presented);
+    unknownKey = fingerprint(presented);
     return false;
   };
   try {
@@ -145,11 +145,11 @@ async function authenticated({ target, settings, socket, pinned, handshake }: En
     );
     return link;
   } catch (cause) {
-    if (stranger !== undefined)
+    if (unknownKey !== undefined)
       throw hostKeyRefused(
         target,
         pinned.map((key) => fingerprint(key.blob)),
-        stranger,
+        unknownKey,
       );
     if (isBeltError(cause)) throw cause; // the proxy reports its own error
     const { isLogin, isDismissed } = handshake;

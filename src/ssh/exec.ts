@@ -4,11 +4,10 @@ import type { ClientChannel } from "ssh2";
 import { BeltError } from "../util/errors.ts";
 import { quoteCommand } from "../util/process/shell.ts";
 import { BoundedBytes } from "../util/text/bounded-bytes.ts";
-import { bounded } from "./bounded.ts";
 import { exitOf, openSession } from "./channels.ts";
 import type { ExecOptions, ExecResult } from "./connection.ts";
 import { connectionClosed } from "./failures.ts";
-import { abandon, type Link } from "./link.ts";
+import { abandon, bounded, type Link } from "./link.ts";
 import { Beginning, markedLine, neverBegan } from "./login-shell.ts";
 
 const DEFAULT_DEADLINE_MS = 60_000;

@@ -86,7 +86,9 @@ export function handshakeFailed(target: Target, end: HandshakeEnd, cause: unknow
   const retryable = reason === TOO_MANY_CONNECTIONS; // an incompatible server stays incompatible
   const what = retryable ? "ended the SSH handshake" : "failed the SSH handshake";
   return new BeltError("ssh.unreachable", `${placeOf(target)} ${what}: ${messageOf(cause)}`, {
-    ...{ hint, retryable, cause },
+    hint,
+    retryable,
+    cause,
   });
 }
 

@@ -1,10 +1,10 @@
 import type { Duplex } from "node:stream";
 import type { ClientChannel } from "ssh2";
 import { BeltError, messageOf } from "../util/errors.ts";
-import { bounded } from "./bounded.ts";
 import { type Opened, openChannel, openSession } from "./channels.ts";
 import { commandArguments } from "./exec.ts";
 import type { Link } from "./link.ts";
+import { bounded } from "./link.ts";
 import { afterMark, Beginning, markedLine } from "./login-shell.ts";
 import { SocketChannel } from "./socket-channel.ts";
 
@@ -37,7 +37,9 @@ export function socketOpener(link: Link): OpenSocket {
 async function forward(link: Link, path: string, signal: AbortSignal): Promise<Opened> {
   const release = await link.streams.acquire(signal);
   const opened = await openChannel(link, (done) => link.client.openssh_forwardOutStreamLocal(path, done), {
-    ...{ release, signal, ms: OPEN_MS },
+    release,
+    signal,
+    ms: OPEN_MS,
     owes: `open ${path}`,
   });
   if (opened.kind === "refused") release();

@@ -1,9 +1,8 @@
 import type { ClientChannel, PseudoTtyOptions } from "ssh2";
-import { bounded } from "./bounded.ts";
 import { openSession } from "./channels.ts";
 import type { TerminalStreams } from "./connection.ts";
 import { commandArguments, endOfCommand } from "./exec.ts";
-import { abandon, type Link } from "./link.ts";
+import { abandon, bounded, type Link } from "./link.ts";
 import { loginShellLine } from "./login-shell.ts";
 
 /** The exit code that a shell reports for a command that wrote to a closed pipe. */

@@ -15,9 +15,9 @@ export type OnWaiting = (waiting: Waiting) => void;
 /** How long to wait for a machine before reporting it. */
 const QUIET_MS = 3000;
 
-/** Calls `tell` after a few seconds, unless the returned function is called first. */
-export function afterQuiet(clock: Clock, tell: () => void): () => void {
+/** Calls `report` after a few seconds, unless the returned function is called first. */
+export function afterQuiet(clock: Clock, report: () => void): () => void {
   const over = new AbortController();
-  clock.sleep(QUIET_MS, over.signal).then(tell, () => {}); // done in time
+  clock.sleep(QUIET_MS, over.signal).then(report, () => {}); // done in time
   return () => over.abort();
 }

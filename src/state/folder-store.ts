@@ -6,9 +6,9 @@ import type { Store } from "./store.ts";
 /** Keeps everything in files on this disk. */
 export const folderStore: Store = {
   journal: journalFile,
-  lock: (file, asker) => ({
-    take: (claim) => takeLock(file, claim, asker),
-    read: () => readLock(file, asker),
+  lock: (file, requester) => ({
+    take: (claim) => takeLock(file, claim, requester),
+    read: () => readLock(file, requester),
     break: () => breakLock(file),
   }),
   specs: { read: (file) => readTextIfThere(file), write: (file, text) => writeFileAtomic(file, text, 0o644) },

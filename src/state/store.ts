@@ -8,7 +8,7 @@ import type { Emit } from "./events.ts";
  */
 export interface Store {
   journal(path: string): JournalLines;
-  lock(path: string, asker: LockRequester): LockPlace;
+  lock(path: string, requester: LockRequester): LockPlace;
   readonly specs: SpecFiles;
 }
 

@@ -113,7 +113,8 @@ export function fromStored(stored: unknown): ClusterSpec | undefined {
     firewall: data.firewall,
     machines: data.machines.map(({ host, ...machine }) => ({
       ...machine,
-      ...{ size: machine.size, image: machine.image },
+      size: machine.size,
+      image: machine.image,
       ...(host ? { host: { ...host, privateAddress: host.privateAddress, user: host.user, port: host.port } } : {}),
     })),
   };

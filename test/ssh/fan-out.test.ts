@@ -1,8 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { createConnect } from "../../src/ssh/connect.ts";
 import type { Connection } from "../../src/ssh/connection.ts";
-import { type FanOutMachine, type FanOutOutcome, fanOut, fanOutExitCode } from "../../src/ssh/fan-out.ts";
-import { groupOutputs } from "../../src/ssh/group-outputs.ts";
+import { type FanOutMachine, type FanOutOutcome, fanOut, fanOutExitCode, groupOutputs } from "../../src/ssh/fan-out.ts";
 import { systemClock } from "../../src/util/async/clock.ts";
 import { BeltError } from "../../src/util/errors.ts";
 import { type Sshd, startSshd } from "../support/sshd.ts";

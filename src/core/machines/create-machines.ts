@@ -188,7 +188,8 @@ function requestFor(
         if (reading) readings.set(name, reading);
       },
     }),
-    ...{ name, group },
+    name,
+    group,
     ...nodeRole(role),
     clusterId: context.id,
     clusterName: context.spec.name,

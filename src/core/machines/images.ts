@@ -19,7 +19,13 @@ export interface Images extends AsyncDisposable {
 
 /** The input to `check` without machines: it finds only general problems. */
 const nothingWanted: ProviderSpec = {
-  ...{ clusterId: "", clusterName: "", requests: [], groups: [], firewall: undefined, pools: [], options: undefined },
+  clusterId: "",
+  clusterName: "",
+  requests: [],
+  groups: [],
+  firewall: undefined,
+  pools: [],
+  options: undefined,
   authorizedKeys: async () => [],
 };
 

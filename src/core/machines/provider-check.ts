@@ -72,8 +72,11 @@ export async function refuseUnmakeable(
 
 /** The code names of releases, which Docker's repository uses. */
 const codenames: Readonly<Record<string, string>> = {
-  ...{ "debian 12": "bookworm", "debian 13": "trixie" },
-  ...{ "ubuntu 22.04": "jammy", "ubuntu 24.04": "noble", "ubuntu 26.04": "resolute" },
+  "debian 12": "bookworm",
+  "debian 13": "trixie",
+  "ubuntu 22.04": "jammy",
+  "ubuntu 24.04": "noble",
+  "ubuntu 26.04": "resolute",
 };
 
 /**

@@ -1,7 +1,6 @@
 import type { Duplex } from "node:stream";
 import { startPiped } from "../../util/process/piped-processes.ts";
-import { environmentOf } from "./environment.ts";
-import { type OwnEnvironment, type OwnHost, sshArguments } from "./own-host.ts";
+import { environmentOf, type OwnEnvironment, type OwnHost, sshArguments } from "./own-host.ts";
 import { ProcessStream } from "./process-stream.ts";
 import { loginRefused } from "./refusal.ts";
 import type { SshSettings } from "./settings.ts";

@@ -3,8 +3,7 @@ import { withDeadline } from "../../util/async/deadline.ts";
 import { makePrivateFolder, type PrivateFolder } from "../../util/fs/private-folder.ts";
 import { type PipedProcess, startPiped } from "../../util/process/piped-processes.ts";
 import { afterQuiet, type OnWaiting } from "../waiting.ts";
-import { environmentOf } from "./environment.ts";
-import { type OwnEnvironment, type OwnHost, sshArguments } from "./own-host.ts";
+import { environmentOf, type OwnEnvironment, type OwnHost, sshArguments } from "./own-host.ts";
 import { loginRefused } from "./refusal.ts";
 import { watchLogin } from "./watch-login.ts";
 
@@ -82,7 +81,10 @@ export async function openMaster(login: Login, context: LoginContext, signal: Ab
     throw error;
   }
   return {
-    ...{ socket, env, hostKey: watch.hostKey(), lost: watch.lost },
+    socket,
+    env,
+    hostKey: watch.hostKey(),
+    lost: watch.lost,
     [Symbol.asyncDispose]: () => end(program, folder),
   };
 }

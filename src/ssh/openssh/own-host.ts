@@ -1,3 +1,5 @@
+import { surroundings } from "../../util/process/surroundings.ts";
+
 /**
  * A host as the operator's own OpenSSH knows it. Missing values come from ssh_config(5), where `address` may be an alias, and the
  * connection may use ProxyJump or ProxyCommand.
@@ -42,4 +44,12 @@ export function routeArguments({ user, port, jump }: OwnHost): readonly string[]
     ...(port === undefined ? [] : ["-p", String(port)]),
     ...(jump === undefined ? [] : ["-J", jump]),
   ];
+}
+
+/**
+ * The environment for `ssh`, which must not open a window with a question either; problems that need a person are reported
+ * instead.
+ */
+export function environmentOf(env: OwnEnvironment): Readonly<Record<string, string | undefined>> {
+  return { ...(env ?? surroundings().env), SSH_ASKPASS_REQUIRE: "never" };
 }

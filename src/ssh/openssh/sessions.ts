@@ -8,7 +8,7 @@ import { Beginning } from "../login-shell.ts";
 /** sshd allows 10 sessions per connection by default. */
 const usualSessions = 8;
 /** How often sshd may refuse the only session, and the pause in between: it counts a session slightly longer than it exists. */
-const patience = { refusals: 12, pauseMs: 100 } as const;
+const retries = { refusals: 12, pauseMs: 100 } as const;
 
 /** The sessions of one connection: as many as usual, or as few as sshd turns out to allow. */
 export class Sessions {
@@ -46,8 +46,8 @@ export class Sessions {
       }
       leave();
       refusals += 1;
-      if (refusals >= patience.refusals) throw sessionRefused(this.#name, new Error("too many open sessions"));
-      await this.#clock.sleep(patience.pauseMs, signal);
+      if (refusals >= retries.refusals) throw sessionRefused(this.#name, new Error("too many open sessions"));
+      await this.#clock.sleep(retries.pauseMs, signal);
     }
   }
 

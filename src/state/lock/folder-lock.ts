@@ -42,17 +42,18 @@ const takeoverAttempts = 5;
  *
  * @throws BeltError `guard.lock`, naming the holder.
  */
-export async function takeLock(file: string, claim: Claim, asker: LockRequester): Promise<Lock> {
+export async function takeLock(file: string, claim: Claim, requester: LockRequester): Promise<Lock> {
   let number = claim.after + 1;
   for (let attempt = 0; attempt < takeoverAttempts; attempt += 1) {
-    const own = await describe(claim, number, asker);
-    const held = await holdNewFile(file, `${JSON.stringify(own)}\n`, asker.clock.now());
-    if (held) return keep(file, held, { own, asker });
+    const own = await describe(claim, number, requester);
+    const held = await holdNewFile(file, `${JSON.stringify(own)}\n`, requester.clock.now());
+    if (held) return keep(file, held, { own, requester });
     const identity = await fileIdentity(file);
-    const seen = await readLock(file, asker);
-    if (seen && (await isAlive(file, seen, asker))) throw heldBy(seen);
+    const seen = await readLock(file, requester);
+    if (seen && (await isAlive(file, seen, requester))) throw heldBy(seen);
     if (seen) number = Math.max(number, seen.number + 1);
-    if (identity !== undefined && (await removeAndReplace(file, identity, { own, asker })) && seen) tell(seen, asker);
+    if (identity !== undefined && (await removeAndReplace(file, identity, { own, requester })) && seen)
+      reportTakeover(seen, requester);
   }
   throw new BeltError("guard.lock", "other commands keep taking the cluster's lock", {
     hint: "Try again in a moment.",
@@ -63,21 +64,21 @@ export async function takeLock(file: string, claim: Claim, asker: LockRequester)
  * In a folder that hosts share, the time of a renewal is from another host's clock, so the file system is asked when it happened. If
  * only that calls it recent, the file was just copied or the clocks differ: the next renewal tells which.
  */
-async function isAlive(file: string, seen: SeenLock, asker: LockRequester): Promise<boolean> {
-  if (seen.host === asker.hostname) return seen.owner === "alive";
+async function isAlive(file: string, seen: SeenLock, requester: LockRequester): Promise<boolean> {
+  if (seen.host === requester.hostname) return seen.owner === "alive";
   if (((await untouchedFor(file)) ?? Number.POSITIVE_INFINITY) > expiryMs) return false;
   if (seen.owner === "alive") return true;
   const wait = { ms: 2 * beatEveryMs, everyMs: 500, what: `${seen.host} did not renew the cluster's lock` };
   const isRenewed = async (): Promise<boolean> => ((await changedAt(file)) ?? seen.beatMs) !== seen.beatMs;
-  return (await poll(asker, wait, new AbortController().signal, isRenewed)) ?? false;
+  return (await poll(requester, wait, new AbortController().signal, isRenewed)) ?? false;
 }
 
 /** The current lock; `undefined` if nobody holds it. */
-export async function readLock(file: string, asker: LockRequester): Promise<SeenLock | undefined> {
+export async function readLock(file: string, requester: LockRequester): Promise<SeenLock | undefined> {
   const [holder, beatMs] = [parseHolder(await readTextIfThere(file)), await changedAt(file)];
   if (holder === undefined || beatMs === undefined) return undefined;
-  const silent = asker.clock.now() - beatMs > expiryMs;
-  if (await hasEnded(holder, asker)) return { ...holder, beatMs, owner: "gone" };
+  const silent = requester.clock.now() - beatMs > expiryMs;
+  if (await hasEnded(holder, requester)) return { ...holder, beatMs, owner: "gone" };
   return { ...holder, beatMs, owner: silent ? "silent" : "alive" };
 }
 
@@ -86,12 +87,12 @@ export async function breakLock(file: string): Promise<void> {
   await removePath(file);
 }
 
-function keep(file: string, held: HeldFile, { own, asker }: { own: Holder; asker: LockRequester }): Lock {
-  const { clock } = asker;
+function keep(file: string, held: HeldFile, { own, requester }: { own: Holder; requester: LockRequester }): Lock {
+  const { clock } = requester;
   const ended = new AbortController();
   const loss = new AbortController();
   const assertHeld = async (): Promise<void> => {
-    if (!loss.signal.aborted && !(await held.isInPlace())) loss.abort(await lossOf(file, own, asker));
+    if (!loss.signal.aborted && !(await held.isInPlace())) loss.abort(await lossOf(file, own, requester));
     loss.signal.throwIfAborted();
   };
   const beating = (async () => {
@@ -116,25 +117,25 @@ function keep(file: string, held: HeldFile, { own, asker }: { own: Holder; asker
   };
 }
 
-async function lossOf(file: string, { command }: Holder, asker: LockRequester): Promise<BeltError> {
-  const now = await readLock(file, asker);
+async function lossOf(file: string, { command }: Holder, requester: LockRequester): Promise<BeltError> {
+  const now = await readLock(file, requester);
   const whose = now ? `\`${now.command}\` of ${now.user} on ${now.host} has it` : "it was broken or has expired";
   return new BeltError("guard.lock", `\`${command}\` has lost the cluster's lock: ${whose}; nothing more was done`, {
     hint: "Check with: belt status. Then run the same command again.",
   });
 }
 
-async function describe({ command, typed }: Claim, number: number, asker: LockRequester): Promise<Holder> {
+async function describe({ command, typed }: Claim, number: number, requester: LockRequester): Promise<Holder> {
   return {
     number,
-    pid: asker.pid,
-    startTime: (await processStartTime(asker.pid)) ?? "",
+    pid: requester.pid,
+    startTime: (await processStartTime(requester.pid)) ?? "",
     boot: await bootId(),
-    host: asker.hostname,
-    user: asker.username,
+    host: requester.hostname,
+    user: requester.username,
     command,
     typed,
-    since: new Date(asker.clock.now()).toISOString(),
+    since: new Date(requester.clock.now()).toISOString(),
   };
 }
 
@@ -153,11 +154,11 @@ function parseHolder(text: string | undefined): Holder | undefined {
 async function removeAndReplace(
   file: string,
   identity: string,
-  { own, asker }: { readonly own: Holder; readonly asker: LockRequester },
+  { own, requester }: { readonly own: Holder; readonly requester: LockRequester },
 ): Promise<boolean> {
   const right = `${file}.${identity}.right`;
   if (!(await createFileOnce(right, `${JSON.stringify(own)}\n`, 0o600))) {
-    const other = await readLock(right, asker);
+    const other = await readLock(right, requester);
     if (other && other.owner !== "alive") await removePath(right);
     return false;
   }
@@ -174,7 +175,7 @@ async function removeAndReplace(
   }
 }
 
-function tell({ command, user, host, pid, owner, beatMs }: SeenLock, { emit, clock }: LockRequester): void {
+function reportTakeover({ command, user, host, pid, owner, beatMs }: SeenLock, { emit, clock }: LockRequester): void {
   const why =
     owner === "gone" ? "which ended without releasing it" : `last active at ${new Date(beatMs).toISOString()}`;
   const message = `took over the lock of \`${command}\` of ${user} on ${host} (process ${pid}), ${why}`;

@@ -1,6 +1,5 @@
 import type { Cluster } from "../../../api/types.ts";
-import { type FanOutOutcome, fanOut, fanOutExitCode } from "../../../ssh/fan-out.ts";
-import { groupOutputs, type OutputGroup } from "../../../ssh/group-outputs.ts";
+import { type FanOutOutcome, fanOut, fanOutExitCode, groupOutputs, type OutputGroup } from "../../../ssh/fan-out.ts";
 import { BeltError, isBeltError } from "../../../util/errors.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
 import { compressNames, parseRange, parseRanges } from "../../../util/ranges/ranges.ts";
