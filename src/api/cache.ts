@@ -9,7 +9,7 @@ import { BeltError } from "../util/errors.ts";
 /** Shares one observation among everything that a command only reads. */
 export interface ObservationCache {
   /** Observes the cluster again. With `patient`, it waits as long for a manager as a command that changes something. */
-  readonly look: (swarm: boolean, signal: AbortSignal, patient?: boolean) => Promise<Observed>;
+  readonly look: (swarm: boolean, signal: AbortSignal, patient?: boolean, timeoutMs?: number) => Promise<Observed>;
   /** Finds a machine in the last observation. @throws BeltError `usage.no-such-machine` */
   readonly find: (name: string, signal: AbortSignal) => Promise<Machine>;
   /** The machines of the last observation by name, unless it is older than five seconds or the journal has grown since. */
@@ -23,12 +23,12 @@ const currentMs = 5000;
 export function cacheOn(context: LiveCluster & Pick<ClusterContext, "vault">): ObservationCache {
   let last: Promise<Observed> | undefined;
   let records = 0;
-  const look: ObservationCache["look"] = (swarm, signal, patient = false) => {
+  const look: ObservationCache["look"] = (swarm, signal, patient = false, timeoutMs = readingDeadlineMs) => {
     records = context.journal.records.length;
     const looking = (async () => {
       // Typing a passphrase, and the work of checking it, must not count against the managers' time to answer.
       if (swarm && (await context.vault.isLocked())) await context.vault.identity();
-      return await observe(context, swarm, signal, patient ? undefined : readingDeadlineMs);
+      return await observe(context, swarm, signal, patient ? undefined : timeoutMs);
     })();
     last = looking;
     looking.catch(() => {

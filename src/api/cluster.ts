@@ -50,7 +50,7 @@ function looking(context: ClusterContext, { look }: ObservationCache): Looking {
     provider: async () => (await fleet.open(spec.provider)).provider,
     check: async (signal) =>
       (await import("../core/machines/provider-check.ts")).problemsOf(context, spec.machines, signal),
-    observe: ({ swarm }, signal) => look(swarm, signal),
+    observe: ({ swarm, timeoutMs }, signal) => look(swarm, signal, false, timeoutMs),
     firewallFaults: async (observed, signal) =>
       (await import("../core/hosts/firewall/faults.ts")).firewallFaults(context, observed, signal),
     warnings: async (observed, { measures }, signal) => {

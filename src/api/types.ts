@@ -45,8 +45,8 @@ export interface Cluster extends AsyncDisposable {
   provider(): Promise<Provider>;
   /** The problems that prevent creating the machines of the file, each with its fix if there is one. */
   check(signal: AbortSignal): Promise<readonly Problem[]>;
-  /** With `swarm: false` only the provider is asked, and no connection is made. */
-  observe(options: { readonly swarm: boolean }, signal: AbortSignal): Promise<Observed>;
+  /** With `swarm: false` only the provider is asked, and no connection is made. Each machine has `timeoutMs` to answer, 4 s by default. */
+  observe(options: { readonly swarm: boolean; readonly timeoutMs?: number }, signal: AbortSignal): Promise<Observed>;
   /** The hosts whose beltkit firewall no longer matches the last `up`. Connects to each host. */
   firewallFaults(observed: Observed, signal: AbortSignal): Promise<readonly FirewallFault[]>;
   /**

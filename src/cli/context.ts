@@ -21,6 +21,8 @@ export interface Io {
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly cwd: string;
   readonly clock: Clock;
+  /** Like the clock's `sleep`, for a report beside the work: it does not keep the program running. */
+  sleepAside(ms: number, signal: AbortSignal): Promise<void>;
   /** How long the user has waited, in milliseconds: since the program was started, without the time that he took for answers. */
   waitedMs(): number;
   /** The terminal for interactive sessions. */
@@ -111,6 +113,8 @@ export interface CliContext {
   readonly jsonEnd: { isPrinted: boolean };
   /** Takes messages for the user, if standard error is for the lines of the log. */
   readonly say?: (text: string) => void;
+  /** Ends the lines that say what a silent command waits for: something else has the output from now on. */
+  readonly endHeartbeat?: () => void;
   /** Styles for standard output and standard error; plain where color is off. */
   readonly paint: { readonly stdout: Paint; readonly stderr: Paint };
 }

@@ -87,12 +87,12 @@ async function runCommand(
   const asks = entry !== completion;
   const context = contextOf(io, parsed.globals, { argv, asks, typed: parsed.typed, jsonEnd: failing.end });
   const changes = verb.changes?.(parsed.call);
-  if (!leavesLog(verb) || changes === false) return await verb.run(parsed.call, context);
+  const { withHeartbeat } = await import("./render/progress/heartbeat.ts");
+  const run = (outer: CliContext) => withHeartbeat(outer, (inner) => verb.run(parsed.call, inner));
+  if (!leavesLog(verb) || changes === false) return await run(context);
   failing.isLogged = parsed.globals.log !== undefined;
   const { logged } = await import("./log/logged.ts");
-  return await logged({ name: entry.name, changes: changes === true }, context, (inner) =>
-    verb.run(parsed.call, inner),
-  );
+  return await logged({ name: entry.name, changes: changes === true }, context, run);
 }
 
 /** Ends the output for a program that asked for JSON: a document, or the last of the JSON lines, with the error. */

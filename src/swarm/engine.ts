@@ -273,6 +273,8 @@ export interface EngineSwarm {
   join(request: JoinRequest, signal: AbortSignal): Promise<void>;
   /** Also succeeds if the node is no longer in a swarm. */
   leave(force: boolean, signal: AbortSignal): Promise<void>;
+  /** Whether it runs as a manager, answered at once even without a leader. Engines before 23 do not tell, and give `false`. */
+  isActiveManager?(signal: AbortSignal): Promise<boolean>;
   /** Needs a manager, like all that follows. */
   inspect(signal: AbortSignal): Promise<SwarmObject>;
   /**

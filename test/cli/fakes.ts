@@ -10,14 +10,17 @@ import type { Emit } from "../../src/state/events.ts";
 import type { Outcome } from "../../src/state/result.ts";
 import type { Clock } from "../../src/util/async/clock.ts";
 import { FakeClock } from "../support/clock.ts";
+import { JumpingClock } from "../support/jumping-clock.ts";
 import { aMachine, aMachineSpec, aSpec } from "../support/world.ts";
 
 /** A stream that keeps what is written to it. */
 export class Captured extends Writable {
   text = "";
+  onText: ((text: string) => void) | undefined;
 
   override _write(chunk: Buffer, _encoding: string, done: () => void): void {
     this.text += chunk.toString();
+    this.onText?.(chunk.toString());
     done();
   }
 }
@@ -80,6 +83,8 @@ export function fakeIo(stdout: Captured, stderr: Captured, setting: Setting): Io
     env: { NO_COLOR: "1", ...setting.env },
     cwd: setting.cwd ?? "/home/me",
     clock: setting.clock ?? new FakeClock(),
+    sleepAside: (ms, signal) =>
+      setting.clock instanceof JumpingClock ? setting.clock.sleep(ms, signal, true) : new Promise(() => {}),
     waitedMs: () => 4200,
     streams: {
       stdin,

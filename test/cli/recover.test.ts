@@ -50,7 +50,8 @@ it("shows what was lost and the steps, and does only what was agreed to", async 
     "It takes about 80 seconds; then belt watches whether all nodes stay ready.\n\nCannot be saved: the last moments.",
   );
   const watching = { verifyMs: 120_000, steadyMs: 60_000, onComplete: expect.any(Function) };
-  expect(asked).toEqual([{ givenUp: [], shown: rebuild.steps, allowBadEngine: false, ...watching }]);
+  const actions = rebuild.steps.map(({ action, name }) => ({ action, name, id: name }));
+  expect(asked).toEqual([{ givenUp: [], actions, allowBadEngine: false, ...watching }]);
   expect(run).toMatchObject({ code: 0, stdout: expect.stringContaining("The swarm of shop was rebuilt and works") });
 });
 

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import type { ClusterContext } from "../../src/core/context.ts";
-import { untilItFollows } from "../../src/ops/recovery/follow.ts";
+import { untilItFollows } from "../../src/ops/recovery/rebuild.ts";
 import type { Connection } from "../../src/ssh/connection.ts";
 import { FakeEngine, FakeSwarm } from "../support/fake-swarm.ts";
 import { JumpingClock } from "../support/jumping-clock.ts";

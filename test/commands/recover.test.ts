@@ -136,10 +136,10 @@ it("switches lost managers off that somebody switches on again before the swarm 
   await lose(world, "stopped", "mg1", "mg2");
   let asked = 0;
   world.watch((call) => {
-    if (!call.startsWith("GET /info on mg3")) return;
+    if (!call.startsWith("exec mg3")) return;
     asked += 1;
-    // Once belt knows that there is no leader, and before it acts.
-    if (asked === 2) void powerIn(world.folder).start(machineOf(world, "mg1"), signal);
+    // Once belt has found it off, and before it acts.
+    if (asked === 1) void powerIn(world.folder).start(machineOf(world, "mg1"), signal);
   });
   await recover(world, "mg1", "mg2");
   const news = world.news();
@@ -256,6 +256,30 @@ it("shows that it waits for tasks, until they run", async () => {
     return AbortSignal.abort();
   });
   expect(looks).toBeGreaterThan(12);
+});
+
+it("leads the workers to the survivor before it starts alone, so that none finds a lost manager, and ends that", async () => {
+  await using world = await opened();
+  await lose(world, "stopped", "mg1", "mg2");
+  let ledBefore: number | undefined;
+  world.watch((call) => {
+    if (call === "POST /swarm/init on mg3") ledBefore = world.world().looks["lead the engine to the new manager"];
+  });
+  await recover(world, "mg1", "mg2");
+  expect([ledBefore, world.world().looks["end the redirection"]]).toEqual([2, 2]);
+});
+
+it("may do fewer steps than were approved, but none on another machine of the same name", async () => {
+  await using world = await opened();
+  await lose(world, "stopped", "mg1");
+  const { steps } = await world.with((cluster) => cluster.planRecovery([], signal));
+  const approving = (actions) =>
+    world.with((cluster) => cluster.recover({ givenUp: [], actions, ...watching }, signal));
+  await expect(approving([{ ...steps[0], id: "another" }])).rejects.toMatchObject({
+    code: "guard.changed",
+    message: expect.stringContaining("start mg1"),
+  });
+  expect((await approving([...steps, { action: "lead", name: "mg2", id: "mg2" }])).kind).toBe("done");
 });
 
 it("refuses to do more than was shown", async () => {

@@ -27,6 +27,8 @@ type Handler = (request: DaemonRequest) => DaemonReply | Promise<DaemonReply>;
 export class FakeDaemon {
   apiVersion: string | undefined = "1.45";
   engineVersion = "26.1.5+dfsg1";
+  /** The state in the swarm, as a ping tells it. */
+  swarmHeader: () => string | undefined = () => undefined;
   handler: Handler = ({ path }) => ({ status: 404, body: { message: `page not found: ${path}` } });
   /** Every request but pings, in order. */
   readonly requests: DaemonRequest[] = [];
@@ -92,7 +94,8 @@ export class FakeDaemon {
   #ping(outgoing: ServerResponse): void {
     this.pings += 1;
     const version = this.apiVersion === undefined ? {} : { "Api-Version": this.apiVersion };
-    outgoing.writeHead(200, { ...version, Server: `Docker/${this.engineVersion} (linux)` });
+    const Swarm = this.swarmHeader();
+    outgoing.writeHead(200, { ...version, ...(Swarm && { Swarm }), Server: `Docker/${this.engineVersion} (linux)` });
     outgoing.end("OK");
   }
 }

@@ -2,6 +2,7 @@ import type { Clock } from "../../src/util/async/clock.ts";
 
 interface Sleeper {
   readonly due: number;
+  readonly isAside: boolean;
   readonly wake: () => void;
 }
 
@@ -27,7 +28,8 @@ export class JumpingClock implements Clock {
     return this.#elapsedMs;
   }
 
-  sleep(ms: number, signal: AbortSignal): Promise<void> {
+  /** A sleep aside ends as time passes, but makes no time pass. */
+  sleep(ms: number, signal: AbortSignal, isAside = false): Promise<void> {
     return new Promise((resolve, reject) => {
       if (signal.aborted) return reject(signal.reason);
       const end = (settle: () => void) => () => {
@@ -36,7 +38,7 @@ export class JumpingClock implements Clock {
         settle();
       };
       const onAbort = end(() => reject(signal.reason));
-      const sleeper = { due: this.#elapsedMs + Math.max(0, ms), wake: end(resolve) };
+      const sleeper = { due: this.#elapsedMs + Math.max(0, ms), isAside, wake: end(resolve) };
       this.#sleepers.add(sleeper);
       signal.addEventListener("abort", onAbort);
       if (!this.#isJumping) void this.#jump();
@@ -45,8 +47,10 @@ export class JumpingClock implements Clock {
 
   async #jump(): Promise<void> {
     this.#isJumping = true;
-    while (this.#sleepers.size > 0) {
+    const isAwaited = () => [...this.#sleepers].some(({ isAside }) => !isAside);
+    while (isAwaited()) {
       await idle();
+      if (!isAwaited()) break;
       const [next] = [...this.#sleepers].sort((left, right) => left.due - right.due);
       if (!next) break;
       this.#elapsedMs = Math.max(this.#elapsedMs, next.due);

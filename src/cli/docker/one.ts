@@ -15,6 +15,7 @@ export interface DockerCall {
 export async function dockerOnOne(context: CliContext, cluster: Cluster, call: DockerCall): Promise<number> {
   const { io } = context;
   const connection = await cluster.machines.connect(call.name, context.signal);
+  context.endHeartbeat?.();
   const program = await io.host.findProgram("docker");
   if (program === undefined)
     return await stoppable(context, async (inner) => await dockerOverSsh(inner, connection, call.args));

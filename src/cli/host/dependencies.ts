@@ -1,4 +1,5 @@
 import { homedir, hostname, userInfo } from "node:os";
+import { setTimeout as delay } from "node:timers/promises";
 import { isatty } from "node:tty";
 import type { Surroundings } from "../../api/workspace-on.ts";
 import type { TerminalStreams } from "../../ssh/connection.ts";
@@ -46,6 +47,7 @@ export function realIo(umask = process.umask()): Io {
     env,
     cwd: process.cwd(),
     clock: systemClock,
+    sleepAside: (ms, signal) => delay(ms, undefined, { signal, ref: false }),
     waitedMs: () => systemClock.elapsed() - answeringMs, // Node counts from the start of the process
     get streams() {
       return terminalStreams({ stdin: stdin(), stdout, stderr, isTerminal, term: env["TERM"] });

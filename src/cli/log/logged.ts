@@ -5,10 +5,10 @@ import { isMissing } from "../../util/fs/files.ts";
 import { visible } from "../../util/text/visible.ts";
 import type { CliContext, Io } from "../context.ts";
 import { exitCodeOf, exitCodes } from "../exit-code.ts";
-import type { Library } from "../library.ts";
 import { say } from "../output.ts";
 import { endOf, entryOf, type LogEntry } from "./entry.ts";
 import { levels } from "./levels.ts";
+import { listening } from "./listening.ts";
 import { RunFile } from "./run-file.ts";
 
 /** A command that leaves a log. */
@@ -85,39 +85,5 @@ export function lineFormat({ env, host }: Pick<Io, "env" | "host">): (entry: Log
   return ({ level, time, msg, fields }) => {
     const own = { level: levels[level], time, pid: host.pid, hostname: host.hostname };
     return `${JSON.stringify({ ...own, ...fields, msg }, hidden)}\n`;
-  };
-}
-
-/** The same library, whose events are also heard by `hear`. `named` is told which cluster is meant, before it is opened if possible. */
-export function listening(library: Library, hear: Emit, named: (cluster: string) => void): Library {
-  const both =
-    (emit: Emit): Emit =>
-    (event) => {
-      hear(event);
-      emit(event);
-    };
-  return {
-    ...library,
-    open: async (name, emit) => {
-      named(name);
-      return await library.open(name, both(emit));
-    },
-    openDescribed: async (description, emit) => {
-      if (description.target.kind === "cluster") named(description.target.name);
-      const cluster = await library.openDescribed(description, both(emit));
-      named(cluster.name);
-      return cluster;
-    },
-    newCluster: async (wish) => {
-      const made = await library.newCluster(wish);
-      named(wish.name);
-      return made;
-    },
-    importCluster: async (...words) => {
-      const imported = await library.importCluster(...words);
-      named(imported.name);
-      return imported;
-    },
-    openImages: async (provider, emit = () => {}) => await library.openImages(provider, both(emit)),
   };
 }

@@ -63,13 +63,13 @@ export async function inspectDisk(
  */
 export async function diskRisks(
   context: Pick<ClusterContext, "sessions">,
-  { machines }: Pick<Observed, "machines">,
+  { machines, timeoutMs = readingDeadlineMs }: Pick<Observed, "machines" | "timeoutMs">,
   measures: boolean,
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   const managers = machines.flatMap(({ machine, node }) => (machine && node && isAlive(node) ? [machine] : []));
   const results = await mapBounded(managers, managers.length, async (machine) => {
-    const connection = await context.sessions.connect(machine, readingDeadlineMs, signal);
+    const connection = await context.sessions.connect(machine, timeoutMs, signal);
     return risksOf(machine.name, await inspectDisk(connection, { measures }, signal));
   });
   signal.throwIfAborted();

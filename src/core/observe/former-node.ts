@@ -19,13 +19,13 @@ export async function rememberNode(
   await journal.record({ kind: "former-node", machine, id, labels, availability });
 }
 
-/** The same for a node that no machine runs as, unless its machine has a labelled node again. */
+/** The same for a node that no machine runs as, unless its machine has a node that is linked to it again. */
 export async function rememberOrphan(context: Recording, node: SwarmNode, { machines }: Observed): Promise<void> {
   const link = machineOf(node);
   const view =
     machines.find(({ machine }) => machine && (machine.id === link || machine.given?.node === node.id)) ??
     machines.find(({ name }) => link !== undefined && name === node.hostname);
-  if (view && !(view.node && machineOf(view.node))) await rememberNode(context, view.name, node);
+  if (view && !(view.node && machineOf(view.node) === view.machine?.id)) await rememberNode(context, view.name, node);
 }
 
 /**

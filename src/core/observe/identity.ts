@@ -25,9 +25,14 @@ export function wordOf({ state, nodeId }: LocalSwarm): OwnWord {
 }
 
 /** Asks a machine's own engine which node it is. A machine that is off, or does not answer within a few seconds, is `silent`. */
-export async function queryOwnNode(context: EngineContext, machine: Machine, signal: AbortSignal): Promise<OwnWord> {
+export async function queryOwnNode(
+  context: EngineContext,
+  machine: Machine,
+  signal: AbortSignal,
+  timeoutMs = queryDeadlineMs,
+): Promise<OwnWord> {
   if (machine.state.kind !== "running") return { kind: "silent", why: `${machine.name} is ${machine.state.kind}` };
-  const deadline = { ms: queryDeadlineMs, what: `${machine.name} did not answer` };
+  const deadline = { ms: Math.min(timeoutMs, queryDeadlineMs), what: `${machine.name} did not answer` };
   try {
     const { swarm } = await withDeadline(deadline, context.deps.clock, signal, async (inner) =>
       (await reach(context, machine, inner)).engine.info(inner),
@@ -45,9 +50,10 @@ export async function queryDoubtful(
   machines: readonly Machine[],
   nodes: readonly SwarmNode[],
   signal: AbortSignal,
+  timeoutMs?: number,
 ): Promise<ReadonlyMap<string, OwnWord>> {
   const doubtful = machines.filter((machine) => isDoubtful(machine, machines, nodes));
-  const words = await mapBounded(doubtful, maxAtOnce, (machine) => queryOwnNode(context, machine, signal));
+  const words = await mapBounded(doubtful, maxAtOnce, (machine) => queryOwnNode(context, machine, signal, timeoutMs));
   signal.throwIfAborted();
   return new Map(
     words.flatMap((word, index) => {

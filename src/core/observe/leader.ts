@@ -3,7 +3,7 @@ import type { Engine, LocalSwarm } from "../../swarm/engine.ts";
 import { foreign } from "../../swarm/join/trouble.ts";
 import { BeltError } from "../../util/errors.ts";
 import type { ClusterContext, SwarmContext } from "../context.ts";
-import { querySwarm } from "./query-swarm.ts";
+import { querySwarm, type SwarmAnswer } from "./query-swarm.ts";
 
 /**
  * {@link leaderAmong}, for machines that are to join its swarm: a manager may have been taken into another one.
@@ -27,7 +27,11 @@ export async function leaderAmong(
   machines: ReadonlyMap<string, Machine>,
   signal: AbortSignal,
 ): Promise<Leader & Pick<LocalSwarm, "swarmId">> {
-  const answer = await querySwarm(context, machines, signal);
+  return leaderIn(await querySwarm(context, machines, signal));
+}
+
+/** The manager that gave an answer. @throws BeltError `swarm.no-leader` */
+export function leaderIn(answer: SwarmAnswer): Leader & Pick<LocalSwarm, "swarmId"> {
   if (answer.kind === "none") throw noManager(answer.why);
   const { machine, engine } = answer.by;
   const { nodeId, swarmId } = answer.local;

@@ -7,6 +7,7 @@ import { type ClusterContext, type LiveCluster, machinesByName } from "../contex
 import { optionsOf } from "../desired.ts";
 import { hostFirewallProviders } from "./host-firewall-providers.ts";
 import { copiesAmong, isLeftBehind, nodesByMachine, queryDoubtful } from "./identity.ts";
+import { type Leader, leaderIn } from "./leader.ts";
 import type { MachineView, Observed, OwnWord, WantedMake } from "./observed.ts";
 import { onceClear } from "./once-clear.ts";
 import { querySwarm, type SwarmAnswer } from "./query-swarm.ts";
@@ -18,6 +19,27 @@ export async function observe(
   signal: AbortSignal,
   deadlineMs?: number,
 ): Promise<Observed> {
+  return (await observeWithAnswer(context, withSwarm, signal, deadlineMs)).observed;
+}
+
+/** The observed state, with the manager that reported it for further calls. */
+export interface ObservedSwarm extends Observed {
+  readonly nodes: readonly SwarmNode[];
+  readonly leader: Leader;
+}
+
+/** {@link observe} for a swarm that must answer: one query, instead of a second one to find a manager. @throws BeltError `swarm.no-leader` */
+export async function observeSwarm(context: LiveCluster, signal: AbortSignal): Promise<ObservedSwarm> {
+  const { observed, answer } = await observeWithAnswer(context, true, signal);
+  return { ...observed, nodes: observed.nodes ?? [], leader: leaderIn(answer) };
+}
+
+async function observeWithAnswer(
+  context: LiveCluster,
+  withSwarm: boolean,
+  signal: AbortSignal,
+  deadlineMs?: number,
+): Promise<{ readonly observed: Observed; readonly answer: SwarmAnswer }> {
   const machines = await machinesByName(context, signal);
   const at = context.deps.clock.now();
   const answer: SwarmAnswer = withSwarm
@@ -25,13 +47,13 @@ export async function observe(
     : { kind: "none", why: "the swarm was not asked", trouble: { kind: "silent" } };
   if (answer.kind === "answered") await context.lock.meet(answer.by.engine, signal, answer.swarm);
   const nodes = answer.kind === "answered" ? answer.nodes : undefined;
-  const words = nodes ? await queryDoubtful(context, [...machines.values()], nodes, signal) : undefined;
-  const seen = { ...(await observedFrom(context, machines, { nodes, words })), at };
+  const words = nodes ? await queryDoubtful(context, [...machines.values()], nodes, signal, deadlineMs) : undefined;
+  const seen = { ...(await observedFrom(context, machines, { nodes, words })), at, timeoutMs: deadlineMs };
   const swarmKnown = context.journal.state.swarmId !== undefined;
   if (answer.kind === "answered")
-    return { ...seen, by: answer.by.machine.name, swarmKnown, swarm: answer.swarm.settings };
+    return { answer, observed: { ...seen, by: answer.by.machine.name, swarmKnown, swarm: answer.swarm.settings } };
   const swarmless = !swarmKnown && context.spec.machines.every(({ role }) => role !== "manager");
-  return { ...seen, swarmError: answer.why, trouble: answer.trouble, swarmKnown, swarmless };
+  return { answer, observed: { ...seen, swarmError: answer.why, trouble: answer.trouble, swarmKnown, swarmless } };
 }
 
 /** {@link observe}, once the managers know the state of all running machines' nodes again: for choosing among them. */

@@ -3,7 +3,11 @@ import type { Rebuilt } from "../../state/journal/state.ts";
 import type { LocalSwarm, SwarmNode, SwarmObject } from "../../swarm/engine.ts";
 import { rebuiltLabel } from "../../swarm/identity.ts";
 import { hasExpired } from "../../swarm/join/membership.ts";
+import { isMember } from "../../swarm/members.ts";
+import { hostIn } from "../../swarm/ports.ts";
+import { majorityOf } from "../../swarm/quorum.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
+import { poll } from "../../util/async/wait.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { naturalCompare } from "../../util/ranges/natural-compare.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
@@ -11,32 +15,39 @@ import { answerDeadlineMs, reach, type SwarmContext } from "../context.ts";
 import type { Session } from "../sessions.ts";
 import type { SwarmTrouble } from "./observed.ts";
 
-/** What a manager told of its own membership and of its swarm. */
-interface Told {
+/*
+ * A manager passes every read on to the one that it takes for the leader, and waits up to 20 s for it, also for `GET /info`. A leader
+ * answers from its own store without asking anybody: if it is cut off, it does so for up to half a minute, beside its successor.
+ */
+
+/** What a manager reported of its own membership and of its swarm. */
+interface Report {
   readonly by: Session;
   readonly local: LocalSwarm;
   readonly nodes: readonly SwarmNode[];
   readonly swarm: SwarmObject;
 }
 
-/** The answer of the manager that was first, or why none answered. */
+/** The answer of a manager that is in touch with the leader, or why there is none. */
 export type SwarmAnswer =
-  | ({ readonly kind: "answered" } & Told)
+  | ({ readonly kind: "answered" } & Report)
   | { readonly kind: "none"; readonly why: string; readonly trouble: SwarmTrouble };
 
-/**
- * How long a command that only reads waits for a manager, in milliseconds, so that it finishes in seconds even if machines are
- * dead.
- */
+/** How long a command that only reads waits for a manager, in milliseconds. */
 export const readingDeadlineMs = 4000;
 
+/** How long a leader's answer waits for other managers to confirm it, in milliseconds: they may be unreachable only from here. */
+const confirmMs = 1000;
+
+/** After how long a manager's engine is asked whether it runs at all, and for how long it must then wait to count as leaderless. */
+const stallMs = { check: 250, least: 500 };
+
 /** How long managers that answer may take to elect a leader, and how often they are asked. */
-const electionMs = { deadline: 20_000, poll: 500 };
+const election = { ms: 20_000, everyMs: 500, what: "no manager has answered for the swarm" };
 
 /**
- * Asks all managers of the file for the swarm's nodes in parallel, and uses the first answer from a swarm manager. If none of
- * them runs, every machine is asked. If they turn out to be workers, the managers that they know are asked: the file may be ahead
- * of the swarm.
+ * Asks all managers of the file for the swarm's nodes in parallel. If none of them runs, every machine is asked. If they turn out to
+ * be workers, the managers that they know are asked: the file may be ahead of the swarm.
  *
  * @param deadlineMs the deadline for each machine, for commands that only read. By default, it waits longer, including for an
  *   election.
@@ -48,12 +59,32 @@ export async function querySwarm(
   deadlineMs?: number,
 ): Promise<SwarmAnswer> {
   if (deadlineMs !== undefined) return await queryOnce(context, machines, signal, deadlineMs);
-  const { clock } = context.deps;
-  for (const end = clock.elapsed() + electionMs.deadline; ; await clock.sleep(electionMs.poll, signal)) {
-    const answer = await queryOnce(context, machines, signal, answerDeadlineMs);
-    const mayPass = answer.kind === "none" && (answer.trouble.kind === "no-quorum" || answer.trouble.kind === "slow");
-    if (!mayPass || clock.elapsed() >= end) return answer;
-  }
+  let answer = nobodyRuns;
+  await poll(context.deps, election, signal, async () => {
+    answer = await queryOnce(context, machines, signal, answerDeadlineMs);
+    return answer.kind === "answered" || !["no-quorum", "slow"].includes(answer.trouble.kind);
+  });
+  return answer;
+}
+
+const nobodyRuns: SwarmAnswer = { kind: "none", why: "no machine is running", trouble: { kind: "silent" } };
+
+/** What is known of one machine that was asked. It fills up as the answers arrive. */
+interface Probe {
+  readonly machine: Machine;
+  local?: LocalSwarm;
+  report?: Report;
+  /** `outdated`: it only has the swarm from before it was rebuilt. */
+  fault?: "leaderless" | "outdated";
+  error?: unknown;
+}
+
+interface Query {
+  readonly context: SwarmContext;
+  /** For one machine. */
+  readonly deadlineMs: number;
+  readonly rebuilt: Rebuilt | undefined;
+  readonly probes: Probe[];
 }
 
 async function queryOnce(
@@ -63,107 +94,165 @@ async function queryOnce(
   deadlineMs: number,
 ): Promise<SwarmAnswer> {
   const running = [...machines.values()].filter((machine) => machine.state.kind === "running");
+  if (running.length === 0) return nobodyRuns;
   const named = new Set(context.spec.machines.filter(({ role }) => role === "manager").map(({ name }) => name));
   const managers = running.filter((machine) => named.has(machine.name));
   const candidates = managers.length > 0 ? managers : running;
-  if (candidates.length === 0) return { kind: "none", why: "no machine is running", trouble: { kind: "silent" } };
-  const { rebuilt } = context.journal.state;
-  const asking: Asking = {
-    ...{ context, deadlineMs, heard: new Map(), leaderless: new Set(), outdated: new Set() },
-    rebuilt: rebuilt && machines.has(rebuilt.machine) ? rebuilt : undefined, // otherwise there is nothing newer
+  const marked = context.journal.state.rebuilt;
+  const rebuilt = marked && machines.has(marked.machine) ? marked : undefined; // otherwise there is nothing newer
+  const query: Query = { context, deadlineMs, rebuilt, probes: [] };
+  let report = await queryAll(query, candidates, signal);
+  if (!report) {
+    const known = query.probes.flatMap(({ local }) => (isWorker(local) ? local.managers.map(hostIn) : []));
+    const isKnown = (one: Machine) => known.some((at) => at === one.privateAddress || at === one.publicAddress);
+    const others = running.filter((machine) => !candidates.includes(machine) && isKnown(machine));
+    report = await queryAll(query, others, signal);
+  }
+  if (report) return { kind: "answered", ...report };
+  const trouble = troubleOf(query);
+  const why =
+    managers.length === 0 && named.size > 0
+      ? `none of the machines that are to be managers answers: ${compressNames([...named])}`
+      : whyOf(trouble, query.probes);
+  return { kind: "none", why, trouble };
+}
+
+/** Resolves as soon as a majority of the managers confirms a report; failing that, with the best one that they do not contradict. */
+async function queryAll(query: Query, machines: readonly Machine[], signal: AbortSignal): Promise<Report | undefined> {
+  const probes = machines.map((machine): Probe => ({ machine }));
+  query.probes.push(...probes);
+  const enough = Promise.withResolvers<void>();
+  const over = new AbortController();
+  const asked = probes.map(async (probe) => {
+    await queryOne(query, probe, signal);
+    if (!probe.report) return;
+    if (votesFor(probe.report, probes).isConfirmed) enough.resolve();
+    else query.context.deps.clock.sleep(confirmMs, over.signal).then(enough.resolve, () => {});
+  });
+  await Promise.race([Promise.all(asked), enough.promise]);
+  over.abort();
+  signal.throwIfAborted();
+  const judged = probes.flatMap((probe) => (probe.report ? [{ probe, ...votesFor(probe.report, probes) }] : []));
+  const best = judged.find(({ isConfirmed }) => isConfirmed) ?? judged.find(({ isRefuted }) => !isRefuted);
+  if (!best) for (const { probe } of judged) Object.assign(probe, { fault: "leaderless", error: cutOff(probe) });
+  return best?.probe.report;
+}
+
+/** Whether a majority of the managers follows the leader of a report, and whether so many do not that it cannot have one. */
+function votesFor({ nodes }: Report, probes: readonly Probe[]): { isConfirmed: boolean; isRefuted: boolean } {
+  const members = nodes.filter(isMember);
+  const leader = leaderIdIn(nodes);
+  const votes = members.map(({ id }) => {
+    if (id === leader) return true;
+    const own = probes.find(({ local }) => local?.nodeId === id);
+    return own?.report ? leaderIdIn(own.report.nodes) === leader : own?.fault === "leaderless" ? false : undefined;
+  });
+  return {
+    isConfirmed: isMajority(votes.filter((vote) => vote === true).length, members.length),
+    isRefuted: !isMajority(votes.filter((vote) => vote !== false).length, members.length),
   };
-  const first = await firstToSpeak(asking, candidates, signal);
-  const answer =
-    first.kind === "answered" || managers.length > 0 || named.size === 0
-      ? first
-      : { ...first, why: `none of the machines that are to be managers answers: ${compressNames([...named])}` };
-  const known = new Set([...asking.heard.values()].flatMap(managersOfWorker));
-  const others = running.filter((machine) => !candidates.includes(machine) && isAmong(machine, known));
-  if (answer.kind === "answered" || others.length === 0) return answer;
-  const other = await firstToSpeak(asking, others, signal);
-  return other.kind === "answered" ? other : { ...answer, trouble: troubleOf(asking) };
 }
 
-interface Asking {
-  readonly context: SwarmContext;
-  /** For one machine. */
-  readonly deadlineMs: number;
-  /** What each engine that answered reported about itself, by machine name. */
-  readonly heard: Map<string, LocalSwarm>;
-  /** The managers that say that they have no leader. */
-  readonly leaderless: Set<string>;
-  /** The managers that only have the swarm from before it was rebuilt. */
-  readonly outdated: Set<string>;
-  readonly rebuilt: Rebuilt | undefined;
+function leaderIdIn(nodes: readonly SwarmNode[]): string | undefined {
+  return nodes.find(({ manager }) => manager?.leader)?.id;
 }
 
-async function firstToSpeak(asking: Asking, machines: readonly Machine[], signal: AbortSignal): Promise<SwarmAnswer> {
+function isMajority(count: number, all: number): boolean {
+  return count >= Math.min(majorityOf(all), all);
+}
+
+/** Asks one machine, and notes in its probe what comes of it. */
+async function queryOne({ context, deadlineMs, rebuilt }: Query, probe: Probe, signal: AbortSignal): Promise<void> {
+  const { machine } = probe;
+  const { clock } = context.deps;
+  const answered = new AbortController();
+  let waitsSince = Number.POSITIVE_INFINITY;
+  const ask = async (inner: AbortSignal): Promise<Report> => {
+    const by = await reach(context, machine, inner, deadlineMs);
+    // All at once, for managers that are far away. A worker refuses all but the first.
+    const [info, listed, inspected] = [
+      by.engine.info(inner),
+      by.engine.nodes.list(inner),
+      by.engine.swarm.inspect(inner),
+    ];
+    const asSwarm = Promise.all([listed, inspected]);
+    asSwarm.catch(() => {});
+    // Inspecting takes no time in a swarm of any size, and the version needs no leader.
+    inspected.finally(() => answered.abort()).catch(() => {});
+    clock
+      .sleep(stallMs.check, AbortSignal.any([inner, answered.signal]))
+      .then(() => by.engine.version(inner))
+      .then(
+        () => {
+          waitsSince = clock.elapsed();
+        },
+        () => {},
+      );
+    const { swarm: local } = await info;
+    probe.local = local;
+    if (hasExpired(local)) throw noLeader(`the swarm certificate of ${machine.name} has expired`);
+    if (local.state !== "active" || !local.isManager) throw noLeader(`${machine.name} is not a swarm manager`);
+    const [nodes, swarm] = await asSwarm.catch((error: unknown) => {
+      if (isBeltError(error, "swarm.no-leader")) probe.fault = "leaderless";
+      throw error;
+    });
+    // Managers that were lost when the swarm was rebuilt can be the majority of the former one, and would speak for that.
+    if (rebuilt && (swarm.labels[rebuiltLabel] ?? "") < rebuilt.mark) probe.fault = "outdated";
+    else if (!reachesMajority(nodes)) probe.fault = "leaderless";
+    if (probe.fault) throw cutOff(probe);
+    return { by, local, nodes, swarm };
+  };
   try {
-    return { kind: "answered", ...(await Promise.any(machines.map((machine) => queryOne(asking, machine, signal)))) };
+    probe.report = await withDeadline({ ms: deadlineMs, what: `${machine.name} did not answer` }, clock, signal, ask);
   } catch (error) {
-    signal.throwIfAborted();
-    const first = error instanceof AggregateError ? error.errors[0] : error;
-    const trouble = troubleOf(asking);
-    return { kind: "none", why: trouble.kind === "outdated" ? outdatedText(trouble) : messageOf(first), trouble };
+    const isStalled = !answered.signal.aborted && clock.elapsed() - waitsSince >= stallMs.least;
+    if (isStalled) probe.fault = "leaderless";
+    probe.error = isStalled ? cutOff(probe) : error;
   }
 }
 
-async function queryOne(
-  { context, deadlineMs, heard, leaderless, outdated, rebuilt }: Asking,
-  machine: Machine,
-  signal: AbortSignal,
-): Promise<Told> {
-  const deadline = { ms: deadlineMs, what: `${machine.name} did not answer` };
-  return await withDeadline(deadline, context.deps.clock, signal, async (inner) => {
-    const by = await reach(context, machine, inner, deadlineMs);
-    // All at once, for managers that are far away. A worker refuses the second.
-    const info = by.engine.info(inner);
-    const asSwarm = Promise.all([by.engine.nodes.list(inner), by.engine.swarm.inspect(inner)]);
-    asSwarm.catch(() => {});
-    const { swarm: local } = await info;
-    heard.set(machine.name, local);
-    if (hasExpired(local))
-      throw new BeltError("swarm.no-leader", `the swarm certificate of ${machine.name} has expired`);
-    if (local.state !== "active" || !local.isManager)
-      throw new BeltError("swarm.no-leader", `${machine.name} is not a swarm manager`);
-    try {
-      const [nodes, swarm] = await asSwarm;
-      // Managers that were lost when the swarm was rebuilt can be the majority of the former one, and would speak for that.
-      if (!rebuilt || (swarm.labels[rebuiltLabel] ?? "") >= rebuilt.mark) return { by, local, nodes, swarm };
-    } catch (error) {
-      if (isBeltError(error, "swarm.no-leader")) leaderless.add(machine.name);
-      throw error;
-    }
-    outdated.add(machine.name);
-    throw new BeltError("swarm.no-leader", `${machine.name} has the swarm from before it was rebuilt`);
-  });
+/** A leader that is cut off lists the others as unreachable after three seconds, long before it steps down. */
+function reachesMajority(nodes: readonly SwarmNode[]): boolean {
+  const members = nodes.filter(isMember);
+  return isMajority(members.filter(({ manager }) => manager.reachability === "reachable").length, members.length);
 }
 
-function outdatedText({ machines, current }: Extract<SwarmTrouble, { kind: "outdated" }>): string {
-  const have = machines.length === 1 ? "has" : "have";
-  return `${compressNames(machines)} ${have} the swarm from before it was rebuilt; the current one is on ${current}`;
+function noLeader(message: string): BeltError {
+  return new BeltError("swarm.no-leader", message);
 }
 
-function troubleOf({ heard, leaderless, outdated, rebuilt }: Asking): SwarmTrouble {
-  if (rebuilt && outdated.size > 0)
-    return { kind: "outdated", machines: [...outdated].sort(naturalCompare), current: rebuilt.machine };
-  const names = (which: (swarm: LocalSwarm) => boolean): readonly string[] =>
-    [...heard].filter(([, swarm]) => which(swarm)).map(([name]) => name);
-  const locked = names(({ state }) => state === "locked");
+function cutOff({ machine }: Probe): BeltError {
+  return noLeader(`${machine.name} is not in touch with a majority of the managers`);
+}
+
+function isWorker(local: LocalSwarm | undefined): local is LocalSwarm {
+  return local?.state === "active" && !local.isManager;
+}
+
+function whyOf(trouble: SwarmTrouble, [first]: readonly Probe[]): string {
+  if (trouble.kind !== "outdated") return messageOf(first?.error);
+  const have = trouble.machines.length === 1 ? "has" : "have";
+  return `${compressNames(trouble.machines)} ${have} the swarm from before it was rebuilt; the current one is on ${trouble.current}`;
+}
+
+function troubleOf({ context, probes, rebuilt }: Query): SwarmTrouble {
+  const names = (which: (probe: Probe) => boolean | undefined): readonly string[] =>
+    probes.flatMap((probe) => (which(probe) ? [probe.machine.name] : [])).sort(naturalCompare);
+  const outdated = names(({ fault }) => fault === "outdated");
+  if (rebuilt && outdated.length > 0) return { kind: "outdated", machines: outdated, current: rebuilt.machine };
+  const locked = names(({ local }) => local?.state === "locked");
   if (locked.length > 0) return { kind: "locked", machines: locked };
-  const managers = names(({ state, isManager }) => state === "active" && isManager);
-  const count = Math.max(0, ...[...heard.values()].map((swarm) => swarm.managers.length));
-  if (leaderless.size > 0) return { kind: "no-quorum", machines: managers, managers: Math.max(count, managers.length) };
+  const managers = names(
+    ({ local, fault }) => fault === "leaderless" || (local?.state === "active" && local.isManager),
+  );
+  const count = Math.max(0, ...probes.map(({ local }) => local?.managers.length ?? 0));
+  if (probes.some(({ fault }) => fault === "leaderless")) {
+    // Engines that wait for a leader do not even say which managers they know.
+    const all = count || context.spec.machines.filter(({ role }) => role === "manager").length;
+    return { kind: "no-quorum", machines: managers, managers: Math.max(all, managers.length) };
+  }
   if (managers.length > 0) return { kind: "slow" };
-  const expired = names(hasExpired).toSorted(naturalCompare);
+  const expired = names(({ local }) => local && hasExpired(local));
   if (expired.length > 0) return { kind: "expired", machines: expired };
-  return heard.size > 0 && count === 0 ? { kind: "absent" } : { kind: "silent" };
-}
-
-function managersOfWorker({ state, isManager, managers }: LocalSwarm): readonly string[] {
-  return state === "active" && !isManager ? managers.map((address) => address.replace(/:\d+$/, "")) : [];
-}
-
-function isAmong({ privateAddress, publicAddress }: Machine, addresses: ReadonlySet<string>): boolean {
-  return [privateAddress, publicAddress].some((address) => address !== undefined && addresses.has(address));
+  return probes.some(({ local }) => local) && count === 0 ? { kind: "absent" } : { kind: "silent" };
 }

@@ -1,7 +1,5 @@
 import { emit, type LiveCluster } from "../../core/context.ts";
-import { leaderAmong } from "../../core/observe/leader.ts";
-import { observe } from "../../core/observe/observe.ts";
-import { machinesIn } from "../../core/observe/observed.ts";
+import { observeSwarm } from "../../core/observe/observe.ts";
 import { nodeName } from "../../core/plan/findings.ts";
 import type { RunResults } from "../../core/run/results.ts";
 import type { FailedTask } from "../../swarm/engine.ts";
@@ -15,13 +13,13 @@ import { BeltError } from "../../util/errors.ts";
  *
  * @param earlier the tasks that had failed when the swarm was started.
  */
-export async function tellFailing(
+export async function reportFailing(
   context: LiveCluster,
   { earlier, results }: { readonly earlier: readonly FailedTask[]; readonly results: RunResults },
   signal: AbortSignal,
 ): Promise<readonly string[]> {
-  const observed = await observe(context, true, signal);
-  const { engine } = await leaderAmong(context, machinesIn(observed), signal);
+  const observed = await observeSwarm(context, signal);
+  const { engine } = observed.leader;
   const known = new Set(earlier.map(({ id }) => id));
   const failed = (await engine.tasks.failed(signal)).filter(({ id }) => !known.has(id));
   if (failed.length === 0) return [];
@@ -29,7 +27,7 @@ export async function tellFailing(
   for (const { id, name, running, desired } of await engine.services.list(signal)) {
     const own = failed.filter(({ serviceId }) => serviceId === id);
     const byNode = Map.groupBy(own, ({ nodeId }) => nodeId);
-    for (const node of observed.nodes ?? []) {
+    for (const node of observed.nodes) {
       const tasks = byNode.get(node.id) ?? [];
       const started = tasks.filter(({ isRejected }) => !isRejected);
       const loops = new Set(started.map(({ slot }) => slot)).size < started.length;

@@ -34,11 +34,12 @@ import { makeNamed } from "../apply/ad-hoc.ts";
 import { applyFile } from "../apply/up.ts";
 import { markRebuilt } from "../membership/mark-rebuilt.ts";
 import { claimMachines } from "../recovery/claim.ts";
+import { forgetLost } from "../recovery/complete-managers.ts";
+import { leadWorkers, pointWorkers } from "../recovery/lead-workers.ts";
 import { requireManagers } from "../recovery/plan.ts";
 import { type Watching, watchSwarm } from "../recovery/watch-swarm.ts";
 import { upgradeSender } from "../rollout/upgrade-engine.ts";
-import { tellFailing } from "./after-restore.ts";
-import { leadWorkers, pointWorkers } from "./lead-workers.ts";
+import { reportFailing } from "./after-restore.ts";
 import { renewAddress } from "./renew-address.ts";
 
 type SwarmBackup = Backup["swarm"];
@@ -136,6 +137,8 @@ async function bringUpRest(
   const { id: swarmId } = await engine.swarm.inspect(signal);
   const swarm = { manager, swarmId, nodes: await engine.nodes.list(signal) };
   await leadWorkers(context, { machines: workers, results, swarm }, signal);
+  // Else `up` would wait half a minute, until the swarm calls down what the provider no longer lists.
+  await forgetLost(context, results, signal);
   // What failed so far may be put right now.
   const end = new RunResults(context, stoppedInstead(context, signal));
   const members = await applyFile(
@@ -154,7 +157,7 @@ async function bringUpRest(
   }
   const watch = { ...watching, results: end, givenUp: new Set(lost), kept: backup.swarm.stored };
   if (end.failures.length === 0) await watchSwarm(context, watch, signal);
-  const failing = end.failures.length === 0 ? await tellFailing(context, { earlier, results: end }, signal) : [];
+  const failing = end.failures.length === 0 ? await reportFailing(context, { earlier, results: end }, signal) : [];
   return { ...conclude(context, end, members, again), failing };
 }
 

@@ -1,17 +1,16 @@
 import { isNodeSpec, type NodeSpec } from "../../config/types.ts";
-import { type ClusterContext, machinesByName } from "../../core/context.ts";
+import type { ClusterContext } from "../../core/context.ts";
 import { obtainMachines } from "../../core/machines/obtain.ts";
 import type { Task } from "../../core/machines/task.ts";
 import { rememberOrphan } from "../../core/observe/former-node.ts";
-import type { Leader } from "../../core/observe/leader.ts";
-import { leaderAmong } from "../../core/observe/leader.ts";
-import { observe } from "../../core/observe/observe.ts";
+import { observe, observeSwarm } from "../../core/observe/observe.ts";
 import { machinesIn, type Observed } from "../../core/observe/observed.ts";
 import { nodeName } from "../../core/plan/findings.ts";
 import type { Allowing } from "../../core/plan/known-bad.ts";
 import { isPresent } from "../../core/plan/pick.ts";
 import { cautious } from "../../core/run/overrides.ts";
 import type { PhaseResult, RunResults } from "../../core/run/results.ts";
+import type { Machine } from "../../providers/provider.ts";
 import { membersOf } from "../../swarm/members.ts";
 import { faultToleranceOf } from "../../swarm/quorum.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
@@ -45,9 +44,9 @@ export async function completeManagers(
   { results, givenUp, allowBadEngine = false }: Incomplete,
   signal: AbortSignal,
 ): Promise<void> {
-  const observed = await observe(context, true, signal);
+  const observed = await observeSwarm(context, signal);
+  const { leader } = observed;
   const machines = machinesIn(observed);
-  const leader = await leaderAmong(context, machines, signal);
   const wanted = [
     ...missingManagers(context.spec, observed, givenUp),
     ...(await expiredWorkers(context, observed, signal)),
@@ -58,8 +57,7 @@ export async function completeManagers(
     return { name, node, bootstrap: true, existed: machines.has(name), ...obtain(name) };
   });
   const { members } = await bringUp({ context, results, through: leader, allowBadEngine }, tasks, signal);
-  await forgetLost(context, { results, leader }, signal);
-  const now = await machinesByName(context, signal);
+  const now = await forgetLost(context, results, signal);
   await removeStaleNodes(context, { results, leader, machines: now, overrides: cautious }, signal);
   await verify(context, { members, leader }, results, signal);
   await correctAddresses(context, { results, allowBadEngine }, signal);
@@ -87,22 +85,23 @@ async function expiredWorkers(
   return context.spec.machines.filter(isNodeSpec).filter(({ name }) => expired.has(name));
 }
 
-/** Removes the nodes of lost managers that no machine can come back as. */
-async function forgetLost(
+/** Removes the nodes of lost managers that no machine can come back as. Resolves with the machines that it saw. */
+export async function forgetLost(
   context: ClusterContext,
-  { results, leader }: { readonly results: RunResults; readonly leader: Leader },
+  results: RunResults,
   signal: AbortSignal,
-): Promise<void> {
-  const observed = await observe(context, true, signal);
+): Promise<ReadonlyMap<string, Machine>> {
+  const observed = await observeSwarm(context, signal);
   for (const node of lostForGood(observed)) {
     const name = nodeName(node, observed);
     const forget = async (): Promise<PhaseResult> => {
       await rememberOrphan(context, node, observed);
-      await leader.engine.nodes.remove(node.id, true, signal);
+      await observed.leader.engine.nodes.remove(node.id, true, signal);
       return { effect: "changed", detail: "its old node was removed" };
     };
     await results.phase(name, "leave", () => context.journal.around("leave", name, forget));
   }
+  return machinesIn(observed);
 }
 
 /** A manager keeps the address that it had when it joined: the others would look for it there. */

@@ -8,6 +8,7 @@ import { howToStartSwarm } from "../../core/plan/no-swarm.ts";
 import { isRebuild, refuseHalfRestored } from "../../core/run/interrupted.ts";
 import { isAlive, membersOf } from "../../swarm/members.ts";
 import { faultToleranceOf } from "../../swarm/quorum.ts";
+import { poll } from "../../util/async/wait.ts";
 import { BeltError } from "../../util/errors.ts";
 import { inspectManagers, withDamage } from "./inspect.ts";
 import {
@@ -42,42 +43,84 @@ export async function findRecovery(
   givenUp: ReadonlySet<string>,
   signal: AbortSignal,
 ): Promise<Found> {
-  const { clock } = context.deps;
-  refuseHalfRestored(context.journal.state, context.spec.name);
+  const { state } = context.journal;
+  refuseHalfRestored(state, context.spec.name);
   const { plugin } = await context.fleet.open(context.spec.provider);
   const ofFile = names(context, new Set());
-  for (const end = clock.elapsed() + electionMs; ; await clock.sleep(1000, signal)) {
-    const observed = await observe(context, true, signal, readingDeadlineMs);
-    refuseUnseen(context.spec, context.journal.state, { listed: machinesIn(observed).size, plugin });
+  let observed = await observe(context, false, signal);
+  refuseUnseen(context.spec, state, { listed: machinesIn(observed).size, plugin });
+
+  const inspect = async (): Promise<readonly ManagerProbe[]> => {
+    const managers = withOutdated(await inspectManagers(context, machinesIn(observed), signal), state, givenUp);
+    requireManagers(givenUp, [...ofFile, ...managers.flatMap(({ name, isUnmanaged }) => (isUnmanaged ? [] : [name]))]);
+    return managers;
+  };
+  const found = (recovery: Recovery, managers: readonly ManagerProbe[]): Found => {
+    const ids = new Map([...machinesIn(observed)].map(([name, { id }]) => [name, { id }]));
+    return {
+      managers,
+      recovery: { ...recovery, steps: recovery.steps.map((step) => ({ ...step, ...ids.get(step.name) })) },
+    };
+  };
+  const withoutQuorum = async (probes: readonly ManagerProbe[]): Promise<Found> => {
+    const managers = await withDamage(context, probes, signal);
+    return found(recoverQuorum({ managers, givenUp, wanted: ofFile }), managers);
+  };
+
+  // The swarm is not asked what the provider has told: the question would wait for the dead leader, and hold up the survivor.
+  if (isMostlyOff(context, observed)) {
+    const managers = await inspect();
+    if (votersIn(managers).length > 0 && !canElect(managers) && !isStarting(managers))
+      return await withoutQuorum(managers);
+  }
+  let managers: readonly ManagerProbe[] = [];
+  let unsettled: Found | undefined;
+  const wait = { ms: electionMs, everyMs: 1000, what: "the managers have not settled" };
+  const settled = await poll(context.deps, wait, signal, async () => {
+    observed = await observe(context, true, signal, readingDeadlineMs);
+    unsettled = undefined;
     // A leader that has just lost the majority still answers, for some seconds.
     if (observed.nodes && faultToleranceOf(membersOf(observed.nodes)) >= 0) {
       requireManagers(givenUp, [...ofFile, ...managersIn(observed)]);
-      const sights = await inspectDesired(context, observed, givenUp, signal);
-      const isLate = sights.some((sight) => hasStopped(sight) && isListed(observed, sight.name));
-      if (isLate && clock.elapsed() < end) continue; // the others call it reachable for some seconds more
-      return { recovery: repairOf(context, observed, { givenUp, sights }), managers: [] };
+      const probes = await inspectDesired(context, observed, givenUp, signal);
+      unsettled = found(repairOf(context, observed, { givenUp, probes }), []);
+      // The others call a manager reachable for some seconds after its engine has stopped.
+      return !probes.some((probe) => hasStopped(probe) && isListed(observed, probe.name)) && unsettled;
     }
     if (observed.swarmKnown !== true)
       throw new BeltError("usage.no-cluster", `${context.spec.name} has no swarm to recover`, {
         hint: howToStartSwarm(observed),
       });
-    const seen = await inspectManagers(context, machinesIn(observed), signal);
-    const managers = withOutdated(seen, context.journal.state, givenUp);
-    requireManagers(givenUp, [...ofFile, ...managers.flatMap(({ name, isStranger }) => (isStranger ? [] : [name]))]);
+    managers = await inspect();
     if (observed.trouble?.kind === "outdated" && givenUp.has(observed.trouble.current))
-      return { managers, recovery: recoverQuorum({ managers, givenUp, wanted: ofFile, goesBack: true }) };
-    const votes = managers.filter(({ isOutdated }) => !isOutdated);
-    const alive = votes.filter((one) => one.swarm?.isManager && !hasLostLog(one));
-    // An engine that has just started does not know yet that it is a manager.
-    const isStarting = managers.some(({ swarm }) => swarm?.state === "pending" && !swarm.isManager);
-    if (alive.length * 2 <= votes.length && !(isStarting && clock.elapsed() < end))
-      return fromSound(await withDamage(context, managers, signal), givenUp, ofFile);
-    if (clock.elapsed() >= end) throw cutOff(alive);
-  }
+      return found(recoverQuorum({ managers, givenUp, wanted: ofFile, goesBack: true }), managers);
+    return !canElect(managers) && !isStarting(managers) && (await withoutQuorum(managers));
+  });
+  const result = settled ?? unsettled;
+  if (result) return result;
+  if (canElect(managers)) throw cutOff(votersIn(managers));
+  return await withoutQuorum(managers);
 }
 
-function fromSound(managers: readonly ManagerProbe[], givenUp: ReadonlySet<string>, wanted: readonly string[]): Found {
-  return { managers, recovery: recoverQuorum({ managers, givenUp, wanted }) };
+/** Whether the provider lists too few of the file's managers as running for a majority, in a swarm that is not being rebuilt. */
+function isMostlyOff({ journal: { state } }: LiveCluster, { machines, swarmKnown }: Observed): boolean {
+  if (!swarmKnown || state.open.some(isRebuild) || (state.rebuilt?.outdated.size ?? 0) > 0) return false;
+  const managers = machines.filter(({ role }) => role === "manager");
+  return managers.filter(({ machine }) => machine?.state.kind === "running").length * 2 <= managers.length;
+}
+
+/** The managers that run with the current swarm's log. */
+function votersIn(managers: readonly ManagerProbe[]): readonly ManagerProbe[] {
+  return managers.filter((one) => !one.isOutdated && one.swarm?.isManager && !hasLostLog(one));
+}
+
+function canElect(managers: readonly ManagerProbe[]): boolean {
+  return votersIn(managers).length * 2 > managers.filter(({ isOutdated }) => !isOutdated).length;
+}
+
+/** An engine that has just started does not know yet that it is a manager. */
+function isStarting(managers: readonly ManagerProbe[]): boolean {
+  return managers.some(({ swarm }) => swarm?.state === "pending" && !swarm.isManager);
 }
 
 /** What the managers that are wanted say of themselves. */
@@ -100,12 +143,12 @@ function isListed({ machines }: Observed, name: string): boolean {
 function repairOf(
   context: LiveCluster,
   observed: Observed,
-  { givenUp, sights }: { readonly givenUp: ReadonlySet<string>; readonly sights: readonly ManagerProbe[] },
+  { givenUp, probes }: { readonly givenUp: ReadonlySet<string>; readonly probes: readonly ManagerProbe[] },
 ): Recovery {
-  const unwell = sights.filter(({ name }) => !isListed(observed, name));
-  const damaged = unwell.flatMap((sight) => {
-    const why = damageOf(sight);
-    return why === undefined ? [] : [[sight.name, why] as const];
+  const unwell = probes.filter(({ name }) => !isListed(observed, name));
+  const damaged = unwell.flatMap((probe) => {
+    const why = damageOf(probe);
+    return why === undefined ? [] : [[probe.name, why] as const];
   });
   const locked = unwell.filter(isLocked).map(({ name }) => name);
   const isRebuilt = context.journal.state.open.some(isRebuild);
@@ -113,13 +156,13 @@ function repairOf(
 }
 
 /** What is wrong with a manager's swarm state. An engine may report it; with a damaged Raft log it does not even start. */
-function damageOf(sight: ManagerProbe): string | undefined {
-  const { swarm } = sight;
-  if (hasLostLog(sight)) return "has lost its Raft log";
-  if (sight.isExpired) return "has an expired swarm certificate";
-  if (sight.damage) return `cannot use its swarm state: ${sight.damage}`;
+function damageOf(probe: ManagerProbe): string | undefined {
+  const { swarm } = probe;
+  if (hasLostLog(probe)) return "has lost its Raft log";
+  if (probe.isExpired) return "has an expired swarm certificate";
+  if (probe.damage) return `cannot use its swarm state: ${probe.damage}`;
   if (swarm?.state === "error") return `cannot use its swarm state: ${swarm.error}`;
-  return hasStopped(sight) ? "runs, but its engine does not" : undefined;
+  return hasStopped(probe) ? "runs, but its engine does not" : undefined;
 }
 
 /** Whether a host runs without its engine. */

@@ -7,15 +7,19 @@ import {
 } from "../../core/context.ts";
 import { readLastLog } from "../../core/hosts/engine/engine-log.ts";
 import { loadState } from "../../core/hosts/load-state.ts";
+import { decodedField, field, mustRunScript } from "../../core/hosts/steps/script.ts";
+import { findRoot, usualRoot } from "../../core/hosts/swarm-state.ts";
 import { haveSameSnapshot } from "../../core/observe/manager-state.ts";
+import type { Session } from "../../core/sessions.ts";
 import type { Machine } from "../../providers/provider.ts";
 import { countsOf, countsText, without } from "../../swarm/inventory.ts";
 import { hostIn } from "../../swarm/ports.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
+import { withProgress } from "../../util/async/wait.ts";
 import { isBeltError, messageOf } from "../../util/errors.ts";
 import { expiredAs } from "../membership/expired.ts";
-import { isSurvivor, type ManagerProbe } from "./plan.ts";
+import { isSurvivor, type ManagerProbe, type Membership } from "./plan.ts";
 import { readRaftPosition } from "./raft-position.ts";
 
 /** How long a machine may take to answer before it counts as hanging, and may be restarted: some are only busy. */
@@ -32,13 +36,13 @@ export async function inspectManagers(
   signal: AbortSignal,
 ): Promise<readonly ManagerProbe[]> {
   const named = context.spec.machines.filter(({ role }) => role === "manager").map(({ name }) => name);
-  const sights = await inspectAll(context, machines, named, signal);
-  const listed = new Set(sights.flatMap(({ swarm }) => (swarm?.isManager ? swarm.managers.map(hostIn) : [])));
+  const probes = await inspectAll(context, machines, named, signal);
+  const listed = new Set(probes.flatMap(({ swarm }) => (swarm?.isManager ? swarm.managers.map(hostIn) : [])));
   if (listed.size === 0)
-    return sights.some(({ isExpired }) => isExpired) ? await withLogs(context, sights, signal) : sights;
+    return probes.some(({ isExpired }) => isExpired) ? await withLogs(context, probes, signal) : probes;
   const at = [...machines.values()].filter((machine) => addressesOf(machine).some((address) => listed.has(address)));
   const others = at.map(({ name }) => name).filter((name) => !named.includes(name));
-  const known = [...sights, ...(await inspectAll(context, machines, others, signal))];
+  const known = [...probes, ...(await inspectAll(context, machines, others, signal))];
   const members = known.filter(({ name }) => at.some((machine) => machine.name === name));
   const taken = new Set(at.flatMap(addressesOf));
   const rest = known.filter((one) => !members.includes(one));
@@ -46,7 +50,7 @@ export async function inspectManagers(
   const unknown = [...listed].filter((address) => !taken.has(address));
   return await withLogs(
     context,
-    [...members, ...unknown.map((address, index) => rest[index] ?? stranger(address))],
+    [...members, ...unknown.map((address, index) => rest[index] ?? unmanaged(address))],
     signal,
   );
 }
@@ -57,41 +61,66 @@ async function inspectAll(
   names: readonly string[],
   signal: AbortSignal,
 ): Promise<readonly ManagerProbe[]> {
-  const seen = await mapBounded(names, atOnce, (name) => lookAt(context, name, machines.get(name), signal));
+  const seen = await mapBounded(names, atOnce, (name) => inspectOne(context, name, machines.get(name), signal));
   signal.throwIfAborted();
   return seen.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
 }
 
-async function lookAt(
+async function inspectOne(
   context: LiveCluster,
   name: string,
   machine: Machine | undefined,
   signal: AbortSignal,
 ): Promise<ManagerProbe> {
   const hasPower = machine !== undefined && (await context.fleet.open(machine.provider)).provider.power !== undefined;
-  const sight = { name, machine, isStranger: false, hasPower, answers: false, swarm: undefined };
-  if (machine?.state.kind !== "running") return sight;
+  const probe = { name, machine, isUnmanaged: false, hasPower, answers: false, swarm: undefined };
+  if (machine?.state.kind !== "running") return probe;
   const { clock } = context.deps;
   const deadline = { ms: silentMs, what: `${name} did not answer` };
   let refusal: string | undefined;
   const within = <T>(ask: (inner: AbortSignal) => Promise<T>): Promise<T | undefined> =>
-    withDeadline(deadline, clock, signal, ask).catch((error) => {
+    withProgress(context.deps, deadline, signal, () => withDeadline(deadline, clock, signal, ask)).catch((error) => {
       signal.throwIfAborted();
       if (!isBeltError(error, ...silence)) refusal = messageOf(error);
       return undefined;
     });
-  if (!(await within((inner) => context.sessions.connect(machine, silentMs, inner)))) return { ...sight, refusal };
-  const info = await within(async (inner) => (await reach(context, machine, inner, silentMs)).engine.info(inner));
+  if (!(await within((inner) => context.sessions.connect(machine, silentMs, inner)))) return { ...probe, refusal };
+  const info = await within(async (inner) => readMembership(await reach(context, machine, inner, silentMs), inner));
   if (info) {
     // Its disk is asked: a locked engine does not know yet, and one that an interrupted recovery restarted is in no swarm.
     const isExpired =
       !info.swarm.isManager && (await within((inner) => expiredAs(context, machine, inner))) === "manager";
-    return { ...sight, answers: true, swarm: info.swarm, isExpired };
+    return { ...probe, answers: true, swarm: info.swarm, isExpired };
   }
   const last = await within(async (inner) =>
     readLastLog(await context.sessions.connect(machine, silentMs, inner), inner),
   );
-  return { ...sight, answers: true, damage: last?.isAboutSwarm ? last.text : undefined };
+  return { ...probe, answers: true, damage: last?.isAboutSwarm ? last.text : undefined };
+}
+
+const membersScript = {
+  title: "read the list of managers",
+  text: `${findRoot}\nsay root "$root"\nsay managers "$(base64 -w0 "$root/swarm/state.json" 2>/dev/null)"`,
+};
+
+/**
+ * An engine's place in the swarm, and its data folder. A manager is not sent `GET /info`: if its leader has just died, it waits 20 s
+ * for it, and cannot be started alone until then. It keeps the same list of managers on its disk.
+ */
+export async function readMembership(
+  { connection, engine }: Session,
+  signal: AbortSignal,
+): Promise<{ readonly swarm: Membership; readonly rootFolder: string }> {
+  if (await engine.swarm.isActiveManager?.(signal)) {
+    const fields = await mustRunScript(connection, membersScript, signal);
+    const managers = [...(decodedField(fields, "managers") ?? "").matchAll(/"addr":"([^"]+)"/g)].flatMap(
+      ([, at]) => at ?? [],
+    );
+    const swarm = { state: "active", isManager: true, error: "", managers } as const;
+    if (managers.length > 0) return { swarm, rootFolder: field(fields, "root") };
+  }
+  const { swarm, rootFolder = usualRoot } = await engine.info(signal);
+  return { swarm, rootFolder };
 }
 
 /** Adds the ends of the managers' logs: there may be a choice among them, and an engine also runs without any log. */
@@ -109,8 +138,8 @@ async function withLogs(
   );
 }
 
-function stranger(address: string): ManagerProbe {
-  return { name: address, machine: undefined, isStranger: true, hasPower: false, answers: false, swarm: undefined };
+function unmanaged(address: string): ManagerProbe {
+  return { name: address, machine: undefined, isUnmanaged: true, hasPower: false, answers: false, swarm: undefined };
 }
 
 function addressesOf({ privateAddress, publicAddress }: Machine): readonly string[] {

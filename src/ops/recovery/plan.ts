@@ -1,4 +1,5 @@
 import { isIP } from "node:net";
+import type { Action } from "../../core/run/approval.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { JournalState } from "../../state/journal/state.ts";
 import type { LocalSwarm } from "../../swarm/engine.ts";
@@ -13,13 +14,16 @@ export interface RaftPosition {
   readonly index: number;
 }
 
+/** What an engine knows of its place in the swarm without a leader. */
+export type Membership = Pick<LocalSwarm, "state" | "isManager" | "error" | "managers">;
+
 /** One manager of a swarm that has no leader: what its provider and its own engine report. */
 export interface ManagerProbe {
   readonly name: string;
   /** Absent if no provider lists it. */
   readonly machine: Machine | undefined;
   /** Whether it is a manager at an unknown address, which beltkit did not create. */
-  readonly isStranger: boolean;
+  readonly isUnmanaged: boolean;
   /** Whether its provider can switch it on and off. */
   readonly hasPower: boolean;
   /** Whether its host answers, even if its engine does not. */
@@ -27,7 +31,7 @@ export interface ManagerProbe {
   /** Why its host lets nobody in from here, though it runs. */
   readonly refusal?: string | undefined;
   /** What its engine reports; absent if it does not answer. */
-  readonly swarm: LocalSwarm | undefined;
+  readonly swarm: Membership | undefined;
   /** Why its engine does not start, if that is because of its swarm state. */
   readonly damage?: string | undefined;
   /** Whether it has the swarm's state, but cannot start with it because its certificate has expired. */
@@ -50,6 +54,8 @@ export type RecoveryAction = "start" | "restart" | "unlock" | "fence" | "lead" |
 export interface RecoveryStep {
   readonly action: RecoveryAction;
   readonly name: string;
+  /** The id of its machine, if that exists. */
+  readonly id?: string;
   /** The details for the user. */
   readonly how: string;
 }
@@ -108,7 +114,10 @@ export function recoverQuorum({ managers, givenUp, wanted, goesBack = false }: E
     const outside = missing.flatMap(({ name, machine, swarm }) => (machine && swarm ? [name] : []));
     const joining = outside.filter((name) => wanted.includes(name) && !givenUp.has(name));
     return {
-      ...{ situation: "off", lost, unsaved: [], others: [] },
+      situation: "off",
+      lost,
+      unsaved: [],
+      others: [],
       seconds: about.power + about.join * joining.length + about.verify,
       steps: [...mayReturn.map(powerStep), ...locked.map(unlockStep), ...joining.map(joinStep)],
     };
@@ -134,7 +143,7 @@ export function recoverQuorum({ managers, givenUp, wanted, goesBack = false }: E
         name: best.name,
         how: `${renewal}becomes the only manager, and keeps everything that it knows`,
       },
-      ...missing.filter(({ machine, isStranger }) => !machine && !isStranger).map(({ name }) => forgetStep(name)),
+      ...missing.filter(({ machine, isUnmanaged }) => !machine && !isUnmanaged).map(({ name }) => forgetStep(name)),
       ...joining.map(joinStep),
     ],
     unsaved: ["changes to the swarm that only lost managers had seen, if there were any in their last moments"],
@@ -171,22 +180,17 @@ export function forgetStep(name: string): RecoveryStep {
   return { action: "forget", name, how: "its machine is gone; its node is removed" };
 }
 
-/** Refuses steps that were not shown. @throws BeltError `guard.changed` */
-export function requireShownSteps(shown: readonly RecoveryStep[], now: readonly RecoveryStep[]): void {
-  const known = new Set(shown.map(({ action, name }) => `${action} ${name}`));
-  const news = now.map(({ action, name }) => `${action} ${name}`).filter((step) => !known.has(step));
-  if (news.length === 0) return;
-  throw new BeltError("guard.changed", `the situation has changed: recovery would now also ${news.join(", ")}`, {
-    hint: "Run the same command again to see the current steps.",
-  });
+/** Steps as the actions of an approval. One without a machine goes by its name. */
+export function actionsOf(steps: readonly RecoveryStep[]): readonly Action[] {
+  return steps.map(({ action, name, id = name }) => ({ action, name, id }));
 }
 
 /**
  * Whether an engine has the swarm's state and runs as a manager, or does so once it is unlocked. After a restart without a leader it is
  * `pending`.
  */
-export function isSurvivor(sight: ManagerProbe): boolean {
-  return (sight.swarm?.isManager === true || isLocked(sight)) && !hasLostLog(sight) && !sight.isOutdated;
+export function isSurvivor(probe: ManagerProbe): boolean {
+  return (probe.swarm?.isManager === true || isLocked(probe)) && !hasLostLog(probe) && !probe.isOutdated;
 }
 
 /** Whether a manager has no Raft log any more. Its engine starts without, and waits for the others. */
@@ -203,8 +207,8 @@ export function isLocked({ swarm, isExpired }: ManagerProbe): boolean {
  * How a lost manager is kept from acting for the swarm. `none`: it cannot. `clear`: its swarm state is set aside. `trust`: only the
  * user can say that it is off.
  */
-export function fenceFor({ machine, isStranger, hasPower, answers, swarm, damage, isExpired }: ManagerProbe): Fence {
-  if (isStranger) return "trust";
+export function fenceFor({ machine, isUnmanaged, hasPower, answers, swarm, damage, isExpired }: ManagerProbe): Fence {
+  if (isUnmanaged) return "trust";
   if (isExpired) return "clear";
   if (!machine || machine.state.kind === "stopped" || swarm?.state === "inactive") return "none";
   if (swarm || damage) return "clear";
@@ -220,7 +224,7 @@ function byLog({ log: left }: ManagerProbe, { log: right }: ManagerProbe): numbe
 function lossOf({
   name,
   machine,
-  isStranger,
+  isUnmanaged,
   answers,
   swarm,
   damage,
@@ -228,7 +232,7 @@ function lossOf({
   isOutdated,
   isExpired,
 }: ManagerProbe): string {
-  if (isStranger) return `a manager at ${name}, which beltkit did not create, does not answer`;
+  if (isUnmanaged) return `a manager at ${name}, which beltkit did not create, does not answer`;
   if (!machine) return `${name} no longer exists`;
   if (isOutdated) return `${name} has only the swarm from before it was rebuilt`;
   if (log?.index === 0) return `${name} has lost its Raft log`;
@@ -258,8 +262,8 @@ const fenceText: Readonly<Record<Fence, string>> = {
   trust: "is off, as you say",
 };
 
-function fenceStep(sight: ManagerProbe): RecoveryStep {
-  return { action: "fence", name: sight.name, how: fenceText[fenceFor(sight)] };
+function fenceStep(probe: ManagerProbe): RecoveryStep {
+  return { action: "fence", name: probe.name, how: fenceText[fenceFor(probe)] };
 }
 
 /** What brings back managers that were given up. */

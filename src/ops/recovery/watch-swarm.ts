@@ -1,5 +1,5 @@
 import { type ClusterContext, emit, type LiveCluster, machinesByName, reach } from "../../core/context.ts";
-import { leaderAmong } from "../../core/observe/leader.ts";
+import { leaderAmong, noManager } from "../../core/observe/leader.ts";
 import { observe } from "../../core/observe/observe.ts";
 import { machinesIn, type Observed } from "../../core/observe/observed.ts";
 import { canLead } from "../../core/run/node-wait.ts";
@@ -7,9 +7,8 @@ import type { PhaseResult, RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { StoredObject } from "../../swarm/engine.ts";
 import { mayPass } from "../../swarm/managers.ts";
-import { BeltError } from "../../util/errors.ts";
+import { BeltError, messageOf } from "../../util/errors.ts";
 import { unlockManager } from "../membership/unlock-swarm.ts";
-import { reportLost } from "./kept.ts";
 import { demotedManagers, desiredManagers, extraManagers, faultsAfter } from "./repair.ts";
 
 /** How the end of a recovery is watched. */
@@ -63,11 +62,11 @@ async function untilComplete(
   { givenUp }: Pick<Watch, "givenUp">,
   { end, waitsForTasks }: { readonly end: number; readonly waitsForTasks: boolean },
   signal: AbortSignal,
-): Promise<Look> {
+): Promise<Check> {
   const { clock } = context.deps;
   using waiting = new ShownWait(context);
   for (;;) {
-    const seen = await look(context, givenUp, signal);
+    const seen = await check(context, givenUp, signal);
     const isLate = clock.elapsed() >= end;
     if (seen.faults.length === 0 && (isLate || !waitsForTasks || seen.short.length === 0)) return seen;
     if (isLate) throw unverified(seen.faults.join("; "));
@@ -78,12 +77,12 @@ async function untilComplete(
 }
 
 /** Services in a few words. */
-function namesOf({ short }: Pick<Look, "short">): string {
+function namesOf({ short }: Pick<Check, "short">): string {
   return short.length > 3 ? `${short.length} services` : short.join(", ");
 }
 
 /** Watches a complete swarm until nothing has changed for a while, or until the user has seen enough. */
-async function staysComplete(context: LiveCluster, watch: Watch, first: Look, outer: AbortSignal): Promise<Look> {
+async function staysComplete(context: LiveCluster, watch: Watch, first: Check, outer: AbortSignal): Promise<Check> {
   const { clock } = context.deps;
   using watching = watch.onComplete?.();
   const signal = watching ? AbortSignal.any([outer, watching.signal]) : outer;
@@ -127,7 +126,7 @@ function runningManagers(
   return managers.filter(({ state }) => state.kind === "running");
 }
 
-interface Look {
+interface Check {
   readonly faults: readonly string[];
   /** What another look would not change: services without all of their tasks, and managers that differ from the file. */
   readonly notes: readonly string[];
@@ -137,12 +136,14 @@ interface Look {
   readonly state: string;
 }
 
-async function look(context: LiveCluster, givenUp: ReadonlySet<string>, signal: AbortSignal): Promise<Look> {
+async function check(context: LiveCluster, givenUp: ReadonlySet<string>, signal: AbortSignal): Promise<Check> {
   try {
     const observed = await observe(context, true, signal);
     if (observed.trouble?.kind === "expired")
       throw new BeltError("swarm.half-joined", observed.swarmError ?? "", { hint: "To renew it: belt recover" });
-    const { engine } = await leaderAmong(context, machinesIn(observed), signal);
+    const machine = machinesIn(observed).get(observed.by ?? "");
+    if (!machine) throw noManager(observed.swarmError ?? "");
+    const { engine } = await reach(context, machine, signal);
     const services = await engine.services.list(signal);
     const short = services.filter(({ running, desired }) => running < desired);
     const nodes = (observed.nodes ?? []).map(({ id, status, manager }) => `${id} ${status} ${manager?.reachability}`);
@@ -181,7 +182,7 @@ async function cutOff(
 }
 
 /** Shows what a command waits for, for as long as it does. */
-export class ShownWait implements Disposable {
+class ShownWait implements Disposable {
   readonly #context: Pick<ClusterContext, "deps">;
   #shown: string | undefined;
 
@@ -201,4 +202,25 @@ export class ShownWait implements Disposable {
   [Symbol.dispose](): void {
     this.show(undefined);
   }
+}
+
+/** The secrets and configs that a swarm has now. Resolves with `undefined`, and says why, if nobody can tell. */
+export async function keptNow(context: LiveCluster, signal: AbortSignal): Promise<readonly StoredObject[] | undefined> {
+  try {
+    const { engine } = await leaderAmong(context, await machinesByName(context, signal), signal);
+    return await engine.swarm.stored(signal);
+  } catch (error) {
+    signal.throwIfAborted();
+    emit(context, { event: "note", message: `secrets and configs could not be compared: ${messageOf(error)}` });
+    return undefined;
+  }
+}
+
+/** Says which secrets and configs a swarm had before and has no more. */
+async function reportLost(context: LiveCluster, before: readonly StoredObject[], signal: AbortSignal): Promise<void> {
+  if (before.length === 0) return;
+  const now = await keptNow(context, signal);
+  const ids = new Set(now?.map(({ id }) => id));
+  for (const { kind, name, id } of now ? before : [])
+    if (!ids.has(id)) emit(context, { event: "note", message: `the ${kind} ${name} (${id}) is missing` });
 }

@@ -72,6 +72,11 @@ export class EngineCalls implements AsyncDisposable {
     return this.#read(call, () => readList(answer, schema));
   }
 
+  /** Reads a header of the reply to `GET /_ping`, which an engine gives without asking anybody. */
+  async pingHeader(name: string, signal: AbortSignal): Promise<string | undefined> {
+    return (await this.#send({ method: "GET", path: "/_ping" }, "GET /_ping", signal)).headers[name]?.toString();
+  }
+
   /** Changes something, and ignores what the engine replies. */
   async post(path: string, body: object | undefined, signal: AbortSignal): Promise<void> {
     await this.#call({ method: "POST", path, body }, signal);

@@ -40,6 +40,7 @@ export function swarmOf(calls: EngineCalls): EngineSwarm {
         if (!isBeltError(error, "swarm.not-in")) throw error;
       }
     },
+    isActiveManager: async (signal) => (await calls.pingHeader("swarm", signal)) === "active/manager",
     inspect: sharedRead((signal) => calls.get("/swarm", swarmSchema, signal)),
     setLabels: async (wanted, version, signal) => {
       const swarm = await readSpec(signal);

@@ -119,3 +119,43 @@ it("asks a manager for everything at once, which saves round trips to one that i
   const told = await querySwarm(context, machines, new AbortController().signal, readingDeadlineMs);
   expect(told).toMatchObject({ kind: "answered", nodes: [], swarm: { labels: {} }, local: swarm });
 });
+
+/** The manager whose list is believed, or the trouble. Each manager lists the nodes like `mg1* mg2 !mg3`: the leader, and one not reached. */
+async function believed(lists: Readonly<Record<string, string>>): Promise<unknown> {
+  const clock = new JumpingClock(0);
+  const { signal } = new AbortController();
+  const list = async (name: string) => {
+    await clock.sleep(names.indexOf(name) * 10, signal);
+    if (lists[name] === "leaderless") return await leaderless();
+    return (lists[name] ?? (await never())).split(" ").map((one) => ({
+      id: one.replace(/[!*]/g, ""),
+      manager: { leader: one.endsWith("*"), reachability: one.startsWith("!") ? "unreachable" : "reachable" },
+    }));
+  };
+  const open = async (machine: { readonly name: string }) => ({
+    machine,
+    engine: {
+      info: async () => ({ swarm: { ...swarm, nodeId: machine.name } }),
+      nodes: { list: () => list(machine.name) },
+      swarm: { inspect: async () => ({ labels: {} }) },
+    },
+  });
+  const spec = aSpec(names.map((name) => aMachineSpec(name, { role: "manager" })));
+  const context = { deps: { clock }, journal: { state: {} }, spec, sessions: { open } } as unknown as SwarmContext;
+  const machines = new Map(names.map((name) => [name, aMachine(name)]));
+  const answer = await querySwarm(context, machines, signal, readingDeadlineMs);
+  return answer.kind === "none" ? answer.trouble.kind : answer.by.machine.name;
+}
+
+it.each([
+  ["a leader that is cut off", { mg1: "mg1* !mg2 !mg3", mg2: "!mg1 mg2 mg3*" }, "mg2"],
+  ["a deposed leader that has noticed nothing yet", { mg1: "mg1* mg2 mg3", mg2: "!mg1 mg2 mg3*" }, "mg2"],
+  ["a leader without a majority", { mg1: "mg1* !mg2 !mg3" }, "no-quorum"],
+  ["a leader that nobody follows", { mg1: "mg1* mg2 mg3", mg2: "leaderless", mg3: "leaderless" }, "no-quorum"],
+])("does not believe %s, though it answers first", async (_, lists, expected) => {
+  expect(await believed(lists)).toBe(expected);
+});
+
+it("believes a leader whose followers are unreachable only from here", async () => {
+  expect(await believed({ mg1: "mg1* mg2 mg3" })).toBe("mg1");
+});

@@ -1,11 +1,5 @@
 import { describe, expect, it } from "vitest";
-import {
-  type ManagerProbe,
-  type Recovery,
-  type RecoveryStep,
-  recoverQuorum,
-  requireShownSteps,
-} from "../../../src/ops/recovery/plan.ts";
+import { type ManagerProbe, type Recovery, recoverQuorum } from "../../../src/ops/recovery/plan.ts";
 import type { LocalSwarm } from "../../../src/swarm/engine.ts";
 import { aMachine } from "../../support/world.ts";
 
@@ -13,7 +7,7 @@ const outside = { nodeId: "", nodeAddress: "", error: "", swarmId: undefined, ma
 const leaderless: LocalSwarm = { ...outside, state: "active", isManager: true };
 
 function sight(name: string, change: Partial<ManagerProbe> = {}): ManagerProbe {
-  const seen = { isStranger: false, hasPower: true, answers: false, swarm: undefined };
+  const seen = { isUnmanaged: false, hasPower: true, answers: false, swarm: undefined };
   return { name, machine: aMachine(name), ...seen, ...change };
 }
 
@@ -126,7 +120,7 @@ describe("a swarm without a leader", () => {
   });
 
   it("refuses to go on while a manager may run where nobody can switch it off, until the user says that it is off", () => {
-    const managers = [alive("mg1"), host("mg2"), host("mg3", { machine: undefined, isStranger: true })];
+    const managers = [alive("mg1"), host("mg2"), host("mg3", { machine: undefined, isUnmanaged: true })];
     expect(() => recoveryOf(managers)).toThrow(
       expect.objectContaining({ code: "guard.quorum", hint: expect.stringContaining("belt recover --lost 'mg[2:3]'") }),
     );
@@ -135,7 +129,7 @@ describe("a swarm without a leader", () => {
   });
 
   it("names managers that beltkit did not create by their addresses, as recover takes them", () => {
-    const stranger = host("172.16.1.2", { machine: undefined, isStranger: true });
+    const stranger = host("172.16.1.2", { machine: undefined, isUnmanaged: true });
     expect(() => recoveryOf([alive("mg1"), stranger, gone("mg3")], "mg3")).toThrow(
       expect.objectContaining({ hint: expect.stringContaining("belt recover --lost 172.16.1.2,mg3") }),
     );
@@ -161,18 +155,6 @@ describe("a swarm without a leader", () => {
         code: "swarm.no-leader",
         message: expect.stringContaining("mg1 no longer exists; mg2 has lost its Raft log"),
       }),
-    );
-  });
-});
-
-describe("steps that were agreed to", () => {
-  const start: RecoveryStep = { action: "start", name: "mg2", how: "is started" };
-
-  it("may be fewer by now, but not others", () => {
-    const lead: RecoveryStep = { action: "lead", name: "mg1", how: "" };
-    expect(() => requireShownSteps([start, lead], [start])).not.toThrow();
-    expect(() => requireShownSteps([start], [start, lead])).toThrow(
-      expect.objectContaining({ code: "guard.changed", message: expect.stringContaining("lead mg1") }),
     );
   });
 });

@@ -15,7 +15,12 @@ import { awoken } from "./swarm-copies.ts";
 /** The Engine API of one machine of a world, over HTTP: what it changes is in the world and in its ledger before it answers. */
 export function worldEngine(folder: string, name: string, around: Around): FakeDaemon {
   const daemon = new FakeDaemon();
+  daemon.swarmHeader = () => {
+    const local = readWorld(folder).machines[name]?.local;
+    return local?.state === "active" ? `active/${local.isManager ? "manager" : "worker"}` : local?.state;
+  };
   daemon.handler = async (request) => {
+    if (waitsForLeader(readWorld(folder), name, request)) await new Promise(() => {});
     try {
       const call = { ...request, path: request.path.replace(/^\/v[\d.]+/, "") };
       const title = `${call.method} ${call.path} on ${name}`;
@@ -29,6 +34,12 @@ export function worldEngine(folder: string, name: string, around: Around): FakeD
     }
   };
   return daemon;
+}
+
+function waitsForLeader(world: World, name: string, { path }: DaemonRequest): boolean {
+  const { local, swarmId = "" } = world.machines[name] ?? {};
+  const asksLeader = /\/(info|nodes|services|swarm)$/.test(path);
+  return world.hasJustLostLeader === true && asksLeader && local?.isManager === true && !isLed(world, swarmId);
 }
 
 /** An engine that was given the swarm state of this machine. */

@@ -241,8 +241,15 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
         ledger: [...ledger, `reboot ${name}`],
       }));
       return said(folder, title, { boot: String(boots) });
+    case "read the list of managers": {
+      const nodes = readWorld(folder).swarms[host.swarmId ?? ""]?.nodes ?? [];
+      const peers = nodes.flatMap(({ id, manager }) => (manager ? [{ node_id: id, addr: manager.address }] : []));
+      return said(folder, title, { root: "/var/lib/docker", managers: btoa(JSON.stringify(peers)) });
+    }
     case "claim the machine":
       return said(folder, title, host.claimedBy === undefined ? {} : { holder: host.claimedBy });
+    case "lead the engine to the new manager":
+    case "end the redirection":
     case "try the overlay":
     case "end the claim of the machine":
       return said(folder, title, {});

@@ -32,6 +32,8 @@ interface InProcess extends Pick<Around, "watch"> {
   readonly traits?: WorldTraits;
   /** The answers that are typed, in order; with them there is a terminal. */
   readonly answers?: readonly string[];
+  /** Is told of each piece of output. */
+  readonly onOutput?: (text: string) => void;
   /** The signals that it gets. */
   readonly interrupts?: Interrupts;
 }
@@ -40,7 +42,7 @@ interface InProcess extends Pick<Around, "watch"> {
 export async function runInProcess(
   folder: string,
   words: readonly string[],
-  { clock, watch, providers, env = {}, cwd = folder, traits = {}, answers, interrupts }: InProcess,
+  { clock, watch, providers, env = {}, cwd = folder, traits = {}, answers, interrupts, onOutput }: InProcess,
 ): Promise<InProcessRun> {
   using _world = holdWorld(folder);
   const around = { now: () => clock.now(), ...(watch && { watch }) };
@@ -51,6 +53,7 @@ export async function runInProcess(
   };
   const own = { ...surroundings(), env, cwd, homeFolder: folder, pid: endedPid, clock, random: () => 0.5 };
   const output = new Captured();
+  output.onText = onOutput;
   const host = {
     openLog,
     exists: async (file: string) => existsSync(path.resolve(cwd, file)),

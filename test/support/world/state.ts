@@ -134,6 +134,8 @@ export interface World {
   readonly ledger: readonly string[];
   /** Every call that only looked, by its kind. */
   readonly looks: Readonly<Record<string, number>>;
+  /** Whether managers without a leader do not know that yet, and let reads wait for it. */
+  readonly hasJustLostLeader?: boolean;
   /** Whether swarms take the lock of every command. Otherwise that of the most common ones is only in the folder, which saves calls. */
   readonly hasSwarmLabels?: boolean;
 }

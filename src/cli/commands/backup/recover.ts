@@ -59,7 +59,7 @@ export const recover: CliCommand = {
         const outcome = await cluster.recover(
           {
             givenUp,
-            shown: recovery.steps,
+            actions: recovery.steps.map(({ action, name, id = name }) => ({ action, name, id })),
             ...watchingOf(call, context, emit),
             allowBadEngine: call.flag("--allow-bad-engine"),
           },

@@ -22,8 +22,10 @@ import { warningsOf } from "../../warnings.ts";
 /** How often the status is polled while waiting, in milliseconds. */
 const pollMs = 1000;
 const defaultTimeout = "5m";
-/** How long to wait before a quorum counts as lost, in milliseconds. */
-const againMs = 3000;
+/** How long machines have to answer at first, and when the user is told something in any case, in milliseconds. */
+const firstMs = { answer: 1500, report: 2500 };
+/** How long managers without a leader get to elect one, in milliseconds. */
+const electionMs = 3000;
 
 /** Shows the swarm's health in one line, and counts machines and nodes by status. */
 export const status: CliCommand = {
@@ -55,19 +57,26 @@ export const status: CliCommand = {
     await using cluster = await openCluster(context);
     const takenDownBy = await cluster.state.takenDownBy(); // asked first: the lock may be gone before all has answered
     const observed =
-      goals.length > 0 ? await waitFor(context, cluster, { goals, timeoutMs }) : await observeTwice(context, cluster);
+      goals.length > 0
+        ? await waitFor(context, cluster, { goals, timeoutMs })
+        : await observeSoon(context, cluster, takenDownBy !== undefined);
     const [counts, exposed] = [countAll(observed), exposedIn(cluster, observed)];
-    const [interrupted, rollout, leftovers, faults, warnings] = await Promise.all([
+    const [interrupted, rollout] = await Promise.all([
       cluster.state.interrupted(),
       cluster.state.unfinishedRollout(observed),
+    ]);
+    const health = swarmHealth(observed);
+    const isUnformed = health.kind === "none" && hasIdleManagers(observed);
+    const isGoing = takenDownBy !== undefined || isEnding(interrupted);
+    const line = isUnformed ? "swarm: not formed yet: belt up" : healthLine(health);
+    const head = line === undefined || isGoing || !asksSwarm(goals) ? "" : `${line}\n`;
+    // Before the rest, for which more machines are asked.
+    if (!context.globals.json) printText(context, `${head}${statusTable(counts, context.io.columns)}`);
+    const [leftovers, faults, warnings] = await Promise.all([
       leftoversIn(context, cluster, observed),
       cluster.firewallFaults(observed, context.signal),
       warningsOf(cluster, observed, context),
     ]);
-    const health = swarmHealth(observed);
-    const isUnformed = health.kind === "none" && hasIdleManagers(observed);
-    const told = isUnformed ? "swarm: not formed yet: belt up" : healthLine(health);
-    const line = asksSwarm(goals) ? told : undefined;
     if (context.globals.json)
       printJson(context, {
         cluster: cluster.name,
@@ -82,14 +91,11 @@ export const status: CliCommand = {
         warnings,
       });
     else if (takenDownBy) {
-      printText(context, statusTable(counts, context.io.columns));
       say(context, `\`belt down\` of ${takenDownBy.user} on ${takenDownBy.host} is taking the cluster down.`);
     } else if (isEnding(interrupted)) {
-      printText(context, statusTable(counts, context.io.columns));
       const only = { interrupted, rollout: undefined, leftovers: undefined };
       for (const line of unfinishedLines(only, context.globals.cluster)) say(context, line);
     } else {
-      printText(context, `${line === undefined ? "" : `${line}\n`}${statusTable(counts, context.io.columns)}`);
       for (const line of unfinishedLines({ interrupted, rollout, leftovers }, context.globals.cluster))
         say(context, line);
       const open = exposed.map(({ name, what }) => ({ name, message: `${what}; ${closingThem(cluster.spec)}` }));
@@ -143,16 +149,29 @@ function asksSwarm(goals: readonly Goal[]): boolean {
   return goals.length === 0 || goals.some((goal) => goal.status === "ready");
 }
 
-async function look(context: CliContext, cluster: Cluster, swarm = true): Promise<Observed> {
-  return await cluster.observe({ swarm }, context.signal);
+/** Observes briefly. If that may only mean a slow network or an election, it says what is known so far, and observes at length. */
+async function observeSoon(context: CliContext, cluster: Cluster, isGoing: boolean): Promise<Observed> {
+  const { io, signal } = context;
+  const done = new AbortController();
+  const report = () => say(context, "Not all machines have answered yet; one may be unreachable.");
+  io.sleepAside(firstMs.report, done.signal).then(report, () => {});
+  const first = await cluster.observe({ swarm: true, timeoutMs: firstMs.answer }, signal).finally(() => done.abort());
+  if (isGoing || isConclusive(first)) return first;
+  const isElection = first.trouble?.kind === "no-quorum";
+  const what = isElection ? "The managers have no leader at the moment" : "No manager has answered yet";
+  say(context, `${what}; asking again. So far:\n${statusTable(countAll(first), io.columns).trimEnd()}`);
+  if (isElection) await io.clock.sleep(electionMs, signal);
+  return await cluster.observe({ swarm: true }, signal);
 }
 
-/** On a busy host, an election or a late word among the managers looks like a lost quorum for a moment: only a second look tells. */
-async function observeTwice(context: CliContext, cluster: Cluster): Promise<Observed> {
-  const observed = await look(context, cluster);
-  if (swarmHealth(observed).kind !== "quorum-lost") return observed;
-  await context.io.clock.sleep(againMs, context.signal);
-  return await look(context, cluster);
+/** A quorum is lost for certain if a manager has no leader, all managers were asked, and too few of them answer. */
+function isConclusive(observed: Observed): boolean {
+  const { trouble, machines } = observed;
+  const managers = machines.filter(({ role }) => role === "manager");
+  if (trouble?.kind === "no-quorum")
+    return swarmHealth(observed).kind === "quorum-lost" && managers.length >= trouble.managers;
+  const mayAnswer = managers.some(({ machine }) => machine?.state.kind === "running");
+  return trouble?.kind !== "slow" && !(trouble?.kind === "silent" && mayAnswer);
 }
 
 async function waitFor(
@@ -163,7 +182,7 @@ async function waitFor(
   const { clock } = context.io;
   const end = clock.elapsed() + wait.timeoutMs;
   for (;;) {
-    const observed = await look(context, cluster, asksSwarm(wait.goals));
+    const observed = await cluster.observe({ swarm: asksSwarm(wait.goals) }, context.signal);
     const counts = countAll(observed);
     const unmet = wait.goals.filter((goal) => found(counts, goal) < goal.count);
     if (unmet.length === 0) return observed;

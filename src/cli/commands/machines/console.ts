@@ -36,6 +36,7 @@ export const consoleLog: CliCommand = {
       printText(context, (await log.read(machine, context.signal)).replaceAll("\r\n", "\n"));
       return exitCodes.done;
     }
+    context.endHeartbeat?.();
     return await stoppable(context, async (inner) => {
       const signal = AbortSignal.any([inner.signal, context.io.outputClosed]);
       try {

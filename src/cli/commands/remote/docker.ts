@@ -34,6 +34,7 @@ export const docker: CliCommand = {
     if (join) return await joinThroughApi(context, cluster, { names, join });
     const [only = ""] = names;
     if (names.length === 1) return await dockerOnOne(context, cluster, { name: only, args });
+    context.endHeartbeat?.();
     return await stoppable(context, async (inner) => await dockerOnMany(inner, cluster, { names, args }));
   },
 };

@@ -54,6 +54,7 @@ export const ssh: CliCommand = {
     const run = { names, argv, sudo, group: call.flag("--group") };
     // Without input, nothing on the machines notices that belt has gone.
     const left = "The command may still be running on the machines.";
+    context.endHeartbeat?.();
     return await stoppable(context, (inner) => runOnMany(inner, cluster, run), left);
   },
 };
@@ -103,6 +104,7 @@ async function openShell(context: CliContext, cluster: Cluster, names: readonly 
   }
   return await asConnection(context, async () => {
     const connection = await cluster.machines.connect(only, context.signal);
+    context.endHeartbeat?.();
     // In raw mode, Ctrl-C is sent to the remote side as a byte; without a terminal, belt still handles it.
     return await connection.terminal(context.io.streams, undefined, context.signal);
   });
@@ -117,6 +119,7 @@ async function runOnOne(
   const signal = AbortSignal.any([context.signal, io.outputClosed]);
   return await asConnection(context, async () => {
     const connection = await cluster.machines.connect(what.name, signal);
+    context.endHeartbeat?.();
     const { code } = await connection.exec(what.argv, {
       signal,
       deadlineMs: Number.POSITIVE_INFINITY,

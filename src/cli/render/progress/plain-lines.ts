@@ -5,6 +5,7 @@ import { compressNames } from "../../../util/ranges/ranges.ts";
 import { durationText } from "../../arguments/units.ts";
 import type { Paint } from "../paint.ts";
 import { failureText } from "./failure.ts";
+import { isWaitNote } from "./heartbeat.ts";
 import { closingLines } from "./notes.ts";
 import type { Renderer } from "./renderer.ts";
 import { waitingText } from "./waiting.ts";
@@ -73,6 +74,7 @@ function plainLine(event: BeltEvent, before: Progress): string | undefined {
     case "file-changed":
       return `${event.path}: written`;
     case "note":
+      if (isWaitNote(event)) return event.message;
       // Printed once, or at the end; other machines with the same note are listed there.
       if (event.about === "host" || before.notes.some(({ message }) => message === event.message)) return undefined;
       return event.machine === undefined ? event.message : `${event.machine}: ${event.message}`;

@@ -5,6 +5,7 @@ import { quiet } from "../../open-cluster.ts";
 import { say } from "../../output.ts";
 import { traceText } from "../../report/trace.ts";
 import { renderError } from "../error.ts";
+import { isWaitNote } from "./heartbeat.ts";
 import { jsonLines } from "./json-lines.ts";
 import { plainLines } from "./plain-lines.ts";
 import type { Renderer } from "./renderer.ts";
@@ -42,7 +43,7 @@ function withoutEchoes({ emit, close }: Renderer): Renderer {
   const told = new Set<string>();
   return {
     emit: (event) => {
-      const key = event.event === "note" ? `${event.machine ?? ""} ${event.message}` : undefined;
+      const key = event.event === "note" && !isWaitNote(event) ? `${event.machine ?? ""} ${event.message}` : undefined;
       if (key !== undefined && told.has(key)) return;
       if (key !== undefined) told.add(key);
       emit(event);
@@ -58,7 +59,9 @@ function chooseRenderer(context: CliContext): Renderer {
   // Some pipelines have a terminal, but their logs would keep every frame.
   const isPipeline = !["", "0", "false"].includes(io.env["CI"] ?? "");
   if (io.screen && !isPipeline)
-    return forPeople(terminalRows({ ...io.screen, paint: context.paint.stderr, clock: io.clock }));
+    return forPeople(
+      terminalRows({ ...io.screen, paint: context.paint.stderr, clock: io.clock }, context.endHeartbeat),
+    );
   return forPeople(plainLines((text) => io.stderr.write(text), { paint: context.paint.stderr, clock: io.clock }));
 }
 

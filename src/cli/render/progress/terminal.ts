@@ -1,6 +1,7 @@
 import type { BeltEvent } from "../../../state/events.ts";
 import type { Progress } from "../../../state/progress.ts";
 import { wrapText } from "../wrap.ts";
+import { isWaitNote } from "./heartbeat.ts";
 import type { LiveRows } from "./live-rows.ts";
 import { noteLines } from "./notes.ts";
 import { verifiedLine } from "./plain-lines.ts";
@@ -11,14 +12,16 @@ import { createRows } from "./rows.ts";
 const drawnFor: ReadonlySet<BeltEvent["event"]> = new Set(["phase-started", "work-started"]);
 
 /** Live rows for a terminal: phases with counts, the slowest machines, and at the end the notes. */
-export function terminalRows(options: TerminalOptions): Renderer {
+export function terminalRows(options: TerminalOptions, onDrawing?: () => void): Renderer {
   const rows = createRows();
   let live: Promise<LiveRows> | undefined;
   return {
     emit: (event) => {
+      if (event.event === "note" && isWaitNote(event)) return; // the rows show it, and at the end it is no news
       rows.apply(event);
-      if (drawnFor.has(event.event))
-        live ??= import("./live-rows.ts").then((module) => module.startLiveRows(rows, options));
+      if (!drawnFor.has(event.event)) return;
+      onDrawing?.();
+      live ??= import("./live-rows.ts").then((module) => module.startLiveRows(rows, options));
     },
     close: async (ending) => {
       await (await live)?.stop(ending.kind === "threw");

@@ -15,7 +15,7 @@ const sideBySide = 16;
  */
 export async function firewallFaults(
   context: Pick<ClusterContext, "sessions" | "spec">,
-  { machines, walled = new Set() }: Observed,
+  { machines, walled = new Set(), timeoutMs = readingDeadlineMs }: Observed,
   signal: AbortSignal,
 ): Promise<readonly FirewallFault[]> {
   if (!context.spec.firewall) return [];
@@ -23,7 +23,7 @@ export async function firewallFaults(
     machine?.state.kind === "running" && node?.status !== "down" && hasHostFirewall(machine, walled) ? [machine] : [],
   );
   const results = await mapBounded(hosts, sideBySide, async (machine) => {
-    const connection = await context.sessions.connect(machine, readingDeadlineMs, signal);
+    const connection = await context.sessions.connect(machine, timeoutMs, signal);
     const script = { title: "look at the firewall", text: inspectScript, deadlineMs: readingDeadlineMs };
     const fields = await mustRunScript(connection, script, signal);
     return { name: machine.name, loaded: field(fields, "loaded"), recorded: field(fields, "recorded") };

@@ -1,5 +1,5 @@
 import { type ClusterContext, reach } from "../../core/context.ts";
-import { redirectManagers } from "../../core/hosts/redirect-managers.ts";
+import { endRedirection, redirectManagers } from "../../core/hosts/redirect-managers.ts";
 import { readNodeCertificate, usualRoot } from "../../core/hosts/swarm-state.ts";
 import { until } from "../../core/run/node-wait.ts";
 import type { PhaseResult, RunResults } from "../../core/run/results.ts";
@@ -46,20 +46,31 @@ export async function leadWorkers(
 type Leading = Pick<ClusterContext, "deps" | "journal" | "sessions">;
 
 /**
- * Points workers to the manager that is about to start the swarm again, instead of all former ones: it takes a worker that does not
- * come back within 30 seconds for lost, and its containers are then replaced. Whatever fails is left to {@link leadWorkers}.
+ * Points workers to the manager that is about to start the swarm again, instead of all former ones. They would try those at random,
+ * for seconds each: the swarm replaces the containers of a worker that is not back within 30 seconds, and former managers that are
+ * switched on would take it into the swarm from before. A worker that fails here is left to itself, or to {@link leadWorkers}.
+ *
+ * @returns what ends the redirection, which otherwise lasts some minutes.
  */
 export async function pointWorkers(
   context: Pick<ClusterContext, "deps" | "sessions">,
-  { machines, manager }: { readonly machines: readonly Machine[]; readonly manager: string },
+  {
+    machines,
+    manager,
+    timeoutMs,
+  }: { readonly machines: readonly Machine[]; readonly manager: string; readonly timeoutMs?: number },
   signal: AbortSignal,
-): Promise<void> {
+): Promise<() => Promise<unknown>> {
+  const pointed: Connection[] = [];
   await mapBounded(machines, sideBySide, async (machine) => {
-    const { connection, engine } = await reach(context, machine, signal);
+    const { connection, engine } = await reach(context, machine, signal, timeoutMs);
     const { swarm } = await engine.info(signal);
-    if (isWorker(swarm)) await pointWorker(connection, swarm, manager, signal);
+    if (!isWorker(swarm)) return;
+    pointed.push(connection);
+    await pointWorker(connection, swarm, manager, signal);
   });
   signal.throwIfAborted();
+  return () => mapBounded(pointed, sideBySide, (connection) => endRedirection(connection, signal));
 }
 
 function isWorker({ state, isManager }: LocalSwarm): boolean {

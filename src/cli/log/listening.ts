@@ -1,0 +1,36 @@
+import type { Emit } from "../../state/events.ts";
+import type { Library } from "../library.ts";
+
+/** The same library, whose events are also heard by `hear`. `named` is told which cluster is meant, before it is opened if possible. */
+export function listening(library: Library, hear: Emit, named: (cluster: string) => void = () => {}): Library {
+  const both =
+    (emit: Emit): Emit =>
+    (event) => {
+      hear(event);
+      emit(event);
+    };
+  return {
+    ...library,
+    open: async (name, emit) => {
+      named(name);
+      return await library.open(name, both(emit));
+    },
+    openDescribed: async (description, emit) => {
+      if (description.target.kind === "cluster") named(description.target.name);
+      const cluster = await library.openDescribed(description, both(emit));
+      named(cluster.name);
+      return cluster;
+    },
+    newCluster: async (wish) => {
+      const made = await library.newCluster(wish);
+      named(wish.name);
+      return made;
+    },
+    importCluster: async (...words) => {
+      const imported = await library.importCluster(...words);
+      named(imported.name);
+      return imported;
+    },
+    openImages: async (provider, emit = () => {}) => await library.openImages(provider, both(emit)),
+  };
+}

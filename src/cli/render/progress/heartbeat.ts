@@ -1,0 +1,85 @@
+import { nothingYet, type Progress, progressAfter } from "../../../state/progress.ts";
+import { compressNames } from "../../../util/ranges/ranges.ts";
+import { durationText } from "../../arguments/units.ts";
+import type { CliContext, Io } from "../../context.ts";
+import { listening } from "../../log/listening.ts";
+import { say } from "../../output.ts";
+
+/** How long a command may print nothing, in milliseconds. A wait that reports by itself does so a little sooner. */
+const silenceMs = 9000;
+
+/**
+ * Runs a command, and says on standard error what it waits for whenever it has printed nothing for a while: before its plan as well as
+ * after it. Not while a question is open, and no more once live rows, another program or a stream from a machine have the output.
+ */
+export async function withHeartbeat(outer: CliContext, run: (context: CliContext) => Promise<number>): Promise<number> {
+  const { io } = outer;
+  const { clock } = io;
+  const ended = new AbortController();
+  const began = clock.elapsed();
+  let [lastOutput, questions, progress] = [began, 0, nothingYet];
+  let lastWait: string | undefined;
+  const watched = (stream: Io["stdout"]): Io["stdout"] =>
+    new Proxy(stream, {
+      get: (target, key) => {
+        if (key === "write") lastOutput = clock.elapsed();
+        const value: unknown = Reflect.get(target, key);
+        return typeof value === "function" ? value.bind(target) : value;
+      },
+    });
+  const asking =
+    (ask: Io["ask"]): Io["ask"] =>
+    async (question, signal) => {
+      questions += 1;
+      return await ask(question, signal).finally(() => {
+        questions -= 1;
+        lastOutput = clock.elapsed();
+      });
+    };
+  const own = {
+    stdout: watched(io.stdout),
+    stderr: watched(io.stderr),
+    ask: asking(io.ask),
+    askHidden: asking(io.askHidden),
+  };
+  const context: CliContext = {
+    ...outer,
+    io: Object.assign(Object.create(io), own), // not a copy: reading `stdin` opens it
+    library: listening(outer.library, (event) => {
+      progress = progressAfter(progress, event);
+      lastWait = event.event === "note" && isWaitNote(event) ? event.message : undefined;
+    }),
+    endHeartbeat: () => ended.abort(),
+  };
+  const beat = async (): Promise<void> => {
+    for (;;) {
+      await io.sleepAside(Math.max(0, lastOutput + silenceMs - clock.elapsed()), ended.signal);
+      if (clock.elapsed() - lastOutput < silenceMs) continue;
+      const since = durationText(clock.elapsed() - began);
+      if (questions === 0) say(outer, lastWait ?? `still waiting (${since}): ${awaited(progress, clock.now())}`);
+      [lastOutput, lastWait] = [clock.elapsed(), undefined];
+    }
+  };
+  beat().catch(() => {}); // the command has ended
+  try {
+    return await run(context);
+  } finally {
+    ended.abort();
+  }
+}
+
+/** Whether a note only says that a wait goes on, as those of `util/async/wait.ts` do. */
+export function isWaitNote({ message }: { readonly message: string }): boolean {
+  return message.startsWith("still waiting (");
+}
+
+/** What is under way: `for mg[1:2] at join; for node3 to let root in`. */
+function awaited({ works, machines }: Progress, nowMs: number): string {
+  const doing = machines.flatMap(({ name, atWork, waiting }) => {
+    const what = waiting && waiting.until > nowMs ? `to ${waiting.owes}` : atWork && `at ${atWork.phase}`;
+    return what ? [{ name, what }] : [];
+  });
+  const byWhat = [...Map.groupBy(doing, ({ what }) => what)];
+  const parts = byWhat.map(([what, some]) => `for ${compressNames(some.map(({ name }) => name))} ${what}`);
+  return [...parts, ...works.map(({ work }) => work)].join("; ") || "for the provider or a machine to answer";
+}
