@@ -2,6 +2,7 @@ import { benchCommands } from "./commands.ts";
 import { benchFanOut } from "./fan-out.ts";
 import { benchHelp } from "./help.ts";
 import { benchHosts } from "./hosts.ts";
+import { benchLost } from "./lost.ts";
 import { type Report, tableText } from "./support/report.ts";
 import { benchUp } from "./up.ts";
 
@@ -11,6 +12,7 @@ const benchmarks: Readonly<Record<string, () => AsyncIterable<Report>>> = {
   commands: benchCommands,
   up: benchUp,
   hosts: benchHosts,
+  lost: benchLost,
   fanout: benchFanOut,
 };
 

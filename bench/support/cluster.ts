@@ -46,13 +46,13 @@ export const sizes: readonly Size[] = [
 
 /** The cluster file for local machines. */
 export function localFile({ managers, workers }: Size, name = "bench"): string {
+  const others = workers === 0 ? "" : `  workers: { role: worker, machines: "node[1:${workers}]" }\n`;
   return `version: 1
 name: ${name}
 provider: local
 groups:
   managers: { role: manager, machines: "mg[1:${managers}]" }
-  workers: { role: worker, machines: "node[1:${workers}]" }
-`;
+${others}`;
 }
 
 /** `count` names: `node1`, `node2`, … */
