@@ -60,7 +60,7 @@ it("rm does not wait for a machine that left the swarm a moment ago", async () =
   expect(tookMs).toBeLessThan(60_000);
 });
 
-it.each(["off", "gone", "silent"])("status counts the manager that runs, within 3 s, while two are %s", async (how) => {
+it.each(["off", "gone"])("status counts the manager that runs, within 3 s, while two are %s", async (how) => {
   await using cluster = await openUp();
   await cluster.lose(how, "mg1", "mg2");
   const { code, output, firstMs } = await cluster.run("status");
@@ -68,11 +68,19 @@ it.each(["off", "gone", "silent"])("status counts the manager that runs, within 
   expect(firstMs).toBeLessThan(3000);
 });
 
+it("status does not call a quorum lost at once because managers that run are late", async () => {
+  await using cluster = await openUp();
+  await cluster.lose("silent", "mg1", "mg2");
+  const { output, firstMs } = await cluster.run("status");
+  expect(output).toMatch(/^So far, no leader on mg3, and no answer from mg\[1:2\].*quorum lost \(1 of 3 managers/s);
+  expect(firstMs).toBeLessThan(3000);
+});
+
 it("status says within 3 s what it knows if no manager answers, and asks again before it concludes", async () => {
   await using cluster = await openUp();
   await cluster.lose("silent", "mg1", "mg2", "mg3");
   const { output, firstMs } = await cluster.run("status");
-  expect(output).toMatch(/^No manager has answered yet; asking again.*active +5.*swarm: no manager answers/s);
+  expect(output).toMatch(/^So far, no answer from mg\[1:3\]; asking again.*active +5.*swarm: no manager answers/s);
   expect(firstMs).toBeLessThan(3000);
 });
 

@@ -36,8 +36,9 @@ it("does not believe a leader that was cut off and deposed, and still answers fr
   await (await rig.machine(other)).run("docker", "node", "update", "--availability", "pause", other);
   await machine.script("kill -CONT $(pidof dockerd)");
   expect(await leaderBy(deposed)).toBe(deposed);
-  const runs = await Promise.all(Array.from({ length: 4 }, () => rig.belt("status")));
-  for (const { stdout } of runs) expect(stdout).toMatch(new RegExp(`paused +1 +${other}`));
+  // The first finds it before it has noticed anything.
+  for (let run = 0; run < 5; run += 1)
+    expect((await rig.belt("status")).stdout).toMatch(new RegExp(`paused +1 +${other}`));
   await rules("-D");
   await until(
     async () => (await rig.belt("status")).code === 0,

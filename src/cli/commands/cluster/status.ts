@@ -157,21 +157,34 @@ async function observeSoon(context: CliContext, cluster: Cluster, isGoing: boole
   io.sleepAside(firstMs.report, done.signal).then(report, () => {});
   const first = await cluster.observe({ swarm: true, timeoutMs: firstMs.answer }, signal).finally(() => done.abort());
   if (isGoing || isConclusive(first)) return first;
-  const isElection = first.trouble?.kind === "no-quorum";
-  const what = isElection ? "The managers have no leader at the moment" : "No manager has answered yet";
-  say(context, `${what}; asking again. So far:\n${statusTable(countAll(first), io.columns).trimEnd()}`);
-  if (isElection) await io.clock.sleep(electionMs, signal);
+  const leaderless = first.trouble?.kind === "no-quorum" ? first.trouble.machines : [];
+  const unheard = unheardManagers(first, leaderless);
+  const known = [
+    ...(leaderless.length > 0 ? [`no leader on ${compressNames(leaderless)}`] : []),
+    ...(unheard.length > 0 ? [`no answer from ${compressNames(unheard)}`] : []),
+  ];
+  say(context, `So far, ${known.join(", and ")}; asking again.\n${statusTable(countAll(first), io.columns).trimEnd()}`);
+  if (unheard.length === 0) await io.clock.sleep(electionMs, signal);
   return await cluster.observe({ swarm: true }, signal);
 }
 
-/** A quorum is lost for certain if a manager has no leader, all managers were asked, and too few of them answer. */
+/** A quorum is lost for certain only if the provider accounts for all managers that did not answer: the others may just be slow. */
 function isConclusive(observed: Observed): boolean {
   const { trouble, machines } = observed;
-  const managers = machines.filter(({ role }) => role === "manager");
-  if (trouble?.kind === "no-quorum")
-    return swarmHealth(observed).kind === "quorum-lost" && managers.length >= trouble.managers;
-  const mayAnswer = managers.some(({ machine }) => machine?.state.kind === "running");
-  return trouble?.kind !== "slow" && !(trouble?.kind === "silent" && mayAnswer);
+  if (trouble?.kind === "silent" || trouble?.kind === "slow") return unheardManagers(observed, []).length === 0;
+  if (trouble?.kind !== "no-quorum") return true;
+  const isAllKnown = machines.filter(({ role }) => role === "manager").length >= trouble.managers;
+  const isLost = swarmHealth(observed).kind === "quorum-lost";
+  return isLost && isAllKnown && unheardManagers(observed, trouble.machines).length === 0;
+}
+
+/** The managers of the file that run, except those that have answered. */
+function unheardManagers({ machines }: Observed, heard: readonly string[]): readonly string[] {
+  return machines
+    .filter(
+      ({ name, role, machine }) => role === "manager" && machine?.state.kind === "running" && !heard.includes(name),
+    )
+    .map(({ name }) => name);
 }
 
 async function waitFor(
