@@ -1,3 +1,4 @@
+export { type Agreement, agreementTo, type UpOptions } from "./api/approvals.ts";
 export type { ClusterFile } from "./api/file.ts";
 export type { Nodes } from "./api/nodes.ts";
 export {
@@ -15,8 +16,7 @@ export { type Cluster, type Machines, openCluster } from "./compat/cluster.ts";
 export type { Engine } from "./compat/engine.ts";
 export type { ClusterSpec, GroupRole, MachineSpec, Role, SpecProblem } from "./config/types.ts";
 export type { MachineView, Observed } from "./core/observe/observed.ts";
-export type { Change, Finding, GuardReport, NodeChange, Plan } from "./core/plan/planned.ts";
-export { type Agreement, agreementTo } from "./core/run/agreement.ts";
+export type { Blocker, Change, ChangeSelector, Finding, GuardReport, NodeChange, Plan } from "./core/plan/planned.ts";
 export type { EditedFile, FileChange, FileEdit } from "./core/run/file-edit.ts";
 export type { LockState } from "./core/run/lock-state.ts";
 export type { Leniency } from "./core/run/overrides.ts";
@@ -24,7 +24,6 @@ export type { MachineFailure } from "./core/run/results.ts";
 export type { Access } from "./ops/access/access.ts";
 export type { KeysAtRest } from "./ops/access/keys-at-rest.ts";
 export type { ScalePlan, ScaleTarget } from "./ops/apply/scale-plan.ts";
-export type { UpOptions } from "./ops/apply/up.ts";
 export { type BackupKey, openBackup } from "./ops/backup/open-backup.ts";
 export { backupsIn } from "./ops/backup/store.ts";
 export type { Resizing } from "./ops/rollout/resize.ts";

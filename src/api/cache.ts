@@ -3,6 +3,7 @@ import { observe } from "../core/observe/observe.ts";
 import { machinesIn, type Observed } from "../core/observe/observed.ts";
 import { readingDeadlineMs } from "../core/observe/query-swarm.ts";
 import { pickViews } from "../core/plan/pick.ts";
+import type { RecentReads } from "../ops/apply/up.ts";
 import type { Machine } from "../providers/provider.ts";
 import { BeltError } from "../util/errors.ts";
 
@@ -12,17 +13,23 @@ export interface ObservationCache {
   readonly look: (swarm: boolean, signal: AbortSignal, patient?: boolean, timeoutMs?: number) => Promise<Observed>;
   /** Finds a machine in the last observation. @throws BeltError `usage.no-such-machine` */
   readonly find: (name: string, signal: AbortSignal) => Promise<Machine>;
-  /** The machines of the last observation by name, unless it is older than five seconds or the journal has grown since. */
-  readonly justListed: () => Promise<ReadonlyMap<string, Machine> | undefined>;
+  /** Keeps what a plan read from hosts, together with the observation that it was made from. */
+  readonly keep: (observed: Promise<Observed>, readings: RecentReads["readings"]) => void;
+  /** What the last plan read, unless it is too old or the journal has grown since. Hosts' answers are used once. */
+  readonly recent: () => Promise<RecentReads | undefined>;
 }
 
 /** How long a list of machines counts as current, in milliseconds. A list that waits for one silent host is older when it is complete. */
 const currentMs = 5000;
 
-/** The lookout of an open cluster. */
+/** The same for hosts' answers, from the start of the plan: inspecting many takes a while. A manual change since waits for the next run. */
+const readingsMs = 30_000;
+
+/** The cache of an open cluster. */
 export function cacheOn(context: LiveCluster & Pick<ClusterContext, "vault">): ObservationCache {
   let last: Promise<Observed> | undefined;
   let records = 0;
+  let readings: RecentReads["readings"];
   const look: ObservationCache["look"] = (swarm, signal, patient = false, timeoutMs = readingDeadlineMs) => {
     records = context.journal.records.length;
     const looking = (async () => {
@@ -31,6 +38,7 @@ export function cacheOn(context: LiveCluster & Pick<ClusterContext, "vault">): O
       return await observe(context, swarm, signal, patient ? undefined : timeoutMs);
     })();
     last = looking;
+    readings = undefined;
     looking.catch(() => {
       if (last === looking) last = undefined;
     });
@@ -41,10 +49,16 @@ export function cacheOn(context: LiveCluster & Pick<ClusterContext, "vault">): O
     if (view) return view.machine;
     throw new BeltError("internal", `${name} was neither found nor missed`);
   };
-  const justListed: ObservationCache["justListed"] = async () => {
-    const seen = await last;
-    if (seen?.at === undefined || context.journal.records.length !== records) return undefined;
-    return Math.abs(context.deps.clock.now() - seen.at) <= currentMs ? machinesIn(seen) : undefined;
+  const keep: ObservationCache["keep"] = (observed, read) => {
+    if (observed === last) readings = read;
   };
-  return { look, find, justListed };
+  const recent: ObservationCache["recent"] = async () => {
+    const [seen, read] = [await last, readings];
+    readings = undefined;
+    if (seen?.at === undefined || context.journal.records.length !== records) return undefined;
+    const ageMs = Math.abs(context.deps.clock.now() - seen.at);
+    if (ageMs <= currentMs) return { machines: machinesIn(seen), readings: read };
+    return read?.size && ageMs <= readingsMs ? { readings: read } : undefined;
+  };
+  return { look, find, keep, recent };
 }

@@ -2,12 +2,11 @@ import { type ClusterContext, requireFresh } from "../core/context.ts";
 import { observe } from "../core/observe/observe.ts";
 import { readingDeadlineMs } from "../core/observe/query-swarm.ts";
 import { managerRisks } from "../core/plan/manager-risks.ts";
-import { cautious } from "../core/run/overrides.ts";
 import { underLock } from "../core/run/under-lock.ts";
 import { accessOn } from "../ops/access/access.ts";
 import { keysAtRest } from "../ops/access/keys-at-rest.ts";
-import { secondOfName } from "../ops/apply/second-of-name.ts";
 import { backupsOn } from "../ops/backup/backups.ts";
+import { approvalOf } from "./approvals.ts";
 import { cacheOn, type ObservationCache } from "./cache.ts";
 import { fileOn } from "./file.ts";
 import { machinesOn } from "./machines.ts";
@@ -16,20 +15,25 @@ import { stateOn } from "./state.ts";
 import type { Cluster } from "./types.ts";
 
 /** An open cluster on its context. Each operation is loaded at first use: commands that only read need none. */
-export function clusterOn(context: ClusterContext): Cluster {
+export function clusterOn(context: ClusterContext, reopen: Cluster["reopen"]): Cluster {
   const { spec, source, folder, id } = context;
-  const lookout = cacheOn(context);
+  const cache = cacheOn(context);
   return {
-    ...{ name: spec.name, id, folder: folder.path, spec, source },
-    machines: machinesOn(context, lookout),
-    nodes: nodesOn(context, lookout),
+    name: spec.name,
+    id,
+    folder: folder.path,
+    spec,
+    source,
+    reopen,
+    machines: machinesOn(context, cache),
+    nodes: nodesOn(context, cache),
     file: fileOn(context),
     state: stateOn(context),
     access: accessOn(context),
     backups: backupsOn(context),
     keys: keysAtRest(context),
-    ...looking(context, lookout),
-    ...changing(context, lookout),
+    ...looking(context, cache),
+    ...changing(context, cache),
     export: async (passphrase, { withAuthority = false } = {}) =>
       (await import("../ops/access/export-cluster.ts")).exportCluster(context, passphrase, withAuthority),
     [Symbol.asyncDispose]: async () => {
@@ -41,10 +45,10 @@ export function clusterOn(context: ClusterContext): Cluster {
 
 type Looking = Pick<
   Cluster,
-  "provider" | "check" | "observe" | "firewallFaults" | "warnings" | "plan" | "planRecovery" | "planScale"
+  "provider" | "check" | "observe" | "firewallFaults" | "warnings" | "plan" | "blockers" | "planRecovery" | "planScale"
 >;
 
-function looking(context: ClusterContext, { look }: ObservationCache): Looking {
+function looking(context: ClusterContext, { look, keep }: ObservationCache): Looking {
   const { spec, fleet } = context;
   return {
     provider: async () => (await fleet.open(spec.provider)).provider,
@@ -62,12 +66,18 @@ function looking(context: ClusterContext, { look }: ObservationCache): Looking {
         ...(await diskRisks(context, observed, measures, signal)),
       ];
     },
-    plan: async ({ file, checked = false, patient = false, inspect = false }, signal) => {
+    plan: async ({ file, checked = false, patient = false, inspect = false, only, overrides }, signal) => {
       const { planFor } = await import("../ops/apply/plan-for.ts");
-      if (!file) return await planFor(requireFresh(context), look(true, signal, patient), { checked, inspect }, signal);
-      const edited = { ...context, spec: file.spec };
-      return await planFor(edited, observe(edited, true, signal, readingDeadlineMs), { checked, inspect }, signal);
+      const desired = file ? { ...context, spec: file.spec, stale: undefined } : requireFresh(context);
+      const observed = file ? observe(desired, true, signal, readingDeadlineMs) : look(true, signal, patient);
+      // The loss of fault tolerance is a question, which is in `disturbs`.
+      const approval = approvalOf({ ...overrides, acceptNoSpare: true });
+      const { plan, readings } = await planFor(desired, observed, { checked, inspect, only, approval }, signal);
+      keep(observed, readings);
+      return plan;
     },
+    blockers: async (observed, signal) =>
+      (await import("../ops/apply/plan-for.ts")).blockersIn(context, observed, approvalOf({}), signal),
     planRecovery: async (givenUp, signal) => {
       const { findRecovery } = await import("../ops/recovery/find-recovery.ts");
       return (await findRecovery(context, new Set(givenUp), signal)).recovery;
@@ -79,25 +89,28 @@ function looking(context: ClusterContext, { look }: ObservationCache): Looking {
 
 function changing(
   context: ClusterContext,
-  { justListed }: ObservationCache,
+  { recent }: ObservationCache,
 ): Pick<Cluster, "up" | "down" | "recover" | "scale"> {
   const all = context.spec.machines.map(({ name }) => name);
   return {
-    up: async (options, outer) => {
-      if (!options.allowSameName) await refuseSecond(context, outer);
+    up: async ({ file, followsPlan, onlyAdds, only: selected, ...consent }, outer) => {
+      const approval = approvalOf(consent);
+      const only = consent.agreed?.only ?? selected;
+      if (!approval.allowSameName) await refuseSecond(context, outer);
+      const machines = only ? all.filter((name) => only.some(({ machine }) => machine === name)) : all;
       return await underLock(
         context,
-        { command: "up", machines: all, file: options.file, signal: outer, appliesFile: true },
+        { command: "up", machines, file, signal: outer, appliesFile: true, isPartial: !!only, takesAway: !!only },
         async ({ context: inner, save, signal }) => {
           const { up } = await import("../ops/apply/up.ts");
-          const listed = options.followsPlan ? await justListed() : undefined;
-          return await up(requireFresh(inner), { ...cautious, allowRemove: false, ...options, save, listed }, signal);
+          const reads = followsPlan && !file ? await recent() : undefined;
+          return await up(requireFresh(inner), { ...approval, only, onlyAdds, save, recent: reads }, signal);
         },
       );
     },
-    down: (options, outer) =>
+    down: ({ shown, forget = false }, outer) =>
       underLock(context, { command: "down", machines: [], signal: outer, endsCluster: true }, async ({ signal }) =>
-        (await import("../ops/apply/down.ts")).down(context, options, signal),
+        (await import("../ops/apply/down.ts")).down(context, { ...approvalOf({ shown }), forget }, signal),
       ),
     recover: (options, outer) =>
       underLock(context, { command: "recover", machines: all, signal: outer }, async ({ context: inner, signal }) =>
@@ -112,7 +125,8 @@ function changing(
         async ({ context: inner, save, signal }) => {
           const { scale } = await import("../ops/apply/scale.ts");
           const scaled = { ...requireFresh(inner), spec: plan.file.spec };
-          return await scale(scaled, { ...plan, save, writesFile, replaceAll }, { ...cautious, ...options }, signal);
+          const approval = approvalOf({ ...options, shown: plan.shown });
+          return await scale(scaled, { ...plan, save, writesFile, replaceAll }, approval, signal);
         },
       );
     },
@@ -125,7 +139,7 @@ function changing(
  * @throws BeltError `guard.namesake` if this cluster is new, and its provider has another one of the same name.
  */
 async function refuseSecond(context: ClusterContext, signal: AbortSignal): Promise<void> {
-  const { namesakes } = await import("../core/machines/name-conflicts.ts");
+  const { namesakes, secondOfName } = await import("../core/machines/name-conflicts.ts");
   const refusal = secondOfName(await namesakes(context, signal));
   if (refusal) throw refusal;
 }

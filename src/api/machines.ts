@@ -3,8 +3,8 @@ import { stateOf } from "../core/observe/node-state.ts";
 import type { MachineView } from "../core/observe/observed.ts";
 import type { EditedFile } from "../core/run/file-edit.ts";
 import { cautious, type Leniency } from "../core/run/overrides.ts";
-import type { Shown } from "../core/run/shown.ts";
 import { underLock } from "../core/run/under-lock.ts";
+import type { Shown } from "../ops/apply/scale-plan.ts";
 import type { PowerChange } from "../ops/membership/power.ts";
 import type { Resizing } from "../ops/rollout/resize.ts";
 import type { Restarting } from "../ops/rollout/restart.ts";
@@ -15,6 +15,7 @@ import type { NodeState } from "../state/events.ts";
 import type { LastFailure } from "../state/journal/state.ts";
 import type { Outcome } from "../state/result.ts";
 import type { Engine } from "../swarm/engine.ts";
+import { approvalOf } from "./approvals.ts";
 import type { ObservationCache } from "./cache.ts";
 
 /** The edit to the cluster file that is written first, if any. */
@@ -111,7 +112,7 @@ export function machinesOn(context: ClusterContext, { find }: ObservationCache):
         { command: "rm", machines: names, file, signal: outer, takesAway: true },
         async ({ context: inner, save, signal }) => {
           const { removeNamed } = await import("../ops/membership/remove.ts");
-          return await removeNamed(inner, { names, file, save }, { ...cautious, ...options }, signal);
+          return await removeNamed(inner, { names, file, save }, approvalOf(options), signal);
         },
       ),
     resize: (names, { file, ...options }, outer) =>

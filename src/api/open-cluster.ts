@@ -38,7 +38,20 @@ interface Described {
 
 /** Opens the cluster of a cluster file. Nothing is written before the first command that changes something. */
 export async function openDescribed(home: Home, described: Described, deps: Dependencies): Promise<Cluster> {
-  return clusterOn(await contextFor(home, described, deps));
+  const context = await contextFor(home, described, deps);
+  return clusterOn(context, async () => await openDescribed(home, await readAgain(context, deps), deps));
+}
+
+/** The file of an open cluster as it is now. A cluster from a template may have got its own file since. */
+async function readAgain(
+  { source: before, folder, given, spec }: ClusterContext,
+  deps: Dependencies,
+): Promise<Described> {
+  const hasOwn = before.kind === "template" && (await deps.store.specs.read(folder.ownFile)) !== undefined;
+  const source: SpecSource = hasOwn ? { kind: "file", path: folder.ownFile } : before;
+  const read = await readGiven(source, { sets: [] }, given, deps);
+  if (read.spec.name === spec.name) return { ...read, source };
+  throw renamed({ name: spec.name, now: read.spec.name, source, isThere: false }, deps);
 }
 
 /**
@@ -53,7 +66,7 @@ export async function openNamed(
   deps: Dependencies,
   wishes: Wishes = { sets: [] },
 ): Promise<Cluster> {
-  return clusterOn(await contextFor(home, await describeNamed(home, name, deps, wishes), deps));
+  return await openDescribed(home, await describeNamed(home, name, deps, wishes), deps);
 }
 
 /** Reads what is known of a cluster by its name. @throws BeltError `usage.no-cluster`, `usage.renamed` */

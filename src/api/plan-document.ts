@@ -1,9 +1,9 @@
 import { z } from "zod";
-import { countActions } from "../core/plan/plan.ts";
+import { changeActions, countActions } from "../core/plan/plan.ts";
 import type { Change, Plan } from "../core/plan/planned.ts";
-import { type Agreement, agreementTo } from "../core/run/agreement.ts";
 import { digest } from "../util/digest.ts";
 import { BeltError } from "../util/errors.ts";
+import { type Agreement, agreementTo } from "./approvals.ts";
 import type { Cluster } from "./types.ts";
 
 /** What is read of a written plan; the rest is for people and scripts. */
@@ -22,6 +22,7 @@ const schema = z.object({
       }),
     ),
     noSpare: z.boolean(),
+    only: z.array(z.object({ machine: z.string(), action: z.enum(changeActions).optional() })).optional(),
   }),
   digest: z.string(),
 });
@@ -29,9 +30,18 @@ const schema = z.object({
 /** A plan as the JSON document of `belt plan --json`, without its version. */
 export function planJson(
   cluster: string,
-  { changes, findings, prices, images = [], engine, swarmError, swarm }: Plan,
+  { changes, findings, blockers = [], prices, images = [], engine, swarmError, swarm }: Plan,
 ): Readonly<Record<string, unknown>> {
-  const seen = { changes, findings, prices, images, ...(engine && { engine }), swarm, swarmError: swarmError ?? null };
+  const seen = {
+    changes,
+    findings,
+    blockers,
+    prices,
+    images,
+    ...(engine && { engine }),
+    swarm,
+    swarmError: swarmError ?? null,
+  };
   return { cluster, ...seen, summary: countActions(changes) };
 }
 

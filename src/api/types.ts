@@ -1,14 +1,12 @@
 import type { ClusterSpec } from "../config/types.ts";
 import type { FirewallFault, Observed } from "../core/observe/observed.ts";
-import type { Plan } from "../core/plan/planned.ts";
+import type { Blocker, ChangeSelector, Plan } from "../core/plan/planned.ts";
 import type { EditedFile } from "../core/run/file-edit.ts";
 import type { Leniency } from "../core/run/overrides.ts";
 import type { Access } from "../ops/access/access.ts";
 import type { KeysAtRest } from "../ops/access/keys-at-rest.ts";
-import type { DownOptions } from "../ops/apply/down.ts";
 import type { ScaleOptions } from "../ops/apply/scale.ts";
 import type { ScalePlan, ScaleTarget } from "../ops/apply/scale-plan.ts";
-import type { UpOptions } from "../ops/apply/up.ts";
 import type { Backups } from "../ops/backup/backups.ts";
 import type { Recovery } from "../ops/recovery/plan.ts";
 import type { RecoverOptions } from "../ops/recovery/recover.ts";
@@ -16,6 +14,7 @@ import type { Problem, Provider } from "../providers/provider.ts";
 import type { SpecSource } from "../state/dependencies.ts";
 import type { Outcome } from "../state/result.ts";
 import type { Secret } from "../util/secret.ts";
+import type { DownOptions, UpOptions } from "./approvals.ts";
 import type { ClusterFile } from "./file.ts";
 import type { Machines } from "./machines.ts";
 import type { Nodes } from "./nodes.ts";
@@ -41,6 +40,13 @@ export interface Cluster extends AsyncDisposable {
   readonly backups: Backups;
   /** The cluster's private keys on this disk. */
   readonly keys: KeysAtRest;
+  /**
+   * Reads the cluster file again, with the same values, and opens the cluster as it describes it now. This one stays open, with the
+   * spec that it has.
+   *
+   * @throws BeltError `spec.invalid`, `usage.renamed`
+   */
+  reopen(): Promise<Cluster>;
   /** The provider of the whole cluster, opened at first use. */
   provider(): Promise<Provider>;
   /** The problems that prevent creating the machines of the file, each with its fix if there is one. */
@@ -61,7 +67,8 @@ export interface Cluster extends AsyncDisposable {
   /**
    * Plans for the current or an edited file. `checked` skips the providers' {@link check}, if it has just run. With `patient`, it
    * waits as long for a manager as a command that changes something. With `inspect`, it connects to every machine, and so also finds
-   * the engine restarts that revert manual changes.
+   * the engine restarts that revert manual changes. With `only`, it plans only those changes. `overrides` are the options that `up`
+   * will get: a guard that they lift is no blocker.
    */
   plan(
     options: {
@@ -69,10 +76,18 @@ export interface Cluster extends AsyncDisposable {
       readonly checked?: boolean;
       readonly patient?: boolean;
       readonly inspect?: boolean;
+      readonly only?: readonly ChangeSelector[];
+      readonly overrides?: Partial<
+        Pick<UpOptions, "allowBadEngine" | "allowRemove" | "allowSameName" | "moveLocalVolumes">
+      >;
     },
     signal: AbortSignal,
   ): Promise<Plan>;
+  /** Why an `up` without options would refuse to run in this state. It asks less than {@link plan}, which has the same list. */
+  blockers(observed: Observed, signal: AbortSignal): Promise<readonly Blocker[]>;
   /**
+   * Applies the file, or only the selected changes.
+   *
    * @throws BeltError `guard.removal` before anything is done, if machines would be removed without confirmation; `guard.changed`
    *   if more would change than was confirmed; `guard.namesake` if a new cluster's provider has another one of its name, unless
    *   `allowSameName` is set.

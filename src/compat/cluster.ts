@@ -1,3 +1,4 @@
+import type { DownOptions } from "../api/approvals.ts";
 import type { Machines as CurrentMachines } from "../api/machines.ts";
 import { type OpenOptions, openCluster as openCurrent } from "../api/open.ts";
 import type { Cluster as CurrentCluster } from "../api/types.ts";
@@ -8,7 +9,6 @@ import type { GuardReport, NodeChange } from "../core/plan/planned.ts";
 import type { EditedFile, FileEdit } from "../core/run/file-edit.ts";
 import type { LockState } from "../core/run/lock-state.ts";
 import type { Leniency } from "../core/run/overrides.ts";
-import type { DownOptions } from "../ops/apply/down.ts";
 import type { Resizing } from "../ops/rollout/resize.ts";
 import type { ImageStore } from "../providers/provider.ts";
 import type { Connection } from "../ssh/connection.ts";
@@ -28,6 +28,8 @@ export interface Machines extends CurrentMachines {
  */
 export interface Cluster extends CurrentCluster, MachineAliases, NodeAliases, StateAliases {
   readonly machines: Machines;
+  /** Opens the cluster as its file describes it now. This one stays open. @throws BeltError `spec.invalid`, `usage.renamed` */
+  reopen(): Promise<Cluster>;
   /** @deprecated Use `down({}, signal)`. */
   down(signal: AbortSignal): Promise<Outcome>;
   /**
@@ -131,6 +133,7 @@ export function withAliases(cluster: CurrentCluster): Cluster {
     ...nodeAliases(cluster),
     ...stateAliases(cluster),
     machines,
+    reopen: async () => withAliases(await cluster.reopen()),
     down: (...args: [AbortSignal] | [DownOptions, AbortSignal]) =>
       args.length === 1 ? cluster.down({}, ...args) : cluster.down(...args),
   };

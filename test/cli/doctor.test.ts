@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import type { Finding } from "../../src/core/plan/planned.ts";
 import { checkHost } from "../../src/ops/doctor/check-host.ts";
 import type { HostView } from "../../src/util/process/this-host.ts";
-import { belt, fakeCluster, type Run } from "./fakes.ts";
+import { belt, fakeCluster, libraryOf, type Run } from "./fakes.ts";
 
 /** A host that has everything. */
 const good: HostView = {
@@ -34,6 +34,27 @@ const doctor = (host: HostView, ...options: readonly string[]): Promise<Run> =>
 const noCluster = { clusterNames: async () => [], currentCluster: async () => undefined };
 
 describe("belt doctor", () => {
+  test("warns of what belt up would refuse, and ends with 0", async () => {
+    const blocker = {
+      code: "guard.removal",
+      message: "this would remove node2; nothing was changed",
+      hint: "Confirm.",
+    } as const;
+    const library = { ...libraryOf(fakeCluster({ blockers: async () => [blocker] })), checkHost: async () => [] };
+    const { code, stdout } = await belt(["doctor", "--json"], { library });
+    expect([code, JSON.parse(stdout).findings]).toEqual([
+      0,
+      [
+        {
+          check: "cluster shop",
+          state: "warning",
+          found: "belt up would refuse: this would remove node2",
+          next: "Confirm.",
+        },
+      ],
+    ]);
+  });
+
   test("finds nothing wrong with a host that has everything, and ends with 0", async () => {
     const run = await doctor(good);
     expect(run.code).toBe(0);

@@ -212,6 +212,8 @@ export function fakeCluster(given: ClusterChange = {}): Cluster {
     warnings: async () => [],
     firewallFaults: async () => [],
     plan: async () => noChanges,
+    blockers: async () => [],
+    reopen: unscripted("reopen"),
     up: unscripted("up"),
     down: unscripted("down"),
     planScale: unscripted("planScale"),

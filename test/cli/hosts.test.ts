@@ -43,6 +43,16 @@ describe("belt adopt", () => {
     ]);
   });
 
+  it("names what belt up would refuse, for hosts of the cluster file", async () => {
+    const blockers = async () => [{ code: "guard.limit", message: "too many" } as const];
+    const told = async (name: string) => {
+      const probeHosts = async () => [{ ...seen(), name }];
+      const library = { ...libraryOf(fakeCluster({ blockers })), probeHosts };
+      return (await belt(["adopt", name, "--cluster", "shop"], { library })).stderr;
+    };
+    expect([await told("node1"), await told("box1")]).toEqual(["belt up would refuse: too many\n", ""]);
+  });
+
   it("gives the same as JSON", async () => {
     const { stdout } = await belt(["adopt", "box1", "--json"], { library: { probeHosts: async () => [seen()] } });
     expect(JSON.parse(stdout)).toMatchObject({

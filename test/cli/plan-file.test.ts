@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
+import type { UpOptions } from "../../src/api/approvals.ts";
 import { readPlan } from "../../src/api/plan-document.ts";
 import type { Cluster } from "../../src/api/types.ts";
 import type { Change, Plan } from "../../src/core/plan/planned.ts";
-import type { UpOptions } from "../../src/ops/apply/up.ts";
 import { anOutcome, belt, fakeCluster, libraryOf, type Setting } from "./fakes.ts";
 
 const removal: Change = {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { Description } from "../../src/api/workspace.ts";
 import type { MachineView } from "../../src/core/observe/observed.ts";
-import type { Change, Finding } from "../../src/core/plan/planned.ts";
+import type { Blocker, Change, Finding } from "../../src/core/plan/planned.ts";
 import type { BeltEvent, Emit } from "../../src/state/events.ts";
 import { BeltError } from "../../src/util/errors.ts";
 import { aGivenHost, aMachine } from "../support/world.ts";
@@ -263,12 +263,13 @@ describe("belt up, where engines are to be restarted", () => {
     ...{ action: "restart-engine", machine: "mg0", group: "managers", role: "manager" },
     ...{ reason: "its daemon.json changes", risk: "quorum" },
   };
-  const setting = (verdict: "ask" | "refused", others: readonly Change[] = []) =>
+  const setting = (verdict: "ask" | "refused", others: readonly Change[] = [], blockers: readonly Blocker[] = []) =>
     upSetting({
       plan: async () => ({
         ...{ changes: [...others, restart], findings: [], prices: [], swarmError: undefined },
         swarm: { kind: "none" },
         disturbs: undisturbed,
+        blockers,
       }),
       nodes: {
         judge: async (names, kind) => ({ verdict, reasons: [`${kind} ${names.join()}: no quorum`], offer: undefined }),
@@ -291,7 +292,7 @@ describe("belt up, where engines are to be restarted", () => {
   });
 
   test("refuses what the quorum cannot bear, also with --yes", async () => {
-    const given = setting("refused");
+    const given = setting("refused", [], [{ code: "guard.quorum", message: "no quorum" }]);
     const run = await belt(["up", "--yes"], given);
     expect([run.code, given.ups]).toEqual([4, 0]);
     expect(run.stderr).toContain("no quorum");

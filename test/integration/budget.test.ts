@@ -27,13 +27,13 @@ const budgets: readonly (readonly [command: string, most: Cost])[] = [
   ["ls", { files: 11, commands: 0, calls: 0 }],
   ["status", { files: 13, commands: 1, calls: 6 }],
   ["plan", { files: 10, commands: 0, calls: 4 }],
-  ["up --yes", { files: 14, commands: 2, calls: 22 }],
+  ["up --yes", { files: 14, commands: 1, calls: 22 }],
 ];
 
 /** How many commands over SSH a host gets that becomes a node with its engine as it is. */
 const firstCommands = 4;
-/** And from the next `up`: one asks whose host it is, one inspects its engine for the plan, one reads all the rest. */
-const laterCommands = 3;
+/** And from the next `up`: one asks whose host it is, one reads all the rest. */
+const laterCommands = 2;
 
 it("everyday commands cost no more than they did", async () => {
   await using rig = await openRig("budget", `engine: { daemon: { debug: true } }\n${managersAndWorkers(2)}`);

@@ -28,7 +28,7 @@ it("a second up changes nothing in a world that counts: no machine, no command t
   expect([again.code, again.output]).toEqual([0, expect.stringContaining("Nothing changed")]);
   const { looks, nowMs: _, ...after } = readWorld(folder.path); // only time went on
   expect(after).toEqual({ ...before, looks: undefined, nowMs: undefined });
-  expect(looks["inspect the host"]).toBe(3 * 8); // in the first up, then for the plan and under the lock
+  expect(looks["inspect the host"]).toBe(2 * 8); // it did look
   expect(again.writes).toBe(0);
 });
 
@@ -66,8 +66,8 @@ groups:
   for (const machine of machines) {
     const log = await machine.run("cat", "/var/log/commands");
     const titles = [...log.matchAll(/^# beltkit: (.*)$/gm)].map(([, title]) => title);
-    expect(titles).toEqual([...reading, ...reading]); // for the plan, and again under the lock
-    expect(commandsIn(log)).toHaveLength(2); // one round trip each time
+    expect(titles).toEqual(reading);
+    expect(commandsIn(log)).toHaveLength(1); // all of them took one round trip
     const changed = await machine.run(
       "find",
       "/etc",

@@ -1,5 +1,5 @@
 import { amount } from "../../core/machines/price.ts";
-import type { Change, Finding, Plan, PlannedEngine, PlannedImage, Price } from "../../core/plan/planned.ts";
+import type { Blocker, Change, Finding, Plan, PlannedEngine, PlannedImage, Price } from "../../core/plan/planned.ts";
 import { healthLine, isHealthy } from "../../core/plan/swarm-health.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { table } from "./table.ts";
@@ -10,7 +10,7 @@ import { table } from "./table.ts";
  * @param width the characters of a line, if there is a limit.
  */
 export function planText(
-  { changes, findings, prices, images = [], engine, swarm }: Omit<Plan, "disturbs">,
+  { changes, findings, blockers = [], prices, images = [], engine, swarm }: Omit<Plan, "disturbs">,
   width?: number,
 ): string {
   const line = isHealthy(swarm) ? undefined : healthLine(swarm);
@@ -28,11 +28,26 @@ export function planText(
     changes.length === 0 ? nothing : changesText(changes, width),
     isRefused ? "belt up will not run until this is fixed:\n" : undefined,
     findings.length === 0 ? undefined : findingsText(findings, width),
+    ...blockers.filter((blocker) => !isShown(blocker, findings)).map((blocker) => `${blockerText(blocker)}\n`),
     engine && getEngines(changes) ? engineText(engine) : undefined,
     images.length === 0 ? undefined : images.map(imageText).join(""),
     prices.length === 0 ? undefined : prices.map(priceText).join(""),
   ];
   return parts.filter((part) => part !== undefined).join("\n");
+}
+
+/** A refusal that has not happened yet. */
+export function refusalText({ message }: Blocker): string {
+  return `belt up would refuse: ${message.replace(/; nothing was \w+$/, "")}`;
+}
+
+/** {@link refusalText} with its way out. */
+export function blockerText(blocker: Blocker): string {
+  return blocker.hint === undefined ? refusalText(blocker) : `${refusalText(blocker)}\n  ${blocker.hint}`;
+}
+
+function isShown({ message }: Blocker, findings: readonly Finding[]): boolean {
+  return findings.some((finding) => isRefusal(finding) && message.includes(finding.what));
 }
 
 /** Whether machines are made or adopted that are to have an engine. */
@@ -91,7 +106,8 @@ function actionText({ action, adopts, releases }: Change): string {
   return adopts ? "adopt" : action;
 }
 
-function changesText(changes: readonly Change[], width: number | undefined): string {
+/** One row for each kind of change with its machines, then the counts. */
+export function changesText(changes: readonly Change[], width?: number): string {
   const groups = new Map<string, { readonly change: Change; readonly machines: string[] }>();
   for (const change of changes) {
     const key = JSON.stringify([actionText(change), change.group, change.reason, change.risk]);

@@ -5,6 +5,7 @@ import { mapBounded } from "../../util/async/concurrency.ts";
 import { isBeltError } from "../../util/errors.ts";
 import { readTextIfThere } from "../../util/fs/files.ts";
 import { answerDeadlineMs, type ClusterContext } from "../context.ts";
+import { hasHostFirewall } from "../observe/host-firewall-providers.ts";
 import type { MachineView, Observed, SettingsPart } from "../observe/observed.ts";
 import { settingsLabel } from "../plan/owned-labels.ts";
 import type { Finding } from "../plan/planned.ts";
@@ -12,9 +13,10 @@ import { awaitingFacts } from "./bootstrap-context.ts";
 import { configureEngine } from "./engine/configure-engine.ts";
 import { readHost } from "./inspect/inspect-host.ts";
 import { problemOf } from "./look-ahead.ts";
-import { readingAhead } from "./read-ahead.ts";
+import { type HostReading, readingAhead } from "./read-ahead.ts";
 import { settingsDrift } from "./settings-drift.ts";
 import { certificates } from "./steps/certificates.ts";
+import { firewall } from "./steps/firewall.ts";
 
 /** How many machines are inspected at a time. */
 const sideBySide = 64;
@@ -27,6 +29,8 @@ export interface EngineDrift {
   readonly restarts: ReadonlyMap<string, SettingsPart>;
   /** The machines whose settings it would refuse. */
   readonly problems: readonly Finding[];
+  /** What was read from the machines that need no restart, by id: all that an unchanged bootstrap reads. */
+  readonly readings: ReadonlyMap<string, HostReading>;
 }
 
 /**
@@ -47,7 +51,7 @@ export async function engineDrift(
     const hasEngine = role === "none" ? journal.state.met.has(name) : role !== "bare" && node !== undefined;
     return hasEngine && machine?.state.kind === "running" && machine.given?.taken !== false ? [{ view, machine }] : [];
   });
-  const none: EngineDrift = { restarts: new Map(), problems: [] };
+  const none: EngineDrift = { restarts: new Map(), problems: [], readings: new Map() };
   if (kept.length === 0) return none;
   if ((await readTextIfThere(authorityFile(folder))) === undefined)
     return spec.engine.api === "off"
@@ -57,17 +61,21 @@ export async function engineDrift(
   const due = kept.filter(({ view }) => all || isUnknown(context, view) || known?.get(view.name)?.includes("daemon"));
   if (due.length === 0) return none;
   const { authority } = await context.keys();
-  const results = await mapBounded(due, sideBySide, ({ machine }) => driftOn(context, machine, authority, signal));
-  signal.throwIfAborted();
-  const problems: Finding[] = [];
-  const found = results.flatMap((result, index) => {
-    if (result.status === "fulfilled") return result.value;
-    if (isBeltError(result.reason, "engine.unfit"))
-      problems.push(problemOf(due[index]?.view.name ?? "", result.reason));
-    if (isBeltError(result.reason)) return []; // `up` reports it at its step
-    throw result.reason;
+  const [restarts, readings] = [new Map<string, SettingsPart>(), new Map<string, HostReading>()];
+  const results = await mapBounded(due, sideBySide, async ({ machine }) => {
+    const hasFirewall = hasHostFirewall(machine, observed.walled ?? new Set());
+    const { part, reading } = await driftOn(context, { machine, authority, hasFirewall }, signal);
+    if (part) restarts.set(machine.name, part);
+    else readings.set(machine.id, reading);
   });
-  return { restarts: new Map(found), problems };
+  signal.throwIfAborted();
+  const problems = results.flatMap((result, index) => {
+    if (result.status === "fulfilled") return [];
+    if (!isBeltError(result.reason)) throw result.reason;
+    // `up` reports any other error at its step.
+    return result.reason.code === "engine.unfit" ? [problemOf(due[index]?.view.name ?? "", result.reason)] : [];
+  });
+  return { restarts, problems, readings };
 }
 
 function isUnknown({ journal }: Inspecting, { name, node }: MachineView): boolean {
@@ -77,20 +85,23 @@ function isUnknown({ journal }: Inspecting, { name, node }: MachineView): boolea
 
 async function driftOn(
   { deps, sessions, spec }: Inspecting,
-  machine: Machine,
-  authority: Authority,
+  {
+    machine,
+    authority,
+    hasFirewall,
+  }: { readonly machine: Machine; readonly authority: Authority; readonly hasFirewall: boolean },
   signal: AbortSignal,
-): Promise<readonly (readonly [string, SettingsPart])[]> {
+): Promise<{ readonly part: SettingsPart | undefined; readonly reading: HostReading }> {
   const steps = [
     [certificates, "certificates"],
     [configureEngine, "engine"],
   ] as const;
-  const reads = steps.flatMap(([step]) => step.reads ?? []);
-  const { connection } = readingAhead(await sessions.connect(machine, answerDeadlineMs, signal), reads);
+  const reads = [...(hasFirewall ? [firewall] : []), certificates, configureEngine].flatMap((step) => step.reads ?? []);
+  const { connection, answers } = readingAhead(await sessions.connect(machine, answerDeadlineMs, signal), reads);
   const host = awaitingFacts({ machine, connection, engineSpec: spec.engine, authority, clock: deps.clock });
   await readHost.look(host, signal);
-  if (!host.facts.engineActive) return [];
   const parts: SettingsPart[] = [];
-  for (const [step, part] of steps) if ((await step.look(host, signal)).restarts) parts.push(part);
-  return parts.slice(0, 1).map((part) => [machine.name, part]);
+  for (const [step, part] of host.facts.engineActive ? steps : [])
+    if ((await step.look(host, signal)).restarts) parts.push(part);
+  return { part: parts[0], reading: { facts: host.facts, answers } };
 }

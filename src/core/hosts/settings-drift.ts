@@ -8,6 +8,7 @@ import { hostFirewallProviders } from "../observe/host-firewall-providers.ts";
 import type { MachineView, Observed, SettingsPart } from "../observe/observed.ts";
 import { bareVersion, matchesVersion } from "../plan/engine-versions.ts";
 import { settingsLabel } from "../plan/owned-labels.ts";
+import { needsRestart } from "../plan/plan.ts";
 import { differingParts, settingsDigest, settingsKey } from "./settings.ts";
 
 /** What the settings of a host are made from. */
@@ -74,6 +75,18 @@ export async function settingsDrift(
       return parts.length > 0 ? [[view.name, [...parts, ...(known.get(view.name) ?? [])]] as const] : [];
     }),
   ]);
+}
+
+/** Adds the restarts that were found on the hosts themselves, unless their labels already give a reason. */
+export function withRestarts(
+  settings: NonNullable<Observed["settings"]>,
+  restarting: readonly (readonly [string, SettingsPart])[],
+): NonNullable<Observed["settings"]> {
+  const added = restarting.flatMap(([name, part]) => {
+    const known = settings.get(name) ?? [];
+    return known.some(needsRestart) ? [] : [[name, [...known, part]] as const];
+  });
+  return new Map<string, readonly SettingsPart[]>([...settings, ...added]);
 }
 
 /** Whether the swarm may know a node at an address that its host no longer has. */

@@ -1,4 +1,5 @@
 import { requireJournal } from "../../state/keys/keys.ts";
+import { BeltError } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import type { ClusterContext } from "../context.ts";
 import type { Finding } from "../plan/planned.ts";
@@ -31,4 +32,14 @@ export async function namesakes(context: Asker, signal: AbortSignal): Promise<re
     return (await Promise.all(others)).flat();
   });
   return (await Promise.all(found)).flat();
+}
+
+/** The refusal to create a cluster beside these {@link namesakes}; `undefined` if there are none. */
+export function secondOfName(others: readonly Finding[]): BeltError | undefined {
+  if (others.length === 0) return undefined;
+  const what = others.map((other) => `${other.name} ${other.what}`).join("; ");
+  const fixes = others.map(({ fix }) => fix).join("; ");
+  return new BeltError("guard.namesake", what, {
+    hint: `Run belt in that folder; ${fixes}. For a second cluster, choose another name, such as --set name=NAME, or add --allow-same-name.`,
+  });
 }

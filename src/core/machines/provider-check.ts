@@ -63,7 +63,12 @@ export async function refuseUnmakeable(
   wanted: readonly DesiredMachine[],
   signal: AbortSignal,
 ): Promise<void> {
-  const problems = (await problemsOf(context, wanted, signal)).filter(({ fix }) => fix === undefined);
+  refuseProblems(await problemsOf(context, wanted, signal));
+}
+
+/** {@link refuseUnmakeable} for problems that are known already. */
+export function refuseProblems(all: readonly Problem[]): void {
+  const problems = all.filter(({ fix }) => fix === undefined);
   const [first] = problems;
   if (!first) return;
   const message = problems.map((problem) => problem.message).join("; ");

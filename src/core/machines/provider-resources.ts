@@ -13,9 +13,14 @@ export async function inspectShared(context: ProviderScope, signal: AbortSignal)
   return (await Promise.all(changes)).flat();
 }
 
-/** Updates shared resources to match the file even if no machine is created, and reports the changes. */
-export async function keepShared(context: ProviderScope, results: RunResults, signal: AbortSignal): Promise<void> {
-  const byProvider = Map.groupBy(await inspectShared(context, signal), ({ provider }) => provider);
+/** Makes these changes to shared resources, even if no machine is created, and reports them. */
+export async function keepShared(
+  context: ProviderScope,
+  due: readonly SharedChange[],
+  results: RunResults,
+  signal: AbortSignal,
+): Promise<void> {
+  const byProvider = Map.groupBy(due, ({ provider }) => provider);
   for (const [provider, changes] of byProvider) {
     const { shared } = (await context.fleet.open(provider)).provider;
     const spec = providerSpec(context, provider, []);

@@ -11,7 +11,7 @@ import type { Change, ChangeAction, Risk } from "./planned.ts";
 import { settingsToChange, wordsFor } from "./swarm-settings.ts";
 
 /** Every action in the order in which `up` runs it: additions before removals. */
-const order: readonly ChangeAction[] = [
+export const changeActions: readonly ChangeAction[] = [
   "configure",
   "create",
   "start",
@@ -46,7 +46,7 @@ export function plan(spec: ClusterSpec, observed: Observed): readonly Change[] {
     ...observed.machines.filter(({ name, machine }) => machine && !named.has(name)).flatMap((view) => removal(view)),
   ];
   return changes
-    .map((change) => ({ change, rank: order.indexOf(change.action) * 2 + lateness(change) }))
+    .map((change) => ({ change, rank: changeActions.indexOf(change.action) * 2 + lateness(change) }))
     .sort((left, right) => left.rank - right.rank)
     .map(({ change }) => change);
 }
@@ -55,11 +55,6 @@ export function plan(spec: ClusterSpec, observed: Observed): readonly Change[] {
 export function missing(spec: ClusterSpec, observed: Observed): readonly MachineSpec[] {
   const there = new Set(observed.machines.filter(({ machine }) => machine).map(({ name }) => name));
   return spec.machines.filter(({ name }) => !there.has(name));
-}
-
-/** The changes that restart a node's engine. */
-export function restarting(changes: readonly Change[]): readonly Change[] {
-  return changes.filter(({ action }) => action === "restart-engine");
 }
 
 /** The changes that destroy a machine. They need their own confirmation, because the file does not ask for them explicitly. */
@@ -90,7 +85,7 @@ function swarmText({ swarm: wanted }: ClusterSpec, { swarm }: Observed): readonl
 
 /** Managers join before workers, and leave after them. */
 function lateness({ action, role }: Change): number {
-  const early = order.indexOf(action) <= order.indexOf("join") ? "manager" : "worker";
+  const early = changeActions.indexOf(action) <= changeActions.indexOf("join") ? "manager" : "worker";
   return role === undefined || role === early ? 0 : 1;
 }
 
@@ -100,7 +95,12 @@ function changesFor(wanted: MachineSpec, view: MachineView | undefined, observed
   const { name, group } = wanted;
   const role = isNodeSpec(wanted) ? wanted.role : undefined;
   const change: MakeChange = (action, reason, risk = "none") => ({
-    ...{ action, machine: name, group, role, reason, risk },
+    action,
+    machine: name,
+    group,
+    role,
+    reason,
+    risk,
     ...(action === "create" && wanted.host ? { adopts: true } : {}),
   });
   const enter = [
@@ -128,6 +128,7 @@ function changesFor(wanted: MachineSpec, view: MachineView | undefined, observed
         change("start", "it is stopped"),
         ...settingsChanges(view, drift.length > 0 ? withoutVersion(observed) : observed, change),
         ...(view?.node || observed.nodes === undefined ? [] : enter),
+        ...(view?.node && isNodeSpec(wanted) ? updates(wanted, { node: view.node, machine }, change) : []),
         ...(drift.length > 0 ? [replace()] : []),
       ];
     case "running":
@@ -257,7 +258,11 @@ function forgetting(node: SwarmNode, observed: Observed): readonly Change[] {
 function removal({ name, group, node, machine }: MachineView): readonly Change[] {
   const role = node?.role;
   const change = (action: ChangeAction, risk: Risk): Change => ({
-    ...{ action, machine: name, group, role, risk },
+    action,
+    machine: name,
+    group,
+    role,
+    risk,
     reason: "not in the cluster file",
   });
   const way = node

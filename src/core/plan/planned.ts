@@ -1,4 +1,5 @@
 import type { Role } from "../../config/types.ts";
+import type { ErrorCode } from "../../util/errors.ts";
 
 /**
  * Something that was found, by a plan or by a check.
@@ -99,6 +100,24 @@ export interface Change {
   readonly releases?: true;
 }
 
+/**
+ * Selects changes of a plan. A {@link Change} selects itself. A `start` is made alone; a machine's other changes in place are made
+ * together, and a replacement or removal includes them.
+ */
+export interface ChangeSelector {
+  /** As in {@link Change}. */
+  readonly machine: string;
+  /** Absent for all changes of the machine. */
+  readonly action?: ChangeAction | undefined;
+}
+
+/** A refusal that `up` would make before it changes anything: the error that it would throw. */
+export interface Blocker {
+  readonly code: ErrorCode;
+  readonly message: string;
+  readonly hint?: string;
+}
+
 /** A change that removes something, for good or temporarily, and the ID of its machine; for `demote`, of its node. */
 export interface Disturbance {
   readonly action: ChangeAction;
@@ -116,6 +135,10 @@ export interface Disturbances {
 export interface Plan {
   readonly changes: readonly Change[];
   readonly findings: readonly Finding[];
+  /** Why `up` would refuse these changes; absent if it would not. */
+  readonly blockers?: readonly Blocker[];
+  /** The selection that it was made for; absent for the whole cluster. */
+  readonly only?: readonly ChangeSelector[];
   /** The total price of all machines of the file for each currency, if their providers publish prices. */
   readonly prices: readonly Price[];
   /** The exact images that new machines would get now; absent if there are none, or their providers do not tell. */

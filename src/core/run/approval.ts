@@ -16,6 +16,17 @@ export interface Action {
 export interface Approval extends Overrides {
   /** Nothing beyond them is done, though fewer may be needed by then. If absent, whatever the operation plans is approved. */
   readonly actions?: readonly Action[] | undefined;
+  /** The names that may be changed at all: of machines, stale nodes, providers, and `swarm`. Absent for the whole cluster. */
+  readonly scope?: readonly string[] | undefined;
+  /** Remove machines that are not in the file, and replace those that do not match it. */
+  readonly allowRemove?: boolean;
+  /** Create the cluster even if its provider has another one of the same name. */
+  readonly allowSameName?: boolean;
+}
+
+/** Whether anything may be changed about the machine or node of this name. */
+export function isInScope({ scope }: Pick<Approval, "scope">, name: string): boolean {
+  return scope?.includes(name) ?? true;
 }
 
 /** The same action on each of these machines that exists. */

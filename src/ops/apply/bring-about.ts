@@ -1,10 +1,11 @@
 import { isNodeSpec, type MachineSpec } from "../../config/types.ts";
 import type { ClusterContext } from "../../core/context.ts";
+import type { HostReading } from "../../core/hosts/read-ahead.ts";
 import { obtainMachines } from "../../core/machines/obtain.ts";
 import type { Task } from "../../core/machines/task.ts";
 import type { Leader } from "../../core/observe/leader.ts";
 import { leaderAmong } from "../../core/observe/leader.ts";
-import type { Leniency } from "../../core/run/overrides.ts";
+import { type Approval, isInScope } from "../../core/run/approval.ts";
 import type { RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
 import { lastRollout } from "../../state/journal/rollouts.ts";
@@ -23,20 +24,22 @@ import { proveOverlay } from "./prove-overlay.ts";
 export interface Found extends Pick<RestartOptions, "replaced" | "waiting"> {
   readonly existing: ReadonlyMap<string, Machine>;
   readonly through?: Leader | undefined;
+  /** What was read from hosts a moment ago, by machine id. */
+  readonly readings?: ReadonlyMap<string, HostReading> | undefined;
   readonly unasked?: ReadonlySet<string> | undefined;
 }
 
 /** Where failures go, and what the user accepted. */
 export interface Work {
   readonly results: RunResults;
-  readonly overrides: Leniency;
+  readonly overrides: Approval;
 }
 
 /** Creates or finds these machines of the file and joins them to the swarm in their roles, verified by a manager. */
 export async function bringAbout(
   context: ClusterContext,
   wanted: readonly MachineSpec[],
-  { results, overrides, existing, through, ...rest }: Work & Found,
+  { results, overrides, existing, through, readings, ...rest }: Work & Found,
   signal: AbortSignal,
 ): Promise<readonly Machine[]> {
   const obtain = await obtainMachines(context, wanted, existing, signal);
@@ -47,6 +50,10 @@ export async function bringAbout(
       bootstrap: node.role !== "bare",
       existed: existing.has(node.name),
       ...obtain(node.name),
+      machine: async () => {
+        const obtained = await obtain(node.name).machine();
+        return { ...obtained, reading: obtained.reading ?? readings?.get(obtained.machine.id) };
+      },
     }),
   );
   const { acceptPause, outsideWindow, allowBadEngine } = overrides;
@@ -66,7 +73,7 @@ export async function bringAbout(
   const members = result.members.filter(({ name }) => !failed.has(name));
   const stays = context.spec.machines.some(({ name, role }) => name === leader.name && role === "manager");
   const speaker = stays ? leader : await leaderAmong(context, machines, signal);
-  const { swarm, isChanged } = await keepSwarmSettings(context, speaker, signal);
+  const { swarm, isChanged } = await keepSwarmSettings(context, speaker, signal, isInScope(overrides, "swarm"));
   const hadLeftovers = await endInterrupted(context, { manager: speaker.engine, seen }, signal); // also on nodes that are not in the file
   if (isChanged || hadLeftovers) results.changed = true;
   if (results.changed) reportClash(context, swarm.settings, result.networks);

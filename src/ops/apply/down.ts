@@ -1,9 +1,9 @@
 import { type ClusterContext, emit, machinesByName, providerNames } from "../../core/context.ts";
 import { refuseUnseen } from "../../core/plan/missing-machines.ts";
+import { type Approval, requireApproved } from "../../core/run/approval.ts";
 import { templateHeader } from "../../core/run/file-edit.ts";
 import { conclude } from "../../core/run/outcome.ts";
 import { RunResults } from "../../core/run/results.ts";
-import { requireShown, type Shown } from "../../core/run/shown.ts";
 import { putOutOfUse } from "../../state/home/home.ts";
 import type { Outcome } from "../../state/result.ts";
 import { BeltError } from "../../util/errors.ts";
@@ -13,34 +13,28 @@ import { removeMachines } from "../membership/destroy.ts";
 import { leaveAll } from "../membership/leave.ts";
 import { refuseProtected } from "./protection.ts";
 
-/** The options of `down`. */
-export interface DownOptions {
-  /** The machines that the user confirmed; all existing machines by default. */
-  readonly shown?: Shown | undefined;
-  /** Whether to forget a cluster of which the provider lists no machine, though there were some. */
-  readonly forget?: boolean;
-}
-
 /**
  * Removes everything that `up` created and nothing else: the machines, then shared resources, then the keys. The swarm ends with
  * its machines. At the end, the provider must confirm that it lists no machine with the cluster's tag.
  *
  * @throws BeltError `guard.protected` if the cluster file protects the cluster, `guard.changed` if the machines differ from those
- *   shown, `guard.unseen` if all its machines seem gone.
+ *   approved, `guard.unseen` if all its machines seem gone and `forget` is not set.
  */
-export async function down(context: ClusterContext, options: DownOptions, signal: AbortSignal): Promise<Outcome> {
-  const { shown, forget: mayForget = false } = options;
+export async function down(
+  context: ClusterContext,
+  { forget: mayForget, ...approval }: Approval & { readonly forget: boolean },
+  signal: AbortSignal,
+): Promise<Outcome> {
   refuseProtected(context.spec);
   const results = new RunResults(context);
   const existing = await machinesByName(context, signal);
   const machines = [...existing.values()];
   const { plugin } = await context.fleet.open(context.spec.provider);
   if (!mayForget) refuseUnseen(context.spec, context.journal.state, { listed: machines.length, plugin });
-  if (shown)
-    requireShown(
-      shown,
-      machines.map((machine) => ({ name: machine.name, machine })),
-    );
+  requireApproved(
+    approval,
+    machines.map(({ name, id }) => ({ action: "destroy", name, id })),
+  );
   if (await leaveAll(context, existing, results, signal)) await removeMachines(context, machines, results, signal);
   if (results.failures.length === 0) {
     await removeShared(context, results, signal);

@@ -1,88 +1,107 @@
 import type { ClusterSpec, MachineSpec } from "../../config/types.ts";
 import type { ClusterContext } from "../../core/context.ts";
 import type { NewHosts, probeNewHosts } from "../../core/hosts/adopt/new-hosts.ts";
-import { engineDrift } from "../../core/hosts/engine-drift.ts";
-import { settingsDrift } from "../../core/hosts/settings-drift.ts";
+import { type EngineDrift, engineDrift } from "../../core/hosts/engine-drift.ts";
+import { settingsDrift, withRestarts } from "../../core/hosts/settings-drift.ts";
 import { namesakes } from "../../core/machines/name-conflicts.ts";
 import { imagesFor } from "../../core/machines/planned-images.ts";
 import { priceOf } from "../../core/machines/price.ts";
 import { adviceOn, requirementsOf } from "../../core/machines/provider-check.ts";
 import { inspectShared } from "../../core/machines/provider-resources.ts";
-import { machinesIn, type Observed, type SettingsPart } from "../../core/observe/observed.ts";
+import { machinesIn, type Observed, type Requirement } from "../../core/observe/observed.ts";
 import { clusterEngineOf } from "../../core/plan/engine-choice.ts";
 import { findingsOf } from "../../core/plan/findings.ts";
 import { riskOfChange } from "../../core/plan/manager-risks.ts";
-import { whollyUnseen } from "../../core/plan/missing-machines.ts";
-import { strandedManagers } from "../../core/plan/moved-managers.ts";
-import { missing, needsRestart, plan } from "../../core/plan/plan.ts";
-import type { Finding, Plan } from "../../core/plan/planned.ts";
+import { missing } from "../../core/plan/plan.ts";
+import type { Blocker, Finding, Plan } from "../../core/plan/planned.ts";
+import { disruptionsIn, namesWith, propose, type Selection } from "../../core/plan/proposal.ts";
 import { swarmHealth } from "../../core/plan/swarm-health.ts";
-import { disruptionsIn } from "../../core/run/agreement.ts";
+import type { Approval } from "../../core/run/approval.ts";
 import { isMember } from "../../swarm/members.ts";
 import { overlayWarnings } from "../membership/engine-guard.ts";
-import { secondSwarm } from "../membership/mark-rebuilt.ts";
-import { takenPools } from "../membership/swarm-pools.ts";
+import { blockersOf } from "./preflight.ts";
 
-/** Everything that `belt plan` shows: changes to machines and shared resources, mismatches, and the price. */
+interface Planning extends Selection {
+  /** Whether the providers' checks have just run. */
+  readonly checked: boolean;
+  /** Whether to inspect every machine. */
+  readonly inspect: boolean;
+  /** The guards that `up` will have lifted. */
+  readonly approval: Approval;
+}
+
+/** Everything that `belt plan` shows: changes to machines and shared resources, refusals, mismatches, and the price. */
 export async function planFor(
   context: ClusterContext,
-  looking: Promise<Observed>,
-  { checked, inspect }: { readonly checked: boolean; readonly inspect: boolean },
+  observing: Promise<Observed>,
+  { checked, inspect, approval, only }: Planning,
   signal: AbortSignal,
-): Promise<Plan> {
+): Promise<{ readonly plan: Plan } & Pick<EngineDrift, "readings">> {
   const { spec } = context;
-  // The providers are asked while the managers answer. If both fail, the error of the look says more.
+  // The providers are asked while the managers answer. If both fail, the error of the observation says more.
   const asking = checked ? [] : requirementsOf(context, spec.machines, signal);
-  await Promise.allSettled([looking, asking]);
-  const [observed, required] = [await looking, await asking];
-  const { nodes } = observed;
-  const wanted = missing(spec, observed);
-  const machines = observed.machines.flatMap(({ machine }) => machine ?? []);
-  const [shared, prices, settings, engines, advice, images, hosts, taken, alike] = await Promise.all([
+  await Promise.allSettled([observing, asking]);
+  const [seen, requirements] = [await observing, await asking];
+  const absent = missing(spec, seen);
+  const [shared, prices, labelled, engines, advice, images, hosts, alike] = await Promise.all([
     inspectShared(context, signal),
-    priceOf(context, machinesIn(observed), signal),
-    settingsDrift(context, observed),
-    engineDrift(context, observed, inspect, signal),
-    adviceOn(context, wanted, signal),
-    checked ? [] : imagesFor(context, wanted, signal),
-    probeNew(context, { machines: [...(checked ? [] : wanted), ...unadopted(spec, observed)], nodes }, signal),
-    nodes ? undefined : takenPools(context, machines, signal),
+    priceOf(context, machinesIn(seen), signal),
+    settingsDrift(context, seen),
+    engineDrift(context, seen, inspect, signal),
+    adviceOn(context, absent, signal),
+    checked ? [] : imagesFor(context, absent, signal),
+    probeNew(context, { machines: [...(checked ? [] : absent), ...unadopted(spec, seen)], nodes: seen.nodes }, signal),
     namesakes(context, signal),
   ]);
-  const stops = [taken, strandedManagers(spec, observed), await secondSwarm(context, observed, signal)].flatMap(
-    (error) => (error ? [{ provider: "swarm", problem: { message: error.message, hint: error.hint ?? "" } }] : []),
-  );
-  const { plugin } = await context.fleet.open(spec.provider);
-  const unseen = whollyUnseen(spec, context.journal.state, { listed: machines.length, plugin }) ?? [];
-  const requirements = [...required, ...stops].concat(unseen);
-  const seen = {
-    ...{ ...observed, shared, requirements, advice, ...(hosts && { filtered: hosts.filtered }) },
-    settings: withRestarts(settings, [
-      ...engines.restarts,
-      ...(hosts?.restarting ?? []).map((name) => [name, "daemon"] as const),
-    ]),
-  };
-  const changes = plan(spec, seen);
-  // `up` refuses a missing key file, so its plan does too.
-  if (changes.some(({ action }) => action === "create" || action === "replace")) await context.operatorsKeys();
-  const { engine, warnings } = await planEngines(context, seen, signal);
-  return {
-    changes,
+  const ofHosts = (hosts?.restarting ?? []).map((name) => [name, "daemon"] as const);
+  const settings = withRestarts(labelled, [...engines.restarts, ...ofHosts]);
+  const observed = { ...seen, shared, requirements, advice, settings, ...(hosts && { filtered: hosts.filtered }) };
+  const proposal = propose(spec, observed, { only });
+  // A key file that cannot be read is a fault of the cluster file, and fails the plan too.
+  if (namesWith(proposal.changes, "create", "replace").size > 0) await context.operatorsKeys();
+  const [blockers, { engine, warnings }] = await Promise.all([
+    blockersOf({ ...proposal, context, approval, namesakes: alike }, signal),
+    planEngines(context, observed, signal),
+  ]);
+  const required = [...requirements, ...blockers.flatMap((blocker) => asRequirement(spec, blocker))];
+  const plan = {
+    changes: proposal.changes,
+    ...(only && { only }),
+    ...(blockers.length > 0 && { blockers }),
     ...(engine && { engine }),
     findings: [
-      ...findingsOf(spec, seen),
+      ...findingsOf(spec, { ...observed, requirements: required }),
       ...warnings,
       ...engines.problems,
       ...(hosts?.findings ?? []),
       ...alike,
-      ...evenManagers(context, observed),
+      ...evenManagers(context, seen),
     ],
     prices,
     ...(images.length > 0 && { images }),
-    swarmError: observed.swarmError,
-    swarm: swarmHealth(seen),
-    disturbs: disruptionsIn(spec, changes, seen),
+    swarmError: seen.swarmError,
+    swarm: swarmHealth(observed),
+    disturbs: disruptionsIn(spec, proposal),
   };
+  return { plan, readings: engines.readings };
+}
+
+/** The refusals of a plain `up` in this state, without the rest of a plan. */
+export async function blockersIn(
+  context: ClusterContext,
+  seen: Observed,
+  approval: Approval,
+  signal: AbortSignal,
+): Promise<readonly Blocker[]> {
+  const proposal = propose(context.spec, { ...seen, settings: await settingsDrift(context, seen) });
+  return await blockersOf({ ...proposal, context, approval }, signal);
+}
+
+/** Refusals that come from the state of the swarm or of the provider's account are findings as well. */
+function asRequirement(spec: ClusterSpec, { code, message, hint = "" }: Blocker): readonly Requirement[] {
+  if (code === "guard.unseen") return [{ provider: spec.provider, problem: { message, hint } }];
+  const isOfSwarm = code === "spec.invalid" || code === "host.unfit" || code === "guard.quorum";
+  return isOfSwarm ? [{ provider: "swarm", problem: { message, hint } }] : [];
 }
 
 /** The engine for new machines, and what an upgrade to the pinned version would cut. */
@@ -104,18 +123,6 @@ function unadopted({ machines }: ClusterSpec, observed: Observed): readonly Mach
     observed.machines.flatMap(({ name, machine }) => (machine?.given?.taken === false ? [name] : [])),
   );
   return machines.filter(({ name }) => known.has(name));
-}
-
-/** Adds the restarts that were found on the hosts themselves, unless their labels already give a reason. */
-function withRestarts(
-  settings: NonNullable<Observed["settings"]>,
-  restarting: readonly (readonly [string, SettingsPart])[],
-): NonNullable<Observed["settings"]> {
-  const added = restarting.flatMap(([name, part]) => {
-    const known = settings.get(name) ?? [];
-    return known.some(needsRestart) ? [] : [[name, [...known, part]] as const];
-  });
-  return new Map<string, readonly SettingsPart[]>([...settings, ...added]);
 }
 
 /** Looks at existing hosts that `up` would adopt, if there are any: most plans have none, and do without the code for it. */

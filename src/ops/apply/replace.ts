@@ -5,7 +5,7 @@ import { managerNow } from "../../core/observe/manager-client.ts";
 import { observe } from "../../core/observe/observe.ts";
 import { machinesIn } from "../../core/observe/observed.ts";
 import { formerMake } from "../../core/plan/drift.ts";
-import { type PresentView, pickAgain } from "../../core/plan/pick.ts";
+import { areAll, type PresentView, pickAgain } from "../../core/plan/pick.ts";
 import { surgeFor } from "../../core/plan/surge.ts";
 import { flagsOf } from "../../core/run/overrides.ts";
 import type { Machine } from "../../providers/provider.ts";
@@ -72,12 +72,12 @@ export async function removeSeen(
   machines: readonly Pick<Machine, "id">[],
   work: Work,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<readonly Machine[]> {
   const observed = await observe(context, true, signal); // after everything that was brought up
-  const whole = context.spec.machines.length === 0; // otherwise the swarm stays, even if all of its machines are replaced
   const targets = pickAgain(machines, observed.machines);
+  const whole = context.spec.machines.length === 0 && areAll(targets, observed); // the swarm outlives a replacement of all its machines
   await guardVolumes(context, { observed, targets, removed: true }, work.overrides, signal); // the first check may be long ago
-  await removeViews(context, { targets, whole, among: machinesIn(observed) }, work, signal);
+  return await removeViews(context, { targets, whole, among: machinesIn(observed) }, work, signal);
 }
 
 interface Turn {

@@ -8,8 +8,8 @@ import { guardCount, guardSize, judgeChange } from "../../core/plan/guards.ts";
 import { isPresent } from "../../core/plan/pick.ts";
 import { plan } from "../../core/plan/plan.ts";
 import type { ChangeAction, GuardReport } from "../../core/plan/planned.ts";
+import { actionsOn } from "../../core/run/approval.ts";
 import { type EditedFile, editFile, groupNames } from "../../core/run/file-edit.ts";
-import { idsOf, type Shown } from "../../core/run/shown.ts";
 import type { Shortage } from "../../swarm/tasks/moves.ts";
 import { BeltError } from "../../util/errors.ts";
 import { nearestName } from "../../util/text/nearest.ts";
@@ -22,6 +22,9 @@ export interface ScaleTarget {
   readonly group: string;
   readonly to: { readonly count: number } | { readonly names: readonly string[] };
 }
+
+/** The machines that the user was shown before confirming: each one's ID at its provider, by name. */
+export type Shown = ReadonlyMap<string, string>;
 
 /** The effects of a new size: the machines to bring up and to remove, the edited file, and the guards' verdicts. */
 export interface ScalePlan extends DataForecast {
@@ -81,7 +84,7 @@ export async function planScale(
     coming,
     unfinished: coming.filter((name) => existing.has(name)),
     going,
-    shown: idsOf(leaving),
+    shown: new Map(actionsOn("destroy", leaving).map(({ name, id }) => [name, id])),
     replaced,
     file,
     guard,
@@ -99,8 +102,12 @@ export function leaversIn(observed: Observed, going: readonly Choice[]): readonl
   return [
     ...observed.machines.filter((view) => isPresent(view) && names.has(view.name)),
     ...ghosts.map(({ hostname: name, role }) => ({
-      ...{ name, role, group: "", provider: "" },
-      ...{ machine: undefined, node: undefined },
+      name,
+      role,
+      group: "",
+      provider: "",
+      machine: undefined,
+      node: undefined,
     })),
   ];
 }

@@ -51,6 +51,28 @@ export async function changePower(
     await keepLockBeyond(context, targets, observed, signal);
   }
   const results = new RunResults(context);
+  const done = await powerAll(context, { action, targets, observed, results }, signal);
+  const failed = new Set(results.failures.map(({ machine }) => machine));
+  return conclude(context, results, done, quoteCommand(["belt", action, compressNames([...failed])]));
+}
+
+/** Changes the power of these machines, and returns those that did not fail. Failures go to the results. */
+export async function powerAll(
+  context: LiveCluster & HostKeeper,
+  {
+    action,
+    targets,
+    observed,
+    results,
+  }: {
+    readonly action: PowerAction;
+    readonly targets: readonly PresentView[];
+    readonly observed: Observed;
+    readonly results: RunResults;
+  },
+  signal: AbortSignal,
+): Promise<readonly PresentView["machine"][]> {
+  const names = targets.map(({ name }) => name);
   const certified: Certified[] = [];
   const change = () =>
     mapBounded(targets, maxPowerAtOnce, async (view) => {
@@ -72,8 +94,7 @@ export async function changePower(
   await context.journal.closeOpen(
     ({ operation, on }) => operation === "power" && names.includes(on) && !failed.has(on),
   );
-  const done = targets.filter(({ name }) => !failed.has(name)).map(({ machine }) => machine);
-  return conclude(context, results, done, quoteCommand(["belt", action, compressNames([...failed])]));
+  return targets.filter(({ name }) => !failed.has(name)).map(({ machine }) => machine);
 }
 
 /** Lets tasks onto the nodes again that were drained when the swarm was stopped. */

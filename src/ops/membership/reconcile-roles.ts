@@ -9,7 +9,7 @@ import { enforce, judgeNode } from "../../core/plan/guards.ts";
 import { isPresent } from "../../core/plan/pick.ts";
 import { plan } from "../../core/plan/plan.ts";
 import type { ChangeAction } from "../../core/plan/planned.ts";
-import type { Leniency } from "../../core/run/overrides.ts";
+import { type Approval, isInScope } from "../../core/run/approval.ts";
 import type { PhaseResult, RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { SwarmNode } from "../../swarm/engine.ts";
@@ -23,7 +23,7 @@ export interface Reconciling {
   readonly results: RunResults;
   readonly leader: Leader;
   readonly machines: ReadonlyMap<string, Machine>;
-  readonly overrides: Leniency;
+  readonly overrides: Approval;
   /** What engines have just reported about themselves, by machine id; other machines are asked if in doubt. */
   readonly words?: ReadonlyMap<string, OwnWord>;
 }
@@ -78,9 +78,16 @@ async function changeRoles(
   signal: AbortSignal,
 ): Promise<void> {
   const names = namesFor(context, observed, kind);
-  const targets = observed.machines.filter(isPresent).filter(({ name, node }) => node && names.has(name));
+  const targets = observed.machines
+    .filter(isPresent)
+    .filter(({ name, node }) => node && names.has(name) && isInScope(reconciling.overrides, name));
   if (targets.length === 0) return;
-  const wanted = { ...reconciling.overrides, change: { kind }, names: [...names], among: reconciling.machines };
+  const wanted = {
+    ...reconciling.overrides,
+    change: { kind },
+    names: targets.map(({ name }) => name),
+    among: reconciling.machines,
+  };
   await changeOneByOne(context, targets, { wanted, results: reconciling.results }, signal);
 }
 
@@ -102,9 +109,10 @@ async function forgetAll(
   signal: AbortSignal,
 ): Promise<void> {
   for (const ghost of staleNodesIn(context.spec, observed))
-    await reconciling.results
-      .phase(nodeName(ghost, observed), "leave", () => forget(context, { ghost, observed }, reconciling, signal))
-      .catch(() => signal.throwIfAborted());
+    if ([ghost.hostname, nodeName(ghost, observed)].some((name) => isInScope(reconciling.overrides, name)))
+      await reconciling.results
+        .phase(nodeName(ghost, observed), "leave", () => forget(context, { ghost, observed }, reconciling, signal))
+        .catch(() => signal.throwIfAborted());
 }
 
 async function forget(

@@ -6,11 +6,11 @@ import { observe } from "../../core/observe/observe.ts";
 import { machinesIn, type Observed } from "../../core/observe/observed.ts";
 import { enforce, judgeChange } from "../../core/plan/guards.ts";
 import { areAll, isPresent, type PresentView, pickViews } from "../../core/plan/pick.ts";
+import { type Approval, actionsOn, requireApproved } from "../../core/run/approval.ts";
 import type { EditedFile } from "../../core/run/file-edit.ts";
 import { conclude } from "../../core/run/outcome.ts";
 import { flagsOf, type Leniency } from "../../core/run/overrides.ts";
 import { RunResults } from "../../core/run/results.ts";
-import { requireShown, type Shown } from "../../core/run/shown.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { Outcome, Saving } from "../../state/result.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
@@ -27,12 +27,12 @@ import { abandoned } from "./release.ts";
 export async function removeNamed(
   context: LiveCluster & Pick<ClusterContext, "keys">,
   { names, file, save }: { readonly names: readonly string[]; readonly file: EditedFile | undefined } & Saving,
-  { shown, ...overrides }: Leniency & { readonly shown?: Shown | undefined },
+  overrides: Approval,
   signal: AbortSignal,
 ): Promise<Outcome> {
   const observed = await observe(context, true, signal);
   const targets = pickViews(names, observed.machines);
-  if (shown) requireShown(shown, targets);
+  requireApproved(overrides, actionsOn("destroy", targets));
   enforce(judgeChange("remove", targets, observed), overrides.acceptNoSpare);
   await guardVolumes(context, { observed, targets, removed: true }, overrides, signal);
   await save();

@@ -14,11 +14,11 @@ import { makeWorker } from "./leave.ts";
  */
 export async function standDown(
   context: LiveCluster,
-  observed: Observed,
+  { observed, names }: { readonly observed: Observed; readonly names: readonly string[] | undefined },
   results: RunResults,
   signal: AbortSignal,
 ): Promise<void> {
-  const moved = movedManagers(observed);
+  const moved = movedManagers(observed).filter(({ name }) => names?.includes(name) ?? true);
   if (moved.length === 0) return;
   const manager = await managerAmong(context, machinesIn(observed), "", signal);
   for (const { name, node } of moved)

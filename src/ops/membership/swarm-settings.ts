@@ -6,7 +6,6 @@ import type { Machine } from "../../providers/provider.ts";
 import type { SwarmObject, SwarmSettings } from "../../swarm/engine.ts";
 import { throughElection } from "../../swarm/managers.ts";
 import { defaultDataPathPort } from "../../swarm/ports.ts";
-import { BeltError } from "../../util/errors.ts";
 import { rememberUnlockKey } from "./unlock.ts";
 
 /**
@@ -14,7 +13,6 @@ import { rememberUnlockKey } from "./unlock.ts";
  * port of its overlay traffic, so that no firewall closes it.
  *
  * @param answer what the cluster's own swarm answered; absent if none is known.
- * @throws BeltError `spec.invalid` if the file has another port: a firewall would follow it.
  */
 export async function learnSwarm(
   context: SwarmContext & Pick<ClusterContext, "journal">,
@@ -26,13 +24,6 @@ export async function learnSwarm(
   const found = answer ?? (mayBeFound ? await querySwarm(context, machines, signal, readingDeadlineMs) : undefined);
   if (found?.kind !== "answered") return undefined;
   const { settings } = found.swarm;
-  const port = settings.dataPathPort;
-  if (spec.swarm.dataPathPort !== undefined && spec.swarm.dataPathPort !== port)
-    throw new BeltError(
-      "spec.invalid",
-      `the swarm's overlay traffic uses port ${port}, the file says ${spec.swarm.dataPathPort}; only a new swarm can have another port`,
-      { hint: `Set swarm.dataPathPort to ${port}, or remove it.` },
-    );
   await remember(context, settings);
   return settings;
 }
@@ -53,12 +44,13 @@ export async function keepSwarmSettings(
   context: Pick<ClusterContext, "deps" | "journal" | "spec" | "unlockKeys">,
   { name, engine }: Leader,
   signal: AbortSignal,
+  mayChange = true,
 ): Promise<{ readonly swarm: SwarmObject; readonly isChanged: boolean }> {
   const patiently = <T>(call: () => Promise<T>): Promise<T> => throughElection(context.deps.clock, signal, call);
   const swarm = await patiently(() => engine.swarm.inspect(signal));
   const { settings } = swarm;
   await remember(context, settings);
-  const change = settingsToChange(context.spec.swarm, settings);
+  const change = mayChange ? settingsToChange(context.spec.swarm, settings) : {};
   const words = wordsFor(settings, change);
   if (words.length > 0)
     await context.journal.around("update", name, () => patiently(() => engine.swarm.configure(change, signal)));

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
+import { agreementTo } from "../../../src/api/approvals.ts";
 import { appliedFile } from "../../../src/core/hosts/steps/paths.ts";
-import { agreementTo } from "../../../src/core/run/agreement.ts";
 import { accepting, groupsOf, type InWorld, openInWorld } from "../../support/in-world.ts";
 import { changeMachine } from "../../support/world/swarm-copies.ts";
 

@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { planText } from "../../../src/cli/render/plan.ts";
 import type { MachineSpec } from "../../../src/config/types.ts";
 import type { MachineView, Observed, SettingsPart } from "../../../src/core/observe/observed.ts";
-import { destructive, plan, restarting } from "../../../src/core/plan/plan.ts";
+import { destructive, plan } from "../../../src/core/plan/plan.ts";
 import type { Change } from "../../../src/core/plan/planned.ts";
 import type { Machine } from "../../../src/providers/provider.ts";
 import type { SwarmNode } from "../../../src/swarm/engine.ts";
@@ -183,7 +183,6 @@ describe("the plan for settings that changed", () => {
       "restart-engine mg1: its daemon.json changes; its certificate changes (quorum)",
       "restart-engine node1: the address of its API changes (moves-work)",
     ]);
-    expect(restarting(changes)).toEqual(changes);
     expect(destructive(changes)).toEqual([]);
   });
 

@@ -189,7 +189,10 @@ interface Done {
 
 async function relabel(engine: FakeEngine, { query, body }: DaemonRequest): Promise<Done> {
   await engine.swarm.setLabels(Reflect.get(Object(body), "Labels"), Number(query.get("version")));
-  return {};
+  // The world keeps no settings of a swarm: it only notes that one was sent.
+  return "TaskHistoryRetentionLimit" in Object(Reflect.get(Object(body), "Orchestration"))
+    ? { entry: "configure swarm" }
+    : {};
 }
 
 async function change(engine: FakeEngine, call: DaemonRequest): Promise<Done> {

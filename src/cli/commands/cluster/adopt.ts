@@ -1,5 +1,6 @@
 import { clusterFile } from "../../../api/target.ts";
 import type { Description, InspectedHost } from "../../../api/workspace.ts";
+import type { Blocker } from "../../../core/plan/planned.ts";
 import { isBeltError } from "../../../util/errors.ts";
 import { resolveTargetAt } from "../../arguments/target.ts";
 import type { Call, CliCommand } from "../../command.ts";
@@ -9,6 +10,7 @@ import { printJson, printText, say } from "../../output.ts";
 import { confirm } from "../../prompts/prompt.ts";
 import { renderError } from "../../render/error.ts";
 import { hostJson, hostText } from "../../render/host-report.ts";
+import { blockerText } from "../../render/plan.ts";
 import { exactlyOne } from "../../render/plurals.ts";
 import { nameFrom } from "./init.ts";
 
@@ -60,13 +62,34 @@ async function look(call: Call, context: CliContext): Promise<number> {
     context.library.probeHosts(call.words, { description, jump: call.text("--jump"), hostKeys }, context.signal);
   const first = await ask("strict");
   const looked = call.flag("--accept-new") && (await agreesToKeys(context, first)) ? await ask("accept-new") : first;
+  const blockers = description ? await blockersFor(context, description, looked) : [];
+  for (const blocker of blockers) say(context, blockerText(blocker));
   if (context.globals.json)
     printJson(context, {
+      blockers,
       hosts: looked.flatMap((one) => (one.kind === "seen" ? [hostJson(one.report)] : [])),
       failed: looked.flatMap((one) => (one.kind === "failed" ? [{ name: one.name, error: String(one.error) }] : [])),
     });
   else printText(context, looked.flatMap((one) => (one.kind === "seen" ? [hostText(one.report)] : [])).join("\n"));
   return conclude(context, looked);
+}
+
+/** Why `up` would refuse the cluster file, if it has one of these hosts. */
+async function blockersFor(
+  context: CliContext,
+  description: Description,
+  looked: readonly InspectedHost[],
+): Promise<readonly Blocker[]> {
+  try {
+    await using cluster = await context.library.openDescribed(description, () => {});
+    const names = new Set(looked.flatMap((one) => (one.kind === "seen" ? [one.name] : [])));
+    if (!cluster.spec.machines.some(({ name }) => names.has(name))) return [];
+    return await cluster.blockers(await cluster.observe({ swarm: true }, context.signal), context.signal);
+  } catch (error) {
+    context.signal.throwIfAborted();
+    if (!isBeltError(error)) throw error;
+    return [{ code: error.code, message: error.message }]; // `up` would fail there too; the hosts' reports still count
+  }
 }
 
 /** Shows the unknown host keys and asks whether they are right. */

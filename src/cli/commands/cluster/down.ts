@@ -1,7 +1,7 @@
+import { idsOf } from "../../../api/approvals.ts";
 import type { Cluster } from "../../../api/types.ts";
 import { hostProvider } from "../../../config/checks/hosts.ts";
 import type { MachineView } from "../../../core/observe/observed.ts";
-import { idsOf } from "../../../core/run/shown.ts";
 import { refuseProtected } from "../../../ops/apply/protection.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";

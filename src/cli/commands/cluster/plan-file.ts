@@ -1,8 +1,8 @@
 import path from "node:path";
+import type { Agreement } from "../../../api/approvals.ts";
 import { readPlan, writePlan } from "../../../api/plan-document.ts";
 import type { Cluster } from "../../../api/types.ts";
 import type { Plan } from "../../../core/plan/planned.ts";
-import type { Agreement } from "../../../core/run/agreement.ts";
 import { BeltError } from "../../../util/errors.ts";
 import type { CliContext } from "../../context.ts";
 

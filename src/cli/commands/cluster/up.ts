@@ -1,8 +1,8 @@
+import { type Agreement, agreementTo } from "../../../api/approvals.ts";
 import { planJson } from "../../../api/plan-document.ts";
 import type { Cluster } from "../../../api/types.ts";
 import type { Description } from "../../../api/workspace.ts";
 import type { ChangeAction, Finding, Plan } from "../../../core/plan/planned.ts";
-import { type Agreement, agreementTo } from "../../../core/run/agreement.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
 import {
   agreed,
@@ -13,7 +13,6 @@ import {
   now,
 } from "../../arguments/overrides.ts";
 import { resolveTargetAt } from "../../arguments/target.ts";
-import { count } from "../../arguments/units.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { followManager } from "../../docker/context.ts";
@@ -21,15 +20,11 @@ import { exitCodes } from "../../exit-code.ts";
 import { notesTo } from "../../open-cluster.ts";
 import { printJson, printText, say } from "../../output.ts";
 import { type Performed, perform } from "../../perform.ts";
-import { confirm } from "../../prompts/prompt.ts";
 import { meetRequirements } from "../../prompts/requirements.ts";
 import { findingsText, planText } from "../../render/plan.ts";
-import { acceptNewKeys } from "./accept-new.ts";
+import { approveCreations, approveName, approveRemovals, approveRestarts, refuseBlocked } from "./approve.ts";
 import { describeCluster } from "./describe-cluster.ts";
 import { readPlanFile } from "./plan-file.ts";
-import { agreedToRemoval } from "./removal.ts";
-import { agreedToRestarts } from "./restarts.ts";
-import { agreedToSameName } from "./same-name.ts";
 
 /** The one command: from a cluster file, or from nothing, to a verified swarm. */
 export const up: CliCommand = {
@@ -76,7 +71,7 @@ export const up: CliCommand = {
     const description = { target, sets: call.list("--set"), unset: call.list("--unset") };
     if (call.flag("--dry-run")) {
       await using cluster = await context.library.openDescribed(description, notesTo(context));
-      return await dryRun(context, cluster, why);
+      return await dryRun(context, cluster, call, why);
     }
     return await perform(context, {
       traceFile: call.text("--trace"),
@@ -100,23 +95,21 @@ async function bringUp(
   say(context, describeCluster(cluster, why));
   if (!(await meetRequirements(context, cluster))) return exitCodes.declined;
   const file = call.text("--plan");
+  const overrides = liftedBy(call);
   // A plan file is compared with a plan that is made as it was.
-  const plan = await cluster.plan({ checked: true, patient: true, inspect: file === undefined }, context.signal);
-  if (!(await agreedToSameName(context, cluster.name, { call, plan }))) return exitCodes.declined;
+  const plan = await cluster.plan(
+    { checked: true, patient: true, inspect: file === undefined, overrides },
+    context.signal,
+  );
+  if (!(await approveName(context, call, cluster.name, plan))) return exitCodes.declined;
   for (const { kind, name, what } of plan.findings) if (kind === "warning") say(context, `${name}: ${what}`);
   const left = leftIn(plan);
   if (left.length > 0) say(context, findingsText(left, context.io.columns).trimEnd());
-  const word = {
-    ...agreed(call),
-    allowBadEngine: call.flag("--allow-bad-engine"),
-    outsideWindow: call.flag("--now"),
-  };
-  const { refuseBadPin } = await import("../../../core/plan/known-bad.ts");
-  refuseBadPin(cluster.spec, plan.changes, word);
-  const agreement =
-    file === undefined ? await ask(context, cluster, { call, plan }) : await readPlanFile(context, file, cluster, plan);
+  const saved = file === undefined ? undefined : await readPlanFile(context, file, cluster, plan);
+  refuseBlocked(plan);
+  const agreement = saved ?? (await ask(context, cluster, plan));
   if (!agreement) return exitCodes.declined;
-  if (call.flag("--accept-new")) await acceptNewKeys(context, cluster, { description, changes: plan.changes });
+  if (call.flag("--accept-new")) await acceptNewKeys(context, cluster, description, plan);
   const words = {
     done: `Cluster ${cluster.name} is up`,
     unchanged: `Nothing changed: cluster ${cluster.name} matches its file${left.length === 0 ? "" : `, except for ${compressNames(left.map(({ name }) => name))}`}`,
@@ -124,7 +117,8 @@ async function bringUp(
     next: cluster.spec.machines.some(({ role }) => role === "manager") ? "belt docker node ls" : "belt ls",
   };
   const followsPlan = plan.changes.length === 0 && (plan.swarmError === undefined || plan.swarm.kind === "none");
-  const outcome = await cluster.up({ ...word, agreed: agreement, allowSameName: true, followsPlan }, context.signal);
+  const options = { ...agreed(call), allowBadEngine: overrides.allowBadEngine, outsideWindow: call.flag("--now") };
+  const outcome = await cluster.up({ ...options, agreed: agreement, allowSameName: true, followsPlan }, context.signal);
   await followManager(context, cluster);
   return { outcome, words };
 }
@@ -139,29 +133,42 @@ const lasting: ReadonlySet<Finding["kind"]> = new Set(["held", "drifted", "copy"
 const renewing: ReadonlySet<ChangeAction> = new Set(["replace", "destroy"]);
 
 /** Shows disruptive changes and asks about them, then asks about new machines. */
-async function ask(
-  context: CliContext,
-  cluster: Cluster,
-  { call, plan }: { readonly call: Call; readonly plan: Plan },
-): Promise<Agreement | undefined> {
-  if (!(await agreedToRemoval(context, { call, plan }))) return undefined;
-  if (!(await agreedToRestarts(context, cluster, plan.changes))) return undefined;
-  const made = plan.changes.filter((change) => change.action === "create");
-  const hosts = made.filter(({ adopts }) => adopts).length;
-  const machines = made.length - hosts;
-  const both = (create: string, adopt: string): string =>
-    [
-      ...(machines > 0 ? [`${create} ${count(machines, "machine")}`] : []),
-      ...(hosts > 0 ? [`${adopt} ${count(hosts, "host")}`] : []),
-    ].join(" and ");
-  const text = `${both("Create", machines > 0 ? "adopt" : "Adopt")}?`;
-  const question = { text, what: both("creating", "adopting"), flag: "--yes" };
-  return made.length === 0 || (await confirm(context, question)) ? agreementTo(plan) : undefined;
+async function ask(context: CliContext, cluster: Cluster, plan: Plan): Promise<Agreement | undefined> {
+  const isApproved =
+    (await approveRemovals(context, plan)) &&
+    (await approveRestarts(context, cluster, plan)) &&
+    (await approveCreations(context, plan.changes));
+  return isApproved ? agreementTo(plan) : undefined;
 }
 
-async function dryRun(context: CliContext, cluster: Cluster, why: string | undefined): Promise<number> {
+/** The guards that the flags lift. A plan file has its removals approved. */
+function liftedBy(call: Call) {
+  return {
+    moveLocalVolumes: call.flag("--move-local-volumes"),
+    allowBadEngine: call.flag("--allow-bad-engine"),
+    allowSameName: call.flag("--allow-same-name"),
+    allowRemove: call.flag("--allow-remove") || call.text("--plan") !== undefined,
+  };
+}
+
+/** Accepts and shows the unknown host keys of hosts that are about to join the cluster. */
+async function acceptNewKeys(
+  context: CliContext,
+  cluster: Cluster,
+  description: Description,
+  plan: Plan,
+): Promise<void> {
+  const coming = new Set(plan.changes.flatMap(({ action, machine }) => (action === "create" ? [machine] : [])));
+  const hosts = cluster.spec.machines.filter(({ name, host }) => host && coming.has(name)).map(({ name }) => name);
+  if (hosts.length === 0) return;
+  const options = { description, jump: undefined, hostKeys: "accept-new" } as const;
+  for (const one of await context.library.probeHosts(hosts, options, context.signal))
+    if (one.kind === "seen") say(context, `${one.name}: host key ${one.report.hostKey}`);
+}
+
+async function dryRun(context: CliContext, cluster: Cluster, call: Call, why: string | undefined): Promise<number> {
   say(context, describeCluster(cluster, why));
-  const plan = await cluster.plan({ inspect: true }, context.signal);
+  const plan = await cluster.plan({ inspect: true, overrides: liftedBy(call) }, context.signal);
   if (context.globals.json) printJson(context, planJson(cluster.name, plan));
   else printText(context, planText(plan, context.io.columns));
   return exitCodes.done;

@@ -1,5 +1,5 @@
+import { agreementTo } from "../../../api/approvals.ts";
 import type { Cluster } from "../../../api/types.ts";
-import { agreementTo } from "../../../core/run/agreement.ts";
 import type { EditedFile } from "../../../core/run/file-edit.ts";
 import { agreed, allowBadEngine, allowRemove, moveLocalVolumes } from "../../arguments/overrides.ts";
 import type { Call, CliCommand } from "../../command.ts";
@@ -12,7 +12,7 @@ import { confirm } from "../../prompts/prompt.ts";
 import { showFileChange } from "../../render/file-change.ts";
 import { planText } from "../../render/plan.ts";
 import { parseSettings } from "../../render/plurals.ts";
-import { agreedToRemoval } from "./removal.ts";
+import { approveRemovals, refuseBlocked } from "./approve.ts";
 
 /** Changes settings in the cluster's file and applies them. */
 export const clusterUpdate: CliCommand = {
@@ -64,23 +64,22 @@ async function act(
     await cluster.file.write(file, context.signal);
     return exitCodes.done;
   }
-  const plan = await cluster.plan({ file, inspect: true }, context.signal);
-  printText(context, planText(plan, context.io.columns));
-  if (!(await agreedToRemoval(context, { call, plan }))) return exitCodes.declined;
-  const question = { text: "Save the file and apply the change?", what: "applying the new file", flag: "--yes" };
-  if (!(await confirm(context, question))) return exitCodes.declined;
-  const options = {
+  const overrides = {
     ...agreed(call),
     allowBadEngine: call.flag("--allow-bad-engine"),
     allowRemove: call.flag("--allow-remove"),
-    agreed: agreementTo(plan),
-    file,
   };
+  const plan = await cluster.plan({ file, inspect: true, overrides }, context.signal);
+  printText(context, planText({ ...plan, blockers: [] }, context.io.columns));
+  refuseBlocked(plan);
+  if (!(await approveRemovals(context, plan))) return exitCodes.declined;
+  const question = { text: "Save the file and apply the change?", what: "applying the new file", flag: "--yes" };
+  if (!(await confirm(context, question))) return exitCodes.declined;
   const words = {
     done: `Cluster ${cluster.name} matches its file`,
     unchanged: `The machines of ${cluster.name} already match the file`,
     detailed: true,
     next: "belt status",
   };
-  return { outcome: await cluster.up(options, context.signal), words };
+  return { outcome: await cluster.up({ ...overrides, agreed: agreementTo(plan), file }, context.signal), words };
 }

@@ -1,7 +1,7 @@
 import { count } from "../../arguments/units.ts";
 import type { CliCommand } from "../../command.ts";
 import { workOnNamed } from "../../named-work.ts";
-import { agreedToRestarts } from "../cluster/restarts.ts";
+import { approveRestarts } from "../cluster/approve.ts";
 
 /** Installs the engine and certificates on existing machines. */
 export const bootstrap: CliCommand = {
@@ -26,10 +26,10 @@ export const bootstrap: CliCommand = {
       }),
       agree: async (cluster, names, intro) => {
         intro.tell();
-        const { changes } = await cluster.plan({ patient: true }, context.signal);
+        const plan = await cluster.plan({ patient: true }, context.signal);
         // For a machine outside the swarm, naming it is the consent: scripts rely on that.
-        const ours = changes.filter(({ machine, role }) => role !== undefined && names.includes(machine));
-        return await agreedToRestarts(context, cluster, ours);
+        const changes = plan.changes.filter(({ machine, role }) => role !== undefined && names.includes(machine));
+        return await approveRestarts(context, cluster, { ...plan, changes });
       },
       run: async (cluster, names) => await cluster.machines.bootstrap(names, { acceptPause: true }, context.signal),
     }),

@@ -1,6 +1,6 @@
+import { idsOf } from "../../../api/approvals.ts";
 import type { Cluster } from "../../../api/types.ts";
 import type { MachineView } from "../../../core/observe/observed.ts";
-import { idsOf } from "../../../core/run/shown.ts";
 import { parseRanges } from "../../../util/ranges/ranges.ts";
 import { agreedByForce } from "../../arguments/overrides.ts";
 import { pickMachines } from "../../arguments/select-machines.ts";

@@ -7,6 +7,7 @@ import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printJson, printText } from "../../output.ts";
 import type { Paint, Style } from "../../render/paint.ts";
+import { refusalText } from "../../render/plan.ts";
 import { explainedTerm } from "../../render/wrap.ts";
 import { warningsOf } from "../../warnings.ts";
 
@@ -14,7 +15,7 @@ import { warningsOf } from "../../warnings.ts";
 export const doctor: CliCommand = {
   usage: "",
   details:
-    "Also tells what endangers the managers of the cluster in use. Changes nothing; each manager writes 80 KiB to a file that is removed again, to measure its disk. A manager with another snapshot than the leader's has its state loaded in a throwaway engine and compared. Exits with 1 if there is a problem, and with 0 if there are only warnings or unknowns. What only local machines need is no problem if all clusters are on other providers.",
+    "Also tells what endangers the managers of the cluster in use, and why belt up would refuse to run. Changes nothing; each manager writes 80 KiB to a file that is removed again, to measure its disk. A manager with another snapshot than the leader's has its state loaded in a throwaway engine and compared. Exits with 1 if there is a problem, and with 0 if there are only warnings or unknowns. What only local machines need is no problem if all clusters are on other providers.",
   options: [],
   examples: [
     ["belt doctor", "Each finding with the next command"],
@@ -37,9 +38,13 @@ async function checkCluster(context: CliContext): Promise<readonly Finding[]> {
     const observed = await cluster.observe({ swarm: true }, context.signal);
     const warnings = await warningsOf(cluster, observed, context, true);
     const damages = await cluster.backups.damagedManagers(observed, context.signal);
+    const blockers = await cluster.blockers(observed, context.signal);
     const name = `cluster ${cluster.name}`;
     return [
       ...warnings.map((what) => ({ kind: "warning", name, what }) as const),
+      ...blockers.map(
+        (one) => ({ kind: "warning", name, what: refusalText(one), ...(one.hint && { fix: one.hint }) }) as const,
+      ),
       ...damages.map(
         ({ what, fix, isUnknown }) => ({ kind: isUnknown ? "unknown" : "problem", name, what, fix }) as const,
       ),

@@ -1,8 +1,8 @@
 import type { ClusterSpec } from "../../config/types.ts";
-import type { Observed } from "../../core/observe/observed.ts";
-import { mayHoldLastState } from "../../core/plan/last-state.ts";
-import { missing } from "../../core/plan/plan.ts";
 import { BeltError } from "../../util/errors.ts";
+import type { Observed } from "../observe/observed.ts";
+import { mayHoldLastState } from "./last-state.ts";
+import { missing } from "./plan.ts";
 
 /**
  * The error for a host that the file calls by another name than before: its node has that name's place in the swarm, so it has to leave

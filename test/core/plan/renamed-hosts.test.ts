@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { renamedHost } from "../../../src/ops/apply/renamed-hosts.ts";
+import { renamedHost } from "../../../src/core/plan/renamed-hosts.ts";
 import { aMachine, aMachineSpec, aSpec } from "../../support/world.ts";
 
 const way = { address: "203.0.113.12", user: undefined, port: undefined, jump: undefined };

@@ -1,7 +1,8 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { type Agreement, approvalOf } from "../../../src/api/approvals.ts";
 import type { Disturbance, Disturbances, Plan } from "../../../src/core/plan/planned.ts";
-import { type Agreement, requireAgreed } from "../../../src/core/run/agreement.ts";
+import { requireApproved } from "../../../src/core/run/approval.ts";
 import { isBeltError } from "../../../src/util/errors.ts";
 import { accepting, groupsOf, type InWorld, openInWorld } from "../../support/in-world.ts";
 
@@ -128,7 +129,7 @@ describe("an agreement", () => {
         const may = covers && (world.guard.verdict !== "ask" || agreed.noSpare);
         let passed = true;
         try {
-          requireAgreed(agreed, world);
+          requireApproved(approvalOf({ agreed }), world.actions, world.guard);
         } catch (error) {
           expect(isBeltError(error, "guard.changed")).toBe(true);
           passed = false;

@@ -1,0 +1,76 @@
+import type { Cluster } from "../../../api/types.ts";
+import type { Change, Plan } from "../../../core/plan/planned.ts";
+import { BeltError } from "../../../util/errors.ts";
+import { count } from "../../arguments/units.ts";
+import type { Call } from "../../command.ts";
+import type { CliContext } from "../../context.ts";
+import { askGuard } from "../../named-work.ts";
+import { say } from "../../output.ts";
+import { canAsk, confirm } from "../../prompts/prompt.ts";
+import { guardLines } from "../../render/guard.ts";
+import { changesText } from "../../render/plan.ts";
+import { upTimeLines } from "../../render/turn-time.ts";
+
+/** Refuses before any question, since a yes would not help. A name conflict has a question of its own. @throws BeltError */
+export function refuseBlocked({ blockers = [] }: Pick<Plan, "blockers">): void {
+  const first = blockers.find(({ code }) => code !== "guard.namesake");
+  if (first) throw new BeltError(first.code, first.message, first);
+}
+
+/**
+ * Asks before a new cluster is created whose provider has another one of the same name: that one would keep running beside it.
+ *
+ * @throws BeltError `guard.namesake` without a terminal, and with `--yes` or `--plan`, which ask nothing.
+ */
+export async function approveName(context: CliContext, call: Call, name: string, plan: Plan): Promise<boolean> {
+  const conflict = plan.blockers?.find(({ code }) => code === "guard.namesake");
+  if (!conflict) return true;
+  if (context.globals.yes || call.text("--plan") !== undefined || !canAsk(context))
+    throw new BeltError(conflict.code, conflict.message, conflict);
+  say(context, `${conflict.message}. ${conflict.hint}`);
+  const what = `creating a second cluster named ${name}`;
+  return await confirm(context, { text: `Create a second cluster named ${name}?`, what, flag: "--allow-same-name" });
+}
+
+/** Shows the changes that destroy machines, and asks. It also asks if no manager may fail afterwards. */
+export async function approveRemovals(context: CliContext, { changes, disturbs }: Plan): Promise<boolean> {
+  const going = changes.filter(({ action }) => action === "destroy" || action === "replace");
+  if (going.length === 0) return await askGuard(context, disturbs.guard);
+  say(context, changesText(going).trimEnd());
+  const machines = count(going.length, "machine");
+  const question = { text: `Remove or replace ${machines}?`, what: `removing ${machines}`, flag: "--yes" };
+  return (await confirm(context, question)) && (await askGuard(context, disturbs.guard));
+}
+
+/** Shows planned engine restarts with the quorum guard's verdict, and asks. @throws BeltError `guard.quorum` if that blocks them. */
+export async function approveRestarts(
+  context: CliContext,
+  cluster: Cluster,
+  { changes, blockers = [] }: Plan,
+): Promise<boolean> {
+  const planned = changes.filter(({ action }) => action === "restart-engine");
+  if (planned.length === 0) return true;
+  const names = planned.map(({ machine }) => machine);
+  const report = await cluster.nodes.judge(names, "restart-engine", context.signal);
+  if (report.verdict === "refused") refuseBlocked({ blockers: blockers.filter(({ code }) => code === "guard.quorum") });
+  say(context, changesText(planned).trimEnd());
+  const reasons = report.verdict === "refused" ? report.reasons : guardLines(report);
+  for (const line of [...reasons, ...upTimeLines(cluster.state.journal(), planned)]) say(context, line);
+  const engines = count(names.length, "engine");
+  const text = names.length === 1 ? `Restart the engine of ${names[0]}?` : `Restart ${engines} in turn?`;
+  return await confirm(context, { text, what: `restarting ${engines}`, flag: "--yes" });
+}
+
+/** Asks about new machines and hosts. */
+export async function approveCreations(context: CliContext, changes: readonly Change[]): Promise<boolean> {
+  const made = changes.filter(({ action }) => action === "create");
+  const hosts = made.filter(({ adopts }) => adopts).length;
+  const machines = made.length - hosts;
+  const both = (create: string, adopt: string): string =>
+    [
+      ...(machines > 0 ? [`${create} ${count(machines, "machine")}`] : []),
+      ...(hosts > 0 ? [`${adopt} ${count(hosts, "host")}`] : []),
+    ].join(" and ");
+  const text = `${both("Create", machines > 0 ? "adopt" : "Adopt")}?`;
+  return made.length === 0 || (await confirm(context, { text, what: both("creating", "adopting"), flag: "--yes" }));
+}

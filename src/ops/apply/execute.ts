@@ -1,0 +1,229 @@
+import { isNodeSpec } from "../../config/types.ts";
+import { type ClusterContext, emit, machinesByName } from "../../core/context.ts";
+import type { HostReading } from "../../core/hosts/read-ahead.ts";
+import { keepShared } from "../../core/machines/provider-resources.ts";
+import { releaseAddresses } from "../../core/machines/reserved-addresses.ts";
+import { type Leader, leaderAmong, leaderToJoin } from "../../core/observe/leader.ts";
+import { managerNow } from "../../core/observe/manager-client.ts";
+import { machinesIn } from "../../core/observe/observed.ts";
+import { closingThem, exposuresOf } from "../../core/plan/exposure.ts";
+import { wasCordoned } from "../../core/plan/owned-labels.ts";
+import { isPresent } from "../../core/plan/pick.ts";
+import { destructive, newManagers } from "../../core/plan/plan.ts";
+import type { ChangeAction } from "../../core/plan/planned.ts";
+import { namesWith, type Proposal } from "../../core/plan/proposal.ts";
+import { surgesFor } from "../../core/plan/surge.ts";
+import { type Approval, isApproved, isInScope } from "../../core/run/approval.ts";
+import type { RunResults } from "../../core/run/results.ts";
+import type { Machine } from "../../providers/provider.ts";
+import type { Saving } from "../../state/result.ts";
+import { spreadAfterJoin } from "../drain/rebalance.ts";
+import { guardNewManagers } from "../membership/engine-guard.ts";
+import { allCurrent } from "../membership/mark-rebuilt.ts";
+import { powerAll } from "../membership/power.ts";
+import { removeStaleNodes } from "../membership/reconcile-roles.ts";
+import { standDown } from "../membership/stand-down.ts";
+import { keepSwarmSettings } from "../membership/swarm-settings.ts";
+import { closedWindow } from "../rollout/order.ts";
+import { closeRollout } from "../rollout/roll.ts";
+import { upgradeIn } from "../rollout/upgrade.ts";
+import { bringAbout } from "./bring-about.ts";
+import { removeSeen, replaceRolling } from "./replace.ts";
+
+/** What the executor needs beside the proposal. */
+export interface Execution extends Saving {
+  readonly approval: Approval;
+  readonly results: RunResults;
+  /** What was read from hosts a moment ago, by machine id: it is not read again. */
+  readonly readings?: ReadonlyMap<string, HostReading> | undefined;
+}
+
+/** The machines that a run has changed or verified. */
+interface Executed {
+  /** Those that were started or brought up. */
+  running: readonly Machine[];
+  /** Those that were taken out of the swarm to be destroyed. */
+  removed: readonly Machine[];
+}
+
+interface Run extends Proposal, Executed, Pick<Execution, "readings" | "results"> {
+  readonly context: ClusterContext;
+  readonly overrides: Approval;
+  /** The manager to join, if the run covers only some machines. */
+  readonly through: Leader | undefined;
+}
+
+/** Failures go to the results, and no step follows a failure: nothing is removed unless everything before it succeeded. */
+const steps: readonly ((run: Run, signal: AbortSignal) => Promise<void>)[] = [
+  reportExposed,
+  configureProviders,
+  demoteMoved,
+  startAlone,
+  upgradeEngines,
+  runPipelines,
+  changeSwarmAlone,
+  removeMachines,
+  replaceMachines,
+  rebalance,
+  finish,
+];
+
+/**
+ * Makes the changes of a proposal that has passed the preflight checks, and touches no machine outside of its scope.
+ *
+ * @throws BeltError `swarm.no-leader` before anything is done, if only some machines are to join and no manager answers.
+ */
+export async function execute(
+  context: ClusterContext,
+  proposal: Proposal,
+  { approval, results, readings, save }: Execution,
+  signal: AbortSignal,
+): Promise<Executed> {
+  const { observed, machines, scope } = proposal;
+  const joins = scope && machines.some(isNodeSpec) && (observed.swarmKnown || observed.nodes);
+  const through = joins ? await leaderToJoin(context, machinesIn(observed), signal) : undefined;
+  await save();
+  const run: Run = {
+    ...proposal,
+    context,
+    overrides: { ...approval, scope },
+    results,
+    readings,
+    through,
+    running: [],
+    removed: [],
+  };
+  const earlier = results.failures.length;
+  for (const step of steps) if (results.failures.length === earlier) await step(run, signal);
+  return run;
+}
+
+/** The observed machines that have a change with this action. */
+function machinesTo(action: ChangeAction, { changes, observed }: Run): readonly Machine[] {
+  const existing = machinesIn(observed);
+  return [...namesWith(changes, action)].flatMap((name) => existing.get(name) ?? []);
+}
+
+async function reportExposed({ context, observed, overrides }: Run): Promise<void> {
+  const { spec } = context;
+  for (const { name, what } of exposuresOf(spec, machinesIn(observed), observed.walled ?? new Set(), observed))
+    if (isInScope(overrides, name))
+      emit(context, { event: "note", machine: name, message: `${what}; ${closingThem(spec)}`, about: "host" });
+}
+
+async function configureProviders({ context, observed, changes, results }: Run, signal: AbortSignal): Promise<void> {
+  const providers = namesWith(changes, "configure");
+  const due = (observed.shared ?? []).filter(({ provider }) => providers.has(provider));
+  await keepShared(context, due, results, signal);
+}
+
+async function demoteMoved({ context, observed, machines, scope, results }: Run, signal: AbortSignal): Promise<void> {
+  const names = scope && machines.map(({ name }) => name);
+  await standDown(context, { observed, names }, results, signal);
+}
+
+/** Machines without a pipeline in this run only get their power. */
+async function startAlone(run: Run, signal: AbortSignal): Promise<void> {
+  const { context, observed, changes, machines, results } = run;
+  const names = namesWith(changes, "start").difference(new Set(machines.map(({ name }) => name)));
+  const targets = observed.machines.filter(isPresent).filter(({ name }) => names.has(name));
+  if (targets.length > 0)
+    run.running = await powerAll(context, { action: "start", targets, observed, results }, signal);
+}
+
+/**
+ * The names of nodes that are to get the pinned version of the engine: those due now, and those whose window is closed. Machines
+ * that need replacing are neither: their apt may not have it.
+ */
+function upgradesIn({ context: { deps, spec }, observed, machines, outdated, overrides }: Run) {
+  const behind = machines.filter(
+    ({ name }) => observed.settings?.get(name)?.includes("version") && !outdated.has(name),
+  );
+  const closed = behind.filter(({ group }) => closedWindow(group, { spec, atMs: deps.clock.now() }, overrides));
+  const waiting = new Set(closed.map(({ name }) => name));
+  return { due: behind.map(({ name }) => name).filter((name) => !waiting.has(name)), waiting };
+}
+
+async function upgradeEngines(run: Run, signal: AbortSignal): Promise<void> {
+  const { context, observed, overrides, results } = run;
+  const { due } = upgradesIn(run);
+  if (due.length === 0) return;
+  const cordoned = observed.machines.filter(
+    ({ name, node }) => node && wasCordoned(node) && isInScope(overrides, name),
+  );
+  const names = [...new Set([...cordoned.map(({ name }) => name), ...due])]; // those of a failed upgrade first
+  const accepted = { ...overrides, acceptNoSpare: overrides.acceptPause ?? false }; // these engines restart
+  await upgradeIn(context, { ...accepted, what: "engine", names, results }, signal);
+}
+
+/** Creates, starts, bootstraps, joins and labels, one pipeline per machine; then sets roles and the swarm's settings, and verifies. */
+async function runPipelines(run: Run, signal: AbortSignal): Promise<void> {
+  const { context, observed, machines, outdated, overrides, results, through, readings } = run;
+  if (run.scope && machines.length === 0) return;
+  const { waiting } = upgradesIn(run);
+  const found = { existing: machinesIn(observed), through, readings, unasked: unapproved(run), replaced: outdated };
+  run.running = run.running.concat(
+    await bringAbout(context, machines, { ...found, waiting, results, overrides }, signal),
+  );
+}
+
+/** The ids of running machines whose engines must not restart. The bootstrap of one that has yet to enter the cluster is in the plan. */
+function unapproved({ context, observed: { nodes, machines }, overrides }: Run): ReadonlySet<string> {
+  const { swarmId, bootstrapped } = context.journal.state;
+  const entered = machines.filter(isPresent).filter(({ name, machine, node, role }) => {
+    const mayBeNode = nodes ? node !== undefined : swarmId !== undefined;
+    return machine.state.kind === "running" && (role === undefined ? bootstrapped.has(name) : mayBeNode);
+  });
+  const ids = entered.map(({ machine }) => machine.id);
+  return new Set(ids.filter((id) => !isApproved(overrides, { action: "restart-engine", id })));
+}
+
+/** What follows the pipelines of nodes, in a run that has none. A dead manager counts against the majority until it is removed. */
+async function changeSwarmAlone(run: Run, signal: AbortSignal): Promise<void> {
+  const { context, observed, changes, overrides, results } = run;
+  const hasStaleNodes = changes.some(({ action, group }) => action === "remove" && group === "");
+  const hasSettings = namesWith(changes, "configure").has("swarm");
+  if (run.machines.some(isNodeSpec) || !(hasStaleNodes || hasSettings)) return;
+  const machines = machinesIn(observed);
+  const leader = await leaderAmong(context, machines, signal);
+  if (hasStaleNodes) await removeStaleNodes(context, { results, leader, machines, overrides }, signal);
+  if (hasSettings && (await keepSwarmSettings(context, leader, signal)).isChanged) results.changed = true;
+}
+
+async function removeMachines(run: Run, signal: AbortSignal): Promise<void> {
+  const { context, changes, results, overrides } = run;
+  // Surge machines that an interrupted command left resume their work, and are removed with it.
+  const surges = new Set(surgesFor(context.spec, changes).map(({ name }) => name));
+  const leaving = machinesTo("destroy", run).filter(({ name }) => !surges.has(name));
+  if (leaving.length > 0) run.removed = await removeSeen(context, leaving, { results, overrides }, signal);
+}
+
+async function replaceMachines(run: Run, signal: AbortSignal): Promise<void> {
+  const { context, changes, results, overrides } = run;
+  const replaced = machinesTo("replace", run);
+  if (replaced.length === 0) return;
+  const names = newManagers(destructive(changes)); // before the first one goes: it might not get back in
+  if (names.length > 0)
+    await guardNewManagers(context, { names, swarm: await managerNow(context, signal) }, overrides, signal);
+  await replaceRolling(context, replaced, { results, overrides }, signal);
+  const now = await machinesByName(context, signal);
+  const before = new Map([...run.running, ...replaced].map((machine) => [machine.name, machine]));
+  run.running = [...before].map(([name, machine]) => now.get(name) ?? machine);
+}
+
+async function rebalance({ context, observed, changes, results }: Run, signal: AbortSignal): Promise<void> {
+  if (observed.nodes && namesWith(changes, "join", "replace").size > 0) await spreadAfterJoin(context, results, signal);
+}
+
+/** Closes what earlier commands left open, as far as this run has completed it. */
+async function finish({ context, scope, machines, changes }: Run, signal: AbortSignal): Promise<void> {
+  if (scope) {
+    const complete = namesWith(changes, "destroy", "replace").union(new Set(machines.map(({ name }) => name)));
+    await context.journal.closeOpen(({ on }) => complete.has(on));
+    return;
+  }
+  await releaseAddresses(context, signal); // a command may have been killed between a machine's end and that of its address
+  await context.journal.closeOpen();
+  await allCurrent(context);
+  await closeRollout(context, "belt up");
+}

@@ -1,0 +1,218 @@
+import { type ClusterContext, requireFresh } from "../../core/context.ts";
+import { namesakes, secondOfName } from "../../core/machines/name-conflicts.ts";
+import { guardPrice } from "../../core/machines/price.ts";
+import { refuseProblems, requirementsOf } from "../../core/machines/provider-check.ts";
+import { type MachineView, machinesIn } from "../../core/observe/observed.ts";
+import { isOfSize } from "../../core/plan/drift.ts";
+import { enforce, guardCount, judgeChange } from "../../core/plan/guards.ts";
+import { refuseBadPin } from "../../core/plan/known-bad.ts";
+import { refuseUnseen } from "../../core/plan/missing-machines.ts";
+import { strandedManagers } from "../../core/plan/moved-managers.ts";
+import { destructive, newManagers } from "../../core/plan/plan.ts";
+import type { Blocker, Finding } from "../../core/plan/planned.ts";
+import { disruptionsIn, namesWith, type Proposal } from "../../core/plan/proposal.ts";
+import { renamedHost } from "../../core/plan/renamed-hosts.ts";
+import type { Approval } from "../../core/run/approval.ts";
+import { refuseHalfRestored } from "../../core/run/interrupted.ts";
+import { authorityFile, requireAuthority } from "../../state/keys/keys.ts";
+import { isAlive, isMember } from "../../swarm/members.ts";
+import { BeltError, isBeltError } from "../../util/errors.ts";
+import { readTextIfThere } from "../../util/fs/files.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+import { guardVolumes } from "../drain/data-guard.ts";
+import { guardNewManagers } from "../membership/engine-guard.ts";
+import { secondSwarm } from "../membership/mark-rebuilt.ts";
+import { takenPools } from "../membership/swarm-pools.ts";
+
+/** What the checks judge: the desired state, the observed one with the changes between them, and the guards that were lifted. */
+export interface Subject extends Proposal {
+  readonly context: ClusterContext;
+  readonly approval: Approval;
+  /** Other clusters of the same name, if the providers were asked already. */
+  readonly namesakes?: readonly Finding[];
+}
+
+/** One precondition. It changes nothing, and asks machines only about changes that are planned. @throws BeltError its refusal. */
+type Check = (subject: Subject, signal: AbortSignal) => Promise<void> | void;
+
+/** Everything that must hold before a cluster is changed, in the order in which it is reported. */
+const preflight: readonly Check[] = [
+  ({ context }) => void requireFresh(context),
+  restoreIsComplete,
+  nameIsFree,
+  swarmIsCurrent,
+  overlayPortStays,
+  ({ context, observed }) => refuse(renamedHost(context.spec, observed)),
+  removalIsAllowed,
+  ({ context, changes, approval }) => refuseBadPin(context.spec, changes, approval),
+  keysAreThere,
+  machinesAreSeen,
+  providersAccept,
+  withinLimits,
+  quorumBearsRemovals,
+  quorumBearsRestarts,
+  removalsKeepData,
+  restartsKeepData,
+  drainsKeepData,
+  poolsAreFree,
+  ({ context, observed }) => refuse(strandedManagers(context.spec, observed)),
+  async ({ context, observed }, signal) => refuse(await secondSwarm(context, observed, signal)),
+  newManagersAreSafe,
+];
+
+/** Runs the checks one after another. @throws BeltError the first refusal. */
+export async function enforcePreflight(subject: Subject, signal: AbortSignal): Promise<void> {
+  for (const check of preflight) await check(subject, signal);
+}
+
+/** Runs all checks at once, and returns every refusal. */
+export async function blockersOf(subject: Subject, signal: AbortSignal): Promise<readonly Blocker[]> {
+  const results = await Promise.allSettled(preflight.map(async (check) => await check(subject, signal)));
+  signal.throwIfAborted();
+  return results.flatMap((result) => {
+    if (result.status === "fulfilled") return [];
+    if (!isBeltError(result.reason)) throw result.reason;
+    const { code, message, hint } = result.reason;
+    return [{ code, message, ...(hint !== undefined && { hint }) }];
+  });
+}
+
+function refuse(error: BeltError | undefined): void {
+  if (error) throw error;
+}
+
+function creates({ changes }: Subject): boolean {
+  return namesWith(changes, "create", "replace").size > 0;
+}
+
+function viewsOf({ observed }: Subject, names: ReadonlySet<string>): readonly MachineView[] {
+  return observed.machines.filter(({ name }) => names.has(name));
+}
+
+/** While a command holds the lock, its restore is running. The lock itself keeps other commands out of an interrupted one. */
+async function restoreIsComplete({ context: { journal, lock, spec } }: Subject): Promise<void> {
+  if (journal.state.open.length > 0 && (await lock.place.read())?.owner !== "alive")
+    refuseHalfRestored(journal.state, spec.name);
+}
+
+async function nameIsFree({ context, approval, namesakes: known }: Subject, signal: AbortSignal): Promise<void> {
+  if (!approval.allowSameName) refuse(secondOfName(known ?? (await namesakes(context, signal))));
+}
+
+/** Whatever the swarm from before a rebuild is told is lost with it. */
+function swarmIsCurrent({ observed: { trouble, swarmError } }: Subject): void {
+  if (trouble?.kind !== "outdated") return;
+  throw new BeltError("guard.quorum", swarmError ?? "only the swarm from before it was rebuilt answers", {
+    hint: "Bring the current one back: belt recover",
+  });
+}
+
+/** A firewall would follow the file, and close the port that the swarm uses. */
+function overlayPortStays({ context, observed }: Subject): void {
+  const [port, desired] = [observed.swarm?.dataPathPort, context.spec.swarm.dataPathPort];
+  if (port === undefined || desired === undefined || desired === port) return;
+  const message = `the swarm's overlay traffic uses port ${port}, the file says ${desired}; only a new swarm can have another port`;
+  throw new BeltError("spec.invalid", message, { hint: `Set swarm.dataPathPort to ${port}, or remove it.` });
+}
+
+function removalIsAllowed({ changes, approval }: Subject): void {
+  if (approval.allowRemove || destructive(changes).length === 0) return;
+  const removed = namesWith(changes, "destroy");
+  const replaced = changes.filter(({ action }) => action === "replace");
+  const [first] = replaced;
+  const parts = [
+    ...(removed.size > 0 ? [`remove ${compressNames(removed)} (not in the cluster file)`] : []),
+    ...(first ? [`replace ${compressNames(namesWith(changes, "replace"))} (${first.reason})`] : []),
+  ];
+  const keeps = first && replaced.every(({ reason }) => reason.split("; ").every(isOfSize));
+  const other = keeps ? "belt resize changes their size, and keeps their data" : "belt plan shows all changes";
+  throw new BeltError("guard.removal", `this would ${parts.join(", and ")}; nothing was changed`, {
+    hint: `Confirm with --allow-remove, or change the cluster file to match what exists. ${other}.`,
+  });
+}
+
+/** Reports a missing key now, not after an image was built. A cluster without an authority gets one that can issue. */
+async function keysAreThere(subject: Subject): Promise<void> {
+  const { folder, keys, operatorsKeys } = subject.context;
+  if (!creates(subject)) return;
+  if ((await readTextIfThere(authorityFile(folder))) !== undefined) await requireAuthority(keys);
+  await operatorsKeys();
+}
+
+async function machinesAreSeen(subject: Subject): Promise<void> {
+  const { spec, fleet, journal } = subject.context;
+  if (!creates(subject)) return;
+  const { plugin } = await fleet.open(spec.provider);
+  refuseUnseen(spec, journal.state, { listed: machinesIn(subject.observed).size, plugin });
+}
+
+async function providersAccept(subject: Subject, signal: AbortSignal): Promise<void> {
+  const { context, observed, changes } = subject;
+  if (!observed.requirements && !creates(subject)) return;
+  const names = namesWith(changes, "create", "replace");
+  const machines = context.spec.machines.filter(({ name }) => names.has(name));
+  const requirements = observed.requirements ?? (await requirementsOf(context, machines, signal));
+  refuseProblems(requirements.map(({ problem }) => problem));
+}
+
+async function withinLimits(subject: Subject, signal: AbortSignal): Promise<void> {
+  const { context, observed, machines } = subject;
+  const existing = machinesIn(observed);
+  const names = machines.map(({ name }) => name);
+  if (names.length > 0) guardCount(context.spec, existing, names);
+  // Its notes come when the machines are requested.
+  if (creates(subject)) await guardPrice({ ...context, deps: { ...context.deps, emit: () => {} } }, existing, signal);
+}
+
+/** A run for the whole cluster repairs managers first, and is judged again at each removal. A part of it cannot count on that. */
+function quorumBearsRemovals(subject: Subject): void {
+  const { context, scope, approval } = subject;
+  if (scope) enforce(disruptionsIn(context.spec, subject).guard, approval.acceptNoSpare);
+}
+
+/** Managers that the run starts, adds or repairs come before any restart, and may change the verdict. */
+function quorumBearsRestarts(subject: Subject): void {
+  const { changes, observed, machines } = subject;
+  const restarted = viewsOf(subject, namesWith(changes, "restart-engine"));
+  if (restarted.length === 0) return;
+  const repairs =
+    changes.some(({ action, role }) => role === "manager" && action !== "restart-engine") ||
+    viewsOf(subject, new Set(machines.map(({ name }) => name))).some(
+      ({ machine, node }) => machine?.state.kind === "running" && node && isMember(node) && !isAlive(node),
+    );
+  if (!repairs) enforce(judgeChange("restart-engine", restarted, observed), true);
+}
+
+async function removalsKeepData(subject: Subject, signal: AbortSignal): Promise<void> {
+  const { context, observed, changes, approval } = subject;
+  const targets = viewsOf(subject, namesWith(changes, "destroy", "replace"));
+  await guardVolumes(context, { observed, targets, removed: true }, approval, signal);
+}
+
+async function restartsKeepData(subject: Subject, signal: AbortSignal): Promise<void> {
+  const { context, observed, changes, approval } = subject;
+  const targets = viewsOf(subject, namesWith(changes, "restart-engine")).filter(({ node }) => node);
+  await guardVolumes(context, { observed, targets, returns: true }, approval, signal);
+}
+
+async function drainsKeepData(subject: Subject, signal: AbortSignal): Promise<void> {
+  const { context, observed, changes, approval } = subject;
+  const moving = changes.filter(({ risk }) => risk === "moves-work");
+  await guardVolumes(
+    context,
+    { observed, targets: viewsOf(subject, namesWith(moving, "availability")) },
+    approval,
+    signal,
+  );
+}
+
+async function poolsAreFree({ context, observed }: Subject, signal: AbortSignal): Promise<void> {
+  if (!observed.nodes) refuse(await takenPools(context, [...machinesIn(observed).values()], signal));
+}
+
+/** An upgrade comes first, and may remove the fault; a restore resumes with its workers. Each manager is guarded again as it joins. */
+async function newManagersAreSafe(subject: Subject, signal: AbortSignal): Promise<void> {
+  const { context, observed, changes, machines, onlyAdds, approval } = subject;
+  if (onlyAdds || machines.some(({ name }) => observed.settings?.get(name)?.includes("version"))) return;
+  await guardNewManagers(context, { names: newManagers(changes), swarm: observed.nodes ?? [] }, approval, signal);
+}
