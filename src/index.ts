@@ -11,6 +11,7 @@ export {
 } from "./api/open.ts";
 export { readPlan, type WrittenPlan, writePlan } from "./api/plan-document.ts";
 export type { State } from "./api/state.ts";
+export type { ResumeOptions } from "./api/types.ts";
 export type { Workspace } from "./api/workspace.ts";
 export { type Cluster, type Machines, openCluster } from "./compat/cluster.ts";
 export type { Engine } from "./compat/engine.ts";
@@ -27,7 +28,7 @@ export type { ScalePlan, ScaleTarget } from "./ops/apply/scale-plan.ts";
 export { type BackupKey, openBackup } from "./ops/backup/open-backup.ts";
 export { backupsIn } from "./ops/backup/store.ts";
 export type { Resizing } from "./ops/rollout/resize.ts";
-export type { RolloutStatus } from "./ops/rollout/status.ts";
+export type { RolloutStatus, StoredRollout } from "./ops/rollout/status.ts";
 export { contractVersion, defineProvider, type ProviderDefinition } from "./providers/define.ts";
 export type { FirewallSpec, Publication } from "./providers/firewall-spec.ts";
 export type { HostEntry } from "./providers/hosts.ts";
@@ -57,7 +58,7 @@ export type {
 } from "./providers/provider.ts";
 export type { Connection, ExecOptions, ExecResult } from "./ssh/connection.ts";
 export type { BeltEvent, Effect, Emit, NodeState, Phase } from "./state/events.ts";
-export type { JournalRecord } from "./state/journal/records.ts";
+export type { JournalRecord, RolloutChange, RolloutValue } from "./state/journal/records.ts";
 export type { LastFailure } from "./state/journal/state.ts";
 export type { Trust, UntrustedProvider } from "./state/offered-provider.ts";
 export type { Outcome } from "./state/result.ts";

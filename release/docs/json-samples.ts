@@ -110,6 +110,7 @@ const cluster = fakeCluster({
     lock: async () => ({ folder: holder, swarm: undefined, swarmError: undefined }),
     refresh: async () => anOutcome(),
     rollout: async () => ({
+      resumable: { change: { kind: "engine" }, options: { holdMs: 300_000 }, targets: ["node2"] },
       ...{ command: "belt upgrade engine", flags: ["--hold", "5m"], startedAt: made, user: "anna", host: "laptop" },
       ...{ state: "paused", done: ["node1"], underWay: [], failed: [], left: ["node2"] },
       ...{ undo: { command: "belt upgrade engine", startedAt: made, machines: ["node1"] }, pausing: undefined },

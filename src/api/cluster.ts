@@ -18,7 +18,7 @@ import type { Cluster } from "./types.ts";
 export function clusterOn(context: ClusterContext, reopen: Cluster["reopen"]): Cluster {
   const { spec, source, folder, id } = context;
   const cache = cacheOn(context);
-  return {
+  const cluster: Cluster = {
     name: spec.name,
     id,
     folder: folder.path,
@@ -34,6 +34,8 @@ export function clusterOn(context: ClusterContext, reopen: Cluster["reopen"]): C
     keys: keysAtRest(context),
     ...looking(context, cache),
     ...changing(context, cache),
+    resumeRollout: async (options, signal) =>
+      (await import("./resume-rollout.ts")).resumeRollout(cluster, options, signal),
     export: async (passphrase, { withAuthority = false } = {}) =>
       (await import("../ops/access/export-cluster.ts")).exportCluster(context, passphrase, withAuthority),
     [Symbol.asyncDispose]: async () => {
@@ -41,6 +43,7 @@ export function clusterOn(context: ClusterContext, reopen: Cluster["reopen"]): C
       await context.fleet[Symbol.asyncDispose]();
     },
   };
+  return cluster;
 }
 
 type Looking = Pick<

@@ -1,5 +1,4 @@
-import { lastStepMs } from "../ops/rollout/duration.ts";
-import { findUndoable } from "../ops/rollout/undoable.ts";
+import { findUndoable, lastStepMs } from "../ops/rollout/history.ts";
 import type { JournalRecord } from "../state/journal/records.ts";
 import { lastRollout } from "../state/journal/rollouts.ts";
 

@@ -9,7 +9,6 @@ import type { PowerChange } from "../ops/membership/power.ts";
 import type { Resizing } from "../ops/rollout/resize.ts";
 import type { Restarting } from "../ops/rollout/restart.ts";
 import type { UpgradeOptions, UpgradePlan, UpgradeTarget } from "../ops/rollout/upgrade.ts";
-import { commandFor } from "../ops/rollout/upgrade-kind.ts";
 import type { Connection } from "../ssh/connection.ts";
 import type { NodeState } from "../state/events.ts";
 import type { LastFailure } from "../state/journal/state.ts";
@@ -123,8 +122,15 @@ export function machinesOn(context: ClusterContext, { find }: ObservationCache):
           (await import("../ops/rollout/resize.ts")).resize(inner, { ...options, names, file, save, takeBack }, signal),
       ),
     upgrade: (names, options, outer) =>
-      underLock(context, { command: commandFor(options.what), machines: names, signal: outer }, async ({ signal }) =>
-        (await upgrades()).upgradeMachines(requireFresh(context), { ...cautious, ...options, names }, signal),
+      underLock(
+        context,
+        {
+          command: options.what === "undo" ? "rollout undo" : `upgrade ${options.what}`,
+          machines: names,
+          signal: outer,
+        },
+        async ({ signal }) =>
+          (await upgrades()).upgradeMachines(requireFresh(context), { ...cautious, ...options, names }, signal),
       ),
     planUpgrade: async (names, options, signal) =>
       (await upgrades()).planUpgrade(requireFresh(context), { ...options, names }, signal),

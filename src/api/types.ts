@@ -1,6 +1,7 @@
 import type { ClusterSpec } from "../config/types.ts";
 import type { FirewallFault, Observed } from "../core/observe/observed.ts";
 import type { Blocker, ChangeSelector, Plan } from "../core/plan/planned.ts";
+import type { Approval } from "../core/run/approval.ts";
 import type { EditedFile } from "../core/run/file-edit.ts";
 import type { Leniency } from "../core/run/overrides.ts";
 import type { Access } from "../ops/access/access.ts";
@@ -14,7 +15,7 @@ import type { Problem, Provider } from "../providers/provider.ts";
 import type { SpecSource } from "../state/dependencies.ts";
 import type { Outcome } from "../state/result.ts";
 import type { Secret } from "../util/secret.ts";
-import type { DownOptions, UpOptions } from "./approvals.ts";
+import type { Agreement, DownOptions, UpOptions } from "./approvals.ts";
 import type { ClusterFile } from "./file.ts";
 import type { Machines } from "./machines.ts";
 import type { Nodes } from "./nodes.ts";
@@ -94,6 +95,12 @@ export interface Cluster extends AsyncDisposable {
    */
   up(options: Partial<UpOptions>, signal: AbortSignal): Promise<Outcome>;
   /**
+   * Resumes the rollout that `state.rollout` shows, with its stored options, whichever operator began it.
+   *
+   * @throws BeltError `usage.invalid` if there is none, or it is under way or done; otherwise as the operation that began it.
+   */
+  resumeRollout(options: ResumeOptions, signal: AbortSignal): Promise<Outcome>;
+  /**
    * @throws BeltError before anything is done: `guard.changed` if the machines differ from `shown`, `guard.unseen` if the provider
    *   lists none and `forget` is not set.
    */
@@ -120,4 +127,11 @@ export interface Cluster extends AsyncDisposable {
    * @throws BeltError `usage.no-cluster`, `state.no-authority`
    */
   export(passphrase: Secret, options?: { readonly withAuthority?: boolean }): Promise<string>;
+}
+
+/** What is accepted when a rollout is resumed. All other options are the stored ones. */
+export interface ResumeOptions
+  extends Partial<Pick<Approval, "acceptNoSpare" | "acceptPause" | "actions" | "outsideWindow">> {
+  /** For a rollout of `up`: the changes that were confirmed. */
+  readonly agreed?: Agreement | undefined;
 }

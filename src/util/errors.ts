@@ -91,7 +91,7 @@ export type ErrorCode =
    */
   | "guard.unseen"
   /**
-   * A rollout has stopped because a service lacks tasks, the `healthy` hook fails, or too many nodes are unavailable.
+   * A rollout has stopped because tasks fail or are missing, a changed machine is not healthy, or too many nodes are unavailable.
    * Fix: Repair that and run the command again, or go back with `belt rollout undo`.
    */
   | "guard.unhealthy"

@@ -215,6 +215,7 @@ export function fakeCluster(given: ClusterChange = {}): Cluster {
     blockers: async () => [],
     reopen: unscripted("reopen"),
     up: unscripted("up"),
+    resumeRollout: unscripted("resumeRollout"),
     down: unscripted("down"),
     planScale: unscripted("planScale"),
     planRecovery: unscripted("planRecovery"),

@@ -16,6 +16,7 @@ const rollout: RolloutStatus = {
     left: ["node2", "mg0"],
   },
   ...{ undo: undefined, pausing: undefined, stop: { kind: "paused", at, by: "ben on desk" } },
+  resumable: { change: { kind: "engine", to: "29.1" }, options: { holdMs: 300_000 }, targets: ["mg0", "node2"] },
   next: ["upgrade", "engine", "mg0,node2", "--to", "29.1", "--hold", "300s"],
 };
 
@@ -101,51 +102,46 @@ describe("belt rollout status", () => {
 });
 
 describe("belt rollout resume", () => {
-  it("upgrades the rest with the options of before", async () => {
-    const calls: unknown[] = [];
+  it("shows what is left of the stored change, and lets the library resume it", async () => {
+    const [planned, resumed]: unknown[][] = [[], []];
     const { code, stderr } = await belt(
       ["rollout", "resume", "--yes"],
-      withRollout(
-        {},
-        {
-          planUpgrade: async (names) => ({
-            upgrades: names.map((name) => ({
-              name,
-              role: "worker",
-              change: { from: "28.5.2", to: "29.1.3" },
-              moves: [],
-            })),
-            current: {},
-            guard: { verdict: "allowed", reasons: [], offer: undefined },
-          }),
-          upgrade: async (names, options) => {
-            calls.push([names, options]);
-            return anOutcome();
+      inCluster({
+        state: { rollout: async () => rollout },
+        machines: {
+          planUpgrade: async (names, target) => {
+            planned.push(names, target);
+            const change = { from: "28.5.2", to: "29.7.2" };
+            const upgrades = names.map((name) => ({ name, role: "worker", change, moves: [] }));
+            return { upgrades, current: {}, guard: { verdict: "allowed", reasons: [], offer: undefined } };
           },
         },
-      ),
+        resumeRollout: async (options) => {
+          resumed.push(options);
+          return anOutcome();
+        },
+      }),
     );
     expect([code, stderr]).toEqual([
       0,
       expect.stringMatching(/^belt upgrade engine mg0,node2 --to 29.1 --hold 300s\n/),
     ]);
-    expect(calls).toEqual([
-      [
-        ["mg0", "node2"],
-        expect.objectContaining({ what: "engine", to: "29.1", holdMs: 300_000, moveLocalVolumes: false }),
-      ],
-    ]);
+    expect(planned).toMatchObject([["mg0", "node2"], { what: "engine", to: "29.1" }]);
+    expect(resumed).toMatchObject([{ outsideWindow: false }]);
   });
 
   it("refuses one that is under way or done", async () => {
-    const { code, stderr } = await belt(["rollout", "resume"], withRollout({ state: "done", next: undefined }));
+    const { code, stderr } = await belt(
+      ["rollout", "resume"],
+      withRollout({ state: "done", next: undefined, resumable: undefined }),
+    );
     expect([code, stderr]).toEqual([2, expect.stringContaining("the last rollout of shop has nothing left to do")]);
   });
 });
 
 it.each([
   ["undo", /could be undone\nnext: .*from there\. .*cluster file, then run: belt up\n/],
-  ["resume", /no rollout of shop here\nnext: .*from there\. To start one, run belt upgrade engine/],
+  ["resume", /no rollout of shop\nnext: To start one, run belt upgrade engine/],
 ])("belt rollout %s says what to do instead if there never was one", async (word, told) => {
   const run = await belt(["rollout", word], inCluster({}));
   expect(run).toMatchObject({ code: 2, stderr: expect.stringMatching(told) });

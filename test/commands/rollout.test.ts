@@ -68,7 +68,7 @@ describe("a rollout", () => {
     expect([...done, ...left].toSorted()).toEqual(all);
     const rest = compressNames(left);
     expect(stopped).toMatchObject({
-      ...{ code: "partial", hint: "Go on with: belt rollout resume" },
+      ...{ code: "partial", hint: "Resume with: belt rollout resume" },
       message: `paused after ${compressNames(done)}, as ${by} asked; still to do: ${rest}`,
     });
     const next = ["upgrade", "engine", rest, "--hold", "2s"];
@@ -137,7 +137,7 @@ describe("a rollout", () => {
     expect(renderError(early, { paint: (_, text) => text, debug: false })).toMatch(
       new RegExp(
         `^belt: paused before the first machine, as the cluster file \\(window ${clock}-.* UTC\\) asked; still to do: mg1,node\\[1:2\\]\n` +
-          `next: It opens at ${opens.slice(0, 16).replace("T", " ")} UTC\\. Go on then with: belt rollout resume\\.`,
+          `next: It opens at ${opens.slice(0, 16).replace("T", " ")} UTC\\. Resume then with: belt rollout resume\\.`,
       ),
     );
     expect(await status(world)).toMatchObject({ state: "paused", done: [], next: ["up", "cluster.yml"] });

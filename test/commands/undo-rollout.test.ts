@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { machinesIn } from "../../src/core/observe/observed.ts";
-import { rolloutToUndo, type Undoable } from "../../src/ops/rollout/undoable.ts";
+import { rolloutToUndo, type Undoable } from "../../src/ops/rollout/history.ts";
 import type { Outcome } from "../../src/state/result.ts";
 import { BeltError } from "../../src/util/errors.ts";
 import { accepting, groupsOf, type InWorld, openInWorld } from "../support/in-world.ts";

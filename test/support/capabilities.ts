@@ -23,5 +23,5 @@ export const capabilities: Readonly<Record<string, readonly string[]>> = {
   operators: ["test/e2e/export.test.ts", "test/integration/access.test.ts"],
   packages: ["test/e2e/{binary,oldest-node}.test.ts", "test/long/package-installs.test.ts"],
   recovery: ["test/long/{autolock,cut-off,engine-state,expired,full-manager,recover,unlock-key}.test.ts"],
-  rollout: ["test/long/{engine-sources,old-engine,rolls,undo,upgrade,upgrade-hosts}.test.ts"],
+  rollout: ["test/long/{canary,engine-sources,old-engine,rolls,undo,upgrade,upgrade-hosts}.test.ts"],
 };

@@ -47,7 +47,7 @@ function lineOf(record: JournalRecord, outcomes: ReadonlyMap<number, OutcomeReco
         `  after the change to ${record.machine}, ${record.unhealthy ? "it was not yet healthy" : lackText(record.tasks)}`,
       );
     case "rollout":
-      return line(`  to be upgraded one after another: ${compressNames(record.machines)}`);
+      return line(`  to be changed one after another: ${compressNames(record.machines)}`);
     case "paused":
       return line(`  paused, as ${record.by} asked`);
     case "former-node":

@@ -1,5 +1,5 @@
 import type { Change } from "../../core/plan/planned.ts";
-import { lastStepMs, type StepKind } from "../../ops/rollout/duration.ts";
+import { lastStepMs, type StepKind } from "../../ops/rollout/history.ts";
 import type { JournalRecord } from "../../state/journal/records.ts";
 import { durationText } from "../arguments/units.ts";
 

@@ -2,12 +2,12 @@ import { z } from "zod";
 import { isWeeklyWindow, weeklyWindow } from "../../util/text/weekly-window.ts";
 import { duration } from "./schema-parts.ts";
 
-/** How machines are upgraded, one after another. */
+/** How machines are changed, one after another. */
 export const rollout = z.strictObject({
   hold: duration
     .optional()
     .describe(
-      "How long all services must run again before the next machines are upgraded, and after the first engine that restarts with new settings. Default: 30s.",
+      "How long all services must run again before the next machines are changed. Default: 30s; for new settings of the engine only after the canary; none for belt restart and belt resize.",
     ),
   batch: z
     .int()
@@ -15,21 +15,21 @@ export const rollout = z.strictObject({
     .max(100)
     .optional()
     .describe(
-      "How many workers of a group are upgraded at a time; fewer while services cannot spare as many. Default: 1.",
+      "How many workers of a group are changed at a time; fewer while services cannot spare as many. Default: 1.",
     ),
   canary: z
     .int()
     .min(0)
     .max(100)
     .optional()
-    .describe("How many workers of a group are upgraded one at a time before the first batch. Default: 1."),
+    .describe("How many workers of a group are changed one at a time before the first batch. Default: 1."),
   maxUnavailable: z
     .int()
     .min(1)
     .max(10_000)
     .optional()
     .describe(
-      "How many workers of a group may be unavailable at a time: those being upgraded, and others that are down, paused or drained. Default: any number.",
+      "How many workers of a group may be unavailable at a time: those being changed, and others that are down, paused or drained. Default: any number.",
     ),
   surge: z
     .int()
@@ -43,7 +43,7 @@ export const rollout = z.strictObject({
     .boolean()
     .optional()
     .describe(
-      "Whether the first failure stops everything. If false, other workers are still upgraded as long as no service lacks tasks; managers are not. Default: true.",
+      "Whether the first failure stops everything. If false, other workers are still changed as long as no service lacks tasks; managers are not. Default: true.",
     ),
   window: z
     .string()

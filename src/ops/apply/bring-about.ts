@@ -14,9 +14,8 @@ import { reconcileRoles } from "../membership/reconcile-roles.ts";
 import { reportClash } from "../membership/swarm-pools.ts";
 import { keepSwarmSettings } from "../membership/swarm-settings.ts";
 import { verify } from "../membership/verify.ts";
-import type { RestartOptions } from "../rollout/engine-restarts.ts";
-import { type Paused, pausedError } from "../rollout/pauses.ts";
-import { closeRollout } from "../rollout/roll.ts";
+import { closeRollout } from "../rollout/runner.ts";
+import type { Paused, RestartOptions } from "../rollout/settings.ts";
 import { bringUp } from "./bring-up.ts";
 import { proveOverlay } from "./prove-overlay.ts";
 
@@ -56,9 +55,9 @@ export async function bringAbout(
       },
     }),
   );
-  const { acceptPause, outsideWindow, allowBadEngine } = overrides;
-  const word = { ...rest, acceptPause, outsideWindow, allowBadEngine };
-  const result = await bringUp({ context, results, through, ...word }, tasks, signal);
+  const { acceptPause, outsideWindow, allowBadEngine, moveLocalVolumes } = overrides;
+  const options = { ...rest, acceptPause, outsideWindow, allowBadEngine, moveLocalVolumes };
+  const result = await bringUp({ context, results, through, ...options }, tasks, signal);
   if (result.members.length === 0) return result.machines;
   const machines = new Map([...existing, ...result.machines.map((machine) => [machine.name, machine] as const)]);
   const leader = await result.formation.leader;
@@ -80,25 +79,25 @@ export async function bringAbout(
   await verify(context, { members, leader: speaker }, results, signal);
   await proveOverlay(context, { members, machines, leader: speaker, swarm }, results, signal);
   if (result.paused) {
-    await closeStarted(context, result.machines, result.paused);
-    throw pausedError(result.paused);
+    await closeStarted(context, result.machines, result.paused, signal);
+    throw result.paused.error;
   }
   return result.machines;
 }
 
-/** An engine that did not start after its change, and does with corrected settings, had no turn for that: it was off. */
+/** An engine that did not start after its change, and does with corrected settings, had no step for that: it was off. */
 async function closeStarted(
-  { journal }: Pick<ClusterContext, "journal">,
+  context: ClusterContext,
   machines: readonly Machine[],
   { by, left }: Paused,
+  signal: AbortSignal,
 ): Promise<void> {
+  const { journal } = context;
   const begin = journal.records.findLastIndex(({ kind }) => kind === "command");
   const before = lastRollout(journal.records.slice(0, begin));
   const failed = before?.failed.filter(({ code }) => code === "engine.unreachable") ?? [];
-  const started = failed.filter(
-    ({ machine }) => machines.some(({ name }) => name === machine) && !left.includes(machine),
-  );
+  const started = failed.filter(({ machine }) => machines.some(({ name }) => name === machine) && !left.has(machine));
   if (started.length === 0) return;
-  await closeRollout({ journal }, "belt up", (name) => started.some(({ machine }) => machine === name));
-  await journal.record({ kind: "paused", by }); // still, after these turns
+  await closeRollout(context, "belt up", signal, (name) => started.some(({ machine }) => machine === name));
+  await journal.record({ kind: "paused", by }); // still, after these steps
 }

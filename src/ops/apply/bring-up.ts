@@ -24,9 +24,8 @@ import { guardNewManagers } from "../membership/engine-guard.ts";
 import { type Entry, enterSwarm } from "../membership/enter-swarm.ts";
 import { Formation, type Why } from "../membership/formation.ts";
 import { requirePoolsBeside } from "../membership/swarm-pools.ts";
-import { EngineRestarts, type RestartOptions } from "../rollout/engine-restarts.ts";
-import { faultSinceChange } from "../rollout/healthy.ts";
-import type { Paused } from "../rollout/pauses.ts";
+import { faultSinceChange, recheck } from "../rollout/health.ts";
+import { type Paused, type RestartOptions, SettingsRollout } from "../rollout/settings.ts";
 import { type Walls, wallsAround } from "./firewalls.ts";
 
 /** The options for bringing machines up. */
@@ -58,12 +57,17 @@ const maxPipelines = 64;
  * another. One machine's failure never stops the others.
  */
 export async function bringUp(
-  { context, results, leader, through, allowBadEngine, ...word }: BringUpOptions,
+  { context, results, leader, through, allowBadEngine, ...options }: BringUpOptions,
   given: readonly Task[],
   signal: AbortSignal,
 ): Promise<BroughtUp> {
   const { walls, tasks } = await wallsAround(context, results, given);
   const managers = tasks.filter((task) => task.node?.role === "manager");
+  await recheck(
+    context,
+    tasks.flatMap(({ name, existed }) => (existed ? name : [])),
+    signal,
+  );
   const { lacking } = context.journal.state; // those are repaired first, managers too
   const early = tasks.filter(
     (task) => task.existed && (task.node?.role === "worker" || (task.node && lacking.has(task.name))),
@@ -96,11 +100,7 @@ export async function bringUp(
       if (hadSwarm) await guardNewManagers(context, { names: [name], swarm }, { allowBadEngine }, signal);
     },
     walls,
-    restarts: new EngineRestarts(
-      context,
-      word,
-      early.map(({ name }) => name),
-    ),
+    restarts: new SettingsRollout(context, { ...options, results, early: early.map(({ name }) => name) }, signal),
   };
   // Managers first: all other machines wait for one of them.
   const ordered = [...managers, ...tasks.filter((task) => task.node?.role !== "manager")];
@@ -112,7 +112,7 @@ export async function bringUp(
     members: done.flatMap(({ membership }) => (membership ? [membership] : [])),
     formation,
     networks: shared.networks,
-    paused: shared.restarts.paused,
+    paused: await shared.restarts.end(),
   };
 }
 
@@ -130,7 +130,7 @@ interface Shared {
   /** Read once, after the first bootstrap: the cluster has its keys by then. */
   readonly digests: () => ReturnType<typeof settingsDigests>;
   readonly walls: Walls;
-  readonly restarts: EngineRestarts;
+  readonly restarts: SettingsRollout;
 }
 
 function whyNoSwarm(
@@ -199,7 +199,7 @@ async function settingsOf(
   { machine }: Session,
   { engineVersion = "", certificateRenewal }: HostFacts,
 ): Promise<string | undefined> {
-  if (restarts.paused?.left.includes(machine.name)) return undefined;
+  if (restarts.left.has(machine.name)) return undefined;
   const digest = await digests();
   return digest?.(machine, engineVersion, certificateRenewal);
 }
@@ -229,14 +229,20 @@ async function bootstrap(
   const wall = walls.around(machine);
   let wasActive: boolean | undefined;
   const host: HostAtWork = {
-    ...{ session, operation: "bootstrap", isNew, before, isNode: role !== undefined, canRecover, wall },
+    session,
+    operation: "bootstrap",
+    isNew,
+    before,
+    isNode: role !== undefined,
+    canRecover,
+    wall,
     ...(role && { swarmAddresses: (facts) => swarmAddresses(context.spec.swarm, machine, facts) }),
     engineChoice,
     beforeRestart: () => {
-      if (wasActive) restarts.requireAgreed(machine); // one that this command has started ran nothing before
+      if (wasActive) restarts.requireApproved(machine); // one that this command has started ran nothing before
     },
-    inTurn: (work, inner) => restarts.run(machine, work, inner),
-    inPlace: (work, inner) => restarts.inPlace(machine, work, inner),
+    inTurn: (work) => restarts.restart(machine, work),
+    inPlace: (work) => restarts.inPlace(machine, work),
     through: (step, work) => results.phase(machine.name, step.phase, work),
     learned: (facts) => {
       wasActive ??= facts.engineActive;
@@ -245,12 +251,12 @@ async function bootstrap(
     },
   };
   const { spec } = context;
-  const engine = (await restarts.keepsVersion(machine, signal)) ? { ...spec.engine, version: undefined } : spec.engine;
+  const engine = (await restarts.keepsVersion(machine)) ? { ...spec.engine, version: undefined } : spec.engine;
   const steps = wall ? stepsWithFirewall : bootstrapSteps;
   const { facts } = await runSteps({ ...context, spec: { ...spec, engine } }, host, steps, signal);
-  if (restarts.isFirst(machine.name))
+  if (restarts.isCanary(machine.name))
     await results.phase(machine.name, "host", async () => {
-      await restarts.prove(machine, signal);
+      await restarts.prove(machine);
       return { effect: "unchanged", detail: "all services run as before" };
     });
   const copy = copies.note(machine.name, facts.machineId);

@@ -25,7 +25,7 @@ import { removeStaleNodes } from "../membership/reconcile-roles.ts";
 import { standDown } from "../membership/stand-down.ts";
 import { keepSwarmSettings } from "../membership/swarm-settings.ts";
 import { closedWindow } from "../rollout/order.ts";
-import { closeRollout } from "../rollout/roll.ts";
+import { closeRollout } from "../rollout/runner.ts";
 import { upgradeIn } from "../rollout/upgrade.ts";
 import { bringAbout } from "./bring-about.ts";
 import { removeSeen, replaceRolling } from "./replace.ts";
@@ -225,5 +225,5 @@ async function finish({ context, scope, machines, changes }: Run, signal: AbortS
   await releaseAddresses(context, signal); // a command may have been killed between a machine's end and that of its address
   await context.journal.closeOpen();
   await allCurrent(context);
-  await closeRollout(context, "belt up");
+  await closeRollout(context, "belt up", signal);
 }

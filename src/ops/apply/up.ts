@@ -15,7 +15,7 @@ import { stoppedInstead } from "../../core/run/stopped-instead.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { Outcome, Saving } from "../../state/result.ts";
 import { learnSwarm } from "../membership/swarm-settings.ts";
-import { wayBackAfter } from "../rollout/undoable.ts";
+import { wayBackAfter } from "../rollout/history.ts";
 import { execute } from "./execute.ts";
 import { enforcePreflight } from "./preflight.ts";
 

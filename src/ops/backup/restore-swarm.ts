@@ -38,7 +38,7 @@ import { forgetLost } from "../recovery/complete-managers.ts";
 import { leadWorkers, pointWorkers } from "../recovery/lead-workers.ts";
 import { requireManagers } from "../recovery/plan.ts";
 import { type Watching, watchSwarm } from "../recovery/watch-swarm.ts";
-import { upgradeSender } from "../rollout/upgrade-engine.ts";
+import { upgradeSender } from "../rollout/packages.ts";
 import { reportFailing } from "./after-restore.ts";
 import { renewAddress } from "./renew-address.ts";
 

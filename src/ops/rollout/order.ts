@@ -2,14 +2,14 @@ import { type ClusterSpec, type RolloutSpec, rolloutOf } from "../../config/type
 import type { MachineView } from "../../core/observe/observed.ts";
 import { availabilityLabel, wasCordoned } from "../../core/plan/owned-labels.ts";
 import { managersInOrder, type PresentView } from "../../core/plan/pick.ts";
-import type { Leniency } from "../../core/run/overrides.ts";
+import type { Overrides } from "../../core/run/overrides.ts";
 import { movingOf, type SwarmWork } from "../../swarm/tasks/moving.ts";
 import { BeltError } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { opensAt, withZone } from "../../util/text/weekly-window.ts";
 
 /**
- * The order in which machines are changed one after another: first one that an interrupted command left aside, then workers, then
+ * The order in which machines are changed one after another: first one that an interrupted command left cordoned, then workers, then
  * managers, the leader last.
  */
 export function rollOrder(views: readonly PresentView[]): readonly PresentView[] {
@@ -46,12 +46,14 @@ export function withinLimit(
 ): readonly PresentView[] {
   const [first] = next;
   if (maxUnavailable === undefined || first?.node?.role !== "worker") return next;
-  const away = machines.filter((view) => view.group === first.group && isAway(view) && !next.some(isSame(view)));
-  if (away.length < maxUnavailable) return next.slice(0, maxUnavailable - away.length);
-  const names = compressNames(away.map(({ name }) => name));
+  const unavailable = machines.filter(
+    (view) => view.group === first.group && isUnavailable(view) && !next.some(isSame(view)),
+  );
+  if (unavailable.length < maxUnavailable) return next.slice(0, maxUnavailable - unavailable.length);
+  const names = compressNames(unavailable.map(({ name }) => name));
   throw new BeltError(
     "guard.unhealthy",
-    `${first.name} has to wait: of ${first.group}, ${names} ${away.length === 1 ? "is" : "are"} unavailable, and rollout.maxUnavailable is ${maxUnavailable}`,
+    `${first.name} has to wait: of ${first.group}, ${names} ${unavailable.length === 1 ? "is" : "are"} unavailable, and rollout.maxUnavailable is ${maxUnavailable}`,
     { hint: "See why with `belt status`, then run the same command again.", retryable: true },
   );
 }
@@ -60,7 +62,7 @@ export function withinLimit(
 export function closedWindow(
   group: string,
   { spec, atMs }: { readonly spec: ClusterSpec; readonly atMs: number },
-  { outsideWindow = false }: Pick<Leniency, "outsideWindow">,
+  { outsideWindow = false }: Pick<Overrides, "outsideWindow">,
 ): { readonly window: string; readonly opensAtMs: number } | undefined {
   const { window } = rolloutOf(spec, group);
   if (window === undefined || outsideWindow) return undefined;
@@ -82,7 +84,7 @@ export function whenItOpens(opensAtMs: number): string {
 }
 
 /** Whether a worker does not take tasks, although the cluster file wants it to. */
-function isAway({ node }: MachineView): boolean {
+function isUnavailable({ node }: MachineView): boolean {
   if (node?.role !== "worker") return false;
   return node.status !== "ready" || node.availability !== (node.labels[availabilityLabel] ?? "active");
 }

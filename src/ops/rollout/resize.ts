@@ -7,35 +7,32 @@ import { observe } from "../../core/observe/observe.ts";
 import { type MachineView, machinesIn, type Observed } from "../../core/observe/observed.ts";
 import { enforce, type Foreseen, judgeChange } from "../../core/plan/guards.ts";
 import { beforeCordon, wasCordoned } from "../../core/plan/owned-labels.ts";
-import { areAll, isPresent, managersInOrder, type PresentView, pickViews } from "../../core/plan/pick.ts";
+import { areAll, isPresent, type PresentView, pickViews } from "../../core/plan/pick.ts";
 import type { GuardReport } from "../../core/plan/planned.ts";
 import type { EditedFile } from "../../core/run/file-edit.ts";
 import { conclude, sourceName } from "../../core/run/outcome.ts";
-import { flagsOf, type Leniency } from "../../core/run/overrides.ts";
-import { type PhaseResult, RunResults } from "../../core/run/results.ts";
+import { flagsOf, type Overrides } from "../../core/run/overrides.ts";
+import { RunResults } from "../../core/run/results.ts";
 import type { Held } from "../../core/run/under-lock.ts";
 import type { ResizeControl } from "../../providers/provider.ts";
 import type { Outcome, Saving } from "../../state/result.ts";
 import { isMember } from "../../swarm/members.ts";
-import { mapBounded } from "../../util/async/concurrency.ts";
 import { BeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { guardVolumes } from "../drain/data-guard.ts";
-import { aside } from "./cordon.ts";
-
-/** How many machines are resized at a time, if they keep running. */
-const maxAtOnce = 16;
+import { rollOrder } from "./order.ts";
+import { closeRollout, type Method, namesOf, Runner } from "./runner.ts";
+import { publishRollout } from "./status.ts";
 
 /** The machines to resize, and their new size. */
-export interface Resizing extends Leniency {
+export interface Resizing extends Overrides {
   readonly names: readonly string[];
   readonly size: string;
 }
 
 /**
- * Changes the size of machines. If the provider has to stop them, they are resized one at a time, evacuated before and restored
- * after; managers last, under the quorum guard, demoted in the meantime, the leader last, each only while all others are back.
+ * Changes the size of machines: together if they keep running, else as a rollout that cordons each.
  *
  * If no machine gets the new size, the cluster file is as it was before.
  *
@@ -44,35 +41,63 @@ export interface Resizing extends Leniency {
  */
 export async function resize(
   context: LiveCluster & HostKeeper & Pick<ClusterContext, "authorizedKeys" | "source">,
-  wanted: Resizing & Saving & Pick<Held, "takeBack"> & { readonly file: EditedFile | undefined },
+  request: Resizing & Saving & Pick<Held, "takeBack"> & { readonly file: EditedFile | undefined },
   signal: AbortSignal,
 ): Promise<Outcome> {
-  const { file } = wanted;
+  const { file } = request;
   const observed = await observe(context, true, signal);
-  const targets = pickViews(wanted.names, observed.machines);
-  const sizes = await sizesCalled(context, targets, wanted.size);
-  const inTurn = await stoppedFor(context, targets, sizes);
+  const targets = pickViews(request.names, observed.machines);
+  const sizes = await sizesCalled(context, targets, request.size);
+  const stopping = await stoppedFor(context, targets, sizes);
   const whole = areAll(targets, observed);
-  enforce(judgeStopped(context, { targets, inTurn }, observed), wanted.acceptNoSpare);
-  await guardVolumes(context, { observed, targets: inTurn, returns: true }, wanted, signal);
-  await refuseUnmakeable(context, asDesired(context, targets, wanted.size), signal);
+  enforce(judgeStopped(context, { targets, stopping }, observed), request.acceptNoSpare);
+  await guardVolumes(context, { observed, targets: stopping, returns: true }, request, signal);
+  await refuseUnmakeable(context, asDesired(context, targets, request.size), signal);
   await refuseUnfit(context, targets, sizes, signal);
-  const others = [...machinesIn(observed)].filter(([name]) => !wanted.names.includes(name));
+  const others = [...machinesIn(observed)].filter(([name]) => !request.names.includes(name));
   await guardPrice(context, new Map(others), signal);
-  await wanted.save();
+  await request.save();
   const results = new RunResults(context);
   if (file && file.change.before !== file.change.after) results.changed = true;
-  const live = targets.filter((view) => !inTurn.includes(view));
-  const sized = new Set<string>();
-  await resizeAll(context, { wanted, sizes, sized, results, inTurn, live, whole }, signal);
-  signal.throwIfAborted();
+  const sized = new Set(namesOf(targets.filter(({ machine }) => machine.size === sizes.get(machine.provider))));
+  const method = (view: PresentView): Method => {
+    if (!namesOf(stopping).includes(view.name)) return "direct";
+    return sized.has(view.name) && view.machine.state.kind !== "stopped" ? "uncordon" : "cordon";
+  };
+  const apply = async (view: PresentView): Promise<string> => {
+    const { machine, name } = view;
+    const size = sizes.get(machine.provider) ?? request.size;
+    const control = await controlOf(context, machine.provider);
+    if (!sized.has(name)) await context.journal.around("resize", name, () => control.resize(machine, size, signal));
+    sized.add(name);
+    if (machine.state.kind === "stopped" && method(view) === "cordon") await startStopped(context, machine, signal);
+    return `is ${size}`;
+  };
+  for (const { name, machine } of targets.filter((view) => isDone(view, sizes)))
+    await results.phase(name, "power", async () => ({ effect: "unchanged", detail: `is already ${machine.size}` }));
+  // If all machines are named, the swarm may be without a manager for a moment.
+  const guard = whole && observed.nodes?.filter(isMember).length === 1 ? undefined : "resize";
+  const change = { kind: "resize", size: request.size, writesFile: file !== undefined } as const;
+  const kind = { change, phase: "power", guard, holds: "none", method, apply } as const;
+  const runner = new Runner(context, kind, { ...request, acceptNoSpare: request.acceptNoSpare || whole }, results);
+  const due = rollOrder(targets.filter((view) => !isDone(view, sizes)));
+  await runner.run(due, signal);
+  await closeRollout(
+    context,
+    "belt resize",
+    signal,
+    (name) => request.names.includes(name) && !namesOf(due).includes(name),
+  );
   const asBefore = targets.filter(({ name }) => !sized.has(name));
-  if (sized.size === 0) await wanted.takeBack();
-  else if (file && file.change.before !== file.change.after) reportUnsized(context, asBefore, wanted.size);
+  if (sized.size === 0) {
+    await request.takeBack();
+    await runner.enlist([], signal); // so nothing is left to resume
+    await publishRollout(context, signal);
+  } else if (file && file.change.before !== file.change.after) reportUnsized(context, asBefore, request.size);
   const failed = new Set(results.failures.map(({ machine }) => machine));
-  if (failed.size === 0) await context.journal.closeOpen(({ on }) => wanted.names.includes(on)); // of interrupted commands
+  if (failed.size === 0) await context.journal.closeOpen(({ on }) => request.names.includes(on)); // of interrupted commands
   const done = targets.filter(({ name }) => sized.has(name) && !failed.has(name)).map(({ machine }) => machine);
-  const resumeCommand = [compressNames(wanted.names), wanted.size, ...flagsOf(wanted, file !== undefined)];
+  const resumeCommand = [compressNames(request.names), request.size, ...flagsOf(request, file !== undefined)];
   return conclude(context, results, done, quoteCommand(["belt", "resize", ...resumeCommand]));
 }
 
@@ -85,17 +110,17 @@ export async function judgeResize(
 ): Promise<GuardReport> {
   const present = targets.filter(isPresent);
   const sizes: Sizes = size === undefined ? new Map() : await sizesCalled(context, present, size);
-  const inTurn = await stoppedFor(context, present, sizes);
-  return judgeStopped(context, { targets: present, inTurn }, observed);
+  const stopping = await stoppedFor(context, present, sizes);
+  return judgeStopped(context, { targets: present, stopping }, observed);
 }
 
 function judgeStopped(
   context: Pick<ClusterContext, "spec">,
-  { targets, inTurn }: { readonly targets: readonly PresentView[]; readonly inTurn: readonly PresentView[] },
+  { targets, stopping }: { readonly targets: readonly PresentView[]; readonly stopping: readonly PresentView[] },
   observed: Observed,
 ): GuardReport {
-  const isWhole = inTurn.length > 0 && areAll(targets, observed);
-  return judgeChange("resize", isWhole ? targets : inTurn, foresee(context, targets, observed));
+  const isWhole = stopping.length > 0 && areAll(targets, observed);
+  return judgeChange("resize", isWhole ? targets : stopping, foresee(context, targets, observed));
 }
 
 /** Managers that an interrupted command demoted are managers again before others are stopped. */
@@ -108,21 +133,8 @@ function foresee(
   return { ...observed, joining: spec.machines.filter((one) => demoted.some(({ name }) => name === one.name)) };
 }
 
-/** The wanted size in each provider's own terms. */
+/** The new size in each provider's own terms. */
 type Sizes = ReadonlyMap<string, string>;
-
-interface Work {
-  readonly wanted: Resizing;
-  readonly sizes: Sizes;
-  /** The machines that have the new size. Each is added once it does. */
-  readonly sized: Set<string>;
-  readonly results: RunResults;
-  /** The machines that are stopped for the change, one at a time. */
-  readonly inTurn: readonly PresentView[];
-  readonly live: readonly PresentView[];
-  /** Whether these are all machines of the cluster. */
-  readonly whole: boolean;
-}
 
 async function sizesCalled(
   context: Pick<ClusterContext, "fleet">,
@@ -135,49 +147,6 @@ async function sizesCalled(
     return [name, plugin.sizeOf?.(size) ?? size] as const;
   });
   return new Map(await Promise.all(called));
-}
-
-/**
- * Failures go to the results. If a machine that has to be stopped fails, no further one is touched: conditions have changed since
- * confirmation.
- */
-async function resizeAll(context: LiveCluster & HostKeeper, work: Work, signal: AbortSignal): Promise<void> {
-  const { results, inTurn, live } = work;
-  const act = (view: PresentView) => results.phase(view.name, "power", () => resizeOne(context, view, work, signal));
-  await mapBounded(live, maxAtOnce, act);
-  const managers = managersInOrder(inTurn);
-  for (const view of [...inTurn.filter((one) => !managers.includes(one)), ...managers]) {
-    const done = await act(view).catch(() => signal.throwIfAborted());
-    if (!done) return;
-  }
-}
-
-async function resizeOne(
-  context: LiveCluster & HostKeeper,
-  view: PresentView,
-  { wanted, sizes, sized, whole }: Pick<Work, "wanted" | "sizes" | "sized" | "whole">,
-  signal: AbortSignal,
-): Promise<PhaseResult> {
-  const { machine, name } = view;
-  const size = sizes.get(machine.provider) ?? wanted.size;
-  if (machine.size === size) sized.add(name);
-  if (isDone(view, sizes)) return { effect: "unchanged", detail: `is already ${size}` };
-  const control = await controlOf(context, machine.provider);
-  const change = async (): Promise<void> => {
-    if (machine.size !== size)
-      await context.journal.around("resize", name, () => control.resize(machine, size, signal));
-    sized.add(name);
-  };
-  const changeAndStart = async (): Promise<void> => {
-    await change();
-    if (machine.state.kind === "stopped") await startStopped(context, machine, signal);
-  };
-  if (!control.restarts || !isInService(view)) await change();
-  else {
-    const stops = machine.size !== size || machine.state.kind === "stopped";
-    await aside(context, view, { overrides: wanted, change: "resize", whole, stops, work: changeAndStart }, signal);
-  }
-  return { effect: "changed", detail: `is ${size}` };
 }
 
 /** Whether nothing is left to do: an earlier command may have resized the machine without restoring its node. */
@@ -218,7 +187,7 @@ function asDesired(
 }
 
 /** How a provider changes sizes. @throws BeltError `usage.invalid` if it cannot. */
-export async function controlOf(context: Pick<ClusterContext, "fleet">, provider: string): Promise<ResizeControl> {
+async function controlOf(context: Pick<ClusterContext, "fleet">, provider: string): Promise<ResizeControl> {
   const { resize: control } = (await context.fleet.open(provider)).provider;
   if (control) return control;
   throw new BeltError("usage.invalid", `the provider ${provider} cannot change the size of a machine`, {
@@ -231,7 +200,7 @@ export async function controlOf(context: Pick<ClusterContext, "fleet">, provider
  *
  * @throws BeltError `provider.refused` with every problem.
  */
-export async function refuseUnfit(
+async function refuseUnfit(
   context: Pick<ClusterContext, "fleet">,
   views: readonly PresentView[],
   sizes: ReadonlyMap<string, string>,
@@ -251,7 +220,7 @@ export async function refuseUnfit(
 }
 
 /** Says which machines have another size than the cluster file now, and what to type if they are to keep it. */
-export function reportUnsized(
+function reportUnsized(
   context: Pick<ClusterContext, "deps" | "source">,
   views: readonly PresentView[],
   size: string,

@@ -1,10 +1,14 @@
-import { type ClusterContext, emit, machinesByName } from "../../core/context.ts";
+import { z } from "zod";
+import { type ClusterContext, emit, type LiveCluster, machinesByName } from "../../core/context.ts";
 import { querySwarm, readingDeadlineMs } from "../../core/observe/query-swarm.ts";
 import { wasCordoned } from "../../core/plan/owned-labels.ts";
 import { type LockState, swarmHolder } from "../../core/run/lock-state.ts";
 import { sourceName } from "../../core/run/outcome.ts";
 import type { Machine } from "../../providers/provider.ts";
+import { type RolloutValue, rolloutValueSchema } from "../../state/journal/records.ts";
 import {
+  flagsFor,
+  isPowerChange,
   lastRollout,
   type Rollout,
   type RolloutState,
@@ -12,48 +16,167 @@ import {
   undoing,
   unfinished,
 } from "../../state/journal/rollouts.ts";
-import type { SwarmNode } from "../../swarm/engine.ts";
+import { despiteConflicts } from "../../swarm/conflict.ts";
+import type { SwarmNode, SwarmObject } from "../../swarm/engine.ts";
 import { askToPause } from "../../swarm/swarm-lock.ts";
 import { BeltError } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
-import { findUndoable, type Undoable } from "./undoable.ts";
+import { findUndoable, type Undoable } from "./history.ts";
 
-/** The last rollout of a cluster, or the one of another operator. */
-export interface RolloutStatus extends Omit<Rollout, "done" | "fence" | "left"> {
+/** The last rollout of a cluster, whichever operator has run it. */
+export interface RolloutStatus extends Omit<Rollout, "change" | "done" | "fence" | "left" | "options" | "storedAt"> {
   readonly state: RolloutState;
-  /** `undefined` for a rollout from another folder: its journal is there. */
+  /** `undefined` if another operator runs it with a release that does not store it in the swarm. */
   readonly done: readonly string[] | undefined;
   readonly left: readonly string[] | undefined;
   /** What `belt rollout undo` would bring back, until that was finished or undone: it may be more than the last rollout. */
   readonly undo: Pick<Undoable, "command" | "startedAt" | "machines"> | undefined;
   /** Who has asked to pause it, while it is under way. */
   readonly pausing: string | undefined;
-  /** The words of the command that goes on with it, after `belt`; `undefined` if there is nothing to go on with here. */
+  /** What resuming it would run; absent if there is nothing to resume. */
+  readonly resumable?: StoredRollout | undefined;
+  /** The arguments of a command that does the same as resuming it, after `belt`; `undefined` if there is nothing to resume. */
   readonly next: readonly string[] | undefined;
 }
 
-/** The commands that upgrade machines one after another. */
-const rolling = new Set(["belt upgrade engine", "belt upgrade hosts", "belt up", undoing]);
+/** A rollout as a value: its change and options, and the machines that are unfinished and still exist. */
+export interface StoredRollout extends RolloutValue {
+  readonly targets: readonly string[];
+}
 
-/** What the journal and the locks say about the last rollout; `undefined` if there was none. Changes nothing. */
+/** The commands that are rollouts, or may have one. */
+const rolling = new Set([
+  "belt upgrade engine",
+  "belt upgrade hosts",
+  "belt up",
+  "belt restart",
+  "belt resize",
+  undoing,
+]);
+
+/** The label of the swarm with its last rollout, for operators who lack the journal that has it. */
+const rolloutLabel = "belt.rollout";
+
+const names = z.array(z.string());
+const publishedSchema = z.object({
+  ...rolloutValueSchema.shape,
+  command: z.string(),
+  startedAt: z.string(),
+  storedAt: z.string(),
+  user: z.string(),
+  host: z.string(),
+  done: names,
+  underWay: names,
+  left: names,
+  failed: z.array(z.object({ at: z.string(), machine: z.string(), code: z.string() })),
+  pause: z.object({ kind: z.literal("paused"), at: z.string(), by: z.string() }).optional(),
+});
+
+/** The rollout in the swarm's label, if another operator has stored it and none of this journal has followed it. */
+function publishedElsewhere({ journal }: Pick<LiveCluster, "journal">, { labels }: SwarmObject): Rollout | undefined {
+  let published: z.infer<typeof publishedSchema>;
+  try {
+    published = publishedSchema.parse(JSON.parse(labels[rolloutLabel] ?? ""));
+  } catch {
+    return undefined; // none, or of another version
+  }
+  const { pause, ...rollout } = published;
+  if (journal.records.some(({ kind, at }) => kind === "rollout" && at === rollout.storedAt)) return undefined;
+  const own = lastRollout(journal.records);
+  const isSuspended = own && isPowerChange(own.command) && own.command !== rollout.command && isOpen(rollout);
+  if (own && own.storedAt > rollout.storedAt && !isSuspended) return undefined;
+  const [failure] = rollout.failed;
+  return { ...rollout, fence: 0, flags: flagsFor(rollout), stop: pause ?? (failure && { kind: "failed", ...failure }) };
+}
+
+function isOpen(rollout: Pick<Rollout, "failed" | "left" | "underWay">): boolean {
+  return unfinished(rollout).length > 0;
+}
+
+/** A manager's answer, if there is a swarm and one answers soon. */
+async function querySoon(context: LiveCluster, signal: AbortSignal, machines?: ReadonlyMap<string, Machine>) {
+  if (context.journal.state.swarmId === undefined) return undefined;
+  const among = machines ?? (await machinesByName(context, signal));
+  const answer = await querySwarm(context, among, signal, readingDeadlineMs);
+  return answer.kind === "answered" ? answer : undefined;
+}
+
+/**
+ * Copies the journal's last rollout into the swarm. A rollout needs no manager, so it continues if that fails.
+ *
+ * @param starting the machines whose step is about to begin.
+ */
+export async function publishRollout(
+  context: LiveCluster,
+  signal: AbortSignal,
+  starting: readonly string[] = [],
+): Promise<void> {
+  const rollout = lastRollout(context.journal.records);
+  const publish = async (): Promise<void> => {
+    const answer = await querySoon(context, signal);
+    if (!answer || publishedElsewhere(context, answer.swarm)) return;
+    const { engine } = answer.by;
+    await context.lock.meet(engine, signal, answer.swarm);
+    await context.lock.assertHeld();
+    const waits = (name: string): boolean => !starting.includes(name);
+    const value =
+      rollout &&
+      publishedSchema.parse({
+        ...rollout,
+        underWay: [...rollout.underWay.filter(waits), ...starting],
+        failed: rollout.failed.filter(({ machine }) => waits(machine)),
+        left: rollout.left.filter(waits),
+        pause: rollout.stop?.kind === "paused" && starting.length === 0 ? rollout.stop : undefined,
+      });
+    await despiteConflicts(async () => {
+      const { labels, version } = await engine.swarm.inspect(signal);
+      const { [rolloutLabel]: before, ...others } = labels;
+      const text = value && JSON.stringify(value);
+      if (text !== before)
+        await engine.swarm.setLabels(text ? { ...others, [rolloutLabel]: text } : others, version, signal);
+    });
+  };
+  await publish().catch(() => {});
+}
+
+/** The machines that another operator's rollout has changed, and has not seen healthy. */
+export async function unprovenElsewhere(context: LiveCluster, signal: AbortSignal): Promise<readonly string[]> {
+  const answer = await querySoon(context, signal);
+  const rollout = answer && publishedElsewhere(context, answer.swarm);
+  return rollout ? unfinished({ ...rollout, left: [] }) : [];
+}
+
+/** What the journal, the swarm and the locks say about the last rollout; `undefined` if there was none. Changes nothing. */
 export async function rolloutStatus(context: ClusterContext, signal: AbortSignal): Promise<RolloutStatus | undefined> {
   const folder = await context.lock.place.read();
   // The journal tells most of it, even if neither the provider nor the swarm answers.
   const machines = await machinesByName(context, signal).catch(() => signal.throwIfAborted());
-  const swarm = machines && (await readSwarmLockHolder(context, machines, signal).catch(() => signal.throwIfAborted()));
-  if (swarm && rolling.has(swarm.holder.command) && !isSame(swarm.holder, folder))
-    return elsewhere(swarm.holder, swarm.nodes);
-  const rollout = lastRollout(context.journal.records);
+  const answer = machines ? await querySoon(context, signal, machines) : undefined;
+  if (!answer && context.journal.state.swarmId !== undefined)
+    emit(context, {
+      event: "note",
+      message: "no manager answers now, so another operator's rollout would not be shown",
+    });
+  const lock = answer && (await swarmHolder(context, answer.by.engine, signal).catch(() => signal.throwIfAborted()));
+  const holder = lock && !lock.expired ? lock : undefined;
+  const published = answer && publishedElsewhere(context, answer.swarm);
+  const other = holder && rolling.has(holder.command) && !isSame(holder, folder) ? holder : undefined;
+  if (answer && other && !(published?.command === other.command && isOpen(published)))
+    return fromLockAlone(other, answer.nodes);
+  const rollout = published ?? lastRollout(context.journal.records);
   if (!rollout) return undefined;
-  const state = rolloutState(rollout, folder);
-  const names = unfinished(rollout).filter((name) => machines?.has(name) ?? true);
-  const canGoOn = state !== "done" && state !== "under way" && names.length > 0;
+  const state = other ? "under way" : rolloutState(rollout, published ? undefined : folder);
+  const targets = unfinished(rollout).filter((name) => machines?.has(name) ?? true);
+  const canResume = state !== "done" && state !== "under way" && targets.length > 0;
+  const { storedAt: _, change, options, ...shown } = rollout;
   return {
-    ...rollout,
-    ...{ state, stop: rollout.stop?.kind === state ? rollout.stop : undefined },
-    pausing: state === "under way" ? swarm?.holder.pause : undefined,
+    ...shown,
+    state,
+    stop: rollout.stop?.kind === state ? rollout.stop : undefined,
+    pausing: state === "under way" ? holder?.pause : undefined,
     undo: undoIn(context),
-    next: canGoOn ? nextWords(context, rollout, names) : undefined,
+    resumable: canResume ? { change, targets, options } : undefined,
+    next: canResume ? argumentsFor(context, rollout, targets) : undefined,
   };
 }
 
@@ -64,27 +187,43 @@ function undoIn({ journal }: Pick<ClusterContext, "journal">): RolloutStatus["un
   return { command, startedAt, machines };
 }
 
-/** Who holds the lock in the swarm now, and the swarm's nodes. */
-async function readSwarmLockHolder(
-  context: ClusterContext,
-  machines: ReadonlyMap<string, Machine>,
-  signal: AbortSignal,
-): Promise<{ readonly holder: Holder; readonly nodes: readonly SwarmNode[] } | undefined> {
-  const answer = await querySwarm(context, machines, signal, readingDeadlineMs);
-  if (answer.kind === "none") {
-    const message = "no manager answers now, so a rollout that another operator has under way would not be shown";
-    if (context.journal.state.swarmId !== undefined) emit(context, { event: "note", message });
-    return undefined;
-  }
-  const holder = await swarmHolder(context, answer.by.engine, signal);
-  return holder && !holder.expired ? { holder, nodes: answer.nodes } : undefined;
-}
-
 type Holder = NonNullable<LockState["swarm"]>;
 
 /** Whether the command that holds the lock in the swarm is the one with the lock in this folder. */
 function isSame({ pid, startTime, host }: Holder, folder: LockState["folder"]): boolean {
   return folder?.pid === pid && folder.startTime === startTime && folder.host === host;
+}
+
+/** `up` reads its cluster file again, also for any other command that restarts engines. */
+function argumentsFor(context: ClusterContext, { command, change, flags }: Rollout, targets: readonly string[]) {
+  if (change.kind === "apply") return ["up", sourceName(context), ...flags];
+  const machines = change.kind === "undo" ? [] : [compressNames(targets)];
+  return [...command.split(" ").slice(1), ...machines, ...(change.kind === "resize" ? [change.size] : []), ...flags];
+}
+
+/** Another operator's command that has stored no rollout in the swarm: only the nodes that it has cordoned show. */
+function fromLockAlone({ command, user, host, since, pause }: Holder, nodes: readonly SwarmNode[]): RolloutStatus {
+  const underWay = nodes.filter(wasCordoned).map(({ hostname }) => hostname);
+  const unknown = { done: undefined, left: undefined, stop: undefined, undo: undefined, next: undefined };
+  const begun = { command, flags: [], startedAt: since, user, host };
+  return { ...begun, ...unknown, state: "under way", pausing: pause, underWay, failed: [] };
+}
+
+/**
+ * What is left of the last rollout.
+ *
+ * @throws BeltError `usage.invalid` if there is none, or it is under way or done.
+ */
+export function requireResumable(cluster: string, rollout: RolloutStatus | undefined): StoredRollout {
+  if (rollout?.resumable) return rollout.resumable;
+  if (!rollout)
+    throw new BeltError("usage.invalid", `there was no rollout of ${cluster}`, {
+      hint: "To start one, run belt upgrade engine, belt upgrade hosts, or belt up after a change to engine in the cluster file.",
+    });
+  const what = rollout.state === "under way" ? "is still under way" : "has nothing left to do";
+  throw new BeltError("usage.invalid", `the last rollout of ${cluster} ${what}`, {
+    hint: "See it with: belt rollout status",
+  });
 }
 
 /**
@@ -99,7 +238,7 @@ export async function pauseRollout(
   const answer = await querySwarm(context, await machinesByName(context, signal), signal);
   if (answer.kind === "none")
     throw new BeltError("swarm.no-leader", `cannot ask for a pause: ${answer.why}`, {
-      hint: "Try again in a moment, or press Ctrl-C where the rollout runs: belt rollout resume goes on in any case.",
+      hint: "Try again in a moment, or press Ctrl-C where the rollout runs: belt rollout resume continues it in any case.",
       retryable: true,
     });
   const holder = await swarmHolder(context, answer.by.engine, signal);
@@ -112,20 +251,4 @@ export async function pauseRollout(
   const { username, hostname } = context.deps;
   await askToPause(answer.by.engine, { owner: holder.owner, by: `${username} on ${hostname}` }, signal);
   return holder;
-}
-
-/** Upgrades name the machines that are left. `up` reads its cluster file again, also for any other command that restarts engines. */
-function nextWords(context: ClusterContext, { command, flags }: Rollout, names: readonly string[]): readonly string[] {
-  const [, ...words] = command.split(" ");
-  if (command === undoing) return [...words, ...flags];
-  return words[0] === "upgrade" ? [...words, compressNames(names), ...flags] : ["up", sourceName(context), ...flags];
-}
-
-/** What the swarm alone shows of another operator's rollout: the nodes that it has put aside. */
-function elsewhere({ command, user, host, since, pause }: Holder, nodes: readonly SwarmNode[]): RolloutStatus {
-  return {
-    ...{ state: "under way", command, flags: [], startedAt: since, user, host, pausing: pause },
-    ...{ done: undefined, failed: [], left: undefined, stop: undefined, undo: undefined, next: undefined },
-    underWay: nodes.filter(wasCordoned).map(({ hostname }) => hostname),
-  };
 }

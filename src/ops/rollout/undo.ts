@@ -1,111 +1,112 @@
-import { answerDeadlineMs, type ClusterContext, machinesByName, reach } from "../../core/context.ts";
+import { answerDeadlineMs, type ClusterContext, emit, reach } from "../../core/context.ts";
 import { findKeptEngine, type KeptEngine, restoreEngine } from "../../core/hosts/engine/kept-engine.ts";
 import { inspectHost } from "../../core/hosts/inspect/inspect-host.ts";
 import { upgradeEngine } from "../../core/hosts/packages/upgrade-engine.ts";
 import { runSteps } from "../../core/hosts/run-steps.ts";
 import { observe } from "../../core/observe/observe.ts";
-import { until } from "../../core/run/node-wait.ts";
-import { forgetInterrupted } from "../../core/run/note-interrupted.ts";
+import { pickViews } from "../../core/plan/pick.ts";
 import type { RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
+import { poll } from "../../util/async/wait.ts";
 import { noteSettings } from "../membership/reach-again.ts";
-import { rolloutToUndo } from "./undoable.ts";
-import type { UpgradeKind } from "./upgrade-kind.ts";
+import { faultOf } from "./health.ts";
+import { rollOrder } from "./order.ts";
+import type { UpgradeKind } from "./packages.ts";
+import { probeContainer } from "./probe.ts";
+import { type RolloutKind, type RolloutOptions, Runner } from "./runner.ts";
 
-/** How many machines are asked or restored at a time. */
 const maxAtOnce = 16;
-
-/** An engine to restore. */
-interface Returning {
-  readonly machine: Machine;
-  /** Absent if an interrupted command has only its end to do. */
-  readonly kept: KeptEngine | undefined;
-}
+/** How long managers whose engines run again may take to answer. */
+const managersMs = 60_000;
 
 /**
- * Brings engines back to the packages and settings that they had before the last rollout, and before earlier ones that were neither
- * finished nor undone.
+ * Brings engines back to the packages and settings that they had before a rollout.
  *
- * @throws BeltError `usage.invalid` if there is none that can be undone.
+ * @param since when that rollout was started.
  */
-export function engineReturns(context: ClusterContext): UpgradeKind {
-  rolloutToUndo(context.journal.records);
+export function engineReturns(context: ClusterContext, since: string): UpgradeKind {
   const found = new Map<Machine["id"], KeptEngine>();
   return {
     phase: "engine",
     find: async (machine, signal) => {
-      const kept = await find(context, machine, signal);
+      const kept = await findKeptEngine(
+        await context.sessions.connect(machine, answerDeadlineMs, signal),
+        since,
+        signal,
+      );
       if (!kept) return undefined;
       found.set(machine.id, kept);
-      return { former: wordsFor(kept) };
+      return { former: describe(kept) };
     },
     apply: async (view, signal) => {
       const kept = found.get(view.machine.id);
       if (kept) await noteSettings(context, view, kept.label, signal); // the next plan shows again what differs from the file
-      await restore(context, { machine: view.machine, kept }, signal);
-      return kept ? wordsFor(kept) : "";
+      return await restore(context, view.machine, { kept, since }, signal);
     },
   };
 }
 
+/** The machines to undo a rollout on, and when that was started. */
+interface Undoing extends RolloutOptions {
+  readonly names: readonly string[];
+  readonly since: string;
+  readonly results: RunResults;
+}
+
 /**
- * Restores those engines that do not run, together and before all others: they have no tasks to lose, and without them the swarm may
- * have no manager. Returns whether that went well.
+ * Restores the engines that run no containers, before all others and with no manager's help: they have no tasks to move, and without
+ * them the swarm may have no manager, or no place for the tasks of the others. Returns whether that went well.
  */
-export async function restoreStopped(
+export async function restoreBroken(context: ClusterContext, request: Undoing, signal: AbortSignal): Promise<boolean> {
+  const { names, since, results } = request;
+  const broken = new Map<string, KeptEngine>();
+  const targets = pickViews(names, (await observe(context, false, signal)).machines);
+  await mapBounded(targets, maxAtOnce, async ({ name, machine }) => {
+    const connection = await context.sessions.connect(machine, answerDeadlineMs, signal);
+    const kept = await findKeptEngine(connection, since, signal);
+    if (kept && (kept.isDown || (await faultOf(() => probeContainer(connection, signal), signal))))
+      broken.set(name, kept);
+  });
+  signal.throwIfAborted();
+  if (broken.size === 0) return true;
+  const kind: RolloutKind = {
+    change: { kind: "undo", since },
+    phase: "engine",
+    guard: "restart-engine",
+    method: ({ name }) => (broken.get(name)?.isDown ? "together" : "alone"),
+    apply: ({ name, machine }) => restore(context, machine, { kept: broken.get(name), since }, signal),
+  };
+  const runner = new Runner(context, kind, request, results);
+  await runner.enlist(names, signal);
+  await runner.run(rollOrder(targets.filter(({ name }) => broken.has(name))), signal);
+  if (results.failures.length > 0 || context.journal.state.swarmId === undefined) return results.failures.length === 0;
+  const hasManager = runner.done.some(({ role }) => role === "manager");
+  const wait = { ms: hasManager ? managersMs : 0, everyMs: 250, what: "the engines run again, but no manager answers" };
+  const isNoted = await poll(context.deps, wait, signal, async () => {
+    const { nodes, machines } = await observe(context, true, signal);
+    for (const view of nodes ? machines : []) await noteSettings(context, view, broken.get(view.name)?.label, signal);
+    return nodes !== undefined;
+  });
+  if (!isNoted) emit(context, { event: "note", message: `${wait.what}. Once one does, run: belt up` });
+  return true;
+}
+
+/** @param kept absent if an interrupted command has only its end to do. */
+async function restore(
   context: ClusterContext,
-  { names, results }: { readonly names: readonly string[]; readonly results: RunResults },
+  machine: Machine,
+  { kept, since }: { readonly kept: KeptEngine | undefined; readonly since: string },
   signal: AbortSignal,
-): Promise<boolean> {
-  const { journal } = context;
-  const stopped = new Map<string, Returning & { readonly kept: KeptEngine }>();
-  const machines = await machinesByName(context, signal);
-  const there = names.flatMap((name) => machines.get(name) ?? []);
-  await mapBounded(there, maxAtOnce, async (machine) => {
-    const kept = await find(context, machine, signal);
-    if (kept?.isDown) stopped.set(machine.name, { machine, kept });
-  });
-  signal.throwIfAborted();
-  if (stopped.size === 0) return true;
-  await journal.record({ kind: "rollout", machines: [...names], flags: [] });
-  await mapBounded([...stopped.values()], maxAtOnce, (one) => {
-    const work = async () => {
-      await restore(context, one, signal);
-      return { effect: "changed", detail: wordsFor(one.kept) } as const;
-    };
-    return results.phase(one.machine.name, "engine", () => journal.around("upgrade", one.machine.name, work));
-  });
-  signal.throwIfAborted();
-  if (results.failures.length === 0 && journal.state.swarmId !== undefined)
-    await until(context, "the engines run again, but no manager answers", signal, async (inner) => {
-      const { nodes, machines: views } = await observe(context, true, inner);
-      for (const view of nodes ? views : [])
-        await noteSettings(context, view, stopped.get(view.name)?.kept.label, inner);
-      return nodes !== undefined;
-    });
-  return results.failures.length === 0;
-}
-
-/** Notes that nobody is to go on with the interrupted commands whose rollouts were undone. */
-export async function forgetUndone({ journal }: Pick<ClusterContext, "journal">): Promise<void> {
-  for (const command of rolloutToUndo(journal.records).commands)
-    await forgetInterrupted(journal, command.replace("belt ", ""));
-}
-
-async function find(context: ClusterContext, machine: Machine, signal: AbortSignal): Promise<KeptEngine | undefined> {
-  const connection = await context.sessions.connect(machine, answerDeadlineMs, signal);
-  return await findKeptEngine(connection, rolloutToUndo(context.journal.records).startedAt, signal);
-}
-
-async function restore(context: ClusterContext, { machine, kept }: Returning, signal: AbortSignal): Promise<void> {
+): Promise<string> {
   const session = await reach(context, machine, signal);
   const packages = kept ? [upgradeEngine({ ...kept, isInstalled: kept.packages.length === 0, mayGoBack: true })] : [];
-  const steps = [inspectHost, ...packages, restoreEngine(rolloutToUndo(context.journal.records).startedAt)];
+  const steps = [inspectHost, ...packages, restoreEngine(since)];
   await runSteps(context, { session, operation: "bootstrap", isNew: false }, steps, signal);
+  return kept ? describe(kept) : "";
 }
 
-function wordsFor({ from, to, packages, hasOtherSettings }: KeptEngine): string {
+function describe({ from, to, packages, hasOtherSettings }: KeptEngine): string {
   const version = packages.length > 0 ? `${from} → ${to}` : to;
   return hasOtherSettings ? `${version}, former settings` : version;
 }

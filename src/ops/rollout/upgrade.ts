@@ -8,9 +8,12 @@ import { requireNodes } from "../../core/plan/no-swarm.ts";
 import { wasCordoned } from "../../core/plan/owned-labels.ts";
 import { type PresentView, pickViews } from "../../core/plan/pick.ts";
 import type { GuardReport } from "../../core/plan/planned.ts";
+import { type Approval, isApproved } from "../../core/run/approval.ts";
+import { forgetInterrupted } from "../../core/run/note-interrupted.ts";
 import { conclude } from "../../core/run/outcome.ts";
-import { flagsOf, type Leniency } from "../../core/run/overrides.ts";
 import { RunResults } from "../../core/run/results.ts";
+import type { RolloutChange } from "../../state/journal/records.ts";
+import { flagsFor, undoing } from "../../state/journal/rollouts.ts";
 import type { Outcome } from "../../state/result.ts";
 import { isMember } from "../../swarm/members.ts";
 import { type Move, movesOf } from "../../swarm/tasks/moves.ts";
@@ -20,13 +23,18 @@ import { compressNames } from "../../util/ranges/ranges.ts";
 import { guardVolumes } from "../drain/data-guard.ts";
 import { readWorkload } from "../drain/move-tasks.ts";
 import { overlayWarnings } from "../membership/engine-guard.ts";
+import { findUndoable, rolloutToUndo, wayBackAfter } from "./history.ts";
 import { rollOrder } from "./order.ts";
-import { closeRollout, roll } from "./roll.ts";
-import { engineReturns, forgetUndone, restoreStopped } from "./undo.ts";
-import { wayBackAfter } from "./undoable.ts";
-import { engineUpgrades } from "./upgrade-engine.ts";
-import { hostUpgrades } from "./upgrade-hosts.ts";
-import { commandFor, enginesIn, type Upgrade, type UpgradeKind, type WhatToUpgrade } from "./upgrade-kind.ts";
+import {
+  enginesIn,
+  engineUpgrades,
+  hostUpgrades,
+  type Upgrade,
+  type UpgradeKind,
+  type WhatToUpgrade,
+} from "./packages.ts";
+import { closeRollout, namesOf, type RolloutKind, type RolloutOptions, Runner } from "./runner.ts";
+import { engineReturns, restoreBroken } from "./undo.ts";
 
 /** How many machines look for newer packages at a time. */
 const maxAtOnce = 16;
@@ -37,14 +45,14 @@ export interface UpgradeTarget {
   readonly names: readonly string[];
   /** The engine's version: see {@link engineUpgrades}. */
   readonly to?: string | undefined;
+  /** When the rollout to undo was started; by default, it is the last one of the journal. */
+  readonly since?: string | undefined;
 }
 
-/** How to upgrade machines. */
-export interface UpgradeOptions extends UpgradeTarget, Leniency {
-  /** Those of the machines whose upgrade was confirmed; the others are left as they are. All if absent. */
+/** How to upgrade machines. Those that the approval has no `upgrade` for are left as they are. */
+export interface UpgradeOptions extends UpgradeTarget, RolloutOptions, Approval {
+  /** @deprecated Use `actions`. */
   readonly confirmed?: readonly string[] | undefined;
-  /** How long all services must run again before the next machine, in milliseconds, instead of `rollout.hold` of the file. */
-  readonly holdMs?: number | undefined;
 }
 
 /** What an upgrade would do to one machine. */
@@ -70,13 +78,12 @@ export interface UpgradePlan {
 /** What {@link upgradeMachines} would do. Refreshes apt's lists on the machines, and changes nothing else. */
 export async function planUpgrade(
   context: ClusterContext,
-  wanted: UpgradeTarget,
+  request: UpgradeTarget,
   signal: AbortSignal,
 ): Promise<UpgradePlan> {
-  const { names, what } = wanted;
-  const mayMend = what === "undo"; // the managers' engines may be what does not run
-  const kind = kindOf(context, wanted);
-  const { observed, due, found } = await findDue(context, { kind, names, mayMend }, signal);
+  const { names, what } = request;
+  const kind = kindOf(context, request);
+  const { observed, due, found } = await findDue(context, kind, request, signal);
   const isSwarm = due.some(({ node }) => node);
   const manager = isSwarm ? await managerAmong(context, machinesIn(observed), "", signal) : undefined;
   const work = manager && (await readWorkload(context, manager, signal));
@@ -105,85 +112,96 @@ export async function planUpgrade(
     upgrades,
     ...(warnings.length > 0 && { warnings }),
     current: Object.fromEntries(current),
-    guard: mayMend && !observed.nodes ? allowed : judgeChange("upgrade", due, observed),
+    guard: what === "undo" && !observed.nodes ? allowed : judgeChange("upgrade", due, observed),
   };
 }
 
 /**
- * Upgrades machines in turn: see {@link roll}. The first failure ends it, and the same command goes on.
+ * Upgrades machines as a rollout that cordons each. The same command resumes it.
  *
  * @throws BeltError `guard.*`, `engine.install` if a machine has no such version, all before anything is changed.
  */
 export async function upgradeMachines(
   context: ClusterContext,
-  wanted: UpgradeOptions,
+  request: UpgradeOptions,
   signal: AbortSignal,
 ): Promise<Outcome> {
   const earlier = context.journal.records.length;
   const results = new RunResults(context);
-  const { what, names, confirmed = names } = wanted;
-  const isReady = what !== "undo" || (await restoreStopped(context, { names: confirmed, results }, signal));
-  const left = isReady ? await upgradeIn(context, { ...wanted, names: confirmed, results }, signal) : confirmed;
+  const { what, names, confirmed = names } = request;
+  const change = changeOf(context, request);
+  const before = await machinesByName(context, signal);
+  const approved = confirmed.filter((name) =>
+    isApproved(request, { action: "upgrade", id: before.get(name)?.id ?? "" }),
+  );
+  const rollout = { ...request, names: approved, results };
+  const isReady =
+    what !== "undo" || (await restoreBroken(context, { ...rollout, since: sinceOf(context, request) }, signal));
+  const left = isReady ? await upgradeIn(context, { ...rollout, change }, signal) : approved;
   if (left.length === 0) await context.journal.closeOpen(({ on }) => names.includes(on));
-  if (left.length === 0 && what === "undo") await forgetUndone(context);
-  const command = commandFor(what);
+  // Nobody is to resume the interrupted commands whose rollouts were undone.
+  for (const undone of (left.length === 0 && what === "undo" && findUndoable(context.journal.records)?.commands) || [])
+    await forgetInterrupted(context.journal, undone.replace("belt ", ""));
+  const command = what === "undo" ? undoing : `belt upgrade ${what}`;
   const machines = await machinesByName(context, signal); // some may have died meanwhile
   const isOver = (name: string): boolean => !left.includes(name) && (names.includes(name) || !machines.has(name));
-  await closeRollout(context, `belt ${command}`, isOver);
-  const done = confirmed.filter((name) => !left.includes(name)).flatMap((name) => machines.get(name) ?? []);
+  await closeRollout(context, command, signal, isOver);
+  const done = approved.filter((name) => !left.includes(name)).flatMap((name) => machines.get(name) ?? []);
   const there = left.filter((name) => machines.has(name));
-  const resumeCommand = [
+  const again = [
     ...command.split(" "),
     ...(what === "undo" ? [] : [compressNames(there)]),
-    ...flagsFor(wanted),
+    ...flagsFor({ change, options: request }),
   ];
-  const outcome = conclude(
-    context,
-    results,
-    done,
-    quoteCommand(["belt", ...(there.length > 0 ? resumeCommand : ["up"])]),
-  );
+  const outcome = conclude(context, results, done, there.length > 0 ? quoteCommand(again) : "belt up");
   const back = what === "undo" ? undefined : wayBackAfter(outcome.failures, context.journal.records, earlier);
   return { ...outcome, back };
 }
 
-/** {@link upgradeMachines} as a part of another command. Returns the names of machines that are still to be upgraded. */
+/**
+ * {@link upgradeMachines} as a part of another command, by default of `up`. Returns the names of machines that are still to be
+ * upgraded.
+ */
 export async function upgradeIn(
   context: ClusterContext,
-  wanted: UpgradeOptions & { readonly results: RunResults },
+  request: UpgradeTarget & RolloutOptions & { readonly results: RunResults; readonly change?: RolloutChange },
   signal: AbortSignal,
 ): Promise<readonly string[]> {
-  const { holdMs, results } = wanted;
-  const kind = kindOf(context, wanted);
-  const { observed, due, found } = await findDue(context, { kind, names: wanted.names }, signal);
-  refuseBadEngines(enginesIn([...found.values()]), wanted);
-  enforce(judgeChange("upgrade", due, observed), wanted.acceptNoSpare);
-  await guardVolumes(context, { observed, targets: due, returns: true }, wanted, signal);
-  const work = { phase: kind.phase, flags: flagsFor(wanted), work: (view: PresentView) => kind.apply(view, signal) };
-  const done = await roll(context, due, { overrides: wanted, holdMs, results, ...work }, signal);
-  return due.map(({ name }) => name).filter((name) => !done.some((one) => one.name === name));
+  const { results, change = { kind: "apply", replaces: false } } = request;
+  const upgrades = kindOf(context, request);
+  const { observed, due, found } = await findDue(context, upgrades, request, signal);
+  const isBlind = request.what === "undo" && !observed.nodes; // without a manager, no task can move and no quorum is left to lose
+  refuseBadEngines(enginesIn([...found.values()]), request);
+  if (!isBlind) {
+    enforce(judgeChange("upgrade", due, observed), request.acceptNoSpare);
+    await guardVolumes(context, { observed, targets: due, returns: true }, request, signal);
+  }
+  const kind: RolloutKind = {
+    change,
+    phase: upgrades.phase,
+    guard: "upgrade",
+    method: () => (isBlind ? "alone" : "cordon"),
+    apply: (view) => upgrades.apply(view, signal),
+  };
+  const runner = new Runner(context, kind, request, results);
+  await runner.run(due, signal);
+  return namesOf(due).filter((name) => !namesOf(runner.done).includes(name));
 }
 
-/** The options of the command that goes on. */
-function flagsFor(wanted: UpgradeOptions): readonly string[] {
-  const { to, holdMs } = wanted;
-  return [
-    ...(to === undefined ? [] : ["--to", to]),
-    ...(holdMs === undefined ? [] : ["--hold", `${holdMs / 1000}s`]),
-    ...flagsOf(wanted, true),
-  ];
+function changeOf(context: ClusterContext, target: UpgradeTarget): RolloutChange {
+  const { what, to } = target;
+  if (what === "undo") return { kind: what, since: sinceOf(context, target) };
+  return what === "engine" ? { kind: what, to } : { kind: what };
 }
 
-function kindOf(context: ClusterContext, { what, to }: UpgradeTarget): UpgradeKind {
-  if (what === "undo") return engineReturns(context);
-  return what === "engine" ? engineUpgrades(context, to) : hostUpgrades(context);
+/** @throws BeltError `usage.invalid` if there is no rollout that can be undone. */
+function sinceOf({ journal }: ClusterContext, { since }: UpgradeTarget): string {
+  return since ?? rolloutToUndo(journal.records).startedAt;
 }
 
-interface Finding {
-  readonly kind: UpgradeKind;
-  readonly names: readonly string[];
-  /** Whether it is enough to find them, although no manager answers. */
-  readonly mayMend?: boolean;
+function kindOf(context: ClusterContext, target: UpgradeTarget): UpgradeKind {
+  if (target.what === "undo") return engineReturns(context, sinceOf(context, target));
+  return target.what === "engine" ? engineUpgrades(context, target.to) : hostUpgrades(context);
 }
 
 interface Due {
@@ -197,11 +215,12 @@ interface Due {
 /** The machines that need an upgrade, and those that an interrupted command left without their tasks. */
 async function findDue(
   context: ClusterContext,
-  { kind, names, mayMend = false }: Finding,
+  kind: UpgradeKind,
+  { what, names }: UpgradeTarget,
   signal: AbortSignal,
 ): Promise<Due> {
   const observed = await observe(context, true, signal);
-  if (context.journal.state.swarmId !== undefined && !mayMend) requireNodes(observed);
+  if (context.journal.state.swarmId !== undefined && what !== "undo") requireNodes(observed); // undo may be what repairs the managers
   const targets = pickViews(names, observed.machines);
   const settled = await mapBounded(
     targets,

@@ -33,6 +33,28 @@ export type Operation = (typeof operations)[number];
 /** An engine as Docker counts it, such as `29.7.2`, and the source of its packages if that is known. */
 export const clusterEngineSchema = z.object({ version: z.string(), source: z.enum(["distro", "docker"]).optional() });
 
+/** What a rollout changes on each machine, and the options that it is resumed with. `apply` is whatever the cluster file asks for. */
+export const rolloutValueSchema = z.object({
+  change: z.discriminatedUnion("kind", [
+    z.object({ kind: z.literal("engine"), to: z.string().optional() }),
+    z.object({ kind: z.literal("hosts") }),
+    z.object({ kind: z.literal("apply"), replaces: z.boolean() }),
+    z.object({ kind: z.literal("restart"), atOnce: z.boolean() }),
+    z.object({ kind: z.literal("resize"), size: z.string(), writesFile: z.boolean() }),
+    z.object({ kind: z.literal("undo"), since: z.string().optional() }),
+  ]),
+  options: z.object({
+    holdMs: z.number().min(0).optional(),
+    moveLocalVolumes: z.boolean().optional(),
+    force: z.boolean().optional(),
+    allowBadEngine: z.boolean().optional(),
+  }),
+});
+/** A rollout's change and options. */
+export type RolloutValue = z.infer<typeof rolloutValueSchema>;
+/** What a rollout changes on each machine. */
+export type RolloutChange = RolloutValue["change"];
+
 const at = z.string();
 const count = z.int().min(0);
 /** The highest accepted number: commands continue counting from there. */
@@ -80,11 +102,13 @@ const recordSchema = z.discriminatedUnion("kind", [
     machine: z.string(),
     tasks: z.record(z.string(), count),
     unhealthy: z.literal(true).optional(),
+    failing: z.object({ serviceId: z.string(), nodeId: z.string() }).optional(),
   }),
   z.object({
     kind: z.literal("rollout"),
     at,
     machines: z.array(z.string()),
+    ...rolloutValueSchema.partial().shape,
     flags: z.array(z.string()),
     former: z.record(z.string(), z.string()).optional(),
   }),
@@ -124,8 +148,9 @@ const recordSchema = z.discriminatedUnion("kind", [
  * Ctrl-C ended, or the command that completes a restore or a recovery. `typed` is a command with its arguments, unless one may be a
  * secret. `recovered` records that a failed machine has been brought up since. `lacking` has the tasks that
  * services should run, by service id, and did not after a machine was changed; none once they do, and whether the machine was
- * unhealthy. `rollout` has the machines that the command is about to upgrade one after another, in their order, and the options
- * to go on with, and, if it replaces them, what they were before, such as `image debian-12`; `paused` records that it stopped
+ * unhealthy, with the service whose tasks kept `failing` there. `rollout` has the machines that the command is about to change one after another, in their order, the change and its
+ * options (in older journals, only as flags), and, if it replaces them, what they were before, such as `image debian-12`; without
+ * machines, it withdraws a resize. `paused` records that it stopped
  * between two of them, and who asked for that. `given` has the values that the file was read with; the last one counts. `met`
  * records that a machine has answered or was found here, and may therefore hold data. `data-path` has the port of the swarm's
  * overlay traffic, if it is not the usual one. `rebuilt` has the manager that the swarm was rebuilt from, the value of the

@@ -93,6 +93,8 @@ export interface Lacking {
   readonly tasks: Readonly<Record<string, number>>;
   /** Whether the machine has yet to show that it is healthy. */
   readonly unhealthy?: true | undefined;
+  /** The service whose tasks kept failing on its node. */
+  readonly failing?: { readonly serviceId: string; readonly nodeId: string } | undefined;
 }
 
 /** A machine in a spec as it is stored. */

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { lastStepMs } from "../../../src/ops/rollout/duration.ts";
+import { lastStepMs } from "../../../src/ops/rollout/history.ts";
 import { type JournalEntry, type JournalRecord, toRecord } from "../../../src/state/journal/records.ts";
 
 /** Records of one rollout whose turns take so many seconds each. */

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { findUndoable } from "../../../src/ops/rollout/undoable.ts";
+import { findUndoable } from "../../../src/ops/rollout/history.ts";
 import type { JournalRecord } from "../../../src/state/journal/records.ts";
 
 let seq = 0;

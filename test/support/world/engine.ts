@@ -162,7 +162,11 @@ async function look(engine: FakeEngine, { path, query }: DaemonRequest, world: W
 }
 
 /** The tasks of one node if the filter names one, else of all. */
-function tasksFor(nodes: readonly SwarmNode[], filters: string, { nowMs, tasks, stopping = [] }: World): unknown {
+function tasksFor(
+  nodes: readonly SwarmNode[],
+  filters: string,
+  { nowMs, tasks, stopping = [], failedTasks = [] }: World,
+): unknown {
   const [only]: readonly string[] = JSON.parse(filters).node ?? [];
   const ids = new Map(nodes.map(({ id, hostname }) => [hostname, id]));
   const ending = stopping.filter(({ untilMs }) => nowMs < untilMs);
@@ -174,6 +178,16 @@ function tasksFor(nodes: readonly SwarmNode[], filters: string, { nowMs, tasks, 
       DesiredState: "untilMs" in task ? "shutdown" : "running",
       Spec: { ContainerSpec: { Mounts: volumes.map((Source) => ({ Type: "volume", Source })) } },
     }))
+    .concat(
+      failedTasks.map(({ on, service, error }, index) => ({
+        ID: `failed-${index}`,
+        ServiceID: `id-${service}`,
+        NodeID: ids.get(on) ?? "",
+        Status: { State: "failed", Err: error },
+        DesiredState: "shutdown",
+        Spec: { ContainerSpec: { Mounts: [] } },
+      })),
+    )
     .filter(({ NodeID }) => only === undefined || NodeID === only);
 }
 

@@ -224,6 +224,15 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
         };
       });
       return said(folder, title, {});
+    case "run a container": {
+      const settings = Buffer.from(host.files?.[daemonJsonFile] ?? "", "base64");
+      if (!settings.includes("fluentd")) return said(folder, title, {});
+      return {
+        code: 125,
+        stdout: "",
+        stderr: "docker: Error response from daemon: failed to initialize logging driver",
+      };
+    }
     case "look for newer packages":
       return { ...said(folder, title, {}), stdout: outdated.map((one) => `belt.package=${one}\n`).join("") };
     case "upgrade the packages":

@@ -121,6 +121,8 @@ export interface World {
   readonly tasks: readonly WorldTask[];
   /** Tasks that run elsewhere by now, and when their old containers have stopped. */
   readonly stopping?: readonly (WorldTask & { readonly untilMs: number })[];
+  /** Tasks that have failed, oldest first. */
+  readonly failedTasks?: readonly (WorldTask & { readonly error: string })[];
   /** By id. */
   readonly services: Readonly<Record<string, WorldService>>;
   /** Where engines come from, if not all images have the usual one. Versions are as Docker counts them. */

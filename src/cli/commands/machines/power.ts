@@ -14,7 +14,10 @@ export const start = powerCommand({
 
 /** Powers machines off. */
 export const stop = powerCommand({
-  ...{ action: "stop", doing: "Stopping", done: "Stopped", state: "stopped" },
+  action: "stop",
+  doing: "Stopping",
+  done: "Stopped",
+  state: "stopped",
   details:
     "Shuts the machines down with their tasks. To start those elsewhere first, run belt evacuate before. Asks before it stops a whole cluster.",
   options: [moveLocalVolumes],
@@ -22,7 +25,10 @@ export const stop = powerCommand({
 
 /** Reboots machines. */
 export const restart = powerCommand({
-  ...{ action: "restart", doing: "Restarting", done: "Restarted", state: "running" },
+  action: "restart",
+  doing: "Restarting",
+  done: "Restarted",
+  state: "running",
   details:
     "Reboots the machines one at a time, managers last. Tasks start elsewhere first where they can; the others stop until their machine is back. All services have to run again before the next machine. If you name all machines of a cluster, every service stops until they are back, and the workers restart together: belt asks first.",
   options: [

@@ -1,38 +1,43 @@
-import type { RolloutStatus } from "../../../ops/rollout/status.ts";
-import type { Undoable } from "../../../ops/rollout/undoable.ts";
+import { agreementTo } from "../../../api/approvals.ts";
+import type { Cluster, ResumeOptions } from "../../../api/types.ts";
+import type { Undoable } from "../../../ops/rollout/history.ts";
+import type { RolloutStatus, StoredRollout } from "../../../ops/rollout/status.ts";
 import { culprit } from "../../../state/journal/rollouts.ts";
-import { BeltError } from "../../../util/errors.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
 import { now } from "../../arguments/overrides.ts";
-import type { Call, CliCommand } from "../../command.ts";
+import { count } from "../../arguments/units.ts";
+import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
+import { followManager } from "../../docker/context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { forCluster } from "../../for-cluster.ts";
-import { notesTo, openCluster } from "../../open-cluster.ts";
+import { acceptedBy, askGuard } from "../../named-work.ts";
+import { clusterName, notesTo, openCluster } from "../../open-cluster.ts";
 import { printJson, printText, say } from "../../output.ts";
+import { perform } from "../../perform.ts";
+import { confirm } from "../../prompts/prompt.ts";
+import { planText } from "../../render/plan.ts";
 import { type ReportedFailure, rolloutText } from "../../render/rollout.ts";
 import { failureIn } from "../../report/failure-in.ts";
-import { up } from "../cluster/up.ts";
-import { untilWindow, wait } from "./until-window.ts";
-import { rollingOptions, upgrade, upgradeEngine, upgradeHosts } from "./upgrade.ts";
+import { rollingOptions, shownPlan, untilWindow, upgrade, wait } from "./upgrade.ts";
 
 /** Shows the last rollout. */
 export const rolloutStatus: CliCommand = {
   usage: "",
   details:
-    "A rollout upgrades machines one after another: belt upgrade engine, belt upgrade hosts, belt rollout undo, or belt up with another engine.version or other settings of the engine. Shows who started it, which machines are done, in progress, failed and left, why it stopped, and the commands that resume and undo it. If another operator started it from another folder, only the machines in progress are known here.",
+    "A rollout changes machines one after another: belt upgrade, belt restart, belt resize, belt rollout undo, or belt up with other engines, settings or machines. Shows who started it, which machines are done, in progress, failed and left, why it stopped, and the commands that resume and undo it. Every operator sees the same rollout while a manager answers.",
   options: [],
   examples: [["belt rollout status", "Also while it is under way, from another terminal"]],
   json: "document",
   run: async (_call, context) => {
     await using cluster = await openCluster(context, notesTo(context));
     const rollout = await cluster.state.rollout(context.signal);
-    const told = (rollout?.failed ?? []).map(async (turn) => ({
+    const reported = (rollout?.failed ?? []).map(async (turn) => ({
       ...turn,
       message: await failureIn(context, cluster.name, { machine: culprit(turn), at: turn.at }),
     }));
-    const failures = await Promise.all(told);
+    const failures = await Promise.all(reported);
     if (context.globals.json)
       printJson(context, { cluster: cluster.name, rollout: rollout ? json(rollout, failures) : null });
     else if (rollout) printText(context, forCluster(rolloutText(rollout, failures), context.globals.cluster));
@@ -45,9 +50,9 @@ export const rolloutStatus: CliCommand = {
 export const rolloutPause: CliCommand = {
   usage: "",
   details:
-    "The upgrade ends after the machine that it is on, with exit code 3, in whichever terminal or on whichever host it runs. Its services run then, and no node is left drained.",
+    "The rollout ends after the machine that it is on, with exit code 3, in whichever terminal or on whichever host it runs. Its services run then, and no node is left drained.",
   options: [],
-  examples: [["belt rollout pause", "Then go on with belt rollout resume"]],
+  examples: [["belt rollout pause", "Then continue with belt rollout resume"]],
   json: "none",
   changes: () => true,
   run: async (_call, context) => {
@@ -62,7 +67,7 @@ export const rolloutPause: CliCommand = {
 export const rolloutUndo: CliCommand = {
   usage: "",
   details:
-    "Brings the engines that the last rollout changed back to their former version and settings, in turn, as they were upgraded. If earlier ones were neither finished nor undone, all goes back to what was before the first of them. Packages of hosts and kernels do not go back: belt upgrade hosts cannot be undone. The cluster file stays as it is, so change it before the next belt up. A failure stops it; the same command continues.",
+    "Brings the engines that the last rollout changed back to their former version and settings, in turn, as they were upgraded, and at any time. Engines that run no containers come first, and need no manager. If earlier ones were neither finished nor undone, all goes back to what was before the first of them. Packages of hosts and kernels do not go back: belt upgrade hosts cannot be undone. The cluster file stays as it is, so change it before the next belt up. A failure stops it; the same command continues.",
   options: rollingOptions,
   examples: [
     ["belt rollout undo --dry-run", "Show what would go back on which machine"],
@@ -77,7 +82,7 @@ export const rolloutUndo: CliCommand = {
       "The cluster file and values from --set stay as they are: change or --unset them with the next belt up.",
     );
     if (replaced.size > 0) {
-      const { wayBack, wereReplaced } = await import("../../../ops/rollout/undoable.ts");
+      const { wayBack, wereReplaced } = await import("../../../ops/rollout/history.ts");
       say(context, `Not undone: ${wereReplaced(replaced)}. ${wayBack(replaced)}`);
     }
     return await upgrade(
@@ -90,7 +95,7 @@ export const rolloutUndo: CliCommand = {
 
 /** The rollout to undo, with those of its machines that still exist. */
 async function toUndo(context: CliContext): Promise<Undoable> {
-  const { rolloutToUndo } = await import("../../../ops/rollout/undoable.ts");
+  const { rolloutToUndo } = await import("../../../ops/rollout/history.ts");
   const { machinesIn } = await import("../../../core/observe/observed.ts");
   await using cluster = await openCluster(context);
   const existing = machinesIn(await cluster.observe({ swarm: false }, context.signal));
@@ -98,55 +103,70 @@ async function toUndo(context: CliContext): Promise<Undoable> {
   return { ...undone, machines: undone.machines.filter((name) => existing.has(name)) };
 }
 
-/** Goes on with a rollout. */
+/** Resumes a rollout. */
 export const rolloutResume: CliCommand = {
   usage: "",
   details:
-    "Runs the command that was paused, interrupted or has failed again, for the machines that are left. It shows them and asks, as before.",
+    "Continues the rollout that was paused, interrupted or has failed, with its own options, for the machines that are left. It may be another operator's. Shows what it will do, and asks.",
   options: [now, wait],
   examples: [
-    ["belt rollout resume", "Go on with what belt rollout status shows"],
+    ["belt rollout resume", "Continue what belt rollout status shows"],
     ["belt rollout resume --yes", "Without asking"],
   ],
   json: "lines",
   run: async (call, context) => {
     if (call.flag("--wait")) await untilWindow(context, []);
-    const words = [...(await wordsToGoOn(context)), ...(call.flag("--now") ? ["--now"] : [])];
-    say(context, `belt ${quoteCommand(words)}`);
-    const [first = "", second = ""] = words;
-    const command = `${first} ${second}`;
-    if (command === "upgrade engine") return await upgradeEngine.run(callOf(words.slice(2)), context);
-    if (command === "upgrade hosts") return await upgradeHosts.run(callOf(words.slice(2)), context);
-    if (command === "rollout undo") return await rolloutUndo.run(callOf(words.slice(1)), context);
-    return await up.run(callOf(words.slice(1)), context);
+    const name = await clusterName(context);
+    const { requireResumable } = await import("../../../ops/rollout/status.ts");
+    return await perform(context, {
+      run: async (emit) => {
+        await using cluster = await context.library.open(name, emit);
+        const status = await cluster.state.rollout(context.signal);
+        const rollout = requireResumable(name, status);
+        say(context, quoteCommand(["belt", ...(status?.next ?? [])]));
+        const accepted = await showRest(context, cluster, rollout);
+        const machines = count(rollout.targets.length, "machine");
+        const question = { text: `Resume it on ${machines}?`, what: "resuming the rollout", flag: "--yes" };
+        if (!accepted || !(await confirm(context, question))) return exitCodes.declined;
+        const options = { acceptNoSpare: true, acceptPause: true, outsideWindow: call.flag("--now"), ...accepted };
+        const outcome = await cluster.resumeRollout(options, context.signal);
+        await followManager(context, cluster);
+        const unchanged = "Nothing was left to change";
+        return {
+          outcome,
+          words: { done: "Finished the rollout", unchanged, detailed: false, next: "belt status" },
+        };
+      },
+    });
   },
 };
 
-async function wordsToGoOn(context: CliContext): Promise<readonly string[]> {
-  await using cluster = await openCluster(context);
-  const rollout = await cluster.state.rollout(context.signal);
-  if (rollout?.next) return rollout.next;
-  if (!rollout)
-    throw new BeltError("usage.invalid", `there was no rollout of ${cluster.name} here`, {
-      hint: "One that was started from another folder goes on from there. To start one, run belt upgrade engine, belt upgrade hosts, or belt up after a change to engine in the cluster file.",
-    });
-  const what = rollout.state === "under way" ? "is still under way" : "has nothing left to do";
-  throw new BeltError("usage.invalid", `the last rollout of ${cluster.name} ${what}`, {
-    hint: "See it with: belt rollout status",
+/** Shows what resuming would do, and asks what the guard asks. `undefined` if the user does not agree. */
+async function showRest(
+  context: CliContext,
+  cluster: Cluster,
+  { change, options, targets: names }: StoredRollout,
+): Promise<ResumeOptions | undefined> {
+  if (change.kind === "apply") {
+    const plan = await cluster.plan({ checked: true, patient: true, inspect: true }, context.signal);
+    say(context, planText(plan, context.io.columns).trimEnd());
+    return (await askGuard(context, plan.disturbs.guard)) ? { agreed: agreementTo(plan) } : undefined;
+  }
+  if (change.kind === "restart" || change.kind === "resize") {
+    const judged = change.kind === "resize" ? change : change.atOnce ? "restart-at-once" : "restart";
+    const report = await cluster.nodes.judge(names, judged, context.signal);
+    return (await askGuard(context, report)) ? acceptedBy(report) : undefined;
+  }
+  const { kind: what, ...target } = change;
+  await shownPlan(context, cluster, {
+    names,
+    target: { ...target, what, allowBadEngine: options.allowBadEngine ?? false },
   });
-}
-
-/** The earlier call, from its first word and its options. */
-function callOf([word = "", ...flags]: readonly string[]): Call {
-  return {
-    ...{ words: [word], rest: undefined, list: () => [] },
-    flag: (name) => flags.includes(name),
-    text: (name) => (flags.includes(name) ? flags[flags.indexOf(name) + 1] : undefined),
-  };
+  return {};
 }
 
 function json(
-  { pausing, stop, next, done, left, undo, ...rollout }: RolloutStatus,
+  { pausing, stop, next, done, left, undo, resumable, ...rollout }: RolloutStatus,
   failures: readonly ReportedFailure[],
 ): object {
   const words = next && quoteCommand(["belt", ...next]);
@@ -161,5 +181,6 @@ function json(
     stop: why ?? null,
     undo: undo ?? null,
     next: words ?? null,
+    resumable: resumable ?? null,
   };
 }

@@ -1,13 +1,14 @@
 import type { Cluster } from "../../../api/types.ts";
 import type { MachineView } from "../../../core/observe/observed.ts";
-import type { Leniency } from "../../../core/run/overrides.ts";
+import { actionsOn } from "../../../core/run/approval.ts";
+import type { Overrides } from "../../../core/run/overrides.ts";
 import type { UpgradePlan, UpgradeTarget } from "../../../ops/rollout/upgrade.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
 import { agreed, allowBadEngine, moveLocalVolumes, now } from "../../arguments/overrides.ts";
 import { selectMachines } from "../../arguments/select-machines.ts";
 import { count, parseDuration } from "../../arguments/units.ts";
-import type { Call, CliCommand } from "../../command.ts";
+import type { Call, CliCommand, OptionSpec } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { clusterName, openCluster } from "../../open-cluster.ts";
@@ -17,7 +18,13 @@ import { confirm } from "../../prompts/prompt.ts";
 import { guardLines } from "../../render/guard.ts";
 import { stepTimeLines } from "../../render/turn-time.ts";
 import { currentText, upgradeLines } from "../../render/upgrade.ts";
-import { untilWindow, wait } from "./until-window.ts";
+
+/** The flag that waits for `rollout.window`. */
+export const wait: OptionSpec = {
+  flags: "--wait",
+  summary: "Wait until rollout.window in the cluster file opens; asks only then, so add --yes",
+  excludes: ["--now"],
+};
 
 const toVersion = {
   flags: "--to <version>",
@@ -29,7 +36,8 @@ export const rollingOptions = [
   { flags: "--dry-run", summary: "Show the order, the upgrades and what happens to services, and stop" },
   {
     flags: "--hold <duration>",
-    summary: "How long all services must run before it goes on (default: 30s, or rollout.hold in the cluster file)",
+    summary:
+      "How long all services must run before the next machine (default: 30s, or rollout.hold in the cluster file)",
   },
   moveLocalVolumes,
   now,
@@ -50,7 +58,8 @@ export const upgradeEngine: CliCommand = {
   completes: "machines",
   run: (call, context) =>
     upgrade(context, call, {
-      ...{ what: "engine", to: call.text("--to") },
+      what: "engine",
+      to: call.text("--to"),
       allowBadEngine: call.flag("--allow-bad-engine"),
     }),
 };
@@ -70,7 +79,7 @@ export const upgradeHosts: CliCommand = {
   run: (call, context) => upgrade(context, call, { what: "hosts" }),
 };
 
-type Target = Omit<UpgradeTarget, "names"> & Pick<Leniency, "allowBadEngine">;
+type Target = Omit<UpgradeTarget, "names"> & Pick<Overrides, "allowBadEngine">;
 
 /** What each kind changes, and the words for it. */
 const words = {
@@ -86,7 +95,8 @@ export async function upgrade(context: CliContext, call: Call, target: Target): 
   const holdMs = hold === undefined ? undefined : parseDuration(hold, "--hold");
   if (call.flag("--dry-run")) {
     await using cluster = await openCluster(context);
-    const { names } = await targetsFor(context, cluster, call.words);
+    const { views } = await targetsFor(context, cluster, call.words);
+    const names = views.map(({ name }) => name);
     const { upgrades, current, warnings = [] } = await shownPlan(context, cluster, { names, target });
     if (context.globals.json) printJson(context, { cluster: cluster.name, upgrades, current, warnings });
     else if (upgrades.length === 0) say(context, `${unchanged}${currentText(current)}.`);
@@ -97,14 +107,16 @@ export async function upgrade(context: CliContext, call: Call, target: Target): 
   return await perform(context, {
     run: async (emit) => {
       await using cluster = await context.library.open(name, emit);
-      const { names, off } = await targetsFor(context, cluster, call.words);
+      const { views, off } = await targetsFor(context, cluster, call.words);
+      const names = views.map(({ name }) => name);
       const { upgrades, current } = await shownPlan(context, cluster, { names, target });
       const what = count(upgrades.length, noun);
       const text = `${ask} ${what}${upgrades.length === 1 ? "" : " in turn"}?`;
       if (upgrades.length > 0 && !(await confirm(context, { text, what: `${asking} ${what}`, flag: "--yes" })))
         return exitCodes.declined;
-      const word = { ...agreed(call), outsideWindow: call.flag("--now") };
-      const options = { ...word, ...target, holdMs, confirmed: upgrades.map(({ name }) => name) };
+      const shown = views.filter((view) => upgrades.some((one) => one.name === view.name));
+      const approval = { ...agreed(call), outsideWindow: call.flag("--now"), actions: actionsOn("upgrade", shown) };
+      const options = { ...approval, ...target, holdMs };
       const outcome = await cluster.machines.upgrade(names, options, context.signal);
       const summary = { done: `${done} ${what}`, unchanged: `${unchanged}${currentText(current)}`, detailed: false };
       const next = upgrades.length > 0 ? "belt rebalance" : "belt status";
@@ -113,18 +125,20 @@ export async function upgrade(context: CliContext, call: Call, target: Target): 
   });
 }
 
-async function shownPlan(
+/** Plans an upgrade, and prints the plan. @throws BeltError `guard.bad-engine` */
+export async function shownPlan(
   context: CliContext,
   cluster: Cluster,
   { names, target }: { readonly names: readonly string[]; readonly target: Target },
 ): Promise<UpgradePlan> {
   const plan = await cluster.machines.planUpgrade(names, target, context.signal);
-  const [{ refuseBadEngines }, { commandFor, enginesIn }] = await Promise.all([
+  const [{ refuseBadEngines }, { enginesIn }] = await Promise.all([
     import("../../../core/plan/known-bad.ts"),
-    import("../../../ops/rollout/upgrade-kind.ts"),
+    import("../../../ops/rollout/packages.ts"),
   ]);
-  const turns = { command: `belt ${commandFor(target.what)}`, replaces: false, machines: plan.upgrades.length };
-  const time = stepTimeLines(cluster.state.journal(), [turns]);
+  const command = target.what === "undo" ? "belt rollout undo" : `belt upgrade ${target.what}`;
+  const steps = { command, replaces: false, machines: plan.upgrades.length };
+  const time = stepTimeLines(cluster.state.journal(), [steps]);
   const isFinal = target.what === "hosts" && plan.upgrades.length > 0;
   const warnings = (plan.warnings ?? []).map((warning) => `Warning: ${warning}`);
   const more = [
@@ -139,27 +153,44 @@ async function shownPlan(
 
 /** The machines to upgrade, and those of the cluster that are left out because they do not run. */
 interface Targets {
-  readonly names: readonly string[];
+  readonly views: readonly MachineView[];
   readonly off: readonly string[];
 }
 
 /** The named machines, or all that run with an engine. */
 async function targetsFor(context: CliContext, cluster: Cluster, ranges: readonly string[]): Promise<Targets> {
-  if (ranges.length > 0) {
-    const views = await selectMachines(cluster, ranges, context.signal);
-    return { names: views.map(({ name }) => name), off: [] };
-  }
+  if (ranges.length > 0) return { views: await selectMachines(cluster, ranges, context.signal), off: [] };
   const bare = new Set(cluster.spec.machines.filter(({ role }) => role === "bare").map(({ name }) => name));
   const { machines } = await cluster.observe({ swarm: false }, context.signal);
   const all = machines.filter(({ name }) => !bare.has(name));
   const isOn = ({ machine }: MachineView): boolean => machine?.state.kind === "running";
   const off = all.filter((view) => !isOn(view)).map(({ name }) => name);
   if (off.length > 0) say(context, `Not upgraded, because not running: ${compressNames(off)}`);
-  return { names: all.filter(isOn).map(({ name }) => name), off };
+  return { views: all.filter(isOn), off };
 }
 
 /** What upgrades machines that do not run now. */
 function laterFor(off: readonly string[], { what, to }: Target): string {
   const upgrade = ["belt", "upgrade", what, compressNames(off), ...(to === undefined ? [] : ["--to", to])];
   return `belt up && ${quoteCommand(upgrade)}`;
+}
+
+/** Waits until the first of these machines may be upgraded, or the first of all. Nothing is locked or connected meanwhile. */
+export async function untilWindow(context: CliContext, ranges: readonly string[]): Promise<void> {
+  const { clock } = context.io;
+  const closed = await closedFor(context, ranges);
+  if (!closed) return;
+  say(context, `Waiting for the window, ${closed.window}`);
+  // In short steps: this host may sleep meanwhile.
+  for (let left = closed.opensAtMs - clock.now(); left > 0; left = closed.opensAtMs - clock.now())
+    await clock.sleep(Math.min(60_000, left), context.signal);
+}
+
+async function closedFor(context: CliContext, ranges: readonly string[]) {
+  const { closedWindow } = await import("../../../ops/rollout/order.ts");
+  await using cluster = await openCluster(context);
+  const { spec } = cluster;
+  const machines = ranges.length > 0 ? await selectMachines(cluster, ranges, context.signal) : spec.machines;
+  const first = machines.find(({ role }) => role === "worker") ?? machines[0];
+  return first && closedWindow(first.group, { spec, atMs: context.io.clock.now() }, {});
 }

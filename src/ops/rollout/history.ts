@@ -1,7 +1,7 @@
 import type { WantedMake } from "../../core/observe/observed.ts";
 import { missingMake } from "../../core/plan/drift.ts";
 import type { JournalRecord } from "../../state/journal/records.ts";
-import { type Rollout, undoing } from "../../state/journal/rollouts.ts";
+import { isPowerChange, type Rollout, undoing } from "../../state/journal/rollouts.ts";
 import { BeltError } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 
@@ -12,13 +12,13 @@ import { compressNames } from "../../util/ranges/ranges.ts";
 export interface Undoable extends Pick<Rollout, "command" | "startedAt" | "user" | "host"> {
   /** All commands that it takes back, such as `belt up`. */
   readonly commands: ReadonlySet<string>;
-  /** The machines whose turn has begun since: only these may be changed. */
+  /** The machines whose step has begun since: only these may be changed. */
   readonly machines: readonly string[];
   /** Those of them that undoing has not brought back yet. */
   readonly changed: readonly string[];
   /** The machines that were replaced by new ones, with what they were before, such as `image debian-12`. They cannot go back. */
   readonly replaced: ReadonlyMap<string, string>;
-  /** The machines that have yet to finish their turn, with the command that was to change them; none once all is undone. */
+  /** The machines that have yet to finish their step, with the command that was to change them; none once all is undone. */
   readonly unfinished: ReadonlyMap<string, string>;
 }
 
@@ -40,7 +40,7 @@ export function wayBackAfter(
   earlier: number,
 ): string | undefined {
   const series = failures.length > 0 ? readRollouts(records).series : undefined;
-  if (!series || (series.isOver && !records.slice(earlier).some(isTurn))) return undefined;
+  if (!series || (series.isOver && !records.slice(earlier).some(isStep))) return undefined;
   const { changed } = series.undoable;
   return failures.some(({ machine }) => changed.includes(machine)) ? undoing : undefined;
 }
@@ -60,7 +60,7 @@ export function rolloutToUndo(
     throw new BeltError(
       "usage.invalid",
       `\`${hostsCommand}\` cannot be undone: packages and kernels of hosts do not go back`,
-      { hint: "Go on with `belt rollout resume`, or recreate the machines." },
+      { hint: "Resume it with `belt rollout resume`, or recreate the machines." },
     );
   if (!series)
     throw new BeltError("usage.invalid", "there was no rollout here that could be undone", {
@@ -106,20 +106,20 @@ export function wayBack(replaced: Undoable["replaced"]): string {
 }
 
 type RolloutRecord = Extract<JournalRecord, { kind: "rollout" }>;
-type Writer = Extract<JournalRecord, { kind: "command" }>;
+type CommandRecord = Extract<JournalRecord, { kind: "command" }>;
 
 /** The last series of rollouts that changed engines, and whether one of the hosts' packages followed it. */
 function readRollouts(records: readonly JournalRecord[]): { readonly series?: Series; readonly wasHosts: boolean } {
-  let writer: Writer | undefined;
+  let writer: CommandRecord | undefined;
   let series: Series | undefined;
-  let next: Series | undefined; // until its first turn, there is nothing that it could have changed
+  let next: Series | undefined; // until its first step, there is nothing that it could have changed
   let wasHosts = false;
   for (const record of records) {
     if (record.kind === "command") writer = record;
-    if (!writer) continue;
+    if (!writer || isPowerChange(writer.command)) continue;
     const { command, fence } = writer;
     if (record.kind !== "rollout") {
-      if (next && isTurn(record) && command !== hostsCommand && command !== undoing) {
+      if (next && isStep(record) && command !== hostsCommand && command !== undoing) {
         series = next;
         next = undefined;
       }
@@ -137,7 +137,7 @@ function readRollouts(records: readonly JournalRecord[]): { readonly series?: Se
   return { ...(series && { series }), wasHosts };
 }
 
-function isTurn(record: JournalRecord): boolean {
+function isStep(record: JournalRecord): boolean {
   return record.kind === "intent" && record.operation === "upgrade";
 }
 
@@ -149,7 +149,7 @@ class Series {
   fence = 0;
   readonly #unfinished = new Map<string, string>();
   readonly #begun = new Set<string>();
-  /** The machines whose turn replaces them: their engines are not changed. */
+  /** The machines whose step replaces them: their engines are not changed. */
   readonly #replacing = new Set<string>();
   /** Those of them that undoing has brought back. */
   readonly #back = new Set<string>();
@@ -159,7 +159,7 @@ class Series {
   /** Open intents, by their numbers. */
   readonly #open = new Map<number, Extract<JournalRecord, { kind: "intent" }>>();
 
-  constructor({ at }: RolloutRecord, { command, user, host }: Writer) {
+  constructor({ at }: RolloutRecord, { command, user, host }: CommandRecord) {
     this.#head = { command, startedAt: at, user, host };
   }
 
@@ -176,7 +176,7 @@ class Series {
     return { ...this.#head, commands: this.#commands, machines, changed, replaced, unfinished };
   }
 
-  extend({ machines, former = {} }: RolloutRecord, { command, fence }: Writer): void {
+  extend({ machines, former = {} }: RolloutRecord, { command, fence }: CommandRecord): void {
     this.fence = fence;
     this.#commands.add(command);
     for (const name of machines) {
@@ -189,9 +189,9 @@ class Series {
 
   add(record: JournalRecord, command: string): void {
     if (record.kind === "command") this.#open.clear(); // those of a command that was killed
-    if (record.kind === "intent" && (record.operation === "remove" || (isTurn(record) && command !== hostsCommand))) {
+    if (record.kind === "intent" && (record.operation === "remove" || (isStep(record) && command !== hostsCommand))) {
       this.#open.set(record.seq, record);
-      if (isTurn(record) && command !== undoing && !this.#replacing.has(record.on)) {
+      if (isStep(record) && command !== undoing && !this.#replacing.has(record.on)) {
         this.#begun.add(record.on);
         this.#back.delete(record.on);
       }
@@ -210,9 +210,44 @@ class Series {
       return;
     }
     this.#begun.delete(on);
-    const isReplaced = [...this.#open.values()].some((one) => one.on === on); // removed in its turn, so another one comes
+    const isReplaced = [...this.#open.values()].some((one) => one.on === on); // removed in its step, so another one comes
     const make = this.#former.get(on);
     if (!isReplaced) this.#unfinished.delete(on);
     else if (make !== undefined) this.#replaced.set(on, make);
   }
+}
+
+/** A kind of rollout: the command, and whether it replaces machines, which takes longer than changes in place. */
+export interface StepKind {
+  readonly command: string;
+  readonly replaces: boolean;
+}
+
+/** A shorter step is only a note that a machine was found up to date. */
+const leastMs = 1000;
+
+/**
+ * How long a machine took on average in the last rollout of this kind, in milliseconds, with the wait for its services; `undefined` if
+ * none was done.
+ */
+export function lastStepMs(records: readonly JournalRecord[], { command, replaces }: StepKind): number | undefined {
+  const begun = new Map<number, number>();
+  let writer: string | undefined;
+  let steps: number[] | undefined; // of the rollout that is read, if it is of this kind
+  let last: readonly number[] = [];
+  for (const record of records) {
+    if (record.kind === "command") {
+      writer = record.command;
+      steps = undefined;
+    }
+    if (record.kind === "rollout")
+      steps = writer === command && (record.former !== undefined) === replaces ? [] : undefined;
+    if (record.kind === "intent" && record.operation === "upgrade") begun.set(record.seq, Date.parse(record.at));
+    const from = record.kind === "outcome" && record.ok ? begun.get(record.seq) : undefined;
+    const ms = from === undefined ? 0 : Date.parse(record.at) - from;
+    if (ms < leastMs || !steps) continue;
+    steps.push(ms);
+    last = steps;
+  }
+  return last.length === 0 ? undefined : last.reduce((sum, ms) => sum + ms, 0) / last.length;
 }

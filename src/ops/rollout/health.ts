@@ -1,0 +1,278 @@
+import { hostSpecFor } from "../../config/schema/host-settings.ts";
+import { emit, type LiveCluster, machinesByName, reach } from "../../core/context.ts";
+import { runHook } from "../../core/hosts/steps/hooks.ts";
+import { type ManagerClient, managerNow } from "../../core/observe/manager-client.ts";
+import type { Machine } from "../../providers/provider.ts";
+import type { FailedTask, SwarmService } from "../../swarm/engine.ts";
+import { mayPass } from "../../swarm/managers.ts";
+import { type Lack, lackingSince, lackText } from "../../swarm/tasks/lacking.ts";
+import { poll } from "../../util/async/wait.ts";
+import { BeltError, isBeltError } from "../../util/errors.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+import { visibleLine } from "../../util/text/visible.ts";
+import { probeContainer } from "./probe.ts";
+
+/** How long a container may fail to run: the engine's log collector may be a task that has yet to start. */
+const containerMs = 20_000;
+/** How long the hook `healthy` may fail, and services may lack tasks. */
+const recoveryMs = 300_000;
+/** How long a later command waits for tasks that an interrupted one saw missing: they may be starting. */
+const startingMs = 30_000;
+/** How often a replica must fail on a machine to stop a rollout: the change itself ends it once, and it may start too early once. */
+const maxFailures = 3;
+
+/** Records that a machine counts as unhealthy until it has passed {@link untilHealthy}, or that it has. */
+export async function markUnhealthy({ journal }: LiveCluster, machine: string, isUnhealthy = true): Promise<void> {
+  const { tasks = {}, unhealthy = false } = journal.state.lacking.get(machine) ?? {};
+  if (unhealthy !== isUnhealthy)
+    await journal.record({ kind: "lacking", machine, tasks, ...(isUnhealthy && { unhealthy: true }) });
+}
+
+/**
+ * Waits until a container has run on a changed machine, and the hook `healthy` of the cluster file has succeeded there.
+ *
+ * @throws BeltError `engine.unfit`, `host.unfit`
+ */
+export async function untilHealthy(context: LiveCluster, machine: Machine, signal: AbortSignal): Promise<void> {
+  for (const [check, ms] of checks) {
+    let fault: BeltError | undefined;
+    const passes = async (): Promise<boolean> => {
+      fault = await faultOf(() => check(context, machine, signal), signal);
+      return !fault;
+    };
+    await poll(context.deps, { ms, everyMs: 5_000, what: () => fault?.message ?? machine.name }, signal, passes);
+    if (fault) throw fault;
+  }
+  await markUnhealthy(context, machine.name, false);
+}
+
+/** Why a machine is still not healthy since it was changed; `undefined` if it is by now, or always was. */
+export async function faultSinceChange(
+  context: LiveCluster,
+  machine: Machine,
+  signal: AbortSignal,
+): Promise<BeltError | undefined> {
+  if (!context.journal.state.lacking.get(machine.name)?.unhealthy) return undefined;
+  return await faultOf(async () => {
+    for (const [check] of checks) await check(context, machine, signal);
+    await checkFailing(context, machine, signal);
+    await markUnhealthy(context, machine.name, false);
+  }, signal);
+}
+
+/** Checks again those of these machines that count as unhealthy, so that only one that still is goes before all others. */
+export async function recheck(context: LiveCluster, names: readonly string[], signal: AbortSignal): Promise<void> {
+  const marked = names.filter((name) => context.journal.state.lacking.get(name)?.unhealthy);
+  const machines = marked.length > 0 ? await machinesByName(context, signal) : undefined;
+  const running = marked.flatMap((name) => machines?.get(name) ?? []).filter(({ state }) => state.kind === "running");
+  await Promise.all(running.map((machine) => faultSinceChange(context, machine, signal)));
+}
+
+/** The error with which a check fails, if it does. */
+export async function faultOf(check: () => Promise<unknown>, signal: AbortSignal): Promise<BeltError | undefined> {
+  try {
+    await check();
+    return undefined;
+  } catch (error) {
+    if (signal.aborted || !isBeltError(error)) throw error;
+    return error;
+  }
+}
+
+const checks = [
+  [checkContainer, containerMs],
+  [checkHook, recoveryMs],
+] as const;
+
+async function checkContainer(context: LiveCluster, machine: Machine, signal: AbortSignal): Promise<void> {
+  const { name } = machine;
+  const role = context.spec.machines.find((one) => one.name === name)?.role;
+  if (role === "bare" || (role === undefined && !context.journal.state.bootstrapped.has(name))) return;
+  const { connection, engine } = await reach(context, machine, signal);
+  await engine.version(signal);
+  if (!(await probeContainer(connection, signal)))
+    emit(context, { event: "note", machine: name, message: "has no docker command, so no container was tried there" });
+}
+
+async function checkHook(context: LiveCluster, machine: Machine, signal: AbortSignal): Promise<void> {
+  const { spec } = context;
+  const group = spec.machines.find(({ name }) => name === machine.name)?.group ?? machine.group;
+  const text = hostSpecFor(spec, group)?.hooks.healthy;
+  if (!text) return;
+  const { connection } = await reach(context, machine, signal);
+  await runHook(connection, { name: "healthy", text, engine: spec.engine }, signal);
+}
+
+/** The swarm's work before a change. */
+export interface Baseline {
+  readonly services: readonly SwarmService[];
+  /** The ids of tasks that had failed already. */
+  readonly failed: ReadonlySet<string>;
+}
+
+/**
+ * Reads what must run again after a change: what runs now, and the tasks that were lost to an earlier change. After a repair, only
+ * services that are whole now must be whole again.
+ */
+export async function readBaseline(context: LiveCluster, isRepair: boolean, signal: AbortSignal): Promise<Baseline> {
+  const manager = await managerNow(context, signal);
+  const [services, failed] = await Promise.all([manager.services.list(signal), manager.tasks.failed(signal)]);
+  return {
+    services: isRepair ? services.filter(isWhole) : withLost(context, services),
+    failed: new Set(failed.map(({ id }) => id)),
+  };
+}
+
+const isWhole = ({ running, desired }: SwarmService): boolean => running >= desired;
+
+function withLost({ journal }: LiveCluster, services: readonly SwarmService[]): readonly SwarmService[] {
+  const records = [...journal.state.lacking.values()];
+  return services.map((service) => {
+    const recorded = Math.max(0, ...records.map(({ tasks }) => tasks[service.id] ?? 0));
+    return { ...service, running: Math.max(service.running, Math.min(recorded, service.desired)) };
+  });
+}
+
+/** The tasks that have failed on these nodes since the baseline, of services that were whole then. A missing image is no node's fault. */
+export async function failedSince(
+  manager: ManagerClient,
+  { services, failed }: Baseline,
+  nodeIds: readonly string[],
+  signal: AbortSignal,
+): Promise<readonly FailedTask[]> {
+  const watched = new Set(services.filter(isWhole).map(({ id }) => id));
+  return (await manager.tasks.failed(signal)).filter(
+    ({ id, nodeId, serviceId, error }) =>
+      !failed.has(id) && nodeIds.includes(nodeId) && watched.has(serviceId) && !/no such image/i.test(error),
+  );
+}
+
+/** Records that tasks fail on a changed machine, which then counts as unhealthy until one of them runs there. Returns the error. */
+export async function recordFailing(
+  { journal }: LiveCluster,
+  machine: string,
+  { serviceId, nodeId, error }: FailedTask,
+  { services }: Baseline,
+): Promise<BeltError> {
+  const { tasks = {} } = journal.state.lacking.get(machine) ?? {};
+  await journal.record({ kind: "lacking", machine, tasks, unhealthy: true, failing: { serviceId, nodeId } });
+  const service = services.find(({ id }) => id === serviceId)?.name ?? serviceId;
+  const message = `tasks of ${service} fail on ${machine} since it was changed: ${visibleLine(error)}`;
+  return new BeltError("guard.unhealthy", message, { hint: stopHint(service) });
+}
+
+/** The swarm moves failing tasks elsewhere in the end, so services that are whole prove nothing about the machine. */
+async function checkFailing(context: LiveCluster, { name }: Machine, signal: AbortSignal): Promise<void> {
+  const { failing } = context.journal.state.lacking.get(name) ?? {};
+  if (!failing) return;
+  const manager = await managerNow(context, signal);
+  const service = (await manager.services.list(signal)).find(({ id }) => id === failing.serviceId);
+  const tasks = await manager.tasks.list(failing.nodeId, signal);
+  if (!service || tasks.some(({ serviceId, state }) => serviceId === service.id && state === "running")) return;
+  const message = `tasks of ${service.name} failed there, and none runs there now (to try it again: belt restart ${name})`;
+  throw new BeltError("guard.unhealthy", message);
+}
+
+/** A machine that was changed, and how long all services must run again, in milliseconds. */
+interface Changed {
+  readonly name: string;
+  readonly nodeId: string | undefined;
+  readonly baseline: Baseline;
+  readonly holdMs: number;
+}
+
+/**
+ * Waits until all services have run as many tasks as before for the hold. The journal records what is missing, for
+ * {@link requireHealthy}.
+ *
+ * @throws BeltError `guard.unhealthy` as soon as tasks keep failing on the machine; `timeout` naming the services that lack tasks.
+ */
+export async function untilConverged(
+  context: LiveCluster,
+  { name, nodeId = "", baseline, holdMs }: Changed,
+  signal: AbortSignal,
+): Promise<void> {
+  if (!baseline.services.some(({ running }) => running > 0)) return;
+  const { clock } = context.deps;
+  let since = clock.elapsed();
+  let manager: ManagerClient | undefined;
+  let lacks: readonly Lack[] = []; // the last that were seen: tasks may start and end again and again
+  const failures = new Map<string, FailedTask>(); // the swarm keeps only the last few
+  const record = async (tasks = Object.fromEntries(lacks.map(({ id, should }) => [id, should]))): Promise<void> =>
+    await context.journal.record({ kind: "lacking", machine: name, tasks });
+  const hasHeld = async (): Promise<boolean> => {
+    const wholeSince = since;
+    since = Number.POSITIVE_INFINITY; // also if no manager answers
+    manager ??= await managerNow(context, signal);
+    const now = lackingSince(baseline.services, await manager.services.list(signal));
+    if (now.length > 0) lacks = now;
+    for (const task of await failedSince(manager, baseline, [nodeId], signal)) failures.set(task.id, task);
+    const replicas = Map.groupBy(failures.values(), ({ serviceId, slot }) => `${serviceId} ${slot}`);
+    const failing = [...replicas.values()].find(({ length }) => length >= maxFailures)?.at(-1);
+    if (failing) {
+      await record();
+      throw await recordFailing(context, name, failing, baseline);
+    }
+    if (now.length === 0) since = Math.min(wholeSince, clock.elapsed());
+    else if (!context.journal.state.lacking.has(name)) await record(); // at once, in case the command is killed
+    return clock.elapsed() - since >= holdMs;
+  };
+  const lacking = (): string => `${name} is back, but ${lacks.length > 0 ? lackText(lacks) : "no manager answers"}`;
+  const what = (): string => (Number.isFinite(since) ? `services must run for ${holdMs / 1000} s` : lacking());
+  const wait = { ms: recoveryMs + holdMs, everyMs: 1_000, retryIf: mayPass, what };
+  if (await poll(context.deps, wait, signal, hasHeld)) return await forgetLost(context);
+  await record();
+  throw new BeltError("timeout", lacking(), { hint: stopHint(lacks[0]?.name) });
+}
+
+/**
+ * Refuses to change these machines while another one is not healthy since it was changed, or services lack tasks since. That one
+ * may be changed again: it may need just that. One that was switched off blocks nothing.
+ *
+ * @throws BeltError `guard.unhealthy` naming the machine and the reason.
+ */
+export async function requireHealthy(
+  context: LiveCluster,
+  names: readonly string[],
+  signal: AbortSignal,
+): Promise<void> {
+  const { lacking } = context.journal.state;
+  const suspects = [...lacking.keys()];
+  if (suspects.length === 0 || names.some((name) => lacking.has(name))) return;
+  const machines = await machinesByName(context, signal);
+  for (const name of suspects) {
+    const machine = machines.get(name);
+    if (machine?.state.kind !== "running") await markUnhealthy(context, name, false);
+    const fault = machine && (await faultSinceChange(context, machine, signal));
+    if (fault)
+      throw new BeltError("guard.unhealthy", `${name} has not been healthy since it was changed: ${fault.message}`, {
+        hint: "Repair it, or correct the cluster file, then run the same command again. To go back: belt rollout undo",
+      });
+  }
+  if (context.journal.state.lacking.size === 0) return;
+  const manager = await managerNow(context, signal);
+  let lacks: readonly Lack[] = [];
+  const runAgain = async (): Promise<boolean> => {
+    const now = await manager.services.list(signal);
+    lacks = lackingSince(withLost(context, now), now);
+    return lacks.length === 0;
+  };
+  const wait = { ms: startingMs, everyMs: 1_000, what: () => lackText(lacks) };
+  if (await poll(context.deps, wait, signal, runAgain)) return await forgetLost(context);
+  throw new BeltError("guard.unhealthy", `${lackText(lacks)} since ${compressNames(suspects)} was changed`, {
+    hint: `${wayToSee(lacks[0]?.name)}, then run the same command again. If fewer tasks are enough, scale the service.`,
+  });
+}
+
+async function forgetLost({ journal }: LiveCluster): Promise<void> {
+  for (const [machine, { unhealthy }] of [...journal.state.lacking])
+    if (!unhealthy) await journal.record({ kind: "lacking", machine, tasks: {} });
+}
+
+function stopHint(service: string | undefined): string {
+  return `No further machine is changed until that is fixed. ${wayToSee(service)}.`;
+}
+
+function wayToSee(service: string | undefined): string {
+  return `See why with \`belt ${service === undefined ? "status" : `docker service ps ${service}`}\``;
+}

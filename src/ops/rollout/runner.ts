@@ -1,0 +1,393 @@
+import { rolloutOf } from "../../config/types.ts";
+import { emit, type HostKeeper, type LiveCluster, machinesByName } from "../../core/context.ts";
+import { managerNow } from "../../core/observe/manager-client.ts";
+import { observeClear } from "../../core/observe/observe.ts";
+import type { Observed } from "../../core/observe/observed.ts";
+import { enforce, type GuardedChange, judgeManagers } from "../../core/plan/guards.ts";
+import { type PresentView, pickAgain } from "../../core/plan/pick.ts";
+import type { Overrides } from "../../core/run/overrides.ts";
+import type { PhaseResult, RunResults } from "../../core/run/results.ts";
+import type { Machine } from "../../providers/provider.ts";
+import type { Phase } from "../../state/events.ts";
+import type { RolloutChange } from "../../state/journal/records.ts";
+import { flagsFor, lastRollout, undoing, unfinished } from "../../state/journal/rollouts.ts";
+import { election } from "../../swarm/managers.ts";
+import { mapBounded } from "../../util/async/concurrency.ts";
+import { retry } from "../../util/async/retry.ts";
+import { poll } from "../../util/async/wait.ts";
+import { BeltError, isBeltError } from "../../util/errors.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+import { readWorkload } from "../drain/move-tasks.ts";
+import { withTasksStopped } from "../drain/stop-tasks.ts";
+import {
+  type Baseline,
+  failedSince,
+  faultOf,
+  markUnhealthy,
+  readBaseline,
+  recheck,
+  recordFailing,
+  requireHealthy,
+  untilConverged,
+  untilHealthy,
+} from "./health.ts";
+import { findUndoable } from "./history.ts";
+import { closedWindow, nextToRoll, requireWindow, safeTogether, whenItOpens, withinLimit } from "./order.ts";
+import { cordonNodes, moveTasksOff, whileCordoned, whileMoved, whileStopped } from "./out-of-service.ts";
+import { publishRollout, unprovenElsewhere } from "./status.ts";
+
+/**
+ * How a machine is taken out of service, and what must hold afterwards:
+ *
+ * - `cordon`: evacuated and drained, a manager demoted; then it is healthy, and services run as before.
+ * - `uncordon`: only the end of that, which an interrupted command left to do.
+ * - `move`: the tasks that can start elsewhere first do so, and the others stop with it; then as `cordon`.
+ * - `replace`: alone, and the change itself moves its tasks; then as `cordon`.
+ * - `alone`: with its tasks; then it is healthy.
+ * - `together`: the same, at once with others and before all the rest.
+ * - `direct`: the same without a check, because it keeps running or is not in service.
+ */
+export type Method = "cordon" | "uncordon" | "move" | "replace" | "alone" | "together" | "direct";
+
+/** A kind of change: what it does to one machine. All the rest is the runner's. */
+export interface RolloutKind {
+  readonly change: RolloutChange;
+  /** The phase that reports a machine's step; of a replacement, only its check. Absent if the caller reports. */
+  readonly phase?: Phase;
+  /** What the quorum guard judges before each manager; absent if the change guards itself, or the swarm may stop. */
+  readonly guard?: GuardedChange | undefined;
+  /** Which steps wait for the default hold; all if absent. A hold that the user has set applies to all. */
+  readonly holds?: "canaries" | "none";
+  /** Whether the command's own data guard has decided for all steps. */
+  readonly isDataGuarded?: boolean;
+  /** What the machines are that get replaced, by name, such as `image debian-12`. */
+  readonly former?: Readonly<Record<string, string>>;
+  readonly method: (view: PresentView) => Method;
+  /** Runs before the step of these machines; an error ends the rollout, and is no machine's failure. */
+  readonly prepare?: (next: readonly PresentView[], observed: Observed) => Promise<void>;
+  /** Changes a machine, and resolves with its new state in a few words. */
+  readonly apply: (view: PresentView) => Promise<string>;
+}
+
+/** The options of a rollout. */
+export interface RolloutOptions extends Overrides {
+  /** How long all services must run again before the next machine, in milliseconds, instead of `rollout.hold` of the file. */
+  readonly holdMs?: number | undefined;
+}
+
+/** The changes that a user asks for at this moment, or that repair: they never wait for the window. */
+const immediate: ReadonlySet<RolloutChange["kind"]> = new Set(["restart", "resize", "undo"] as const);
+/** The methods that take the work off a node that is in service. */
+const sparing: ReadonlySet<Method> = new Set(["cordon", "uncordon", "move", "replace"] as const);
+const maxAtOnce = 16;
+/** How long the quorum may refuse a step: another manager may be on its way back. */
+const quorumMs = 60_000;
+
+/**
+ * The one rolling loop. It changes workers first, canaries alone and then in batches, then managers one at a time under the quorum
+ * guard. Before each step it honors a pause and the window; after each, the machine must be healthy and services must run as before.
+ */
+export class Runner {
+  readonly #context: LiveCluster & HostKeeper;
+  readonly #kind: RolloutKind;
+  readonly #options: RolloutOptions;
+  readonly #results: RunResults;
+  readonly done: PresentView[] = [];
+  /** The errors of machines, by name. */
+  readonly failed = new Map<string, unknown>();
+  /** Whether a failure has ended it. */
+  isHalted = false;
+  #pause: { readonly by: string; readonly opensAtMs: number | undefined } | undefined;
+  #imported: Promise<void> | undefined;
+
+  constructor(context: LiveCluster & HostKeeper, kind: RolloutKind, options: RolloutOptions, results: RunResults) {
+    this.#context = context;
+    this.#kind = kind;
+    this.#options = { ...options, ...(immediate.has(kind.change.kind) && { outsideWindow: true }) };
+    this.#results = results;
+  }
+
+  /** Who has paused it, in words. */
+  get pausedBy(): string | undefined {
+    return this.#pause?.by;
+  }
+
+  /** Whether it may change the machines of a group now; if not, it is paused, and the journal says so. */
+  async mayStart(group: string, signal: AbortSignal): Promise<boolean> {
+    if (this.#pause) return false;
+    const { deps, journal, lock } = this.#context;
+    const closed = this.#closedWindow(group);
+    const asked = await retry(election, deps, signal, () => lock.pausedBy(signal));
+    const by = asked ?? (closed && `the cluster file (window ${closed.window})`);
+    if (by === undefined) return true;
+    this.#pause = { by, opensAtMs: asked === undefined ? closed?.opensAtMs : undefined };
+    await journal.record({ kind: "paused", by });
+    return false;
+  }
+
+  /** The error that ends a command whose rollout was paused with these machines left. */
+  pausedError(left: readonly string[]): BeltError {
+    const { by, opensAtMs } = this.#pause ?? {};
+    const after = this.done.length === 0 ? "before the first machine" : `after ${compressNames(namesOf(this.done))}`;
+    return new BeltError("partial", `paused ${after}, as ${by} asked; still to do: ${compressNames(left)}`, {
+      hint:
+        opensAtMs === undefined
+          ? "Resume with: belt rollout resume"
+          : `${whenItOpens(opensAtMs)} Resume then with: belt rollout resume. Or let belt wait for it: belt rollout resume --wait --yes`,
+    });
+  }
+
+  /** Stores the rollout for these machines in the journal, or adds them to it. */
+  async enlist(names: readonly string[], signal: AbortSignal): Promise<void> {
+    await this.#importUnproven(signal);
+    const { change, former } = this.#kind;
+    const { holdMs, moveLocalVolumes, force, allowBadEngine } = this.#options;
+    const options = { holdMs, moveLocalVolumes, force, allowBadEngine };
+    const flags = [...flagsFor({ change, options })];
+    await this.#context.journal.record({ kind: "rollout", machines: [...names], change, options, flags, former });
+  }
+
+  /**
+   * Changes machines until all are done, or a failure halts it. Failures go to the results.
+   *
+   * @throws BeltError `guard.window` and `guard.unhealthy` before anything is done; `guard.*` before a later step; `partial` if it
+   *   is paused.
+   */
+  async run(targets: readonly PresentView[], signal: AbortSignal): Promise<void> {
+    const [first] = targets;
+    if (!first) return;
+    requireWindow(first.name, this.#closedWindow(first.group));
+    await this.#importUnproven(signal);
+    await recheck(this.#context, namesOf(targets.filter((view) => sparing.has(this.#kind.method(view)))), signal);
+    await this.#requireHealthy(targets, signal);
+    await this.enlist(namesOf(targets), signal);
+    const isLeft = ({ name }: PresentView) => !this.failed.has(name) && !this.done.some((one) => one.name === name);
+    const together = targets.filter((view) => ["together", "direct"].includes(this.#kind.method(view)));
+    try {
+      if (together.length > 0) await this.#change(together, signal);
+      for (let left = targets.filter(isLeft); left.length > 0 && !this.isHalted; left = left.filter(isLeft)) {
+        await this.step(machinesOf(left), signal);
+        if (this.#pause) throw this.pausedError(namesOf(left));
+      }
+    } finally {
+      await publishRollout(this.#context, signal);
+    }
+    if (this.#results.failures.length === 0) for (const error of this.failed.values()) throw error; // nobody has reported it
+  }
+
+  /** Changes the next of these machines, unless the rollout pauses or halts instead. @throws BeltError `guard.*` */
+  async step(left: readonly Machine[], signal: AbortSignal): Promise<void> {
+    const context = this.#context;
+    const observed = await observeClear(context, signal); // the leader may be another one by now
+    const views = pickAgain(left, observed.machines);
+    const gone = left.filter(({ id }) => !views.some(({ machine }) => machine.id === id));
+    for (const { name } of gone) await this.#report(name, async () => throwGone(name)).catch(this.#fail(name));
+    const suspect = views.find(({ name }) => context.journal.state.lacking.has(name)); // it gets healthy before the others
+    const due = suspect ? [suspect] : nextToRoll(views, this.done, context.spec);
+    const [first] = due;
+    this.isHalted ||= gone.length > 0 || (this.failed.size > 0 && !(await this.#maySkipFailed(due, signal)));
+    if (!first || this.isHalted || !(await this.mayStart(first.group, signal))) return;
+    await this.#requireHealthy(due, signal);
+    const next = await this.#batchOf(due, observed, signal);
+    await this.#guardQuorum(next, observed, signal);
+    await this.#kind.prepare?.(next, observed);
+    await this.#change(next, signal);
+  }
+
+  #closedWindow(group: string): ReturnType<typeof closedWindow> {
+    const { deps, spec } = this.#context;
+    return closedWindow(group, { spec, atMs: deps.clock.now() }, this.#options);
+  }
+
+  /** What another operator's rollout left unproven blocks this one, too. */
+  #importUnproven(signal: AbortSignal): Promise<void> {
+    this.#imported ??= unprovenElsewhere(this.#context, signal).then(async (names) => {
+      for (const name of names) await markUnhealthy(this.#context, name);
+    });
+    return this.#imported;
+  }
+
+  /** Undo is the way out, and a machine that is not in service has nothing to lose. */
+  async #requireHealthy(views: readonly PresentView[], signal: AbortSignal): Promise<void> {
+    if (this.#kind.change.kind !== "undo" && views.some((view) => sparing.has(this.#kind.method(view))))
+      await requireHealthy(this.#context, namesOf(views), signal);
+  }
+
+  /** Without `pauseOnFailure`, other workers follow a failure that has cost neither a machine's health nor tasks. */
+  async #maySkipFailed(due: readonly PresentView[], signal: AbortSignal): Promise<boolean> {
+    if (due[0]?.role === "manager") return false;
+    return !(await faultOf(() => requireHealthy(this.#context, [], signal), signal));
+  }
+
+  /** As many of the machines that are due as the cluster file allows, and all services can spare. */
+  async #batchOf(due: readonly PresentView[], { machines }: Observed, signal: AbortSignal) {
+    const context = this.#context;
+    const methods = due.map(this.#kind.method);
+    const isBatch = methods.every((method) => method === methods[0] && (method === "cordon" || method === "move"));
+    const limits = rolloutOf(context.spec, due[0]?.group ?? "");
+    const some = isBatch ? due : due.slice(0, 1);
+    const next = this.#kind.change.kind === "undo" ? some : withinLimit(some, machines, limits);
+    if (next.filter(({ node }) => node).length < 2) return next;
+    const work = await readWorkload(context, await managerNow(context, signal), signal);
+    return safeTogether(next, work, context.spec.drain.how);
+  }
+
+  async #guardQuorum(next: readonly PresentView[], observed: Observed, signal: AbortSignal): Promise<void> {
+    const { guard, change, method } = this.#kind;
+    const [view] = next;
+    if (!guard || !view || method(view) === "uncordon" || (change.kind === "undo" && !observed.nodes)) return;
+    let report = judgeManagers(guard, next, observed);
+    const isPossible = async (): Promise<boolean> => {
+      const now = await observeClear(this.#context, signal);
+      report = judgeManagers(guard, pickAgain(machinesOf(next), now.machines), now);
+      return report.verdict !== "refused";
+    };
+    const wait = { ms: quorumMs, everyMs: 2_000, what: () => report.reasons.join("; ") };
+    if (report.verdict === "refused") await poll(this.#context.deps, wait, signal, isPossible);
+    enforce(report, this.#options.acceptNoSpare);
+    if (report.reasons.length > 0 && method(view) === "cordon")
+      emit(this.#context, { event: "note", machine: view.name, message: report.reasons.join("; ") });
+  }
+
+  /** Changes machines at the same time. The journal has each one's step. */
+  async #change(next: readonly PresentView[], signal: AbortSignal): Promise<void> {
+    const context = this.#context;
+    const { method, change } = this.#kind;
+    await publishRollout(context, signal, namesOf(next));
+    const serving = next.filter((view) => view.node && sparing.has(method(view)));
+    const baseline = serving.length > 0 ? await readBaseline(context, change.kind === "undo", signal) : undefined;
+    let vacated: Promise<void> | undefined;
+    await mapBounded(next, Math.max(maxAtOnce, serving.length), async (view) => {
+      const work = async (): Promise<PhaseResult> => {
+        try {
+          vacated ??= baseline && this.#vacate(serving, baseline, signal);
+          await vacated;
+          return await this.#changeOne(view, baseline, signal);
+        } finally {
+          signal.throwIfAborted(); // whatever failed then, the journal is to say that it was interrupted
+        }
+      };
+      const step = () => context.journal.around("upgrade", view.name, work);
+      const reported = method(view) === "replace" ? step() : this.#report(view.name, step);
+      await reported.then(() => this.done.push(view), this.#fail(view.name));
+    });
+    signal.throwIfAborted();
+    const stops = ({ name, group }: PresentView) =>
+      this.failed.has(name) && rolloutOf(context.spec, group).pauseOnFailure;
+    this.isHalted ||= next.some(stops);
+  }
+
+  /** Takes the tasks off all nodes of a step together, so that none moves from one to the other. */
+  async #vacate(views: readonly PresentView[], baseline: Baseline, signal: AbortSignal): Promise<void> {
+    const context = this.#context;
+    const nodes = views.flatMap(({ node }) => node ?? []);
+    const method = views[0] && this.#kind.method(views[0]);
+    const { change, isDataGuarded } = this.#kind;
+    // Tasks that start nowhere may be what undo repairs.
+    const overrides = {
+      ...this.#options,
+      ...(isDataGuarded && { moveLocalVolumes: true }),
+      ...(change.kind === "undo" && { force: true }),
+    };
+    try {
+      if (method === "move") await moveTasksOff(context, nodes, overrides, signal);
+      if (method === "cordon") await cordonNodes(context, nodes, overrides, signal);
+    } catch (error) {
+      if (signal.aborted || !isBeltError(error, "timeout")) throw error;
+      const manager = await managerNow(context, signal);
+      const names = changedSoFar(context).filter((name) => !namesOf(views).includes(name));
+      const changed = (await manager.nodes.list(signal)).filter(({ hostname }) => names.includes(hostname));
+      const ids = changed.map(({ id }) => id);
+      const [task] = await failedSince(manager, baseline, ids, signal);
+      const culprit = changed.find(({ id }) => id === task?.nodeId);
+      if (task && culprit) throw await recordFailing(context, culprit.hostname, task, baseline);
+      if (method === "cordon") throw error;
+      // No changed machine is to blame, and these tasks start again where they are.
+      emit(context, { event: "note", message: `${error.message}; they stop until their machine is back` });
+    }
+  }
+
+  async #changeOne(view: PresentView, baseline: Baseline | undefined, signal: AbortSignal): Promise<PhaseResult> {
+    const context = this.#context;
+    const { name, node } = view;
+    const method = this.#kind.method(view);
+    let detail = "";
+    const work = async (): Promise<void> => {
+      if (method !== "direct") await markUnhealthy(context, name); // first, in case the command is killed
+      detail = await this.#kind.apply(view);
+    };
+    if (method === "cordon" || method === "uncordon")
+      await whileCordoned(context, view, { overrides: this.#options, stops: method === "cordon", work }, signal);
+    else if (method === "move") await whileMoved(context, view, work, signal);
+    else if (method === "alone") await whileStopped(context, view, work, signal);
+    else if (method === "together") await withTasksStopped(context, { targets: [view] }, work, signal);
+    else await work();
+    const check = async (): Promise<PhaseResult> => {
+      const machine = (await machinesByName(context, signal)).get(name); // it may have another address, or be another one
+      if (machine) await untilHealthy(context, machine, signal);
+      const holdMs = this.#holdMs(view);
+      if (baseline && node) await untilConverged(context, { name, nodeId: node.id, baseline, holdMs }, signal);
+      return { effect: "changed", detail };
+    };
+    if (method === "direct") return { effect: "changed", detail };
+    return await (method === "replace" ? this.#report(name, check) : check());
+  }
+
+  #holdMs({ group }: PresentView): number {
+    const { spec } = this.#context;
+    const { holdMs, canary } = rolloutOf(spec, group);
+    const { holds } = this.#kind;
+    const isHeld = holds === undefined || (holds === "canaries" && this.done.length < canary);
+    return this.#options.holdMs ?? spec.groupRollouts?.[group]?.holdMs ?? spec.rollout?.holdMs ?? (isHeld ? holdMs : 0);
+  }
+
+  #report(name: string, work: () => Promise<PhaseResult>): Promise<PhaseResult> {
+    const { phase } = this.#kind;
+    return phase ? this.#results.phase(name, phase, work) : work();
+  }
+
+  #fail(name: string): (error: unknown) => void {
+    return (error) => void this.failed.set(name, error);
+  }
+}
+
+/** The names of these machines. */
+export function namesOf(views: readonly { readonly name: string }[]): readonly string[] {
+  return views.map(({ name }) => name);
+}
+
+function machinesOf(views: readonly PresentView[]): readonly Machine[] {
+  return views.map(({ machine }) => machine);
+}
+
+/** The machines that this rollout has changed, and earlier ones that were neither finished nor undone. */
+function changedSoFar({ journal }: LiveCluster): readonly string[] {
+  const earlier = findUndoable(journal.records);
+  return [...(lastRollout(journal.records)?.done ?? []), ...(earlier?.unfinished.size ? earlier.changed : [])];
+}
+
+function throwGone(name: string): never {
+  throw new BeltError("machine.missing", `${name} no longer exists, according to its provider`, {
+    hint: "No further machine is changed now. Create it again: belt up",
+  });
+}
+
+/**
+ * Records that unfinished rollouts of this command have nothing left to do on machines that were found up to date, or that no longer
+ * exist.
+ */
+export async function closeRollout(
+  context: LiveCluster,
+  command: string,
+  signal: AbortSignal,
+  isOver: (name: string) => boolean = () => true,
+): Promise<void> {
+  const { journal } = context;
+  const rollout = lastRollout(journal.records);
+  const undoable = findUndoable(journal.records);
+  const earlier = [...(undoable?.unfinished ?? [])].flatMap(([name, by]) => (by === command ? [name] : []));
+  const due = command === undoing ? (undoable?.changed ?? []) : earlier;
+  const names = [...new Set([...(rollout?.command === command ? unfinished(rollout) : []), ...due])].filter(isOver);
+  for (const name of names) await journal.around("upgrade", name, async () => {});
+  if (names.length > 0) await publishRollout(context, signal);
+}

@@ -1,0 +1,171 @@
+import { readFile, writeFile } from "node:fs/promises";
+import { expect, it } from "vitest";
+import { folderStore } from "../../src/state/folder-store.ts";
+import { accepting, groupsOf, type InWorld, openInWorld } from "../support/in-world.ts";
+import { mustHave } from "../support/world/host.ts";
+
+const signal = new AbortController().signal;
+const fluentd = ", daemon: { log-driver: fluentd }";
+const workers = ["node1", "node2", "node3"];
+
+async function openUp(before = ""): Promise<InWorld> {
+  const world = await openInWorld(
+    `${before}${groupsOf("mg1", "node[1:3]")}`,
+    { hasPower: true, resizeRestarts: true },
+    folderStore,
+  );
+  world.change(() => ({ hasSwarmLabels: true }));
+  await world.up();
+  world.change(() => ({ tasks: workers.map((on) => ({ on, service: "web" })) }));
+  world.news();
+  return world;
+}
+
+const restarted = (world: InWorld) => world.news().flatMap((entry) => /^restart (.*)/.exec(entry)?.[1] ?? []);
+const restart = (world: InWorld, names = workers, until = signal) =>
+  world.with((cluster) => cluster.machines.restart(names, accepting, until));
+const undo = (world: InWorld, names: readonly string[]) =>
+  world.with((cluster) => cluster.machines.upgrade(names, { ...accepting, what: "undo" }, signal));
+const status = (world: InWorld) => world.with((cluster) => cluster.state.rollout(signal));
+const resume = (world: InWorld) => world.with((cluster) => cluster.resumeRollout({}, signal));
+
+/** A cluster whose canary runs no containers, and the canary's name. */
+async function openBroken(before = "") {
+  const world = await openUp(before);
+  await world.describe(`${before}${groupsOf("mg1", "node[1:3]")}`, fluentd);
+  const { failures } = await world.with((cluster) => cluster.up({ ...accepting, outsideWindow: true }, signal));
+  const [canary = "", ...others] = restarted(world);
+  expect(others).toEqual([]);
+  expect(failures.find(({ machine }) => machine === canary)?.error.message).toMatch(
+    /^no container runs on node\d: .*logging driver/,
+  );
+  return { world, canary, others: workers.filter((name) => name !== canary) };
+}
+
+/** A window that is closed now. */
+function closedWindow(): string {
+  const [opens, closes] = [6, 7].map((hours) => new Date(Date.now() + hours * 3_600_000).toISOString().slice(11, 16));
+  return `rollout: { window: "${opens}-${closes}" }\n`;
+}
+
+/** Makes the journal another operator's, who has seen none of the rollouts. */
+async function asAnotherOperator(world: InWorld): Promise<void> {
+  const file = `${await world.with(async ({ folder }) => folder)}/journal`;
+  const lines = (await readFile(file, "utf8")).split("\n");
+  await writeFile(file, lines.filter((line) => !/"kind":"(rollout|lacking|paused)"/.test(line)).join("\n"));
+}
+
+it("an engine that runs no containers blocks every later rollout until it is undone, at any time of day", async () => {
+  const { world, canary, others } = await openBroken(closedWindow());
+  await using _ = world;
+  const blocked = { code: "guard.unhealthy", message: expect.stringContaining(`${canary} has not been healthy`) };
+  await expect(restart(world, others)).rejects.toMatchObject(blocked);
+  await expect(
+    world.with((cluster) => cluster.machines.resize(others, { ...accepting, size: "2gb" }, signal)),
+  ).rejects.toMatchObject(blocked);
+  world.change(({ tasks }) => ({ tasks: [...tasks, { on: canary, service: "dead", isBroken: true }] }));
+  expect(await undo(world, [canary])).toMatchObject({ kind: "done" });
+  expect(world.news().filter((entry) => !entry.startsWith("update "))).toEqual([`restore ${canary}`]);
+  expect(await restart(world, others)).toMatchObject({ kind: "done" });
+});
+
+it("undo needs no manager", async () => {
+  const { world, canary } = await openBroken();
+  await using _ = world;
+  world.change(({ machines }) => ({
+    machines: { ...machines, mg1: { ...mustHave(machines, "mg1"), isSilent: true } },
+  }));
+  expect(await undo(world, [canary])).toMatchObject({ kind: "done" });
+  expect(world.news()).toEqual([`restore ${canary}`]);
+});
+
+it("another operator sees a failed rollout, and is blocked by its machine", async () => {
+  const { world, canary, others } = await openBroken();
+  await using _ = world;
+  await asAnotherOperator(world);
+  expect(await status(world)).toMatchObject({ command: "belt up", state: "failed", failed: [{ machine: canary }] });
+  await expect(restart(world, others)).rejects.toMatchObject({ code: "guard.unhealthy" });
+});
+
+it("another operator resumes a restart that was interrupted, without the machines that are done", async () => {
+  await using world = await openUp();
+  const interrupt = new AbortController();
+  world.watch(() => world.world().ledger.includes("pause node2") && interrupt.abort());
+  await expect(restart(world, workers, interrupt.signal)).rejects.toThrow();
+  world.watch(() => {});
+  expect(restarted(world)).toEqual(["node1"]);
+  await asAnotherOperator(world);
+  expect(await status(world)).toMatchObject({
+    state: "interrupted",
+    done: ["node1"],
+    resumable: { change: { kind: "restart" }, targets: ["node2", "node3"] },
+  });
+  expect(await resume(world)).toMatchObject({ kind: "done" });
+  expect(restarted(world)).toEqual(["node2", "node3"]);
+  await expect(resume(world)).rejects.toMatchObject({ message: "the last rollout of sweep has nothing left to do" });
+});
+
+it("a restart pauses, and holds only if the file says so", async () => {
+  const tookMs = async (before: string) => {
+    await using world = await openUp(before);
+    return (await restart(world)).durationMs;
+  };
+  expect(await tookMs("")).toBeLessThan(30_000);
+  expect(await tookMs("rollout: { hold: 1m }\n")).toBeGreaterThanOrEqual(180_000);
+  await using world = await openUp("rollout: { hold: 1m }\n");
+  let isAsked = false;
+  world.watch(() => {
+    if (isAsked || !world.world().ledger.includes("restart node1")) return;
+    isAsked = true;
+    void world.with((cluster) => cluster.state.pauseRollout(signal));
+  });
+  await expect(restart(world)).rejects.toMatchObject({
+    code: "partial",
+    message: expect.stringMatching(/^paused after/),
+  });
+  expect(await resume(world)).toMatchObject({ kind: "done" });
+  expect(restarted(world)).toEqual(workers);
+});
+
+it("a restart that repairs a machine leaves the rollout that it interrupts to be resumed", async () => {
+  await using world = await openUp();
+  const breakApt = (isAptBroken: boolean) =>
+    world.change(({ machines }) => ({
+      machines: { ...machines, node2: { ...mustHave(machines, "node2"), isAptBroken } },
+    }));
+  breakApt(true);
+  await world.with((cluster) =>
+    cluster.machines.upgrade(workers, { ...accepting, what: "engine", holdMs: 2_000 }, signal),
+  );
+  breakApt(false);
+  await restart(world, ["node2"]);
+  expect(await status(world)).toMatchObject({
+    resumable: { change: { kind: "engine" }, options: { holdMs: 2_000 } },
+    state: "failed",
+  });
+  world.news();
+  const { kind, durationMs } = await resume(world);
+  expect([kind, durationMs < 30_000]).toEqual(["done", true]);
+  expect(world.news().filter((entry) => entry.startsWith("install "))).toEqual(["install node2", "install node3"]);
+});
+
+it("tasks that keep failing on a changed machine stop the rollout, even if others run in their place", async () => {
+  await using world = await openUp("rollout: { hold: 30s }\n");
+  world.watch(() => {
+    const { ledger, failedTasks = [] } = world.world();
+    if (ledger.includes("activate node1") && failedTasks.length < 3)
+      world.change(() => ({ failedTasks: [...failedTasks, { on: "node1", service: "web", error: "no cgroup" }] }));
+  });
+  const { failures } = await restart(world);
+  expect(failures).toMatchObject([
+    { error: { message: "tasks of web fail on node1 since it was changed: no cgroup" } },
+  ]);
+  expect(restarted(world)).toEqual(["node1"]);
+  await expect(restart(world, ["node2"])).rejects.toMatchObject({
+    code: "guard.unhealthy",
+    message: expect.stringContaining("tasks of web failed there"),
+  });
+  expect((await restart(world, ["node1"])).kind).toBe("done");
+  expect((await resume(world)).kind).toBe("done");
+  expect(restarted(world)).toEqual(workers);
+});

@@ -1,0 +1,51 @@
+import { expect, it } from "vitest";
+import { busyboxTar } from "../support/busybox-image.ts";
+import { leastOfEach, runningReplicas } from "../support/replicas.ts";
+import { endingOf, failuresOf, managersAndWorkers, openRig } from "../support/rig.ts";
+import { until } from "../support/sshd.ts";
+import { temporaryFolder } from "../support/temporary.ts";
+
+const groups = `rollout: { hold: 2s }\n${managersAndWorkers(2)}`;
+
+it("a log driver with which no container starts stops at the canary, blocks the next commands, and is undone", async () => {
+  await using rig = await openRig("canary", groups);
+  expect(endingOf(await rig.up())).toBe("done");
+  const machines = await Promise.all(["node1", "node2", "mg1"].map(rig.machine));
+  await using folder = await temporaryFolder();
+  const tar = await busyboxTar(folder.path);
+  expect((await rig.belt("--host", "node[1:2]", "docker", "import", tar, "localhost:1/box:1")).code).toBe(0);
+  const options = ["--detach", "--no-resolve-image", "--replicas", "6", "--constraint", "node.role==worker"];
+  const task = ["--stop-grace-period", "1s", "localhost:1/box:1", "/bin/busybox", "sleep", "7777"];
+  expect((await rig.belt("docker", "service", "create", "--name", "web", ...options, ...task)).code).toBe(0);
+  await until(
+    async () => (await runningReplicas(machines, "web")) === 6,
+    () => "the service does not run",
+  );
+  const changed = async () => {
+    const files = await Promise.all(machines.map((machine) => machine.script("cat /etc/docker/daemon.json")));
+    return files.filter((text) => text.includes("fluentd")).length;
+  };
+
+  const { least } = await leastOfEach(machines, ["web"], async () => {
+    await rig.describe(`engine: { daemon: { log-driver: fluentd } }\n${groups}`);
+    const up = await rig.up();
+    expect(up.stdout + up.stderr).not.toContain("continuing anyway");
+    expect([await changed(), await runningReplicas(machines, "web")]).toEqual([1, 6]);
+    expect(up.stdout).toMatch(/no container runs on node\d: .*logging driver/);
+    const { stop } = JSON.parse((await rig.belt("rollout", "status", "--json")).stdout).rollout;
+    const other = stop.machine === "node1" ? "node2" : "node1";
+    expect(failuresOf(await rig.up())).toContain(`${other} configure guard.unhealthy`);
+    const restart = await rig.belt("restart", other, "--yes");
+    expect(restart.stderr).toContain(`${stop.machine} has not been healthy since it was changed`);
+    expect(await changed()).toBe(1);
+    const undone = await rig.belt("rollout", "undo", "--yes", "--json");
+    expect(endingOf(undone), undone.stdout + undone.stderr).toBe("done");
+  });
+  expect([least, await changed()]).toEqual([{ web: 6 }, 0]);
+  const nodes = await rig.belt("docker", "node", "inspect", "node1", "node2", "--format", "{{.Spec.Availability}}");
+  expect(nodes.stdout).toBe("active\nactive");
+  for (const machine of machines)
+    expect(await machine.script("docker ps -a --no-trunc; docker images -a")).not.toMatch(/probe|<none>/);
+  await rig.describe(groups);
+  expect(endingOf(await rig.up())).toBe("unchanged");
+});
