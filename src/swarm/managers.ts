@@ -3,7 +3,7 @@ import { type RetryPolicy, retry } from "../util/async/retry.ts";
 import { BeltError, type ErrorCode, isBeltError, messageOf } from "../util/errors.ts";
 
 /** Errors that mean this manager cannot answer now, but another one may. */
-const silent: readonly ErrorCode[] = [
+const unreachable: readonly ErrorCode[] = [
   "engine.unreachable",
   "ssh.unreachable",
   "ssh.closed",
@@ -15,12 +15,15 @@ const silent: readonly ErrorCode[] = [
 
 /** Whether an error may pass by itself: an election in progress, or an engine that is restarting. */
 export function mayPass(error: unknown): error is BeltError {
-  return isBeltError(error, ...silent) || (isBeltError(error) && error.retryable);
+  return isBeltError(error, ...unreachable) || (isBeltError(error) && error.retryable);
 }
 
 /** How long to retry while managers elect a leader, for example after they were powered on, or after the leader was demoted. */
 export const election: RetryPolicy = {
-  ...{ attempts: 25, firstDelayMs: 500, maxDelayMs: 2_000, factor: 1.3 },
+  attempts: 25,
+  firstDelayMs: 500,
+  maxDelayMs: 2_000,
+  factor: 1.3,
   retryIf: mayPass,
 };
 
@@ -48,7 +51,7 @@ export async function queryManagers<M, T>(
     try {
       return await ask(manager);
     } catch (error) {
-      if (signal.aborted || !isBeltError(error, ...silent)) throw error;
+      if (signal.aborted || !isBeltError(error, ...unreachable)) throw error;
       failures.push(error);
     }
   }

@@ -1,5 +1,5 @@
 import type { Machine } from "../../providers/provider.ts";
-import { BeltError } from "../../util/errors.ts";
+import { waitFor } from "../../util/async/wait.ts";
 import { bootDeadlineMs, type ClusterContext } from "../context.ts";
 
 /**
@@ -9,19 +9,20 @@ import { bootDeadlineMs, type ClusterContext } from "../context.ts";
  * @throws BeltError `timeout`
  */
 export async function asItRuns(
-  { fleet, deps: { clock } }: Pick<ClusterContext, "fleet" | "deps">,
+  { fleet, deps }: Pick<ClusterContext, "fleet" | "deps">,
   machine: Machine,
   signal: AbortSignal,
 ): Promise<Machine> {
   const { plugin } = await fleet.open(machine.provider);
-  for (const until = clock.elapsed() + bootDeadlineMs; ; ) {
-    const now = await fleet.lookAt(machine, signal);
-    if (now?.state.kind === "running") return now;
-    if (clock.elapsed() >= until)
-      throw new BeltError("timeout", `${machine.name} was started, and its provider does not list it as running`, {
-        hint: "Run the same command again in a minute.",
-        retryable: true,
-      });
-    await clock.sleep(plugin.pace.pollMs, signal);
-  }
+  const what = `${machine.name} was started, and its provider does not list it as running`;
+  const wait = {
+    ms: bootDeadlineMs,
+    everyMs: plugin.pace.pollMs,
+    what,
+    hint: "Run the same command again in a minute.",
+  };
+  return await waitFor(deps, wait, signal, async (inner) => {
+    const now = await fleet.lookAt(machine, inner);
+    return now?.state.kind === "running" && now;
+  });
 }

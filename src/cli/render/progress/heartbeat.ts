@@ -81,5 +81,5 @@ function awaited({ works, machines }: Progress, nowMs: number): string {
   });
   const byWhat = [...Map.groupBy(doing, ({ what }) => what)];
   const parts = byWhat.map(([what, some]) => `for ${compressNames(some.map(({ name }) => name))} ${what}`);
-  return [...parts, ...works.map(({ work }) => work)].join("; ") || "for the provider or a machine to answer";
+  return [...parts, ...works.map(({ work }) => work)].join("; ") || "for the provider, a machine or the swarm";
 }
