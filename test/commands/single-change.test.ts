@@ -127,6 +127,17 @@ it("scale leaves the other groups and the swarm's settings as they are", async (
   expect(await pending(all)).toEqual(before.filter((change) => !/ (node3|node4|gone)$/.test(change)));
 });
 
+it("scale does not take a machine without a group for a stale node", async () => {
+  await using all = await openInWorld(groupsOf("mg1", "node1,other"));
+  await all.up();
+  await all.describe(groupsOf("mg1", "node1"));
+  changeMachine(all.folder, "other", ({ machine }) => ({ machine: { ...machine, group: "" } }));
+  await all.with(async (cluster) =>
+    cluster.scale(await cluster.planScale([{ group: "workers", to: { count: 2 } }], signal), accepting, signal),
+  );
+  expect(Object.keys(all.world().machines).sort()).toEqual(["mg1", "node1", "node2", "other"]);
+});
+
 describe("an open cluster", () => {
   it("reads its file again on request, and stays usable if that is broken", async () => {
     await using all = await openInWorld(groupsOf("mg1", "node1"));

@@ -2,8 +2,8 @@ import type { ClusterContext } from "../../core/context.ts";
 import { settingsDrift } from "../../core/hosts/settings-drift.ts";
 import { observe } from "../../core/observe/observe.ts";
 import type { Change } from "../../core/plan/planned.ts";
-import { partOf, propose } from "../../core/plan/proposal.ts";
-import { type Approval, actionsOn, requireApproved } from "../../core/run/approval.ts";
+import { disruptionsIn, namesWith, partOf, propose } from "../../core/plan/proposal.ts";
+import { type Approval, requireApproved } from "../../core/run/approval.ts";
 import { conclude } from "../../core/run/outcome.ts";
 import { flagsOf } from "../../core/run/overrides.ts";
 import { RunResults } from "../../core/run/results.ts";
@@ -42,13 +42,17 @@ export async function scale(
   const observed = { ...seen, settings: await settingsDrift(context, seen) };
   const leaving = leaversIn(observed, scaling.going);
   const [coming, going] = [new Set(scaling.coming), new Set(leaving.map(({ name }) => name))];
+  const whole = propose(spec, observed);
   // Stale nodes go with any change of size: a dead manager among them counts against the majority.
+  const hasStale = coming.size > 0 || leaving.some(({ machine }) => !machine);
+  const stale = hasStale
+    ? namesWith(whole.changes, "remove").difference(namesWith(whole.changes, "destroy"))
+    : undefined;
   const isSelected = ({ action, machine, group }: Change): boolean =>
-    group === "" && action !== "configure"
-      ? coming.size > 0 || leaving.some((view) => !view.machine)
-      : going.has(machine) || (coming.has(machine) && action !== "replace");
-  const proposal = partOf(spec, propose(spec, observed), isSelected, coming);
-  requireApproved({ actions }, actionsOn("destroy", leaving));
+    going.has(machine) || (coming.has(machine) && action !== "replace") || (group === "" && !!stale?.has(machine));
+  const proposal = partOf(spec, whole, isSelected, coming);
+  const removals = disruptionsIn(spec, proposal).actions.filter(({ action }) => action === "destroy");
+  requireApproved({ actions }, removals);
   const approval = { ...overrides, allowRemove: true };
   await enforcePreflight({ ...proposal, context, approval }, signal);
   const results = new RunResults(context, stoppedInstead(context, signal));
