@@ -108,6 +108,7 @@ it("restore does not wait until the swarm calls down the managers that are gone"
   changeWorld(cluster.path, () => ({ hasJustLostLeader: false }));
   const { code, output } = await cluster.run("restore b.age --yes --steady 0");
   expect([code, output]).toEqual([0, expect.not.stringContaining("waiting to remove a node")]);
+  expect(readWorld(cluster.path).looks["run a container"]).toBe(1);
 });
 
 it.each([

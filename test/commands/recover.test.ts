@@ -269,6 +269,17 @@ it("leads the workers to the survivor before it starts alone, so that none finds
   expect([ledBefore, world.world().looks["end the redirection"]]).toEqual([2, 2]);
 });
 
+it("rebuilds the swarm from a manager that runs no container, and says so", async () => {
+  await using world = await opened();
+  await lose(world, "gone", "mg1", "mg2");
+  const mg3 = mustHave(world.world().machines, "mg3");
+  const files = { ...mg3.files, "/etc/docker/daemon.json": btoa('{"log-driver":"fluentd"}') };
+  world.change(({ machines }) => ({ machines: { ...machines, mg3: { ...mg3, files } } }));
+  const { failures } = await recover(world);
+  expect(failures).toMatchObject([{ machine: "mg3", error: { code: "engine.unfit" } }]);
+  expect(votes(world)).toEqual([["mg1", "mg2", "mg3"]]);
+});
+
 it("may do fewer steps than were approved, but none on another machine of the same name", async () => {
   await using world = await opened();
   await lose(world, "stopped", "mg1");

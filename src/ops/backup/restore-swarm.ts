@@ -37,7 +37,7 @@ import { claimMachines } from "../recovery/claim.ts";
 import { forgetLost } from "../recovery/complete-managers.ts";
 import { leadWorkers, pointWorkers } from "../recovery/lead-workers.ts";
 import { requireManagers } from "../recovery/plan.ts";
-import { type Watching, watchSwarm } from "../recovery/watch-swarm.ts";
+import { probeManager, type Watching, watchSwarm } from "../recovery/watch-swarm.ts";
 import { upgradeSender } from "../rollout/packages.ts";
 import { reportFailing } from "./after-restore.ts";
 import { renewAddress } from "./renew-address.ts";
@@ -158,6 +158,7 @@ async function bringUpRest(
   const watch = { ...watching, results: end, givenUp: new Set(lost), kept: backup.swarm.stored };
   if (end.failures.length === 0) await watchSwarm(context, watch, signal);
   const failing = end.failures.length === 0 ? await reportFailing(context, { earlier, results: end }, signal) : [];
+  if (machine && end.failures.length === 0) await probeManager(context, { machine, results: end }, signal);
   return { ...conclude(context, end, members, again), failing };
 }
 

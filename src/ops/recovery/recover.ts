@@ -26,7 +26,7 @@ import { findRecovery } from "./find-recovery.ts";
 import { actionsOf, type RecoveryStep } from "./plan.ts";
 import { rebuildSwarm, type Work, wipeSwarmState } from "./rebuild.ts";
 import { desiredManagers } from "./repair.ts";
-import { keptNow, type Watching, watchSwarm } from "./watch-swarm.ts";
+import { keptNow, probeManager, type Watching, watchSwarm } from "./watch-swarm.ts";
 
 /** What the user asked for and agreed to. */
 export interface RecoverOptions extends Watching, Pick<Approval, "actions" | "allowBadEngine"> {
@@ -77,6 +77,9 @@ export async function recover(context: ClusterContext, options: RecoverOptions, 
     await releaseWorkers?.();
     await closeWhatIsDone(context, givenUp);
     await allCurrent(context, givenUp);
+    const { machine } =
+      managers.find(({ name }) => recovery.steps.some((step) => step.action === "lead" && step.name === name)) ?? {};
+    if (machine) await probeManager(context, { machine, results }, signal); // last: the swarm is back either way
   }
   const failed = new Set(results.failures.map(({ machine }) => machine));
   const machines = [...(await machinesByName(context, signal)).values()].filter(({ name }) => !failed.has(name));

@@ -9,6 +9,7 @@ import type { StoredObject } from "../../swarm/engine.ts";
 import { mayPass } from "../../swarm/managers.ts";
 import { BeltError, messageOf } from "../../util/errors.ts";
 import { unlockManager } from "../membership/unlock-swarm.ts";
+import { probeContainer } from "../rollout/probe.ts";
 import { demotedManagers, desiredManagers, extraManagers, faultsAfter } from "./repair.ts";
 
 /** How the end of a recovery is watched. */
@@ -43,6 +44,22 @@ export async function watchSwarm(context: LiveCluster, watch: Watch, signal: Abo
   await watch.results
     .phase(first.name, "verify", () => untilSteady(context, watch, signal))
     .catch(() => signal.throwIfAborted());
+}
+
+/** Runs a container on the manager that the swarm was started from: a ready node may be unable to. A failure goes to the results. */
+export async function probeManager(
+  context: LiveCluster,
+  { machine, results }: { readonly machine: Machine; readonly results: RunResults },
+  signal: AbortSignal,
+): Promise<void> {
+  const probe = async (): Promise<PhaseResult> => {
+    const hasRun = await probeContainer((await reach(context, machine, signal)).connection, signal);
+    return {
+      effect: "unchanged",
+      detail: hasRun ? "runs containers" : "has no docker command to try a container with",
+    };
+  };
+  await results.phase(machine.name, "verify", probe).catch(() => signal.throwIfAborted());
 }
 
 async function untilSteady(context: LiveCluster, watch: Watch, signal: AbortSignal): Promise<PhaseResult> {
