@@ -85,7 +85,7 @@ export async function passing<T>(clock: FakeClock, work: Promise<T>): Promise<T>
   done.catch(() => {});
   while (!settled) {
     await new Promise((resolve) => setImmediate(resolve));
-    if (process.getActiveResourcesInfo().some((resource) => resource.startsWith("FS"))) {
+    if (process.getActiveResourcesInfo().some((resource) => /^(FS|FileHandle|CloseReq)/.test(resource))) {
       await delay(1); // asking again and again would cost more than the work itself
       continue;
     }
