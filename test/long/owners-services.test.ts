@@ -174,6 +174,42 @@ it("leaves a bad update paused, says whose it is, and rolls it back on request",
   await untilRuns([mg1, node1], "web", 3);
 });
 
+it.each([
+  ["no delay", 4, "0s"],
+  ["a delay of an hour", 2, "1h"],
+])("moves a service with %s without a gap, also if belt is killed meanwhile", async (_, replicas, delay) => {
+  const health = ["--health-cmd", "[ -e /ready ]", "--health-interval", "500ms", "--health-start-period", "60s"];
+  await createOnNode1("web", replicas, `/bin/busybox sleep 1; : >/ready; ${idle}`, ...health, "--update-delay", delay);
+  const before = (await inspect("web")).Spec;
+  const { least } = await leastWhile([mg1, node1], "web", async () => {
+    const running = rig.start("evacuate", "node1");
+    await until(
+      async () => "belt.away" in (await inspect("web")).Spec.Labels,
+      () => "web is not moved",
+    );
+    running.kill();
+    await running.ended;
+    await belt("evacuate", "node1");
+  });
+  expect([least, await runningReplicas([mg1], "web")]).toEqual([replicas, replicas]);
+  expect((await inspect("web")).Spec).toEqual(before);
+});
+
+it("keeps the old tasks and the previous spec if Docker rolls a move back", async () => {
+  await node1.run("mkdir", "-p", "/srv/only-here");
+  const mount = ["--mount", "type=bind,source=/srv/only-here,target=/here,readonly"];
+  await createOnNode1("web", 2, idle, ...mount, "--update-failure-action", "rollback");
+  await update("--label-add", "team=shop", "web");
+  const { least } = await leastWhile([node1], "web", async () => {
+    expect(said(await rig.belt("evacuate", "node1"))).toMatch(
+      /do not start elsewhere: web[\s\S]*No\s+task\s+was\s+stopped/,
+    );
+  });
+  expect([least, await availabilities()]).toEqual([2, "Active\nActive"]);
+  await belt("rollback", "web");
+  expect((await inspect("web")).Spec.Labels).toEqual({});
+});
+
 it("rolls back to the owner's previous spec after moves, and forth again", async () => {
   await createOnNode1("web", 2, idle, "--env", "PASSWORD=first-secret", "--update-monitor", "1s");
   expect(said(await rig.belt("rollback", "web"))).toContain("web has no previous spec");
