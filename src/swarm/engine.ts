@@ -123,6 +123,8 @@ export interface SwarmService {
   readonly hostPorts: readonly string[];
   /** Whether an update of its tasks is running, or stopped after a failure. */
   readonly update: "none" | "running" | "paused";
+  /** How long an update rests between two batches of tasks, in milliseconds; absent for not at all. */
+  readonly updateDelayMs?: number;
   /** Whether that update, or the last one, is a rollback. */
   readonly isRollback?: boolean;
   /** Whether its owner made the last update, so that `docker service rollback` would undo that. */

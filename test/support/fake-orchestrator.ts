@@ -47,6 +47,7 @@ export class FakeOrchestrator {
       const [own, old] = [spec, previous].map((one) => isNoted(Object(one?.["Labels"])));
       return aService(id, {
         version,
+        updateDelayMs: (Object(spec["UpdateConfig"]).Delay ?? 0) / 1e6,
         isOwnersUpdate: isOwnersUpdate({ spec, previous }),
         ...{ name, constraints: constraintsOf(spec), running: tasks.length, desired: tasks.length },
         ...{ note: own ? "current" : old ? "previous" : "none", update: this.#updateOf(id) },

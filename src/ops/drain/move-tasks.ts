@@ -12,16 +12,14 @@ import { poll } from "../../util/async/wait.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
-import { beginMs, type Recorder, restoreSpecs, sendAway, stopwatch } from "./service-specs.ts";
+import { beginMs, longDelayMs, type Recorder, restoreSpecs, sendAway, stopwatch } from "./service-specs.ts";
 
 /** How long new tasks may take to run elsewhere, unless the user says otherwise. */
 const startDeadlineMs = 300_000;
 /** How long a task may find no suitable node before it counts as stuck: nodes may have just joined. */
 const pendingMs = 15_000;
-/** How long an update may leave old tasks beside new ones that run, until it is begun anew. */
+/** How long after its delay an update may do nothing, until it is begun anew. */
 const overdueMs = 5_000;
-/** The longest that a move waits out a service's update delay, which may be hours: its tasks stay the same. */
-const longestRestMs = 15_000;
 
 /** The nodes to evacuate, and a manager to ask. */
 export interface Evacuation {
@@ -151,17 +149,15 @@ async function moveTasks(
 
   /** Whether a service needs a write now: its first, or one that begins our update anew. */
   const isDue = (service: SwarmService): boolean => {
-    const { id, note, update, isOwnersUpdate } = service;
+    const { id, note, update, version, isOwnersUpdate, updateDelayMs = 0 } = service;
     const tasks = work.tasks.filter(({ serviceId, isEnding }) => serviceId === id && !isEnding);
     const isCalm = !isOwnersTurn(service) && tasks.every(({ state }) => state === "running");
-    const calmMs = lasted(
-      `calm ${id} ${service.version} ${tasks.length} ${tasks.filter(({ nodeId }) => leaving.has(nodeId)).length}`,
-      isCalm,
-    );
+    const there = tasks.filter(({ nodeId }) => leaving.has(nodeId)).length;
+    const calmMs = lasted(`calm ${id} ${version} ${tasks.length} ${there}`, isCalm);
     if (note === "none" && !sent.has(id)) return update === "none";
     if (note !== "current" || isOwnersUpdate) return lasted(`over ${id}`, update === "none") >= beginMs;
-    // Old tasks beside new ones that run: the update waits for a task whose node has died. Otherwise it rests.
-    return calmMs >= (new Set(tasks.map(({ slot }) => slot)).size < tasks.length ? overdueMs : longestRestMs);
+    // The update waits for a task whose node has died, or rests for a delay that may be hours. Never write as a batch begins.
+    return calmMs >= (updateDelayMs < longDelayMs ? updateDelayMs + overdueMs : longDelayMs - overdueMs);
   };
 
   /** Does what is due, and tells how many tasks have yet to leave. */

@@ -22,6 +22,9 @@ const maxAtOnce = 8;
 /** How long after an update the engine may take to say that it has begun. */
 export const beginMs = 1000;
 
+/** From which update delay on a write can be made safely between two batches of an update. */
+export const longDelayMs = 20_000;
+
 /** How the journal names a service. */
 export const ofService = "service ";
 
@@ -121,7 +124,14 @@ export async function restoreSpecs(
       lasted(one.id, one.isOwnersUpdate === true && !isOwnersTurn(one)) >= beginMs ||
       !(one.isOwnersUpdate || isOwnersTurn(one));
     const free = noted.filter(isCalm);
-    starting = free.filter(({ id }) => isHalfway(tasks.get(id) ?? []));
+    // Between two batches, the next may begin before a write arrives: so the move must be over, resting for long, or stuck.
+    starting = free.filter(({ id, constraints, update, updateDelayMs = 0 }) => {
+      const own = tasks.get(id) ?? [];
+      const left = own.filter(({ nodeId, isEnding }) => !isEnding && constraints.includes(`node.id!=${nodeId}`)).length;
+      const stillMs = lasted(`${id} ${left}`, !isHalfway(own));
+      if (isHalfway(own)) return true;
+      return left > 0 && update !== "paused" && updateDelayMs < longDelayMs && stillMs < updateDelayMs + 2 * beginMs;
+    });
     const services = free.filter((service) => !starting.includes(service));
     if ((await rewriteAll(context, { manager, services }, specToRestore, signal)).length > 0) isChanged = true;
     return false;

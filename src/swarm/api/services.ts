@@ -4,7 +4,7 @@ import type { EngineServices, RawObject, ServiceSpecs, SwarmService } from "../e
 import { isNoted, isOwnersUpdate } from "../tasks/away-spec.ts";
 import { dataLabel, moveLabel } from "../tasks/moving.ts";
 import type { EngineCalls } from "./calls.ts";
-import { labels, resources, text } from "./values.ts";
+import { labels, nanosecondsPerMillisecond, resources, text } from "./values.ts";
 
 /** The swarm's services, from a manager. */
 export function servicesOf(calls: EngineCalls): EngineServices {
@@ -57,6 +57,7 @@ const serviceSchema = z
       Labels: labels,
       Mode: z.object({ Replicated: z.unknown(), Global: z.unknown() }).partial().nullish(),
       TaskTemplate: templateSchema.nullish(),
+      UpdateConfig: z.object({ Delay: z.number().nullish() }).nullish(),
       EndpointSpec: z.object({ Ports: z.array(portSchema).nullish() }).nullish(),
     }),
     PreviousSpec: z.object({ Labels: labels }).nullish(),
@@ -64,7 +65,12 @@ const serviceSchema = z
     UpdateStatus: z.object({ State: z.string().nullish() }).nullish(),
   })
   .transform(
-    ({ ID, Spec: { Name, Labels, Mode, TaskTemplate, EndpointSpec }, ServiceStatus, ...rest }): SwarmService => ({
+    ({
+      ID,
+      Spec: { Name, Labels, Mode, TaskTemplate, UpdateConfig, EndpointSpec },
+      ServiceStatus,
+      ...rest
+    }): SwarmService => ({
       id: ID,
       name: Name,
       isReplicated: Mode?.Replicated != null,
@@ -82,6 +88,7 @@ const serviceSchema = z
       ),
       update: updateOf(rest.UpdateStatus?.State ?? ""),
       ...(rest.UpdateStatus?.State?.startsWith("rollback") && { isRollback: true }),
+      ...(UpdateConfig?.Delay ? { updateDelayMs: UpdateConfig.Delay / nanosecondsPerMillisecond } : {}),
       ...(rest.Version && { version: rest.Version.Index }),
       note: isNoted(Labels) ? "current" : isNoted(rest.PreviousSpec?.Labels) ? "previous" : "none",
       mounts: TaskTemplate?.ContainerSpec?.Mounts ?? [],

@@ -31,7 +31,7 @@ interface Note extends Away {
 type Specs = Pick<ServiceSpecs, "spec" | "previous">;
 
 /** The least rest of an update that moves only some tasks, in nanoseconds. */
-const restNs = 10e9;
+const restNs = 30e9;
 
 /** What the engine does where a spec has no update or rollback settings. */
 const usualSettings = { Parallelism: 1, FailureAction: "pause", MaxFailureRatio: 0, Order: "stop-first" };

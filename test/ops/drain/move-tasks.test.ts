@@ -130,6 +130,23 @@ describe("evacuating nodes", () => {
     },
   );
 
+  it("does not restore a spec between two batches of an interrupted move: the next one begins at once", async () => {
+    const { go, now, orchestrator, manager } = await scene();
+    const one = orchestrator.services.get("one");
+    const away = awaySpec(one.spec, { nodeIds: ["n-node1"], tasks: 0 });
+    orchestrator.services.set("one", { ...one, spec: away, previous: one.spec });
+    const begin = () => {
+      const [old] = orchestrator.tasks;
+      orchestrator.tasks = [...orchestrator.tasks, { ...old, nodeId: "n-node2", state: "starting" }];
+    };
+    manager.next.set("services.specs", [
+      () => orchestrator.tasks[0].serviceId === "one" && orchestrator.tasks[0].nodeId === "n-node1" && begin(),
+    ]);
+    manager.next.set("tasks.list", [() => {}, () => orchestrator.tasks.length === 4 && begin()]);
+    await go(["node1"]);
+    expect(now().fewest).toEqual(whole);
+  });
+
   it("keeps a change that someone else makes at any time", async () => {
     const { go, now, manager, orchestrator } = await scene();
     const change = (): void => {
