@@ -49,3 +49,14 @@ it("a log driver with which no container starts stops at the canary, blocks the 
   await rig.describe(groups);
   expect(endingOf(await rig.up())).toBe("unchanged");
 });
+
+it("a restart runs the probe on the machine, and leaves nothing of it", async () => {
+  await using rig = await openRig("probe", "groups:\n  managers: { role: manager, machines: mg1 }\n");
+  expect(endingOf(await rig.up())).toBe("done");
+  const restarted = await rig.belt("restart", "mg1", "--yes", "--json");
+  expect(endingOf(restarted), restarted.stdout + restarted.stderr).toBe("done");
+  const machine = await rig.machine("mg1");
+  const ended = "docker events --since 10m --until 0s --filter event=die --format '{{json .Actor.Attributes}}'";
+  expect(JSON.parse(await machine.script(ended))).toMatchObject({ name: "beltkit-probe", exitCode: "0" });
+  expect((await machine.script("docker ps -aq; docker images -aq")).trim()).toBe("");
+});
