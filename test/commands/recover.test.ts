@@ -199,8 +199,10 @@ it("watches the complete swarm for a minute, until the user has seen enough", as
 
 /** How long the last look at the swarm took. */
 function verifyMsIn({ events }: InWorld): number {
+  const end = events.findLastIndex((event) => "detail" in event && event.detail === "all nodes are ready");
   const at = (kind: BeltEvent["event"]): number =>
-    events.findLast((event) => event.event === kind && "phase" in event && event.phase === "verify")?.at ?? 0;
+    events.slice(0, end + 1).findLast((event) => event.event === kind && "phase" in event && event.phase === "verify")
+      ?.at ?? 0;
   return at("phase-finished") - at("phase-started");
 }
 
