@@ -238,7 +238,7 @@ export async function pauseRollout(
   const answer = await querySwarm(context, await machinesByName(context, signal), signal);
   if (answer.kind === "none")
     throw new BeltError("swarm.no-leader", `cannot ask for a pause: ${answer.why}`, {
-      hint: "Try again in a moment, or press Ctrl-C where the rollout runs: belt rollout resume continues it in any case.",
+      hint: "Try again in a moment, or press Ctrl-C where the rollout runs. Either way, continue with: belt rollout resume",
       retryable: true,
     });
   const holder = await swarmHolder(context, answer.by.engine, signal);
