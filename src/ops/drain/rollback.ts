@@ -92,6 +92,6 @@ async function untilRolledBack(
     const runs = tasks.length === now.desired && tasks.every(({ state }) => state === "running");
     return lasted(id, runs && now.update === "none") >= beginMs;
   };
-  const hint = `The swarm goes on with it, and another belt rollback would go forth again. To watch it: ${details}`;
+  const hint = `The swarm goes on with it; a second rollback would undo it. To watch it: ${details}`;
   await until(context, `the rollback of ${name} did not end`, signal, isOver, { ms: timeoutMs, hint });
 }
