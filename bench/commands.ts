@@ -38,7 +38,9 @@ async function timeOn(size: Size): Promise<Report> {
       if (round > 0) costs[index]?.push(cost); // the first round fills caches
     }
   return {
-    ...{ version: 1, benchmark: "commands", busyBeforePercent },
+    version: 1,
+    benchmark: "commands",
+    busyBeforePercent,
     columns: [
       { key: "size", heading: "MACHINES", unit: "text" },
       { key: "command", heading: "COMMAND", unit: "text" },
@@ -52,7 +54,9 @@ async function timeOn(size: Size): Promise<Report> {
       return {
         size: `${size.managers}+${size.workers}`,
         command,
-        ...{ wallMs: median(walls), cpuMs: median(cpus), leastCpuMs: Math.min(...cpus) },
+        wallMs: median(walls),
+        cpuMs: median(cpus),
+        leastCpuMs: Math.min(...cpus),
       };
     }),
   };

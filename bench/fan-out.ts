@@ -84,7 +84,9 @@ function reportOf(tools: readonly Tool[], machines: number, { memory, costs, bus
   const cpus = costs.map((runs) => median(runs.map(({ cpuMs }) => cpuMs)));
   const of = (values: readonly number[], index: number): number => values[index] ?? Number.NaN;
   return {
-    ...{ version: 1, benchmark: "fanout", busyBeforePercent },
+    version: 1,
+    benchmark: "fanout",
+    busyBeforePercent,
     columns: [
       { key: "tool", heading: `FAN-OUT TO ${machines}`, unit: "text" },
       { key: "wallMs", heading: "WALL", unit: "s" },

@@ -32,7 +32,9 @@ export async function* benchHelp(): AsyncIterable<Report> {
   const medians = walls.map(median);
   const [bare = Number.NaN] = medians;
   yield {
-    ...{ version: 1, benchmark: "help", busyBeforePercent },
+    version: 1,
+    benchmark: "help",
+    busyBeforePercent,
     columns: [
       { key: "program", heading: "HELP", unit: "text" },
       { key: "wallMs", heading: "WALL", unit: "ms" },

@@ -50,7 +50,9 @@ export async function* benchHosts(): AsyncIterable<Report> {
       rows.push({ hosts: titleOf(build, String(hosts)), api, ...timesOf(runs, theirs) });
   }
   yield {
-    ...{ version: 1, benchmark: "hosts", busyBeforePercent },
+    version: 1,
+    benchmark: "hosts",
+    busyBeforePercent,
     columns: [
       { key: "hosts", heading: "HOSTS", unit: "text" },
       { key: "api", heading: "API", unit: "text" },

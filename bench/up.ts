@@ -35,7 +35,9 @@ export async function* benchUp(): AsyncIterable<Report> {
       rows.push(rowOf(titleOf(build, `${size.managers}+${size.workers}`), runs, theirs));
   }
   yield {
-    ...{ version: 1, benchmark: "up", busyBeforePercent },
+    version: 1,
+    benchmark: "up",
+    busyBeforePercent,
     columns: [
       { key: "size", heading: "UP", unit: "text" },
       { key: "wallMs", heading: "BELT", unit: "s" },

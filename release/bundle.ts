@@ -112,7 +112,9 @@ export async function bundle({ withLibrary, more = [] }: Wish): Promise<Bundle> 
     },
   });
   const { output } = await build.generate({
-    ...{ format: "cjs", comments: false, chunkFileNames: "[name]-[hash].js" },
+    format: "cjs",
+    comments: false,
+    chunkFileNames: "[name]-[hash].js",
     codeSplitting: gathering(),
     intro: (chunk) => (withLibrary && chunk.isEntry ? loadingBackports(chunk.fileName) : ""),
   });

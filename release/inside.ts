@@ -14,12 +14,17 @@ export interface Inside {
 
 const manifest = z
   .object({
-    ...{ name: z.string(), version: z.string(), license: z.string().optional() },
+    name: z.string(),
+    version: z.string(),
+    license: z.string().optional(),
     author: z.union([z.string(), z.object({ name: z.string() }).transform(({ name }) => name)]).optional(),
     licenses: z.array(z.object({ type: z.string() })).default([]), // as old packages write it
   })
   .transform(({ name, version, author, license, licenses }) => ({
-    ...{ name, version, author, license: license ?? licenses.map(({ type }) => type).join(" OR ") },
+    name,
+    version,
+    author,
+    license: license ?? licenses.map(({ type }) => type).join(" OR "),
   }));
 const isLicense = /^(?:licen[cs]e|copying|notice)/i;
 

@@ -74,14 +74,39 @@ const swarm = observed([view, aView("node1", { node: aNode("node1") })], {
   swarmError: undefined,
 });
 const holder: SeenLock = {
-  ...{ number: 7, pid: 4242, startTime: "8812", boot: "b1", host: "laptop", user: "anna", command: "belt up" },
-  ...{ typed: "belt up shop.yml", since: made, beatMs: Date.parse(made), owner: "alive" },
+  number: 7,
+  pid: 4242,
+  startTime: "8812",
+  boot: "b1",
+  host: "laptop",
+  user: "anna",
+  command: "belt up",
+  typed: "belt up shop.yml",
+  since: made,
+  beatMs: Date.parse(made),
+  owner: "alive",
 };
 const report: HostReport = {
-  ...{ name: "box1", address: "10.0.0.11", user: "ops", hostKey, hostname: "box1", system: "Debian 13" },
-  ...{ architecture: "amd64", machineId: "5f0c…", networks: [], isFiltered: false, engine: "26.1.5" },
-  ...{ storageDriver: "overlay2", swarm: "inactive", containers: 3, belongsTo: undefined, obstacles: [], remarks: [] },
-  ...{ warnings: [], changes: ["write /etc/beltkit/cluster.json"], restart: { stops: 3 } },
+  name: "box1",
+  address: "10.0.0.11",
+  user: "ops",
+  hostKey,
+  hostname: "box1",
+  system: "Debian 13",
+  architecture: "amd64",
+  machineId: "5f0c…",
+  networks: [],
+  isFiltered: false,
+  engine: "26.1.5",
+  storageDriver: "overlay2",
+  swarm: "inactive",
+  containers: 3,
+  belongsTo: undefined,
+  obstacles: [],
+  remarks: [],
+  warnings: [],
+  changes: ["write /etc/beltkit/cluster.json"],
+  restart: { stops: 3 },
 };
 
 const cluster = fakeCluster({
@@ -90,30 +115,44 @@ const cluster = fakeCluster({
     ...noChanges,
     changes: [
       {
-        ...{ action: "create", machine: "node2", group: "workers", role: "worker" },
-        ...{ reason: "is in the file and does not exist", risk: "none" },
+        action: "create",
+        machine: "node2",
+        group: "workers",
+        role: "worker",
+        reason: "is in the file and does not exist",
+        risk: "none",
       },
     ],
     prices: [{ currency: "EUR", hourly: 0.0192, unknown: [] }],
     images: [{ provider: "hetzner", image: "ubuntu-24.04", id: "161547269" }],
     swarm: {
-      ...{ kind: "healthy", managers: { count: 1, answering: 1, mayFail: 0, silent: [] }, isShort: false },
-      ...{ nodes: { count: 2, ready: 2 }, missing: [] },
+      kind: "healthy",
+      managers: { count: 1, answering: 1, mayFail: 0, silent: [] },
+      isShort: false,
+      nodes: { count: 2, ready: 2 },
+      missing: [],
     },
   }),
   access: {
-    list: async () => [
-      { ...{ name: "anna", key: hostKey, since: made, until: made, certifiedUntil: made }, ended: false },
-    ],
+    list: async () => [{ name: "anna", key: hostKey, since: made, until: made, certifiedUntil: made, ended: false }],
   },
   state: {
     lock: async () => ({ folder: holder, swarm: undefined, swarmError: undefined }),
     refresh: async () => anOutcome(),
     rollout: async () => ({
       resumable: { change: { kind: "engine" }, options: { holdMs: 300_000 }, targets: ["node2"] },
-      ...{ command: "belt upgrade engine", flags: ["--hold", "5m"], startedAt: made, user: "anna", host: "laptop" },
-      ...{ state: "paused", done: ["node1"], underWay: [], failed: [], left: ["node2"] },
-      ...{ undo: { command: "belt upgrade engine", startedAt: made, machines: ["node1"] }, pausing: undefined },
+      command: "belt upgrade engine",
+      flags: ["--hold", "5m"],
+      startedAt: made,
+      user: "anna",
+      host: "laptop",
+      state: "paused",
+      done: ["node1"],
+      underWay: [],
+      failed: [],
+      left: ["node2"],
+      undo: { command: "belt upgrade engine", startedAt: made, machines: ["node1"] },
+      pausing: undefined,
       stop: { kind: "paused", at: made, by: "ben on desk" },
       next: ["upgrade", "engine", "node2", "--hold", "5m"],
     }),
@@ -125,7 +164,11 @@ const cluster = fakeCluster({
 });
 
 const image: ImageInfo = {
-  ...{ name: "debian-13-docker", state: "ready", base: "debian-13", engine: "26.1.5", bytes: 312_475_648 },
+  name: "debian-13-docker",
+  state: "ready",
+  base: "debian-13",
+  engine: "26.1.5",
+  bytes: 312_475_648,
   createdAt: made,
 };
 const unused = async (): Promise<never> => {
@@ -139,13 +182,19 @@ const library: Partial<Library> = {
   policy: async () => "{ … }",
   openImages: async () => ({
     store: { list: async () => [image], build: unused, keep: unused, exclusively: unused, remove: unused },
-    ...{ check: unused, bake: unused },
+    check: unused,
+    bake: unused,
     [Symbol.asyncDispose]: async () => {},
   }),
   listProviders: async () => [
     {
-      ...{ name: "local", kind: "built-in", title: "Machines on this Linux host (systemd-nspawn)", path: undefined },
-      ...{ version: undefined, standing: "trusted", problem: undefined },
+      name: "local",
+      kind: "built-in",
+      title: "Machines on this Linux host (systemd-nspawn)",
+      path: undefined,
+      version: undefined,
+      standing: "trusted",
+      problem: undefined,
     },
   ],
 };

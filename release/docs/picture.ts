@@ -20,7 +20,8 @@ async function record(folder: string): Promise<string> {
   const script = `belt() { ${belt} "$@"; }; stty cols ${columns} rows 50; ${shown.join("; ")}`;
   const env = { ...process.env, CI: "", TERM: "xterm-256color", BELT_HOME: path.join(folder, ".belt") };
   const { stdout } = await promisify(execFile)("script", ["-qec", script, "/dev/null"], {
-    ...{ cwd: folder, env: { ...env, SHELL: "/bin/bash" } },
+    cwd: folder,
+    env: { ...env, SHELL: "/bin/bash" },
   });
   return stdout;
 }

@@ -29,7 +29,10 @@ export async function listProviders(source: SpecSource, deps: Dependencies): Pro
     const { title } = await load();
     const other = used.find((one) => one.name === name);
     return {
-      ...{ name, title, kind: "built-in", standing: "trusted" },
+      name,
+      title,
+      kind: "built-in",
+      standing: "trusted",
       path: undefined,
       version: undefined,
       problem: other && `not used: ${other.path} replaces it`,

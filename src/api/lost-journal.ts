@@ -59,7 +59,9 @@ async function idsOf(
 ): Promise<readonly string[]> {
   const providers = await registryFor(deps, placeOf(source, spec, deps.cwd));
   await using fleet = new Fleet({ ...deps, providers }, (provider) => ({
-    ...{ name: spec.name, options: spec.providerOptions[provider], hosts: hostsOf(spec, provider) },
+    name: spec.name,
+    options: spec.providerOptions[provider],
+    hosts: hostsOf(spec, provider),
     folder: path.join(folder.providers, provider),
     hostKeys: async () => [],
     connect: async (machine) => {

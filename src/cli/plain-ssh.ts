@@ -21,7 +21,7 @@ export function plainHost({ spec }: Cluster, { name, machine }: MachineView): re
   const address = given?.hostname ?? addressFromHere(spec.ssh, machine);
   if (address === undefined) return [];
   const jump = given ? given.jump : jumpTo(spec.ssh, machine);
-  return [{ ...{ names: [name], address, port, user, hostKeyAlias: name }, ...(jump === undefined ? {} : { jump }) }];
+  return [{ names: [name], address, port, user, hostKeyAlias: name, ...(jump === undefined ? {} : { jump }) }];
 }
 
 /** The cluster's key and known hosts, by absolute path. @throws BeltError `state.locked` if the key is encrypted. */

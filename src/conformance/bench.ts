@@ -60,8 +60,11 @@ export class Bench {
     if (this.subject.plugin.firewall === "none") return undefined;
     const { group } = this.request("a");
     const publish = ports.map((port) => ({
-      ...{ protocol: "tcp" as const, from: Number(port), to: Number(port) },
-      ...{ sources: ["0.0.0.0/0"], groups: [group] },
+      protocol: "tcp" as const,
+      from: Number(port),
+      to: Number(port),
+      sources: ["0.0.0.0/0"],
+      groups: [group],
     }));
     return { operators: ["192.0.2.0/24"], engineForMembers: false, engineForOperators: false, publish };
   }

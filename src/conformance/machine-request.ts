@@ -14,7 +14,12 @@ export interface AskedMachine {
 /** A request like beltkit's own, with new keys, for the group `workers` in a cluster named after its id. */
 export function machineRequest({ clusterId, name, size, options = {} }: AskedMachine): MachineRequest {
   return {
-    ...{ name, clusterId, clusterName: clusterId, group: "workers", size, options },
+    name,
+    clusterId,
+    clusterName: clusterId,
+    group: "workers",
+    size,
+    options,
     authorizedKeys: [generateKeyPair("conformance").publicKey],
     hostKey: generateKeyPair(name),
     specHash: digest({ size, options }),

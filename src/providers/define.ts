@@ -70,7 +70,9 @@ const shape = z.object({
   pace: z
     .object(
       {
-        ...{ pollMs: bounded(10, 600_000), batch: bounded(1, 1000), parallel: bounded(1, 100) },
+        pollMs: bounded(10, 600_000),
+        batch: bounded(1, 1000),
+        parallel: bounded(1, 100),
         settleMs: bounded(0, 3_600_000).optional(),
       },
       { error: "must have pollMs, batch and parallel" },

@@ -43,7 +43,7 @@ async function login(text?: string) {
   }
   const keep = (operators: readonly Operator[], how: "look" | "write" = "write") =>
     keepKeys(new Here(home.path), operators, how, signal);
-  return { ...{ home: home.path, file, keep }, [Symbol.asyncDispose]: () => home[Symbol.asyncDispose]() };
+  return { home: home.path, file, keep, [Symbol.asyncDispose]: () => home[Symbol.asyncDispose]() };
 }
 
 describe("the authorized keys of a machine", () => {

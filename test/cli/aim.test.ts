@@ -178,9 +178,13 @@ function textOf(target: Description["target"]): string {
 /** What the library opens in the same situation, without a command line. */
 async function aimed({ files = [], home, env = {}, clusters = [], inUse }: Situation, word?: string): Promise<string> {
   const around = {
-    ...{ cwd: "/home/me", env, exists: async (file: string) => files.includes(file) },
-    ...{ home: async () => home ?? "/home/me/.belt", clusterNames: async () => clusters },
-    ...{ currentCluster: async () => inUse, templates: async () => ["ha", "quickstart"] },
+    cwd: "/home/me",
+    env,
+    exists: async (file: string) => files.includes(file),
+    home: async () => home ?? "/home/me/.belt",
+    clusterNames: async () => clusters,
+    currentCluster: async () => inUse,
+    templates: async () => ["ha", "quickstart"],
   };
   try {
     return textOf((await resolveTargetAround({ word }, around, true)).target);

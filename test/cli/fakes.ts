@@ -30,7 +30,11 @@ export const undisturbed: Disturbances = { actions: [], guard: { verdict: "allow
 
 /** A plan of nothing. */
 export const noChanges: Plan = {
-  ...{ changes: [], findings: [], prices: [], swarmError: undefined, swarm: { kind: "none" } },
+  changes: [],
+  findings: [],
+  prices: [],
+  swarmError: undefined,
+  swarm: { kind: "none" },
   disturbs: undisturbed,
 };
 

@@ -11,22 +11,31 @@ import { aGivenHost, aMachine, aMachineSpec, aManagerNode, aSpec } from "../supp
 import { anOutcome, aView, belt, fakeCluster, libraryOf, noChanges, observed } from "./fakes.ts";
 
 const report: HostReport = {
-  ...{ name: "box1", address: "203.0.113.11", user: "ops", hostKey: "ssh-ed25519 SHA256:abc", hostname: "box1.lan" },
-  ...{
-    system: "Debian 13",
-    architecture: "amd64",
-    machineId: "",
-    networks: [],
-    isFiltered: false,
-    engine: "26.1.5",
-    storageDriver: "overlay2",
-    swarm: "inactive",
-  },
-  ...{ containers: 3, belongsTo: undefined, changes: ["write /etc/beltkit/cluster.json"], restart: { stops: 3 } },
-  ...{ obstacles: [], warnings: [], remarks: [] },
+  name: "box1",
+  address: "203.0.113.11",
+  user: "ops",
+  hostKey: "ssh-ed25519 SHA256:abc",
+  hostname: "box1.lan",
+  system: "Debian 13",
+  architecture: "amd64",
+  machineId: "",
+  networks: [],
+  isFiltered: false,
+  engine: "26.1.5",
+  storageDriver: "overlay2",
+  swarm: "inactive",
+  containers: 3,
+  belongsTo: undefined,
+  changes: ["write /etc/beltkit/cluster.json"],
+  restart: { stops: 3 },
+  obstacles: [],
+  warnings: [],
+  remarks: [],
 };
 const seen = (change: Partial<HostReport> = {}): InspectedHost => ({
-  ...{ kind: "seen", name: "box1", report: { ...report, ...change } },
+  kind: "seen",
+  name: "box1",
+  report: { ...report, ...change },
 });
 
 describe("belt adopt", () => {
@@ -235,8 +244,12 @@ it.each([
 
 describe("belt up --accept-new", () => {
   const change: Change = {
-    ...{ action: "create", machine: "box1", group: "workers", role: "worker" },
-    ...{ reason: "it is not there", risk: "none" },
+    action: "create",
+    machine: "box1",
+    group: "workers",
+    role: "worker",
+    reason: "it is not there",
+    risk: "none",
   };
   const host = { address: "203.0.113.11", privateAddress: undefined, user: undefined, port: undefined };
   const spec = aSpec(["box1", "box2"].map((name) => aMachineSpec(name, { host })));

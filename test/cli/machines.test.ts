@@ -391,8 +391,12 @@ describe("work on named machines", () => {
 
   test("belt bootstrap shows which of their engines restart, and asks", async () => {
     const restart = (machine: string): Change => ({
-      ...{ action: "restart-engine", machine, group: "workers", role: "worker" },
-      ...{ reason: "its daemon.json changes", risk: "none" },
+      action: "restart-engine",
+      machine,
+      group: "workers",
+      role: "worker",
+      reason: "its daemon.json changes",
+      risk: "none",
     });
     const calls: unknown[] = [];
     const cluster = fakeCluster({

@@ -30,8 +30,11 @@ it.each([
   const asked = once(proxy, "connect");
   const address = proxy.address();
   const env = {
-    ...{ PATH: process.env["PATH"], HOME: folder.path, OPERATORS: "203.0.113.7/32" },
-    ...{ HTTPS_PROXY: `http://127.0.0.1:${typeof address === "object" ? address?.port : ""}`, ...credentials },
+    PATH: process.env["PATH"],
+    HOME: folder.path,
+    OPERATORS: "203.0.113.7/32",
+    HTTPS_PROXY: `http://127.0.0.1:${typeof address === "object" ? address?.port : ""}`,
+    ...credentials,
   };
   const plan = spawn(process.execPath, [belt, "up", template, "--dry-run"], { cwd: folder.path, env, stdio: "ignore" });
   const ended = once(plan, "exit");
@@ -59,8 +62,11 @@ it.each([
      Object.defineProperty(process, "allowedNodeEnvironmentFlags", { value: ${flags} });`,
     );
     const env = {
-      ...{ PATH: process.env["PATH"], HOME: folder.path, OPERATORS: "203.0.113.7/32" },
-      ...{ HTTPS_PROXY: "http://127.0.0.1:9", ...credentials },
+      PATH: process.env["PATH"],
+      HOME: folder.path,
+      OPERATORS: "203.0.113.7/32",
+      HTTPS_PROXY: "http://127.0.0.1:9",
+      ...credentials,
     };
     const words = ["--require", older, belt, "up", template, "--dry-run"];
     const { status, stderr } = spawnSync(process.execPath, words, { cwd: folder.path, env, encoding: "utf8" });

@@ -6,11 +6,19 @@ import type { Change, Plan } from "../../src/core/plan/planned.ts";
 import { anOutcome, belt, fakeCluster, libraryOf, type Setting } from "./fakes.ts";
 
 const removal: Change = {
-  ...{ action: "destroy", machine: "node2", group: "workers", role: "worker" },
-  ...{ reason: "not in the cluster file", risk: "none" },
+  action: "destroy",
+  machine: "node2",
+  group: "workers",
+  role: "worker",
+  reason: "not in the cluster file",
+  risk: "none",
 };
 const aPlan = (changes: readonly Change[]): Plan => ({
-  ...{ changes, findings: [], prices: [], swarmError: undefined, swarm: { kind: "none" } },
+  changes,
+  findings: [],
+  prices: [],
+  swarmError: undefined,
+  swarm: { kind: "none" },
   disturbs: {
     actions: changes.map(({ action, machine }) => ({ action, name: machine, id: `id of ${machine}` })),
     guard: { verdict: "allowed", reasons: [], offer: undefined },
@@ -30,7 +38,8 @@ function setting(files: Map<string, string>, changes: readonly Change[] = [remov
     },
   });
   const made: Setting & { ups: typeof ups; cluster: Cluster } = {
-    ...{ ups, cluster },
+    ups,
+    cluster,
     host: {
       writeFile: async (path: string, text: string) => void files.set(path, text),
       readText: async (path: string) => files.get(path),

@@ -17,7 +17,7 @@ const rebuild: Recovery = {
   others: [],
   seconds: 75,
 };
-const healthy: Recovery = { ...{ situation: "healthy", lost: [], steps: [], unsaved: [], others: [] }, seconds: 10 };
+const healthy: Recovery = { situation: "healthy", lost: [], steps: [], unsaved: [], others: [], seconds: 10 };
 const done: Outcome = { kind: "done", failures: [], next: undefined, durationMs: 1000, phasesMs: {}, machines: [] };
 
 /** Runs `belt recover` on a cluster in this state, and tells what the library was asked to do. */

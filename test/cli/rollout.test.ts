@@ -5,17 +5,19 @@ import { anOutcome, belt, type ClusterChange, fakeCluster, libraryOf } from "./f
 
 const at = "2026-12-17T06:30:00.000Z";
 const rollout: RolloutStatus = {
-  ...{ command: "belt upgrade engine", flags: ["--to", "29.1"], startedAt: "2026-12-17T06:00:00.000Z" },
-  ...{
-    user: "anna",
-    host: "laptop",
-    state: "paused",
-    done: ["node1"],
-    underWay: [],
-    failed: [],
-    left: ["node2", "mg0"],
-  },
-  ...{ undo: undefined, pausing: undefined, stop: { kind: "paused", at, by: "ben on desk" } },
+  command: "belt upgrade engine",
+  flags: ["--to", "29.1"],
+  startedAt: "2026-12-17T06:00:00.000Z",
+  user: "anna",
+  host: "laptop",
+  state: "paused",
+  done: ["node1"],
+  underWay: [],
+  failed: [],
+  left: ["node2", "mg0"],
+  undo: undefined,
+  pausing: undefined,
+  stop: { kind: "paused", at, by: "ben on desk" },
   resumable: { change: { kind: "engine", to: "29.1" }, options: { holdMs: 300_000 }, targets: ["mg0", "node2"] },
   next: ["upgrade", "engine", "mg0,node2", "--to", "29.1", "--hold", "300s"],
 };
@@ -51,7 +53,11 @@ describe("belt rollout status", () => {
       line({ time: Date.parse(at) - 9000, command: "upgrade engine", version: "1" }),
       line({ time: Date.parse(at) - 8000, event: "phase-started", machine: "node2", phase: "engine" }),
       line({
-        ...{ time: Date.parse(at) + 1, event: "phase-failed", machine: "node2", phase: "engine", code: "timeout" },
+        time: Date.parse(at) + 1,
+        event: "phase-failed",
+        machine: "node2",
+        phase: "engine",
+        code: "timeout",
         message: "node2 is back, but web runs 1 of 2 tasks",
       }),
     ];
@@ -67,7 +73,9 @@ describe("belt rollout status", () => {
     expect(hosts.stdout).not.toContain("undo");
     const { stdout } = await belt(["rollout", "status", "--json"], { ...setting, host });
     expect(JSON.parse(stdout).rollout).toMatchObject({
-      ...{ failed: [{ machine: "node2", message: "node2 is back, but web runs 1 of 2 tasks" }], left: ["mg0"], undo },
+      failed: [{ machine: "node2", message: "node2 is back, but web runs 1 of 2 tasks" }],
+      left: ["mg0"],
+      undo,
     });
     expect((await belt(["rollout", "status"], setting)).stdout).toContain(": failed, node2 with timeout\n");
   });

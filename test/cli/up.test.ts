@@ -260,13 +260,20 @@ describe("belt up", () => {
 
 describe("belt up, where engines are to be restarted", () => {
   const restart: Change = {
-    ...{ action: "restart-engine", machine: "mg0", group: "managers", role: "manager" },
-    ...{ reason: "its daemon.json changes", risk: "quorum" },
+    action: "restart-engine",
+    machine: "mg0",
+    group: "managers",
+    role: "manager",
+    reason: "its daemon.json changes",
+    risk: "quorum",
   };
   const setting = (verdict: "ask" | "refused", others: readonly Change[] = [], blockers: readonly Blocker[] = []) =>
     upSetting({
       plan: async () => ({
-        ...{ changes: [...others, restart], findings: [], prices: [], swarmError: undefined },
+        changes: [...others, restart],
+        findings: [],
+        prices: [],
+        swarmError: undefined,
         swarm: { kind: "none" },
         disturbs: undisturbed,
         blockers,

@@ -89,7 +89,8 @@ it("says beforehand how long it takes, going by the last time, and what cannot b
       change: { packages: ["curl"], needsReboot: true },
       moves: [],
     })),
-    ...{ current: {}, guard: allowed },
+    current: {},
+    guard: allowed,
   });
   const cluster = fakeCluster({ machines: { planUpgrade }, state: { journal: () => records } });
   const { stderr } = await belt(["upgrade", "hosts", "node[1:2]", "--dry-run"], { library: libraryOf(cluster) });

@@ -32,7 +32,8 @@ describe("a tag", () => {
     await using rig = await openDigitalOceanRig();
     await rig.send("POST", "/v2/droplets", dropletRequest({ names: ["a", "b"], tags: ["Front"] }));
     expect((await rig.send("GET", "/v2/tags/front")).body.tag).toMatchObject({
-      ...{ name: "Front", resources: { count: 2, droplets: { count: 2 } } },
+      name: "Front",
+      resources: { count: 2, droplets: { count: 2 } },
     });
     await rig.send("DELETE", "/v2/droplets?tag_name=front");
     await rig.clock.advance(3000);

@@ -18,7 +18,8 @@ afterEach(() => {
   vi.unstubAllEnvs();
 });
 const refusal = (status: number, code: string, message: string, times = always, on = "RunInstances"): Fault => ({
-  ...{ on, times },
+  on,
+  times,
   effect: { kind: "reply", reply: refusalReply(status, code, message) },
 });
 const roomAgain = ({ cloud }: ProgramRig): void => cloud.decideRoom(() => always);
@@ -54,7 +55,11 @@ const cases: Readonly<Record<string, UpFault<ProgramRig, ProgramRigOptions>>> = 
 };
 
 testUpFaults("EC2", {
-  ...{ folder: "aws", nothingLeft, cases, orders: "RunInstances", lists: "DescribeInstances" },
+  folder: "aws",
+  nothingLeft,
+  cases,
+  orders: "RunInstances",
+  lists: "DescribeInstances",
   open: (options) => openProgramRig({ text, ...options }),
   machinesIn: ({ cloud }) => cloud.left().instances,
   serverError: refusalReply(500, "InternalError", "An internal error has occurred."),

@@ -9,7 +9,8 @@ const orders: Fault["on"] = ({ operation }) => /^PUT .*virtualMachines/.test(ope
 const lists: Fault["on"] = ({ operation }) => /^GET .*virtualMachines$/.test(operation);
 const replyWith = (status: number, code: string, message: string) => ({ status, body: { error: { code, message } } });
 const refusal = (status: number, code: string, message: string, times = always): Fault => ({
-  ...{ on: orders, times },
+  on: orders,
+  times,
   effect: { kind: "reply", reply: replyWith(status, code, message) },
 });
 const busy = "The server rejected the request because too many requests have been received for this subscription.";
@@ -43,7 +44,11 @@ const cases: Readonly<Record<string, UpFault<ProgramRig, ProgramRigOptions>>> = 
 };
 
 testUpFaults("Azure", {
-  ...{ folder: "azure", nothingLeft, cases, orders, lists },
+  folder: "azure",
+  nothingLeft,
+  cases,
+  orders,
+  lists,
   open: (options) => openProgramRig({ text, ...options }),
   machinesIn: ({ cloud }) => cloud.left().machines,
   serverError: replyWith(500, "InternalExecutionError", "An internal execution error occurred."),

@@ -207,8 +207,16 @@ function entryOf({ method, path, query = "", body, status, reply }: Wrong): Entr
   const headers = { "ratelimit-limit": "1", "ratelimit-remaining": "1", "ratelimit-reset": "1" };
   return {
     call: {
-      ...{ number: 1, atMs: 0, operation: `${method} ${path}`, method, path, query: new URLSearchParams(query) },
-      ...{ parameters: {}, headers: {}, body, authorization: "" },
+      number: 1,
+      atMs: 0,
+      operation: `${method} ${path}`,
+      method,
+      path,
+      query: new URLSearchParams(query),
+      parameters: {},
+      headers: {},
+      body,
+      authorization: "",
     },
     reply: { status, headers, ...(reply === undefined ? {} : { body: reply }) },
     arrived: true,

@@ -10,7 +10,8 @@ const orders = "POST /v2/droplets";
 const text = `groups:\n  hosts: { role: bare, machines: "node[1:3]" }\n`;
 
 const refusal = (status: number, id: string, message: string, times = always, on: Fault["on"] = orders): Fault => ({
-  ...{ on, times },
+  on,
+  times,
   effect: { kind: "reply", reply: { status, body: { id, message } } },
 });
 const limit = "creating this/these droplet(s) will exceed your droplet limit";
@@ -86,7 +87,11 @@ const cases: Readonly<Record<string, UpFault<ProgramRig, ProgramRigOptions>>> = 
 };
 
 testUpFaults("DigitalOcean", {
-  ...{ folder: "digitalocean", nothingLeft, cases, orders, lists: "GET /v2/droplets" },
+  folder: "digitalocean",
+  nothingLeft,
+  cases,
+  orders,
+  lists: "GET /v2/droplets",
   open: (options) => openProgramRig({ text, timings: { activeMs: 40_000 }, ...options }),
   machinesIn: ({ cloud }) => cloud.left().droplets,
   serverError: { status: 500, body: { id: "server_error", message: "Unexpected server-side error" } },

@@ -8,7 +8,9 @@ async function openDroplet(change = {}) {
     .droplet;
   const act = (type: string, more = {}) => rig.send("POST", `/v2/droplets/${id}/actions`, { type, ...more });
   return {
-    ...{ rig, id, act },
+    rig,
+    id,
+    act,
     look: async () => (await rig.send("GET", `/v2/droplets/${id}`)).body.droplet,
     /** Does something and waits until it is done. */
     complete: async (type: string, more = {}) => {

@@ -175,7 +175,8 @@ describe("a deleted droplet", () => {
     expect((await rig.send("GET", "/v2/droplets")).body.droplets).toEqual([]);
     expect((await rig.send("DELETE", `/v2/droplets/${id}`)).body).toMatchObject({ id: "not_found" });
     expect(await rig.send("DELETE", `/v2/vpcs/${vpc.id}`)).toMatchObject({
-      ...{ status: 403, body: { id: "forbidden", message: "Can not delete VPC with members" } },
+      status: 403,
+      body: { id: "forbidden", message: "Can not delete VPC with members" },
     });
     await rig.clock.advance(4000);
     expect((await rig.send("DELETE", `/v2/vpcs/${vpc.id}`)).status).toBe(204);

@@ -9,7 +9,9 @@ import { plannedFrom } from "../support/provider-spec.ts";
 
 const requests = [aCloudRequest("mg1", { group: "managers" }), aCloudRequest("node1")];
 const firewall: FirewallSpec = {
-  ...{ operators: ["203.0.113.7/32", "2001:db8:7::/48"], engineForMembers: true, engineForOperators: true },
+  operators: ["203.0.113.7/32", "2001:db8:7::/48"],
+  engineForMembers: true,
+  engineForOperators: true,
   publish: [
     { protocol: "tcp", from: 80, to: 80, sources: ["0.0.0.0/0"], groups: ["managers", "workers"] },
     { protocol: "tcp", from: 443, to: 443, sources: ["2001:db8::/32"], groups: ["managers", "workers"] },

@@ -11,7 +11,8 @@ const replyWith = (status: number, code: string, message: string) => ({
   body: { error: { code, message, details: null } },
 });
 const refusal = (status: number, code: string, message: string, times = always): Fault => ({
-  ...{ on: orders, times },
+  on: orders,
+  times,
   effect: { kind: "reply", reply: replyWith(status, code, message) },
 });
 const busy = [429, "rate_limit_exceeded", "limit of requests per hour reached"] as const;
@@ -56,7 +57,11 @@ const cases: Readonly<Record<string, UpFault<ProgramRig, ProgramRigOptions>>> = 
 };
 
 testUpFaults("Hetzner", {
-  ...{ folder: "hetzner", nothingLeft, cases, orders, lists: "GET /v1/servers" },
+  folder: "hetzner",
+  nothingLeft,
+  cases,
+  orders,
+  lists: "GET /v1/servers",
   open: (options) => openProgramRig({ text, ...options }),
   machinesIn: ({ cloud }) => cloud.left().servers.map((name) => name.replace(/-[^-]+$/, "")),
   serverError: replyWith(500, "service_error", "Service failed to process the request"),

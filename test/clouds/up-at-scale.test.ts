@@ -22,7 +22,8 @@ describe("belt up of many droplets in virtual time, with the documented budgets"
     async (count) => {
       await using rig = await openProgramRig({
         text: `limits: { maxMachines: ${count} }\ngroups:\n  hosts: { role: bare, machines: "node[1:${count}]" }\n`,
-        ...{ dropletLimit: count, timings: { activeMs: 55_000 } },
+        dropletLimit: count,
+        timings: { activeMs: 55_000 },
       });
       const { cloud, network } = rig;
       const run = await rig.belt("up", "--yes");

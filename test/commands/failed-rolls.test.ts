@@ -80,7 +80,9 @@ describe.each(rolls)("%s", (_, entry, run, next) => {
     expect(changed()).toEqual([canary]);
     const { left = [], ...status } = (await world.with((cluster) => cluster.state.rollout(signal))) ?? {};
     expect(status).toMatchObject({
-      ...{ state: "failed", done: [], failed: [{ machine: canary, code: "timeout" }] },
+      state: "failed",
+      done: [],
+      failed: [{ machine: canary, code: "timeout" }],
       undo: entry === "upgrade" ? undefined : { machines: [canary] },
     });
     expect([canary, ...left].toSorted()).toEqual(names);
@@ -90,7 +92,10 @@ describe.each(rolls)("%s", (_, entry, run, next) => {
     expect(changed().toSorted()).toEqual(names);
     expect((await run(world)).kind).toBe("unchanged");
     expect(await world.with((cluster) => cluster.state.rollout(signal))).toMatchObject({
-      ...{ state: "done", failed: [], left: [], undo: undefined },
+      state: "done",
+      failed: [],
+      left: [],
+      undo: undefined,
     });
   });
 

@@ -44,7 +44,9 @@ function activateByHand(world: InWorld): void {
     swarms: Object.fromEntries(
       Object.entries(swarms).map(([id, swarm]) => {
         const nodes = swarm.nodes.map(({ labels: { "belt.aside": _, ...labels }, ...node }) => ({
-          ...{ ...node, labels, availability: "active" as const },
+          ...node,
+          labels,
+          availability: "active" as const,
         }));
         return [id, { ...swarm, nodes }];
       }),

@@ -63,7 +63,9 @@ it("the plan of a new cluster tells of one with the same name, which would go on
   const alike = (await cluster.plan({}, signal)).findings.filter(({ kind }) => kind === "namesake");
   expect(alike).toEqual([
     {
-      ...{ kind: "namesake", name: "memory", what: "already has a cluster named shop, of another folder: mg1" },
+      kind: "namesake",
+      name: "memory",
+      what: "already has a cluster named shop, of another folder: mg1",
       fix: `if it is yours and its .belt was lost: belt refresh --id ${theirs}`,
     },
   ]);

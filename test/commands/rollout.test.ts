@@ -68,7 +68,8 @@ describe("a rollout", () => {
     expect([...done, ...left].toSorted()).toEqual(all);
     const rest = compressNames(left);
     expect(stopped).toMatchObject({
-      ...{ code: "partial", hint: "Resume with: belt rollout resume" },
+      code: "partial",
+      hint: "Resume with: belt rollout resume",
       message: `paused after ${compressNames(done)}, as ${by} asked; still to do: ${rest}`,
     });
     const next = ["upgrade", "engine", rest, "--hold", "2s"];
@@ -86,8 +87,11 @@ describe("a rollout", () => {
     breakApt(true);
     await upgrade(world, ...names);
     expect(await status(world)).toMatchObject({
-      ...{ state: "failed", done: ["node1"], failed: [{ machine: "node2", code: "engine.install" }] },
-      ...{ left: ["node3", "mg1"], undo: { command: "belt upgrade engine", machines: ["node1", "node2"] } },
+      state: "failed",
+      done: ["node1"],
+      failed: [{ machine: "node2", code: "engine.install" }],
+      left: ["node3", "mg1"],
+      undo: { command: "belt upgrade engine", machines: ["node1", "node2"] },
       stop: { machine: "node2", code: "engine.install" },
     });
     expect(await unfinishedIn(world)).toMatchObject({

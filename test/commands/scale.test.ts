@@ -206,8 +206,16 @@ describe("scaling", () => {
     await all.up();
     const before = await all.file();
     const lock = JSON.stringify({
-      ...{ owner: "other", fence: 9, host: "desk", pid: 1, startTime: "1", boot: "other", user: "anna" },
-      ...{ command: "belt up", since: "now", beatMs: all.world().nowMs + 1000 },
+      owner: "other",
+      fence: 9,
+      host: "desk",
+      pid: 1,
+      startTime: "1",
+      boot: "other",
+      user: "anna",
+      command: "belt up",
+      since: "now",
+      beatMs: all.world().nowMs + 1000,
     });
     const scaling = all.with(async (cluster) => {
       const plan = await cluster.planScale([target("workers=2")], signal);

@@ -67,7 +67,9 @@ describe("undoing a rollout", () => {
     breakApt(world, "node2", true);
     expect(await undo(world)).toMatchObject({ kind: "partial", next: "belt rollout undo --hold 2s" });
     expect(await world.with((cluster) => cluster.state.rollout(signal))).toMatchObject({
-      ...{ command: "belt rollout undo", state: "failed", done: ["node1"] },
+      command: "belt rollout undo",
+      state: "failed",
+      done: ["node1"],
       next: ["rollout", "undo", "--hold", "2s"],
     });
     breakApt(world, "node2", false);
@@ -91,7 +93,10 @@ describe("undoing a rollout", () => {
     expect(await upgrade(world, "engine")).toMatchObject({ kind: "partial" });
     const status = () => world.with((cluster) => cluster.state.rollout(signal));
     expect(await status()).toMatchObject({
-      ...{ command: "belt upgrade engine", state: "failed", done: ["node1"], failed: [{ machine: "node2" }] },
+      command: "belt upgrade engine",
+      state: "failed",
+      done: ["node1"],
+      failed: [{ machine: "node2" }],
       undo: { command: "belt up", machines: expect.arrayContaining(all) },
     });
     breakApt(world, "node2", false);
@@ -124,7 +129,9 @@ describe("undoing a rollout", () => {
     await world.describe(groupsOf("mg1", "node[1:3]"), ", daemon: { debug: true }");
     expect(await world.up()).toMatchObject({ kind: "done" });
     expect(await world.with((cluster) => cluster.state.rollout(signal))).toMatchObject({
-      ...{ command: "belt up", state: "done", left: [] },
+      command: "belt up",
+      state: "done",
+      left: [],
       done: expect.arrayContaining(all),
     });
     expect(files()).not.toEqual(before);
@@ -158,7 +165,8 @@ describe("undoing a rollout", () => {
     const hint =
       "To have new ones as they were, put this back into the cluster file: size 1gb for node[1:3]. Then run: belt up --allow-remove";
     await expect(undo(world)).rejects.toMatchObject({
-      ...{ code: "usage.invalid", hint },
+      code: "usage.invalid",
+      hint,
       message: "`belt up` cannot be undone: node[1:3] were replaced by new machines",
     });
     for (const name of ["node1", "node2", "node3"])

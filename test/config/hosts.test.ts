@@ -22,13 +22,11 @@ groups:
     const { machines } = await specOf(text, all);
     expect(machines).toMatchObject([
       {
-        ...{
-          name: "box1",
-          group: "metal",
-          provider: "ssh",
-          labels: { rack: "a", disk: "ssd" },
-          availability: "active",
-        },
+        name: "box1",
+        group: "metal",
+        provider: "ssh",
+        labels: { rack: "a", disk: "ssd" },
+        availability: "active",
         host: { address: "203.0.113.11", privateAddress: "10.0.0.11", user: "root", port: 2222, jump: "ops@bastion" },
       },
       { name: "box2", host: { address: "box2.example", user: "ops", port: undefined }, availability: "drain" },

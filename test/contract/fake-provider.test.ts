@@ -11,8 +11,15 @@ testProvider(
     patience: { pollMs: 20 },
     open: async () => fake.open(),
     request: (clusterId, name) => ({
-      ...{ name, clusterId, clusterName: "contract", group: "workers", size: "small" },
-      ...{ authorizedKeys: [], hostKey: generateKeyPair(name), specHash: `hash of ${name}`, options: {} },
+      name,
+      clusterId,
+      clusterName: "contract",
+      group: "workers",
+      size: "small",
+      authorizedKeys: [],
+      hostKey: generateKeyPair(name),
+      specHash: `hash of ${name}`,
+      options: {},
     }),
     unknownSize: "huge",
     loseNextReply: () => {

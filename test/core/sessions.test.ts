@@ -12,7 +12,11 @@ import { aMachine } from "../support/world.ts";
 const signal = AbortSignal.timeout(60_000);
 const way: OwnHost = { address: "box", user: "ops", port: 2222, jump: undefined };
 const given = (change: Partial<GivenHost>): GivenHost => ({
-  ...{ way, taken: true, node: undefined, hostname: "192.0.2.1", jump: undefined },
+  way,
+  taken: true,
+  node: undefined,
+  hostname: "192.0.2.1",
+  jump: undefined,
   ...change,
 });
 

@@ -30,11 +30,18 @@ async function sealed(text: string, workFactor = 2): Promise<string> {
 }
 
 const bundle = {
-  ...{ version: 1, name: "dev", id: "c0ffee", swarmId: "s1", knownHosts: "mg1 ssh-ed25519 AAAA\n", made: ["mg1"] },
+  version: 1,
+  name: "dev",
+  id: "c0ffee",
+  swarmId: "s1",
+  knownHosts: "mg1 ssh-ed25519 AAAA\n",
+  made: ["mg1"],
   clusterFile:
     "version: 1\nname: dev\nprovider: local\nssh: { authorizedKeys: [me.pub] }\ngroups: { a: { role: none, machines: mg1 } }\n",
   keys: { ssh: "private", "ssh.pub": "public", "ca.pem": "ca", "ca-key.pem": "key" },
-  ...{ activeNode: "mg1", takenHosts: '{"version":1,"hosts":[]}', operatorKeys: [{ index: 0, text: "ssh-ed25519 A" }] },
+  activeNode: "mg1",
+  takenHosts: '{"version":1,"hosts":[]}',
+  operatorKeys: [{ index: 0, text: "ssh-ed25519 A" }],
 };
 
 describe("an exported cluster by others", () => {
@@ -178,17 +185,42 @@ it.each([2 ** 50, 2 ** 50 + 1, 2 ** 52, 2 ** 53 - 1])(
 describe("what providers remember, written by others,", () => {
   const hex = "0123456789";
   const cluster = {
-    ...{ version: 1, clusterId: "c0ffee", clusterName: "dev", bridge: "beltbr012345678", subnet: "10.80.0.0/24" },
+    version: 1,
+    clusterId: "c0ffee",
+    clusterName: "dev",
+    bridge: "beltbr012345678",
+    subnet: "10.80.0.0/24",
     createdAt: "2026-01-01T00:00:00.000Z",
   };
   const machine = {
-    ...{ version: 1, id: `belt-${hex}`, name: "node1", group: "a", clusterId: "c0ffee", clusterName: "dev" },
-    ...{ image: "debian-13", size: "", region: "local", address: "10.80.0.2", hostKey: "ssh-ed25519 AAAA" },
-    ...{ createdAt: "2026-01-01T00:00:00.000Z", specHash: "", phase: "made" },
+    version: 1,
+    id: `belt-${hex}`,
+    name: "node1",
+    group: "a",
+    clusterId: "c0ffee",
+    clusterName: "dev",
+    image: "debian-13",
+    size: "",
+    region: "local",
+    address: "10.80.0.2",
+    hostKey: "ssh-ed25519 AAAA",
+    createdAt: "2026-01-01T00:00:00.000Z",
+    specHash: "",
+    phase: "made",
   };
   const host = {
-    ...{ name: "box1", group: "a", id: "h1", clusterId: "c0ffee", clusterName: "dev", createdAt: "", specHash: "" },
-    ...{ address: "203.0.113.7", hostname: "fe80::1%eth0", port: 22, jump: "ops@bastion:2222,[::1]:22", user: "root" },
+    name: "box1",
+    group: "a",
+    id: "h1",
+    clusterId: "c0ffee",
+    clusterName: "dev",
+    createdAt: "",
+    specHash: "",
+    address: "203.0.113.7",
+    hostname: "fe80::1%eth0",
+    port: 22,
+    jump: "ops@bastion:2222,[::1]:22",
+    user: "root",
     hostKey: "ssh-ed25519 AAAA",
   };
   /** What becomes a part of paths and of scripts, and what becomes a word for ssh. */

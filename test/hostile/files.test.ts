@@ -265,7 +265,10 @@ describe("a file of the reader's that a cluster file names as one of public keys
     const { journal } = clusterFolder(home, "dev");
     await mkdir(path.dirname(journal), { recursive: true });
     await (await openJournal(journalFile(journal), deps.clock)).record({
-      ...{ kind: "cluster", version: journalVersion, id: "c0ffee", name: "dev" },
+      kind: "cluster",
+      version: journalVersion,
+      id: "c0ffee",
+      name: "dev",
     });
     await using cluster = await openDescribed(home, { spec: await loadSpec(source, [], deps), source }, deps);
     const exporting = cluster.export(new Secret("correct horse battery"));

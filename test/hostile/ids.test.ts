@@ -19,7 +19,14 @@ const text = fc.oneof(
 );
 
 const bundle = {
-  ...{ version: 1, name: "dev", id: "c0ffee", clusterFile: "", keys: {}, knownHosts: "", operatorKeys: [], made: [] },
+  version: 1,
+  name: "dev",
+  id: "c0ffee",
+  clusterFile: "",
+  keys: {},
+  knownHosts: "",
+  operatorKeys: [],
+  made: [],
 };
 
 /** What a call gives, or `undefined` where it says that the state is damaged. */
@@ -74,8 +81,19 @@ describe("records that were put in another's place", () => {
     const cluster = { version: 1 as const, clusterName: "dev", bridge: "b", subnet: "10.0.0.0/24", createdAt: "now" };
     await store.writeCluster({ ...cluster, clusterId: "mine" });
     const machine = {
-      ...{ version: 1 as const, id: "bt1", name: "node1", group: "g", clusterId: "mine", clusterName: "dev" },
-      ...{ image: "debian-13" as const, size: "", region: "", address: "", hostKey: "", createdAt: "", specHash: "" },
+      version: 1 as const,
+      id: "bt1",
+      name: "node1",
+      group: "g",
+      clusterId: "mine",
+      clusterName: "dev",
+      image: "debian-13" as const,
+      size: "",
+      region: "",
+      address: "",
+      hostKey: "",
+      createdAt: "",
+      specHash: "",
       phase: "made" as const,
     };
     await store.writeMachine(machine);

@@ -66,8 +66,13 @@ beforeAll(async () => {
     () => "no process of the machine has the attacker's number",
   );
   places = {
-    ...{ ROOT: root.path, FOLDER: folder, ID: machine.id, TWIN: `/proc/${twin}/root` },
-    ...{ LOCK: hostLockFile, LOCKS: hostLockFolder, STATE: hostStateFile },
+    ROOT: root.path,
+    FOLDER: folder,
+    ID: machine.id,
+    TWIN: `/proc/${twin}/root`,
+    LOCK: hostLockFile,
+    LOCKS: hostLockFolder,
+    STATE: hostStateFile,
     GROUP: entryFolders(await hostCgroups(), machine.id)[0] ?? "",
     SOCKETS: (await sockets()).filter((name) => !before.has(name)).join(" "),
   };

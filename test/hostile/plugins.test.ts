@@ -120,7 +120,8 @@ const attacks: Readonly<Record<string, readonly [attack: Case, result: RegExp]>>
     {
       files: {
         "package.json": {
-          ...{ ...module, name: "beltkit-provider-mine" },
+          ...module,
+          name: "beltkit-provider-mine",
           exports: { ".": "./index.js", "./x": "./.git/x.js" },
         },
         "index.js": importing("beltkit-provider-mine/x"),

@@ -24,7 +24,9 @@ const marksIn = (text: string): readonly string[] => marksOf(marks, text);
 it("no run tells a credential of its environment or its file: in what it prints, keeps, sends, or runs", async () => {
   const { DIGITALOCEAN_ACCESS_TOKEN: token, ...env } = marks;
   await using rig = await openDropletRig({
-    ...{ name: "do-secret", text: withPassword, tokens: { [token]: "all" } },
+    name: "do-secret",
+    text: withPassword,
+    tokens: { [token]: "all" },
     env: { ...env, DIGITALOCEAN_ACCESS_TOKEN: token },
   });
   const { faults, ledger } = rig.cloud;
@@ -79,7 +81,9 @@ it("no run tells a credential of its environment or its file: in what it prints,
 
 it("a credential in user data is refused before anything is made, written down or sent", async () => {
   await using rig = await openDropletRig({
-    ...{ name: "do-secret-data", text: groups, env: { DEPLOY_PASSWORD: marks.DEPLOY_PASSWORD } },
+    name: "do-secret-data",
+    text: groups,
+    env: { DEPLOY_PASSWORD: marks.DEPLOY_PASSWORD },
     block: ["image: docker", "userData: |", "  #!/bin/sh", `  echo \${DEPLOY_PASSWORD} > /root/password`],
   });
   for (const words of [["up", "--yes", "--debug"], ["up", "--yes", "--json"], ["plan"], ["up", "--dry-run"]]) {

@@ -97,8 +97,16 @@ it("a host in another swarm is refused, and has nothing of beltkit on it", async
 });
 
 const theirs = JSON.stringify({
-  ...{ version: 1, clusterId: "theirs", clusterName: "theirs", machine: "web1", group: "all", id: "ssh-1" },
-  ...{ createdAt: "", specHash: "", user: "root", keys: [] },
+  version: 1,
+  clusterId: "theirs",
+  clusterName: "theirs",
+  machine: "web1",
+  group: "all",
+  id: "ssh-1",
+  createdAt: "",
+  specHash: "",
+  user: "root",
+  keys: [],
 });
 const claimForThem = `mkdir -p /etc/beltkit; echo '${theirs}' >${markerFile}`;
 const why = expect.stringContaining("already belongs to the cluster theirs, as web1");

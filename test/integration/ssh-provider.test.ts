@@ -24,7 +24,7 @@ afterAll(async () => hosts[Symbol.asyncDispose]());
 function entry(name: string): HostEntry {
   const machine = hosts.machines.find((one) => one.name === name);
   const address = machine?.privateAddress ?? "192.0.2.1";
-  return { ...{ name, group: "workers", address, privateAddress: undefined, user: undefined, port: undefined } };
+  return { name, group: "workers", address, privateAddress: undefined, user: undefined, port: undefined };
 }
 
 function contextFor(folder = "memory", entries: readonly HostEntry[] = names.map(entry)): ProviderContext {
@@ -33,13 +33,21 @@ function contextFor(folder = "memory", entries: readonly HostEntry[] = names.map
   return {
     ...localContext({ ...env }),
     cluster: {
-      ...{ name: "contract", options: {}, hosts: entries, folder: path.join(hosts.own.folder, folder) },
+      name: "contract",
+      options: {},
+      hosts: entries,
+      folder: path.join(hosts.own.folder, folder),
       hostKeys: async () => [],
       connect: (machine: Machine, inner) =>
         connect(
           {
-            ...{ name: machine.name, address: machine.publicAddress ?? "", port: machine.port, user: machine.user },
-            ...{ privateKey: clusterKey.privateKey, hostKeys: [machine.hostKey ?? ""], way: machine.given?.way },
+            name: machine.name,
+            address: machine.publicAddress ?? "",
+            port: machine.port,
+            user: machine.user,
+            privateKey: clusterKey.privateKey,
+            hostKeys: [machine.hostKey ?? ""],
+            way: machine.given?.way,
           },
           inner,
         ),
@@ -49,8 +57,16 @@ function contextFor(folder = "memory", entries: readonly HostEntry[] = names.map
 
 function request(clusterId: string, name: string, change: Partial<MachineRequest> = {}): MachineRequest {
   return {
-    ...{ name, clusterId, clusterName: "contract", group: "workers", size: undefined, specHash: "hash", options: {} },
-    ...{ authorizedKeys: [clusterKey.publicKey], hostKey: generateKeyPair(name), host: entry(name) },
+    name,
+    clusterId,
+    clusterName: "contract",
+    group: "workers",
+    size: undefined,
+    specHash: "hash",
+    options: {},
+    authorizedKeys: [clusterKey.publicKey],
+    hostKey: generateKeyPair(name),
+    host: entry(name),
     ...change,
   };
 }
@@ -155,11 +171,11 @@ describe("a host that exists already", () => {
   const look = () =>
     probeHost(
       {
-        ...{
-          name: "e",
-          host: { address: host().privateAddress ?? "", user: undefined, port: undefined, jump: undefined },
-        },
-        ...{ privateAddress: undefined, engineSpec: anyEngine, hostKeys: "strict" },
+        name: "e",
+        host: { address: host().privateAddress ?? "", user: undefined, port: undefined, jump: undefined },
+        privateAddress: undefined,
+        engineSpec: anyEngine,
+        hostKeys: "strict",
       },
       contextFor(),
       signal,
@@ -180,15 +196,15 @@ describe("a host that exists already", () => {
     const before = await everything();
     const report = await look();
     expect(report).toMatchObject({
-      ...{
-        hostname: "e",
-        user: "root",
-        system: "Debian 13",
-        engine: undefined,
-        containers: undefined,
-        swarm: undefined,
-      },
-      ...{ restart: undefined, obstacles: [], belongsTo: undefined },
+      hostname: "e",
+      user: "root",
+      system: "Debian 13",
+      engine: undefined,
+      containers: undefined,
+      swarm: undefined,
+      restart: undefined,
+      obstacles: [],
+      belongsTo: undefined,
     });
     expect(report.changes).toEqual([
       "write /etc/beltkit/cluster.json",

@@ -12,7 +12,9 @@ const alive = ({ cloud }: InstanceRig) =>
   [...cloud.account.instances.values()].filter(({ state }) => state !== "terminated");
 
 const swarms = {
-  ...{ name: "aws", nothingLeft, orders: "RunInstances" },
+  name: "aws",
+  nothingLeft,
+  orders: "RunInstances",
   besides: /^CreateTags$/, // names for people, one an instance
   // Machines are seen late: those of a killed command most of all.
   open: (file: InstanceRigOptions) =>
@@ -22,13 +24,25 @@ const swarms = {
   least: {
     // Everything shared once, and one call for each group and zone.
     up: {
-      ...{ CreateVpc: 1, CreateSubnet: 3, CreateInternetGateway: 1, AttachInternetGateway: 1, CreateRoute: 1 },
-      ...{ ImportKeyPair: 1, CreateSecurityGroup: 1, AuthorizeSecurityGroupIngress: 1, RunInstances: 6 },
+      CreateVpc: 1,
+      CreateSubnet: 3,
+      CreateInternetGateway: 1,
+      AttachInternetGateway: 1,
+      CreateRoute: 1,
+      ImportKeyPair: 1,
+      CreateSecurityGroup: 1,
+      AuthorizeSecurityGroupIngress: 1,
+      RunInstances: 6,
     },
     // One call for all instances, and one for each thing that they shared.
     down: () => ({
-      ...{ TerminateInstances: 1, DeleteSecurityGroup: 1, DeleteSubnet: 3, DetachInternetGateway: 1 },
-      ...{ DeleteInternetGateway: 1, DeleteVpc: 1, DeleteKeyPair: 1 },
+      TerminateInstances: 1,
+      DeleteSecurityGroup: 1,
+      DeleteSubnet: 3,
+      DetachInternetGateway: 1,
+      DeleteInternetGateway: 1,
+      DeleteVpc: 1,
+      DeleteKeyPair: 1,
     }),
   },
 };
@@ -42,7 +56,8 @@ const inZones = {
   fill: ({ cloud }: InstanceRig, isFull: boolean) =>
     cloud.decideRoom((zone) => (isFull && zone.endsWith("b") ? 0 : Number.POSITIVE_INFINITY)),
   resize: {
-    ...{ names: ["mg1", "mg2", "mg3"], size: "4gb" },
+    names: ["mg1", "mg2", "mg3"],
+    size: "4gb",
     calls: ["StopInstances", "ModifyInstanceAttribute", "StartInstances"],
   },
   keepsAddress: false,

@@ -5,7 +5,11 @@ const vms = "/resourceGroups/{group}/providers/Microsoft.Compute/virtualMachines
 const networks = "/resourceGroups/{group}/providers/Microsoft.Network";
 
 const swarms = {
-  ...{ name: "azure", nothingLeft, open: openMachineRig, orders: `PUT ${vms}`, besides: /oauth2/ },
+  name: "azure",
+  nothingLeft,
+  open: openMachineRig,
+  orders: `PUT ${vms}`,
+  besides: /oauth2/,
   failures: ({ cloud }: MachineRig) => cloud.subscription.failures,
   machines: ({ cloud }: MachineRig) => cloud.left().machines,
   least: {
@@ -29,7 +33,8 @@ const inZones = {
   fill: ({ cloud }: MachineRig, isFull: boolean) =>
     cloud.decideFate(({ zone }) => (isFull && zone === "2" ? "no-room" : "well")),
   resize: {
-    ...{ names: ["mg3"], size: "Standard_B4ms" },
+    names: ["mg3"],
+    size: "Standard_B4ms",
     calls: [`POST ${vms}/deallocate`, `PATCH ${vms}`, `POST ${vms}/start`],
   },
   keepsAddress: true,

@@ -10,19 +10,28 @@ import { until } from "../support/sshd.ts";
 import { temporaryFolder } from "../support/temporary.ts";
 
 const swarms = {
-  ...{ name: "do", nothingLeft, open: openDropletRig, orders: "POST /v2/droplets" },
+  name: "do",
+  nothingLeft,
+  open: openDropletRig,
+  orders: "POST /v2/droplets",
   failures: ({ cloud }: DropletRig) => cloud.account.failures,
   machines: ({ cloud }: DropletRig) => cloud.left().droplets,
   least: {
     // Everything shared once, and one call for up to ten droplets that are alike.
     up: {
-      ...{ "POST /v2/vpcs": 1, "POST /v2/account/keys": 1, "POST /v2/tags": 1, "POST /v2/firewalls": 1 },
+      "POST /v2/vpcs": 1,
+      "POST /v2/account/keys": 1,
+      "POST /v2/tags": 1,
+      "POST /v2/firewalls": 1,
       "POST /v2/droplets": 2,
     },
     // One call for all droplets, and one for each thing that they shared.
     down: ({ cloud }: DropletRig) => ({
-      ...{ "DELETE /v2/droplets": 1, "DELETE /v2/firewalls/{firewall_id}": 1, "DELETE /v2/vpcs/{vpc_id}": 1 },
-      ...{ "DELETE /v2/account/keys/{ssh_key_identifier}": 1, "DELETE /v2/tags/{tag_id}": cloud.left().tags.length },
+      "DELETE /v2/droplets": 1,
+      "DELETE /v2/firewalls/{firewall_id}": 1,
+      "DELETE /v2/vpcs/{vpc_id}": 1,
+      "DELETE /v2/account/keys/{ssh_key_identifier}": 1,
+      "DELETE /v2/tags/{tag_id}": cloud.left().tags.length,
     }),
   },
 };

@@ -3,20 +3,29 @@ import { openServerRig, type ServerRig } from "../support/clouds/hetzner/server-
 import { groupsIn, liveInZones, testKilledOrders, testRealSwarm } from "../support/clouds/real-swarm.ts";
 
 const swarms = {
-  ...{ name: "hetzner", nothingLeft, open: openServerRig, orders: "POST /v1/servers" },
+  name: "hetzner",
+  nothingLeft,
+  open: openServerRig,
+  orders: "POST /v1/servers",
   failures: ({ cloud }: ServerRig) => cloud.project.failures,
   machines: ({ cloud }: ServerRig) => cloud.left().servers.map((name) => name.replace(/-[^-]+$/, "")),
   least: {
     // Everything shared once, and one call a server.
     up: {
-      ...{ "POST /v1/networks": 1, "POST /v1/ssh_keys": 1, "POST /v1/placement_groups": 1, "POST /v1/firewalls": 1 },
+      "POST /v1/networks": 1,
+      "POST /v1/ssh_keys": 1,
+      "POST /v1/placement_groups": 1,
+      "POST /v1/firewalls": 1,
       "POST /v1/servers": 7,
     },
     // A firewall can only be deleted once it is around nothing.
     down: () => ({
       "POST /v1/firewalls/{id}/actions/{action}": 1,
-      ...{ "DELETE /v1/servers/{id}": 8, "DELETE /v1/networks/{id}": 1, "DELETE /v1/ssh_keys/{id}": 1 },
-      ...{ "DELETE /v1/placement_groups/{id}": 1, "DELETE /v1/firewalls/{id}": 1 },
+      "DELETE /v1/servers/{id}": 8,
+      "DELETE /v1/networks/{id}": 1,
+      "DELETE /v1/ssh_keys/{id}": 1,
+      "DELETE /v1/placement_groups/{id}": 1,
+      "DELETE /v1/firewalls/{id}": 1,
     }),
   },
 };

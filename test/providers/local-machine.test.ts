@@ -15,9 +15,20 @@ import { FakeClock } from "../support/clock.ts";
 import { temporaryFolder } from "../support/temporary.ts";
 
 const record: MachineRecord = {
-  ...{ version: 1, id: "belt-0123456789", name: "node1", group: "workers", clusterId: "c1", clusterName: "shop" },
-  ...{ image: "debian-13", size: "512mb", region: "local", address: "172.16.0.2", hostKey: "ssh-ed25519 AAAA" },
-  ...{ createdAt: "2026-01-01T00:00:00.000Z", specHash: "h", phase: "made" },
+  version: 1,
+  id: "belt-0123456789",
+  name: "node1",
+  group: "workers",
+  clusterId: "c1",
+  clusterName: "shop",
+  image: "debian-13",
+  size: "512mb",
+  region: "local",
+  address: "172.16.0.2",
+  hostKey: "ssh-ed25519 AAAA",
+  createdAt: "2026-01-01T00:00:00.000Z",
+  specHash: "h",
+  phase: "made",
 };
 
 let folder: Awaited<ReturnType<typeof temporaryFolder>>;

@@ -41,7 +41,12 @@ describe("what cannot be made", () => {
 
 describe("another network than the cluster has", () => {
   const known: ClusterRecord = {
-    ...{ version: 1, clusterId: "c1", clusterName: "shop", subnet: "10.80.0.0/24", bridge: "belt0", createdAt: "" },
+    version: 1,
+    clusterId: "c1",
+    clusterName: "shop",
+    subnet: "10.80.0.0/24",
+    bridge: "belt0",
+    createdAt: "",
   };
 
   it("is said with the one that it has, and nothing is said of the same, of none, and before there is one", () => {

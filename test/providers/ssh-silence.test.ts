@@ -6,8 +6,18 @@ import { BeltError } from "../../src/util/errors.ts";
 import { JumpingClock } from "../support/jumping-clock.ts";
 
 const host: TakenHost = {
-  ...{ name: "node1", group: "workers", id: "h1", clusterId: "c1", clusterName: "shop", createdAt: "", specHash: "" },
-  ...{ address: "203.0.113.12", hostname: "203.0.113.12", port: 22, user: "ops", hostKey: "" },
+  name: "node1",
+  group: "workers",
+  id: "h1",
+  clusterId: "c1",
+  clusterName: "shop",
+  createdAt: "",
+  specHash: "",
+  address: "203.0.113.12",
+  hostname: "203.0.113.12",
+  port: 22,
+  user: "ops",
+  hostKey: "",
 };
 
 /** What a look at the host finds if its connection ends like this. */

@@ -107,7 +107,9 @@ describe.each(Object.entries(ways))("over %s", (_, open) => {
     expect([all.greeting, all.stderr]).toEqual([greeting(name), ""]);
     const script = { signal, sudo: true, stdin: 'echo "$1"; echo no >&2; exit 3' };
     expect(await connection.exec(["sh", "-s", "--", "it's\n!1"], script)).toMatchObject({
-      ...{ code: 3, stdout: "it's\n!1\n", stderr: "no\n" },
+      code: 3,
+      stdout: "it's\n!1\n",
+      stderr: "no\n",
     });
     const file = path.join(sshd.folder, "new", `it's ${name}!`);
     await connection.writeFile(file, "text", 0o600, signal);

@@ -39,7 +39,11 @@ export async function openOn(
 ): Promise<Provider> {
   const keys = { AWS_ACCESS_KEY_ID: goodKeys.id, AWS_SECRET_ACCESS_KEY: goodKeys.secret };
   return await aws.open({
-    ...{ clock, random: () => 0.5, run: runProcess, uid: 0, platform: "linux" },
+    clock,
+    random: () => 0.5,
+    run: runProcess,
+    uid: 0,
+    platform: "linux",
     env: { AWS_REGION: "us-east-1", ...keys, AWS_ENDPOINT_URL_EC2: fake.url, ...env },
   });
 }

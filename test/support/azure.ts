@@ -12,7 +12,11 @@ export type AzureRig = ProviderBeside<FakeAzure>;
 
 /** The cluster that providers are opened for. */
 const cluster: ProviderContext["cluster"] = {
-  ...{ name: "shop", folder: "/nowhere", options: {}, hosts: [], hostKeys: async () => [] },
+  name: "shop",
+  folder: "/nowhere",
+  options: {},
+  hosts: [],
+  hostKeys: async () => [],
   connect: async () => {
     throw new Error("nobody answers on paper");
   },
@@ -54,7 +58,11 @@ export async function openAzureOn(
   { env, cluster }: { env?: Readonly<Record<string, string>> | undefined; cluster?: ProviderContext["cluster"] } = {},
 ): Promise<Provider> {
   return await azure.open({
-    ...{ clock, random: () => 0.5, run: runProcess, uid: 0, platform: "linux" },
+    clock,
+    random: () => 0.5,
+    run: runProcess,
+    uid: 0,
+    platform: "linux",
     ...(cluster ? { cluster } : {}),
     env: { ...fake.env, ...env },
   });

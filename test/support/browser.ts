@@ -28,8 +28,11 @@ export interface Browser extends AsyncDisposable {
 }
 
 const answerSchema = z.object({
-  ...{ id: z.number().optional(), method: z.string().optional(), sessionId: z.string().optional() },
-  ...{ result: z.record(z.string(), z.unknown()).optional(), error: z.object({ message: z.string() }).optional() },
+  id: z.number().optional(),
+  method: z.string().optional(),
+  sessionId: z.string().optional(),
+  result: z.record(z.string(), z.unknown()).optional(),
+  error: z.object({ message: z.string() }).optional(),
   params: z.unknown().optional(),
 });
 type Answer = z.infer<typeof answerSchema>;

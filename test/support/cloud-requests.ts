@@ -14,8 +14,15 @@ export const { signal } = new AbortController();
 /** A request for a machine of the cluster `c1` at a cloud. */
 export function aCloudRequest(name: string, change: Partial<MachineRequest> = {}): MachineRequest {
   return {
-    ...{ name, group: "workers", clusterId: "c1", clusterName: "shop", size: undefined, hostKey, specHash: "5bec" },
-    ...{ authorizedKeys: [operatorKey.publicKey], options: {} },
+    name,
+    group: "workers",
+    clusterId: "c1",
+    clusterName: "shop",
+    size: undefined,
+    hostKey,
+    specHash: "5bec",
+    authorizedKeys: [operatorKey.publicKey],
+    options: {},
     ...change,
   };
 }

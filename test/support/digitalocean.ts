@@ -46,7 +46,11 @@ export async function openOn(
   env: RigOptions["env"] = {},
 ): Promise<Provider> {
   return await digitalocean.open({
-    ...{ clock, random: () => 0.5, run: runProcess, uid: 0, platform: "linux" },
+    clock,
+    random: () => 0.5,
+    run: runProcess,
+    uid: 0,
+    platform: "linux",
     env: { DIGITALOCEAN_ACCESS_TOKEN: goodToken, BELT_DIGITALOCEAN_ENDPOINT: fake.url, ...env },
   });
 }

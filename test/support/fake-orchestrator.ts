@@ -34,7 +34,10 @@ export class FakeOrchestrator {
   /** Adds a service whose tasks run on these nodes. */
   run(id: string, on: readonly string[], spec: RawObject = {}): void {
     this.services.set(id, {
-      ...{ id, name: id, version: 1, previous: undefined },
+      id,
+      name: id,
+      version: 1,
+      previous: undefined,
       spec: { Name: id, Labels: {}, TaskTemplate: {}, ...spec },
     });
     this.tasks = [...this.tasks, ...on.map((nodeId, index) => aTask(id, { nodeId, slot: index + 1 }))];
@@ -49,8 +52,12 @@ export class FakeOrchestrator {
         version,
         updateDelayMs: (Object(spec["UpdateConfig"]).Delay ?? 0) / 1e6,
         isOwnersUpdate: isOwnersUpdate({ spec, previous }),
-        ...{ name, constraints: constraintsOf(spec), running: tasks.length, desired: tasks.length },
-        ...{ note: own ? "current" : old ? "previous" : "none", update: this.#updateOf(id) },
+        name,
+        constraints: constraintsOf(spec),
+        running: tasks.length,
+        desired: tasks.length,
+        note: own ? "current" : old ? "previous" : "none",
+        update: this.#updateOf(id),
       });
     });
   }

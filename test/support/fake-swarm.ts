@@ -47,8 +47,14 @@ export class FakeSwarm {
   now = (): number => 0;
   updatedMs = 0;
   settings: SwarmSettings = {
-    ...{ dataPathPort: 4789, addressPools: ["10.0.0.0/8"], subnetSize: 24, autolock: false, externalCas: [] },
-    ...{ certExpiryHours: 2160, taskHistory: 5, snapshotInterval: 10_000 },
+    dataPathPort: 4789,
+    addressPools: ["10.0.0.0/8"],
+    subnetSize: 24,
+    autolock: false,
+    externalCas: [],
+    certExpiryHours: 2160,
+    taskHistory: 5,
+    snapshotInterval: 10_000,
   };
 
   constructor(id: string) {

@@ -27,8 +27,14 @@ export async function openGivenHosts(names: readonly string[], image = "debian-1
   );
   await root.provider.shared?.ensure(
     {
-      ...{ clusterId: `given-${process.pid}`, clusterName: "given", requests, groups: ["workers"] },
-      ...{ authorizedKeys: async () => [], firewall: undefined, pools: [], options: { image } },
+      clusterId: `given-${process.pid}`,
+      clusterName: "given",
+      requests,
+      groups: ["workers"],
+      authorizedKeys: async () => [],
+      firewall: undefined,
+      pools: [],
+      options: { image },
     },
     signal,
   );
@@ -46,5 +52,5 @@ export async function openGivenHosts(names: readonly string[], image = "debian-1
       () => `${machine.name} does not let anybody in`,
     );
   const opened = made.move();
-  return { ...{ root, own, machines, run }, [Symbol.asyncDispose]: () => opened.disposeAsync() };
+  return { root, own, machines, run, [Symbol.asyncDispose]: () => opened.disposeAsync() };
 }

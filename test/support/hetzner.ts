@@ -32,7 +32,12 @@ export async function openHetznerOn(
   const connect = () => Promise.reject(new Error("nothing stands behind these servers"));
   const cluster = { name: "shop", options: block, hosts: [], folder: "", hostKeys: async () => [], connect };
   return await hetzner.open({
-    ...{ clock, random: () => 0.5, run: runProcess, uid: 0, platform: "linux", ...(block ? { cluster } : {}) },
+    clock,
+    random: () => 0.5,
+    run: runProcess,
+    uid: 0,
+    platform: "linux",
+    ...(block ? { cluster } : {}),
     env: { HCLOUD_TOKEN: goodToken, HCLOUD_ENDPOINT: fake.url, ...env },
   });
 }

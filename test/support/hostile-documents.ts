@@ -34,7 +34,9 @@ export function written(document: unknown): string {
 export const change = fc.record({
   steps: fc.array(fc.nat(30), { minLength: 1, maxLength: 6 }),
   fits: fc.boolean(),
-  ...{ word, number, value },
+  word,
+  number,
+  value,
 });
 type Change = typeof change extends fc.Arbitrary<infer T> ? T : never;
 

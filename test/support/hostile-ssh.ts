@@ -41,8 +41,13 @@ export async function startHostile(behavior: Behavior): Promise<HostileServer> {
     hostKey: hostKey.publicKey,
     connections: () => connections,
     target: (changes) => ({
-      ...{ name: "node1", address: "127.0.0.1", port, user: "root" },
-      ...{ privateKey: clientKey.privateKey, hostKeys: [hostKey.publicKey], ...changes },
+      name: "node1",
+      address: "127.0.0.1",
+      port,
+      user: "root",
+      privateKey: clientKey.privateKey,
+      hostKeys: [hostKey.publicKey],
+      ...changes,
     }),
     [Symbol.asyncDispose]: async () => {
       const closed = once(server, "close");

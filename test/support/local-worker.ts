@@ -11,7 +11,12 @@ const signal = new AbortController().signal;
 await using provider = await local.open(localContext());
 console.log("open");
 const requests = names.map((name) => ({
-  ...{ name, clusterId, clusterName: `${clusterId}-name`, group: "workers", size: undefined, specHash: "hash" },
+  name,
+  clusterId,
+  clusterName: `${clusterId}-name`,
+  group: "workers",
+  size: undefined,
+  specHash: "hash",
   authorizedKeys: [key],
   hostKey: generateKeyPair(name),
   options: { image: "debian-13" },

@@ -47,7 +47,12 @@ export async function openLocalRoot(): Promise<LocalRoot> {
     provider,
     publicKey: key.publicKey,
     request: (clusterId, name, change = {}) => ({
-      ...{ name, clusterId, clusterName: `${clusterId}-name`, group: "workers", size: undefined, specHash: "hash" },
+      name,
+      clusterId,
+      clusterName: `${clusterId}-name`,
+      group: "workers",
+      size: undefined,
+      specHash: "hash",
       authorizedKeys: [key.publicKey],
       hostKey: generateKeyPair(name),
       options: { image: "debian-13" },

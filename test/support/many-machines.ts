@@ -45,7 +45,8 @@ export async function manyMachines({ faults = {}, limits = "", groups, connect, 
   const store = memoryStore(); // thousands of lines in the journal, each behind a look at the lock
   await store.specs.write(file, `version: 1\nname: many\nprovider: fake\n${limits}groups: { ${all} }\n`);
   const deps = testDependencies(folder.path, {
-    ...{ clock, store },
+    clock,
+    store,
     random: () => 0.5,
     providers: { fake: async () => provider.plugin },
     connect: connect ?? (async (target) => connectionTo(target.name)),
@@ -68,7 +69,15 @@ export async function manyMachines({ faults = {}, limits = "", groups, connect, 
   const written = async (): Promise<string> => (await store.journal(journal).read()).join("\n");
   const clusterId = async (): Promise<string> => JSON.parse((await written()).split("\n")[0] ?? "").id;
   return {
-    ...{ clock, provider, open, up, changes, deps, journal, written, clusterId },
+    clock,
+    provider,
+    open,
+    up,
+    changes,
+    deps,
+    journal,
+    written,
+    clusterId,
     [Symbol.asyncDispose]: () => folder[Symbol.asyncDispose](),
   };
 }
@@ -100,7 +109,13 @@ export function connectionTo(name: string): Connection {
     throw new Error("nothing is run on machines that are only reached");
   };
   return {
-    ...{ name, user: "root", address: "192.0.2.1", hostKey: "", exec: refuse, writeFile: refuse, openSocket: refuse },
+    name,
+    user: "root",
+    address: "192.0.2.1",
+    hostKey: "",
+    exec: refuse,
+    writeFile: refuse,
+    openSocket: refuse,
     terminal: refuse,
     [Symbol.asyncDispose]: async () => {},
   };

@@ -102,15 +102,23 @@ function create(memory: Memory, request: MachineRequest): CreateOutcome {
   if (!sizes.includes(size)) return { kind: "refused", name, error: new Error(`there is no size ${size}`) };
   const number = memory.ledger.push(`create ${name}`);
   const machine: Machine = {
-    ...{ id: `m-${number}`, name, group, clusterId, clusterName, specHash, size, provider: "memory" },
-    ...{
-      state: { kind: "running" },
-      publicAddress: undefined,
-      privateAddress: `10.0.0.${number}`,
-      user: "root",
-      port: 22,
-    },
-    ...{ region: "here", image: "none", hostKey: hostKey.publicKey, createdAt: "2026-01-01T00:00:00.000Z" },
+    id: `m-${number}`,
+    name,
+    group,
+    clusterId,
+    clusterName,
+    specHash,
+    size,
+    provider: "memory",
+    state: { kind: "running" },
+    publicAddress: undefined,
+    privateAddress: `10.0.0.${number}`,
+    user: "root",
+    port: 22,
+    region: "here",
+    image: "none",
+    hostKey: hostKey.publicKey,
+    createdAt: "2026-01-01T00:00:00.000Z",
   };
   memory.machines = [...memory.machines, machine];
   return { kind: "accepted", machine };

@@ -3,8 +3,14 @@ import type { MachineRequest, PlannedMachine, ProviderSpec } from "../../src/pro
 /** What a provider is told about machines to be made, of a cluster without a firewall. */
 export function aProviderSpec(requests: readonly PlannedMachine[], more: Partial<ProviderSpec> = {}): ProviderSpec {
   return {
-    ...{ clusterId: "c1", clusterName: "shop", requests, groups: [...new Set(requests.map(({ group }) => group))] },
-    ...{ authorizedKeys: async () => [], firewall: undefined, pools: [], options: requests[0]?.options },
+    clusterId: "c1",
+    clusterName: "shop",
+    requests,
+    groups: [...new Set(requests.map(({ group }) => group))],
+    authorizedKeys: async () => [],
+    firewall: undefined,
+    pools: [],
+    options: requests[0]?.options,
     ...more,
   };
 }

@@ -76,7 +76,9 @@ async function imageContents(): Promise<ReadonlyMap<string, Content>> {
   const config = {
     type: `${prefix}.container.image.v1+json`,
     body: json({
-      ...{ architecture: "amd64", os: "linux", config: { Cmd: ["/bin/sh"] } },
+      architecture: "amd64",
+      os: "linux",
+      config: { Cmd: ["/bin/sh"] },
       rootfs: { type: "layers", diff_ids: [digestOf(tar)] },
     }),
   };

@@ -97,7 +97,12 @@ export async function openRig(name: string, text: string, tested = program): Pro
   const list = async (): Promise<readonly Listed[]> =>
     JSON.parse((await belt("ls", "--cluster", name, "--json")).stdout).machines;
   return {
-    ...{ name, state, belt, start, describe, list },
+    name,
+    state,
+    belt,
+    start,
+    describe,
+    list,
     up: () => belt("up", "--yes", "--json"),
     machine: async (machine) => {
       const record = path.join(providerFolder(await clusterId(state)), "machines", machine, "machine.json");

@@ -9,11 +9,21 @@ export function swarmArchive(content = ""): Buffer {
 /** A backup of the cluster `shop` with one manager. */
 export function aBackup(change: Partial<Backup["swarm"]> = {}): Backup {
   return {
-    ...{ version: 3, name: "shop", id: "abc123", swarmId: "s1", keys: {}, knownHosts: "", operatorKeys: [] },
+    version: 3,
+    name: "shop",
+    id: "abc123",
+    swarmId: "s1",
+    keys: {},
+    knownHosts: "",
+    operatorKeys: [],
     clusterFile: "version: 1\nname: shop\nprovider: local\n",
     made: ["mg1"],
     swarm: {
-      ...{ at: "2026-12-17T06:00:00.000Z", machine: "mg1", nodeId: "n1", address: "10.0.0.1", engineVersion: "26.1.5" },
+      at: "2026-12-17T06:00:00.000Z",
+      machine: "mg1",
+      nodeId: "n1",
+      address: "10.0.0.1",
+      engineVersion: "26.1.5",
       archive: swarmArchive().toString("base64"),
       ...change,
     },

@@ -83,16 +83,19 @@ export function aTask(serviceId: string, change: Partial<SwarmTask> = {}): Swarm
 /** A replicated service that may run anywhere. */
 export function aService(id: string, change: Partial<SwarmService> = {}): SwarmService {
   return {
-    ...{ id, name: id, isReplicated: true, isGlobal: false, running: 1, desired: 1 },
-    ...{
-      constraints: [],
-      maxPerNode: 0,
-      spreadOver: [],
-      reserves: { nanoCpus: 0, memoryBytes: 0 },
-      hostPorts: [],
-      update: "none",
-      note: "none",
-    },
+    id,
+    name: id,
+    isReplicated: true,
+    isGlobal: false,
+    running: 1,
+    desired: 1,
+    constraints: [],
+    maxPerNode: 0,
+    spreadOver: [],
+    reserves: { nanoCpus: 0, memoryBytes: 0 },
+    hostPorts: [],
+    update: "none",
+    note: "none",
     ...change,
   };
 }

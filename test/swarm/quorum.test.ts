@@ -60,7 +60,8 @@ describe("the quorum guard", () => {
 
   it("offers nothing better than the restart of one of three", () => {
     expect(judge(managers("m1*", "m2", "m3"), { kind: "restart", manager: named("m2") })).toMatchObject({
-      ...{ kind: "ask", offer: undefined },
+      kind: "ask",
+      offer: undefined,
     });
   });
 

@@ -57,7 +57,8 @@ const sweeps: readonly CallSweep[] = [
   { title: "recover after the power of two managers was cut", words: ["recover", "--yes"], off: ["mg1", "mg3"] },
   {
     title: "recover without two managers that hang, which are switched off first",
-    ...{ words: ["recover", "--lost", "mg[1:2]", "--yes"], silent: ["mg1", "mg2"] },
+    words: ["recover", "--lost", "mg[1:2]", "--yes"],
+    silent: ["mg1", "mg2"],
   },
   { title: "backup", words: backup, ...backedUp },
   { title: "restore after the loss of all managers", words: restore, lost: ["mg1", "mg2", "mg3"], ...backedUp },

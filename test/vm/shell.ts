@@ -25,7 +25,8 @@ export function openShell(port: number, { key, knownHosts }: SystemDisk, transcr
     transcript.line(`$ ${line.trim()}`);
     const child = spawn("ssh", [...words, "root@127.0.0.1", `${preamble}${line}`], {
       stdio: ["ignore", "pipe", "pipe"],
-      ...{ timeout: timeoutMs, killSignal: "SIGKILL" },
+      timeout: timeoutMs,
+      killSignal: "SIGKILL",
     });
     const said: { readonly from: "stdout" | "stderr"; readonly text: string }[] = [];
     for (const from of ["stdout", "stderr"] as const)

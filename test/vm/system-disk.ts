@@ -30,7 +30,11 @@ export async function systemDisk(suite: Suite): Promise<SystemDisk> {
     await writeFile(at("recipe"), steps.digest);
   }
   return {
-    ...{ disk: at("disk"), kernel: at("vmlinuz"), initrd: at("initrd"), key: at("id"), knownHosts: at("known_hosts") },
+    disk: at("disk"),
+    kernel: at("vmlinuz"),
+    initrd: at("initrd"),
+    key: at("id"),
+    knownHosts: at("known_hosts"),
   };
 }
 

@@ -104,7 +104,9 @@ function buildCommand(entry: Entry, verb: CliCommand, columns: number | undefine
   const command = new Command(`belt ${entry.name}`).description(describe(entry, verb));
   const usage = `${verb.options.length > 0 || verb.rest !== "everything" ? "[options] " : ""}${verb.usage}`.trim();
   command.configureHelp({
-    ...{ helpWidth: width, minWidthToWrap: 0, subcommandTerm: () => "" },
+    helpWidth: width,
+    minWidthToWrap: 0,
+    subcommandTerm: () => "",
     commandUsage: () => joinWords(`belt ${entry.name} ${usage}`.split(" "), width - 7).join("\n       "),
     formatItem: (term, termWidth, meaning) =>
       explainedTerm(`  ${term.padEnd(termWidth)}  `, meaning, termWidth + 4, width),

@@ -14,8 +14,12 @@ export async function resolveTargetAt(
 ): Promise<ResolvedTarget> {
   const { io, globals, library } = context;
   const around = {
-    ...{ cwd: io.cwd, env: io.env, exists: io.host.exists },
-    ...{ home: library.home, clusterNames: library.clusterNames, currentCluster: library.currentCluster },
+    cwd: io.cwd,
+    env: io.env,
+    exists: io.host.exists,
+    home: library.home,
+    clusterNames: library.clusterNames,
+    currentCluster: library.currentCluster,
     templates: async () => (await library.templates()).map(({ name }) => name),
   };
   return await resolveTargetAround({ word, cluster: globals.cluster }, around, canBegin);

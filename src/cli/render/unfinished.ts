@@ -36,8 +36,10 @@ function interruptedText({ command, user, host, next }: Interrupted, cluster: st
 
 function rolloutText({ command, user, host, state, machines, failed }: UnfinishedRollout): string {
   const how = {
-    ...{ paused: "is paused", failed: `has failed on ${compressNames(failed)}` },
-    ...{ interrupted: "is not finished", "under way": "is under way" },
+    paused: "is paused",
+    failed: `has failed on ${compressNames(failed)}`,
+    interrupted: "is not finished",
+    "under way": "is under way",
   };
   const then = state === "under way" ? "See how far it is" : "Go on with it";
   return `\`${command}\` of ${user} on ${host} ${how[state]}; still to do: ${compressNames(machines)}. ${then}`;

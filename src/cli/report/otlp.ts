@@ -15,17 +15,30 @@ export function otlpText(run: Run): string {
   const traceId = id("trace") + id("more of it");
   const root = id("run");
   const spanOf = ({ thread, name, category, start, end: finish, args }: Span, index: number) => ({
-    ...{ traceId, spanId: id(index), parentSpanId: root, name, kind: 1, ...times(start, finish) },
+    traceId,
+    spanId: id(index),
+    parentSpanId: root,
+    name,
+    kind: 1,
+    ...times(start, finish),
     attributes: attributes({
       ...(category === "phase" ? { "host.name": thread } : {}),
-      ...{ "belt.effect": args.effect, "belt.detail": args.detail, "error.type": args.failed },
+      "belt.effect": args.effect,
+      "belt.detail": args.detail,
+      "error.type": args.failed,
     }),
     status: args.failed === undefined ? {} : { code: failed, message: args.message },
   });
   const whole = {
-    ...{ traceId, spanId: root, name: `belt ${command}`, kind: 1, ...times(from, to) },
+    traceId,
+    spanId: root,
+    name: `belt ${command}`,
+    kind: 1,
+    ...times(from, to),
     attributes: attributes({
-      ...{ "belt.cluster": cluster, "belt.provider": provider, "belt.exit_code": end?.exitCode },
+      "belt.cluster": cluster,
+      "belt.provider": provider,
+      "belt.exit_code": end?.exitCode,
       "error.type": end?.error?.code,
     }),
     status: !end?.exitCode ? {} : { code: failed, message: end?.error?.message },

@@ -13,8 +13,13 @@ const effect = z.enum(["changed", "unchanged"]);
 /** The events that a report shows; a log has more. */
 const eventSchema = z.discriminatedUnion("event", [
   z.object({
-    ...{ event: z.literal("started"), at, command: text, cluster: text, provider: text },
-    ...{ machines: z.array(text), source: text },
+    event: z.literal("started"),
+    at,
+    command: text,
+    cluster: text,
+    provider: text,
+    machines: z.array(text),
+    source: text,
   }),
   z.object({ event: z.literal("phase-started"), ...ofPhase }),
   z.object({ event: z.literal("phase-finished"), ...ofPhase, effect, detail: optional }),

@@ -4,17 +4,29 @@ import { type Run, runOf } from "./run.ts";
 
 const text = z.string();
 const args = z.object({
-  ...{ name: text.optional(), effect: z.enum(["changed", "unchanged"]).optional(), detail: text.exactOptional() },
-  ...{ failed: text.optional(), message: text.optional(), hint: text.exactOptional() },
+  name: text.optional(),
+  effect: z.enum(["changed", "unchanged"]).optional(),
+  detail: text.exactOptional(),
+  failed: text.optional(),
+  message: text.optional(),
+  hint: text.exactOptional(),
 });
 const traceSchema = z.object({
   otherData: z.object({
-    ...{ startedAt: z.iso.datetime(), command: text.optional(), cluster: text.optional(), provider: text.optional() },
+    startedAt: z.iso.datetime(),
+    command: text.optional(),
+    cluster: text.optional(),
+    provider: text.optional(),
   }),
   traceEvents: z.array(
     z.object({
-      ...{ name: text, cat: text.optional(), ph: text, tid: z.number() },
-      ...{ ts: z.number().default(0), dur: z.number().default(0), args: args.default({}) },
+      name: text,
+      cat: text.optional(),
+      ph: text,
+      tid: z.number(),
+      ts: z.number().default(0),
+      dur: z.number().default(0),
+      args: args.default({}),
     }),
   ),
 });

@@ -122,7 +122,8 @@ function fillIn(input: Omit<SpecInput, "providers">): Filled {
   const changed = applySets(read.tree, sets.paths);
   const typed = new Set(sets.paths.map(({ value }) => value));
   const filled = substitute(changed.tree, {
-    ...{ given: sets.variables, env: input.env },
+    given: sets.variables,
+    env: input.env,
     isTyped: (scalar) => input.onlyChecked === true || typed.has(scalar),
   });
   const expanded = expandHosts(filled.tree);

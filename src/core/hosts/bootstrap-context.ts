@@ -72,12 +72,28 @@ export function bootstrapContext(
   const note: StepContext["note"] = (message, about) =>
     emit({ event: "note", at: clock.now(), machine: machine.name, message, ...(about === undefined ? {} : { about }) });
   return awaitingFacts({
-    ...{ machine, connection, engine, engineSpec, hostSpec, authority, clock, random },
+    machine,
+    connection,
+    engine,
+    engineSpec,
+    hostSpec,
+    authority,
+    clock,
+    random,
     beforeChange: async () => {
       forget();
       await beforeChange();
     },
-    ...{ isNew, isNode, canRecover, dataPathPort, otherHosts, swarmAddresses, wall, inTurn, inPlace, note },
+    isNew,
+    isNode,
+    canRecover,
+    dataPathPort,
+    otherHosts,
+    swarmAddresses,
+    wall,
+    inTurn,
+    inPlace,
+    note,
     beforeRestart,
     engineChoice,
     factsBefore: before?.facts,

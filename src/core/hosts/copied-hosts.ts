@@ -10,7 +10,8 @@ export class CopiedHosts {
     if (machineId !== "" && other === undefined) this.#names.set(machineId, name);
     if (other === undefined || other === name) return undefined;
     return {
-      ...{ kind: "warning", name },
+      kind: "warning",
+      name,
       what: `it has the machine ID of ${other}, so one is a copy of the other, and DHCP may give both the same address`,
       fix: "give it its own: sudo rm -f /etc/machine-id /var/lib/dbus/machine-id && sudo systemd-machine-id-setup && sudo reboot",
     };

@@ -90,7 +90,11 @@ function apart({ stdout, stderr }: ExecResult): readonly ExecResult[] {
 export function withExec(connection: Connection, exec: Connection["exec"]): Connection {
   const { name, user, address, hostKey } = connection;
   return {
-    ...{ name, user, address, hostKey, exec },
+    name,
+    user,
+    address,
+    hostKey,
+    exec,
     writeFile: (path, content, mode, signal) => writeFile({ name, exec }, { path, content, mode }, signal),
     openSocket: (path, signal) => connection.openSocket(path, signal),
     terminal: (streams, argv, signal) => connection.terminal(streams, argv, signal),

@@ -82,7 +82,10 @@ export async function readSwarmState(
     `${rootFolder}/${copyFolder}`,
   ];
   const { code } = await connection.exec(pack, {
-    ...{ signal, sudo: true, collect: false, deadlineMs: 600_000 },
+    signal,
+    sudo: true,
+    collect: false,
+    deadlineMs: 600_000,
     onStdout: (chunk) => void chunks.push(chunk),
   });
   if (code === 0) return Buffer.concat(chunks);

@@ -85,14 +85,20 @@ function exposed(spec: ClusterSpec, observed: Observed): readonly Finding[] {
 
 function required({ requirements = [] }: Observed): readonly Finding[] {
   return requirements.map(({ provider, problem: { message, hint, fix } }) => ({
-    ...{ kind: "requirement", name: provider, what: message, fix: fix ? `belt up does it: ${fix.title}` : hint },
+    kind: "requirement",
+    name: provider,
+    what: message,
+    fix: fix ? `belt up does it: ${fix.title}` : hint,
     ...(fix ? { byUp: true } : {}),
   }));
 }
 
 function advised({ advice = [] }: Observed): readonly Finding[] {
   return advice.map(({ provider, problem: { message, hint } }) => ({
-    ...{ kind: "advice", name: provider, what: message, fix: hint },
+    kind: "advice",
+    name: provider,
+    what: message,
+    fix: hint,
   }));
 }
 

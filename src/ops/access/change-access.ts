@@ -39,7 +39,11 @@ export async function giveAccess(
   const until = new Date(nowMs + days * dayMs).toISOString();
   const earlier = (await readOperators(context.folder, nowMs)).find((one) => one.name === name);
   const operator: Operator = {
-    ...{ name, key: plain(pair.publicKey), since: new Date(nowMs).toISOString(), until, ended: false },
+    name,
+    key: plain(pair.publicKey),
+    since: new Date(nowMs).toISOString(),
+    until,
+    ended: false,
     certifiedUntil: [until, earlier?.certifiedUntil ?? ""].sort().at(-1) ?? until,
   };
   await writeOperator(context.folder, operator, nowMs);

@@ -67,10 +67,7 @@ export async function sealAccess(
 ): Promise<string> {
   const { authority } = await context.keys();
   const { certificatePem: certificate, keyPem } = own.client;
-  const keys = {
-    ...{ ssh: own.privateKey?.reveal(), "ssh.pub": `${own.publicKey}\n` },
-    "ca.pem": authority.certificatePem,
-  };
+  const keys = { ssh: own.privateKey?.reveal(), "ssh.pub": `${own.publicKey}\n`, "ca.pem": authority.certificatePem };
   const bundle = await bundleWith(context, { keys, client: { certificate, key: keyPem.reveal() } });
   return await seal(JSON.stringify(bundle), passphrase);
 }

@@ -246,7 +246,12 @@ export const typesHint = "https://aws.amazon.com/ec2/instance-types lists them a
 function imageOf(image: z.infer<typeof imagesSchema>["Images"][number]): Image {
   const root = image.BlockDeviceMappings.find(({ DeviceName }) => DeviceName === image.RootDeviceName);
   return {
-    ...{ id: image.ImageId, name: image.Name, createdAt: image.CreationDate, architecture: image.Architecture },
-    ...{ rootDevice: image.RootDeviceName, diskGiB: root?.Ebs?.VolumeSize ?? 0, user: loginOf(image.Name) },
+    id: image.ImageId,
+    name: image.Name,
+    createdAt: image.CreationDate,
+    architecture: image.Architecture,
+    rootDevice: image.RootDeviceName,
+    diskGiB: root?.Ebs?.VolumeSize ?? 0,
+    user: loginOf(image.Name),
   };
 }

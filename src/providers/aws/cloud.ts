@@ -41,7 +41,11 @@ export function openCloud({ clock, random, env, cluster }: ProviderContext): Clo
   const settings = { region: options?.region, profile: options?.profile, endpoint, env };
   const client = openClient({ clock, random, endpoint, quotaEndpoint, load: () => loadSdk(settings) });
   return {
-    ...{ client, clock, env, catalog: new Catalog(client), namer: new Namer(client, clock) },
+    client,
+    clock,
+    env,
+    catalog: new Catalog(client),
+    namer: new Namer(client, clock),
     bulk: new Bulk(client, clock),
     inventory: new Inventory(instanceSource(client), clock),
   };

@@ -156,11 +156,21 @@ async function launchFor(
   if (subnetId === undefined) throw noSubnet(zone);
   const [, ...others] = request.authorizedKeys; // the first one is in the key pair
   return {
-    ...{ names: batch.map(({ name }) => name), request, options, type, zone, subnetId, image },
-    ...{ size: instanceType(request.size ?? options.size), keyName: keyName(request) },
+    names: batch.map(({ name }) => name),
+    request,
+    options,
+    type,
+    zone,
+    subnetId,
+    image,
+    size: instanceType(request.size ?? options.size),
+    keyName: keyName(request),
     groupIds: [...(await ground.groupsFor(request, request.group, signal)), ...options.securityGroups],
     userData: buildUserData({
-      ...{ hostKey: request.hostKey, own, authorizedKeys: others, limit: userDataLimit },
+      hostKey: request.hostKey,
+      own,
+      authorizedKeys: others,
+      limit: userDataLimit,
       // EC2 itself blocks containers: its replies do not travel beyond the instance.
       containersReachMetadata: true,
       more: [hostNamePart(batch.map(({ name }) => name))],

@@ -88,7 +88,9 @@ async function run(
 ): Promise<readonly Instance[]> {
   const { names, type, zone } = wanted;
   const about = {
-    ...{ doing: `create ${compressNames(names)} (${type}, ${zone})`, action: "RunInstances", instances: names.length },
+    doing: `create ${compressNames(names)} (${type}, ${zone})`,
+    action: "RunInstances",
+    instances: names.length,
   };
   const input = inputFor(wanted, token);
   const reply = await onceSeen(clock, signal, () =>
@@ -109,12 +111,19 @@ function inputFor(wanted: Launch, token: string) {
     ...(options.spot ? ["spot-instances-request" as const] : []),
   ] as const;
   return {
-    ...{ ImageId: image.id, MinCount: 1, MaxCount: names.length, KeyName: keyName, ClientToken: token },
+    ImageId: image.id,
+    MinCount: 1,
+    MaxCount: names.length,
+    KeyName: keyName,
+    ClientToken: token,
     InstanceType: typeWord.parse(type),
     UserData: Buffer.from(userData).toString("base64"),
     NetworkInterfaces: [
       {
-        ...{ DeviceIndex: 0, SubnetId: subnetId, Groups: [...groupIds], DeleteOnTermination: true },
+        DeviceIndex: 0,
+        SubnetId: subnetId,
+        Groups: [...groupIds],
+        DeleteOnTermination: true,
         AssociatePublicIpAddress: options.publicAddress,
       },
     ],
@@ -125,7 +134,8 @@ function inputFor(wanted: Launch, token: string) {
       },
     ],
     MetadataOptions: {
-      ...{ HttpEndpoint: "enabled" as const, HttpTokens: "required" as const },
+      HttpEndpoint: "enabled" as const,
+      HttpTokens: "required" as const,
       HttpPutResponseHopLimit: options.containersReachMetadata ? 2 : 1,
     },
     ...(options.instanceProfile === undefined ? {} : { IamInstanceProfile: profileOf(options.instanceProfile) }),

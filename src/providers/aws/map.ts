@@ -15,14 +15,26 @@ export function machineOf(instance: Instance, region: string): Machine | undefin
   const state = stateOf(instance, isComplete);
   if (!state) return undefined;
   return {
-    ...{ id: instance.InstanceId, name, group: marks.group, provider: providerName, state },
-    ...{ clusterId: marks.clusterId, clusterName: marks.clusterName, publicAddress, privateAddress },
-    ...{ user: marks.user, port: 22, region, zone: instance.Placement.AvailabilityZone, image: marks.image },
+    id: instance.InstanceId,
+    name,
+    group: marks.group,
+    provider: providerName,
+    state,
+    clusterId: marks.clusterId,
+    clusterName: marks.clusterName,
+    publicAddress,
+    privateAddress,
+    user: marks.user,
+    port: 22,
+    region,
+    zone: instance.Placement.AvailabilityZone,
+    image: marks.image,
     imageId: instance.ImageId,
     // A replacement type counts as the requested size until someone resizes the instance.
     size: type === marks.insteadOf ? marks.size : type,
     hostKey: undefined, // the API does not know it
-    ...{ createdAt: instance.LaunchTime.toISOString(), specHash: marks.specHash },
+    createdAt: instance.LaunchTime.toISOString(),
+    specHash: marks.specHash,
   };
 }
 

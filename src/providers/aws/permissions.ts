@@ -39,7 +39,8 @@ export function permissionsFrom(rules: readonly InboundRule[], groupId: string):
     const isBare = protocol === "esp" || protocol === "all" || protocol === "icmp";
     return atomsOf([
       {
-        ...{ IpProtocol: numbers[protocol] ?? protocol, ...(isBare ? bare(protocol) : range) },
+        IpProtocol: numbers[protocol] ?? protocol,
+        ...(isBare ? bare(protocol) : range),
         IpRanges: addresses.filter((one) => !isIpv6(one)).map((CidrIp) => ({ CidrIp })),
         Ipv6Ranges: addresses.filter(isIpv6).map((CidrIpv6) => ({ CidrIpv6 })),
         UserIdGroupPairs: peers.map(() => ({ GroupId: groupId })),
@@ -51,7 +52,8 @@ export function permissionsFrom(rules: readonly InboundRule[], groupId: string):
 /** EC2's rules in the format shared by all clouds. */
 export function rulesFrom(permissions: readonly Permission[], groupId: string): readonly InboundRule[] {
   return permissions.map(({ IpProtocol, FromPort, ToPort, IpRanges, Ipv6Ranges, UserIdGroupPairs }) => ({
-    ...{ protocol: words[IpProtocol] ?? "all", ports: portText(FromPort, ToPort) },
+    protocol: words[IpProtocol] ?? "all",
+    ports: portText(FromPort, ToPort),
     addresses: [...IpRanges.map(({ CidrIp }) => CidrIp), ...Ipv6Ranges.map(({ CidrIpv6 }) => CidrIpv6)],
     peers: UserIdGroupPairs.map((pair) => (pair.GroupId === groupId ? members : `the security group ${pair.GroupId}`)),
   }));

@@ -84,8 +84,16 @@ export function readMarks(tags: readonly Tag[]): Marks | undefined {
     return undefined;
   if (specHash === undefined || image === undefined || size === undefined || user === undefined) return undefined;
   return {
-    ...{ clusterId, clusterName, group, names: namesIn(names), specHash, image, size, user },
-    ...{ insteadOf: values.get(keys.instead), isPrivate: values.get(keys.address) === "private" },
+    clusterId,
+    clusterName,
+    group,
+    names: namesIn(names),
+    specHash,
+    image,
+    size,
+    user,
+    insteadOf: values.get(keys.instead),
+    isPrivate: values.get(keys.address) === "private",
   };
 }
 

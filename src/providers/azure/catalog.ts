@@ -115,7 +115,10 @@ export class Catalog {
         }),
     ]);
     return [...compute, ...network].map(({ name, limit, currentValue }) => ({
-      ...{ name: name.value, words: name.localizedValue ?? name.value, limit, used: currentValue },
+      name: name.value,
+      words: name.localizedValue ?? name.value,
+      limit,
+      used: currentValue,
     }));
   }
 
@@ -200,7 +203,9 @@ function sizeOf({ name, family, locationInfo, capabilities, restrictions }: z.in
     ),
   );
   return {
-    ...{ name, family: family ?? "", cores: Number(capability("vCPUs")) || 0 },
+    name,
+    family: family ?? "",
+    cores: Number(capability("vCPUs")) || 0,
     isArm: capability("CpuArchitectureType") === "Arm64",
     isSecondGeneration: capability("HyperVGenerations").includes("V2"),
     zones: (locationInfo?.[0]?.zones ?? []).filter((zone) => !closed.has(zone)).toSorted(),

@@ -152,7 +152,11 @@ async function orderOf(
     });
   }
   return {
-    ...{ request, candidate, call, subscription: client.subscription, resourceGroup: place.resourceGroup },
+    request,
+    candidate,
+    call,
+    subscription: client.subscription,
+    resourceGroup: place.resourceGroup,
     image: await imageFor(catalog, { image, location }, size, signal),
   };
 }
@@ -165,9 +169,24 @@ function machineFrom(
   const { location: region, image, user } = optionsOf(request.options);
   const size = requestedSize(request);
   return {
-    ...{ id, name, group, clusterId, clusterName, provider: providerName, state: { kind: "creating" } },
-    ...{ publicAddress: undefined, privateAddress: undefined, user, port: 22, size, region, zone, image },
-    ...{ hostKey: undefined, createdAt, specHash },
+    id,
+    name,
+    group,
+    clusterId,
+    clusterName,
+    provider: providerName,
+    state: { kind: "creating" },
+    publicAddress: undefined,
+    privateAddress: undefined,
+    user,
+    port: 22,
+    size,
+    region,
+    zone,
+    image,
+    hostKey: undefined,
+    createdAt,
+    specHash,
   };
 }
 

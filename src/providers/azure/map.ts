@@ -24,15 +24,27 @@ export function machineOf(vm: Vm, clusterId: string, beside: Beside): Machine | 
   const { vmSize } = vm.hardwareProfile;
   const isComplete = privateAddress !== undefined && (marks.isPrivate || publicAddress !== undefined);
   return {
-    ...{ id: vm.vmId, name: vm.name, group: marks.group, provider: providerName },
-    ...{ clusterId, clusterName: marks.clusterName, state: stateOf(vm, isComplete, beside) },
-    ...{ publicAddress, privateAddress, user: marks.user, port: 22 },
+    id: vm.vmId,
+    name: vm.name,
+    group: marks.group,
+    provider: providerName,
+    clusterId,
+    clusterName: marks.clusterName,
+    state: stateOf(vm, isComplete, beside),
+    publicAddress,
+    privateAddress,
+    user: marks.user,
+    port: 22,
     // A replacement size counts as the requested one until someone resizes the machine.
     size: vmSize === marks.insteadOf ? marks.size : vmSize,
-    ...{ region: vm.location, zone: vm.zones?.[0], image: marks.image, imageId: marks.build },
+    region: vm.location,
+    zone: vm.zones?.[0],
+    image: marks.image,
+    imageId: marks.build,
     ...(marks.image === ltsImage && { release: releaseOfOffer(vm.storageProfile?.imageReference?.offer ?? "") }),
-    ...{ hostKey: undefined }, // the API does not know it
-    ...{ createdAt: vm.timeCreated.toISOString(), specHash: marks.specHash },
+    hostKey: undefined, // the API does not know it
+    createdAt: vm.timeCreated.toISOString(),
+    specHash: marks.specHash,
   };
 }
 

@@ -48,7 +48,9 @@ export function bodyOf(order: Order, env: Readonly<Record<string, string | undef
     storageProfile: {
       imageReference: { ...image },
       osDisk: {
-        ...{ createOption: "FromImage", deleteOption: "Delete", managedDisk: { storageAccountType: diskType } },
+        createOption: "FromImage",
+        deleteOption: "Delete",
+        managedDisk: { storageAccountType: diskType },
         ...(diskGiB === undefined ? {} : { diskSizeGB: diskGiB }),
       },
     },
@@ -92,7 +94,8 @@ function osProfileOf(
     limit: userDataLimit,
   };
   return {
-    ...{ computerName: request.name, adminUsername: user },
+    computerName: request.name,
+    adminUsername: user,
     customData: Buffer.from(buildUserData(parts)).toString("base64"),
     linuxConfiguration: {
       disablePasswordAuthentication: true,
@@ -107,7 +110,10 @@ function inlineNetwork(order: Order): NonNullable<VmBody["networkProfile"]> {
   const names = partNames(request.name);
   const tags = tagsOf(order);
   const publicAddress = {
-    ...{ name: names.ip, deleteOption: "Delete", publicIPAllocationMethod: "Static", tags },
+    name: names.ip,
+    deleteOption: "Delete",
+    publicIPAllocationMethod: "Static",
+    tags,
     sku: { name: "Standard", tier: "Regional" },
   };
   const { publicAddress: isPublic } = optionsOf(request.options);
@@ -115,11 +121,16 @@ function inlineNetwork(order: Order): NonNullable<VmBody["networkProfile"]> {
     networkApiVersion: "2022-11-01",
     networkInterfaceConfigurations: [
       {
-        ...{ name: names.nic, primary: true, deleteOption: "Delete", tags },
+        name: names.nic,
+        primary: true,
+        deleteOption: "Delete",
+        tags,
         networkSecurityGroup: { id: securityGroupId(order) },
         ipConfigurations: [
           {
-            ...{ name: "primary", primary: true, subnet: { id: subnetOf(order) } },
+            name: "primary",
+            primary: true,
+            subnet: { id: subnetOf(order) },
             ...(isPublic ? { publicIPAddressConfiguration: publicAddress } : {}),
           },
         ],

@@ -48,7 +48,10 @@ export function desiredFirewalls(spec: ProviderSpec): readonly DesiredFirewall[]
   const isForAll = ({ groups }: Publication): boolean => spec.groups.every((group) => groups.includes(group));
   const common = [
     ...[...memberPorts, ["udp", String(dataPathPort)] as const].map(([protocol, ports]) => ({
-      ...{ protocol, ports, addresses: [], peers: [members] },
+      protocol,
+      ports,
+      addresses: [],
+      peers: [members],
     })),
     ...(engineForMembers ? [{ protocol: "tcp", ports: "2376", addresses: [], peers: [members] } as const] : []),
     ...(operators.length === 0 ? [] : [openTcp("22", operators)]),

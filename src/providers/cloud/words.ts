@@ -34,17 +34,22 @@ export function messageWithoutAnswer(fault: Exclude<Fault, Answer>, doing: strin
   switch (fault.kind) {
     case "unreached":
       return {
-        ...{ code, retryable: true, message: `cannot reach ${name}'s API: ${fault.reason}` },
+        code,
+        retryable: true,
+        message: `cannot reach ${name}'s API: ${fault.reason}`,
         hint: `Check ${reach}, and ${endpointVariable} if it is set; then run the same command again.`,
       };
     case "lost":
       return {
-        ...{ code, retryable: true, message: `${name} did not answer the request to ${doing}: ${fault.reason}` },
+        code,
+        retryable: true,
+        message: `${name} did not answer the request to ${doing}: ${fault.reason}`,
         hint: "Run the same command again. It checks what exists before it requests anything.",
       };
     case "unreadable":
       return {
-        ...{ code, message: `cannot read ${name}'s reply to the request to ${doing}: ${fault.reason}` },
+        code,
+        message: `cannot read ${name}'s reply to the request to ${doing}: ${fault.reason}`,
         hint: `Check ${endpointVariable} if it is set. Otherwise update beltkit.`,
       };
   }

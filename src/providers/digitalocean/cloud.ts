@@ -31,7 +31,10 @@ const endpointVariable = "BELT_DIGITALOCEAN_ENDPOINT";
 export function openCloud({ clock, random, env }: ProviderContext, fetch: Fetch): Cloud {
   const token = (env[tokenVariable] ?? "").trim();
   const client = openClient({
-    ...{ clock, random, fetch, endpoint: endpointIn(env) },
+    clock,
+    random,
+    fetch,
+    endpoint: endpointIn(env),
     token: token === "" ? undefined : new Secret(token),
   });
   let known: readonly Size[] | undefined;

@@ -88,11 +88,15 @@ async function orderFor(
   refuseSecrets(userData, cloud.env, always.limit);
   return {
     names: batch.map(({ name }) => name),
-    ...{ region: options.region, size: sizeSlug(first.size ?? options.size), image: imageOrder(options.image) },
-    ...{ ssh_keys: storedKeys(first.authorizedKeys).map(({ fingerprint }) => fingerprint), tags: tagsOf(first) },
+    region: options.region,
+    size: sizeSlug(first.size ?? options.size),
+    image: imageOrder(options.image),
+    ssh_keys: storedKeys(first.authorizedKeys).map(({ fingerprint }) => fingerprint),
+    tags: tagsOf(first),
     user_data: buildUserData({ ...always, hostKey: first.hostKey, own: userData, containersReachMetadata }),
     vpc_uuid: await vpcs.idFor(first, signal),
-    ...{ public_networking: options.publicAddress, monitoring: options.monitoring },
+    public_networking: options.publicAddress,
+    monitoring: options.monitoring,
   };
 }
 

@@ -12,13 +12,24 @@ export function machineOf(droplet: Droplet, clusterId: string): Machine | undefi
   const [publicAddress, privateAddress] = ["public", "private"].map((type) => addressOf(droplet, type));
   const isComplete = privateAddress !== undefined && (marks.isPrivate || publicAddress !== undefined);
   return {
-    ...{ id: String(droplet.id), name: droplet.name, group: marks.group, provider: providerName },
-    ...{ clusterId, clusterName: marks.clusterName, state: stateOf(droplet.status, isComplete) },
-    ...{ publicAddress: marks.reservedIp ?? publicAddress, privateAddress, user: "root", port: 22 },
-    ...{ size: droplet.size_slug, region: droplet.region.slug, image: marks.image },
+    id: String(droplet.id),
+    name: droplet.name,
+    group: marks.group,
+    provider: providerName,
+    clusterId,
+    clusterName: marks.clusterName,
+    state: stateOf(droplet.status, isComplete),
+    publicAddress: marks.reservedIp ?? publicAddress,
+    privateAddress,
+    user: "root",
+    port: 22,
+    size: droplet.size_slug,
+    region: droplet.region.slug,
+    image: marks.image,
     imageId: droplet.image?.id.toString(),
-    ...{ hostKey: undefined }, // the API does not know it
-    ...{ createdAt: new Date(droplet.created_at).toISOString(), specHash: marks.specHash },
+    hostKey: undefined, // the API does not know it
+    createdAt: new Date(droplet.created_at).toISOString(),
+    specHash: marks.specHash,
   };
 }
 

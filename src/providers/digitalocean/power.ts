@@ -22,7 +22,8 @@ export function openPower(cloud: Cloud): PowerControl {
 /** Powers a droplet on; does nothing if it is on. */
 export async function powerOn(cloud: Cloud, machine: Machine, signal: AbortSignal): Promise<void> {
   const goal = {
-    ...{ doing: `power on ${machine.name}`, withinMs },
+    doing: `power on ${machine.name}`,
+    withinMs,
     isReached: ({ status }: Droplet) => status === "active",
     begin: (sdk: Sdk, id: number) => sdk.dropletActions.powerOnDroplet(id),
   };
@@ -34,7 +35,8 @@ export async function powerOff(cloud: Cloud, machine: Machine, signal: AbortSign
   if ((await mustFind(cloud, machine, signal)).status === "off") return;
   if (await shutDown(cloud, machine, signal)) return;
   const goal = {
-    ...{ doing: `power off ${machine.name}`, withinMs },
+    doing: `power off ${machine.name}`,
+    withinMs,
     isReached: ({ status }: Droplet) => status === "off",
     begin: (sdk: Sdk, id: number) => sdk.dropletActions.powerOffDroplet(id),
   };
@@ -54,7 +56,8 @@ async function restart(cloud: Cloud, machine: Machine, signal: AbortSignal): Pro
 /** Asks the operating system to shut down; resolves with whether it did. */
 async function shutDown(cloud: Cloud, machine: Machine, signal: AbortSignal): Promise<boolean> {
   const asking = {
-    ...{ doing: `shut down ${machine.name}`, withinMs },
+    doing: `shut down ${machine.name}`,
+    withinMs,
     begin: (sdk: Sdk, id: number) => sdk.dropletActions.shutdownDroplet(id),
   };
   const isOff = async (): Promise<boolean> => (await mustFind(cloud, machine, signal)).status === "off";

@@ -31,7 +31,8 @@ export function openResize(cloud: Cloud): ResizeControl {
 
 function goalOf(name: string, slug: string): Parameters<typeof reach>[2] {
   return {
-    ...{ doing: `resize ${name} to ${slug}`, withinMs },
+    doing: `resize ${name} to ${slug}`,
+    withinMs,
     isReached: ({ size_slug }) => size_slug === slug,
     begin: (sdk, id) => sdk.dropletActions.resizeDroplet(id, false, slug),
   };

@@ -2,7 +2,10 @@ import type { UserDataLimit, UserDataParts } from "../cloud/user-data.ts";
 
 /** 64 KiB. Source: DigitalOcean's API reference. */
 const limit: UserDataLimit = {
-  ...{ bytes: 65_536, cloud: "DigitalOcean", machines: "droplets", option: "digitalocean.userData" },
+  bytes: 65_536,
+  cloud: "DigitalOcean",
+  machines: "droplets",
+  option: "digitalocean.userData",
 };
 
 /**

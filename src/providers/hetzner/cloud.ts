@@ -33,11 +33,18 @@ export interface Cloud {
 export function openCloud({ clock, random, env, cluster }: ProviderContext, fetch: Fetch): Cloud {
   const token = (env[tokenVariable] ?? "").trim();
   const client = openClient({
-    ...{ clock, random, fetch, endpoint: endpointIn(env) },
+    clock,
+    random,
+    fetch,
+    endpoint: endpointIn(env),
     token: token === "" ? undefined : new Secret(token),
   });
   return {
-    ...{ client, clock, random, env, options: cluster?.options },
+    client,
+    clock,
+    random,
+    env,
+    options: cluster?.options,
     catalog: new Catalog(client),
     ground: new Ground(client),
     inventory: new Inventory(serverSource(client), clock),

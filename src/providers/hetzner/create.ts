@@ -104,7 +104,10 @@ async function orderOf(
   const more = [{ type: "text/cloud-config", text: `#cloud-config\nhostname: ${name}\nmanage_etc_hosts: localhost\n` }];
   const marks = { clusterId, clusterName, name, group, specHash, image, key: keyMark(request) };
   return {
-    ...{ name: serverName(request), server_type: size, image: found.id, location: zone },
+    name: serverName(request),
+    server_type: size,
+    image: found.id,
+    location: zone,
     ...(await ground.referencesOf(request, signal)),
     public_net: {
       enable_ipv4: publicAddress,

@@ -43,11 +43,14 @@ interface Refusal {
 }
 
 const full: Refusal = {
-  ...{ code: "provider.capacity", what: "it has no capacity for this size there now" },
+  code: "provider.capacity",
+  what: "it has no capacity for this size there now",
   hint: "Allow other locations (zones) or sizes (otherSizes) in the hetzner block of the cluster file, or try again later.",
 };
 const busy: Refusal = {
-  ...{ code: "provider.unavailable", what: "it is busy with another action", retryable: true },
+  code: "provider.unavailable",
+  what: "it is busy with another action",
+  retryable: true,
   hint: "Run the same command again in a minute.",
 };
 
@@ -56,7 +59,8 @@ const refusals: Readonly<Record<string, Refusal>> = {
   resource_unavailable: full,
   placement_error: full,
   resource_limit_exceeded: {
-    ...{ code: "provider.capacity", what: "a limit of the account or the network is reached" },
+    code: "provider.capacity",
+    what: "a limit of the account or the network is reached",
     hint: "See and raise the limits at https://console.hetzner.com/limits. A network has at most 100 servers, which cannot be raised.",
   },
   locked: busy,
@@ -64,21 +68,25 @@ const refusals: Readonly<Record<string, Refusal>> = {
   maintenance: { ...busy, what: "it is under maintenance" },
   unavailable: { ...busy, what: "the service is not available now" },
   uniqueness_error: {
-    ...{ code: "provider.refused", what: "the name or the key is already in use in the project" },
+    code: "provider.refused",
+    what: "the name or the key is already in use in the project",
     hint: "Run the same command again.",
     retryable: true,
   },
   primary_ip_assigned: {
-    ...{ code: "provider.refused", what: "another server has the address that is reserved for it" },
+    code: "provider.refused",
+    what: "another server has the address that is reserved for it",
     hint: "If that server is being deleted, run the same command again in a minute. Otherwise unassign the address in the project's console.",
     retryable: true,
   },
   protected: {
-    ...{ code: "provider.refused", what: "it is protected" },
+    code: "provider.refused",
+    what: "it is protected",
     hint: "Remove the protection in the project's console, then run the same command again.",
   },
   invalid_server_type: {
-    ...{ code: "provider.refused", what: "the new size does not fit" },
+    code: "provider.refused",
+    what: "the new size does not fit",
     hint: "Choose one of the same architecture (x86 or ARM) with at least the same disk.",
   },
 };

@@ -117,7 +117,10 @@ function isAround({ applied_to }: Firewall, { selector }: DesiredFirewall): bool
 function inboundOf({ rules }: Firewall): readonly InboundRule[] {
   const inbound = rules.filter(({ direction }) => direction === "in");
   return inbound.map(({ protocol, port, source_ips }) => ({
-    ...{ protocol, ports: port ?? "0", addresses: source_ips, peers: [] },
+    protocol,
+    ports: port ?? "0",
+    addresses: source_ips,
+    peers: [],
   }));
 }
 

@@ -130,7 +130,8 @@ export class Ground {
       throw notThere(request);
     }
     return {
-      ...{ networks: [network.id], ssh_keys },
+      networks: [network.id],
+      ssh_keys,
       ...(group ? { placement_group: group.id } : {}),
       ...(words.length > 0 ? { firewalls: given.found.map(({ id }) => ({ firewall: id })) } : {}),
     };

@@ -36,8 +36,11 @@ export function clusterLabels(cluster: Pick<Marks, "clusterId" | "clusterName">)
 export function serverLabels(marks: Marks): Readonly<Record<string, string>> {
   return {
     ...clusterLabels(marks),
-    ...{ [names.name]: marks.name, [names.group]: marks.group, [names.specHash]: marks.specHash },
-    ...{ [names.image]: marks.image, [names.key]: marks.key },
+    [names.name]: marks.name,
+    [names.group]: marks.group,
+    [names.specHash]: marks.specHash,
+    [names.image]: marks.image,
+    [names.key]: marks.key,
   };
 }
 

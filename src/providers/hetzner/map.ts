@@ -13,18 +13,25 @@ export function machineOf(server: Server): Machine | undefined {
   const { network_zone: region, name: zone } = server.location;
   const privateAddress = server.private_net?.find(({ ip }) => ip !== "")?.ip;
   return {
-    ...{ id: String(server.id), name, group, clusterId, clusterName, provider: providerName },
-    ...{ state: stateOf(server.status, privateAddress !== undefined), user: "root", port: 22 },
-    ...{
-      publicAddress: server.public_net.ipv4?.ip,
-      privateAddress,
-      size: server.server_type.name,
-      region,
-      zone,
-      image,
-      imageId: server.image?.id.toString(),
-    },
-    ...{ hostKey: undefined, createdAt: new Date(server.created).toISOString(), specHash }, // the API does not know host keys
+    id: String(server.id),
+    name,
+    group,
+    clusterId,
+    clusterName,
+    provider: providerName,
+    state: stateOf(server.status, privateAddress !== undefined),
+    user: "root",
+    port: 22,
+    publicAddress: server.public_net.ipv4?.ip,
+    privateAddress,
+    size: server.server_type.name,
+    region,
+    zone,
+    image,
+    imageId: server.image?.id.toString(),
+    hostKey: undefined,
+    createdAt: new Date(server.created).toISOString(),
+    specHash, // the API does not know host keys
   };
 }
 

@@ -104,8 +104,17 @@ async function newRecord(host: Host, cluster: ClusterRecord, request: MachineReq
   const { image, region } = localOptions.parse(request.options);
   const { clusterId, clusterName, name, group, specHash } = request;
   return {
-    ...{ version: 1, phase: "making", id: await freeId(host), address: await nextAddress(host, cluster) },
-    ...{ clusterId, clusterName, name, group, specHash, image, region },
+    version: 1,
+    phase: "making",
+    id: await freeId(host),
+    address: await nextAddress(host, cluster),
+    clusterId,
+    clusterName,
+    name,
+    group,
+    specHash,
+    image,
+    region,
     size: request.size ?? unlimited,
     hostKey: keyOf(request),
     createdAt: new Date(host.clock.now()).toISOString(),

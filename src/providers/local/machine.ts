@@ -22,7 +22,18 @@ export function asMachine(record: MachineRecord, state: MachineState): Machine {
   const { id, name, group, clusterId, clusterName, size, region, image, address, hostKey, createdAt, specHash } =
     record;
   return {
-    ...{ id, name, group, clusterId, clusterName, size, region, image, hostKey, createdAt, specHash, state },
+    id,
+    name,
+    group,
+    clusterId,
+    clusterName,
+    size,
+    region,
+    image,
+    hostKey,
+    createdAt,
+    specHash,
+    state,
     provider: providerName,
     publicAddress: address,
     privateAddress: address,

@@ -15,8 +15,20 @@ export function takenMachine(
   const { name, id, clusterId, clusterName, createdAt, specHash, hostKey, user } = host;
   const way = entry ? wayTo(entry) : { address: host.address, user: undefined, port: host.port, jump: host.jump };
   return {
-    ...{ id, name, clusterId, clusterName, createdAt, specHash, hostKey, user, state },
-    ...{ provider: providerName, group: entry?.group ?? host.group, size: "", region: "", image: "" },
+    id,
+    name,
+    clusterId,
+    clusterName,
+    createdAt,
+    specHash,
+    hostKey,
+    user,
+    state,
+    provider: providerName,
+    group: entry?.group ?? host.group,
+    size: "",
+    region: "",
+    image: "",
     publicAddress: host.publicAddress,
     privateAddress: entry?.privateAddress ?? host.privateAddress,
     port: way.port ?? host.port,

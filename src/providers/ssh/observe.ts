@@ -79,7 +79,8 @@ async function atPresent(
     privateAddress: entry?.privateAddress ?? (hasMoved ? ownAddress : host.privateAddress),
     given: {
       ...machine.given,
-      ...{ hostname, jump: way.jump ?? proxyJump },
+      hostname,
+      jump: way.jump ?? proxyJump,
       ...(hasMoved && { formerAddress: host.privateAddress }),
     },
   };
@@ -99,9 +100,22 @@ export async function observeLinked(
   const settings = await resolveWay(way, context, signal);
   const publicAddress = publicAddressOf(settings);
   const machine = {
-    ...{ id: `node-${entry.node}`, name: entry.name, group: entry.group, clusterId, clusterName: cluster.name },
-    ...{ provider: providerName, size: "", region: "", image: "", createdAt: "", specHash: "", hostKey: undefined },
-    ...{ user: settings.user, port: settings.port, publicAddress, privateAddress: entry.privateAddress },
+    id: `node-${entry.node}`,
+    name: entry.name,
+    group: entry.group,
+    clusterId,
+    clusterName: cluster.name,
+    provider: providerName,
+    size: "",
+    region: "",
+    image: "",
+    createdAt: "",
+    specHash: "",
+    hostKey: undefined,
+    user: settings.user,
+    port: settings.port,
+    publicAddress,
+    privateAddress: entry.privateAddress,
     state: { kind: "running" },
     given: { way, taken: false, node: entry.node, hostname: settings.hostname, jump: way.jump ?? settings.proxyJump },
   } satisfies Machine;

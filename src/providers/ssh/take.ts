@@ -68,8 +68,16 @@ function markerFor(
   const before = survey.marker;
   const createdAt = before?.createdAt ?? new Date(nowMs).toISOString();
   return {
-    ...{ version: 1, clusterId, clusterName, machine, group, id: before?.id ?? `ssh-${randomHex(8)}`, createdAt },
-    ...{ specHash, user, keys: [...new Set([...(before?.keys ?? []), ...missingKeys(request, survey)])] },
+    version: 1,
+    clusterId,
+    clusterName,
+    machine,
+    group,
+    id: before?.id ?? `ssh-${randomHex(8)}`,
+    createdAt,
+    specHash,
+    user,
+    keys: [...new Set([...(before?.keys ?? []), ...missingKeys(request, survey)])],
   };
 }
 
@@ -90,13 +98,20 @@ function recordOf({ request, entry, way, settings, survey, marker }: Taken): Tak
   const { name, group, clusterId, clusterName } = request;
   const { id, createdAt, specHash, user } = marker;
   return {
-    ...{ name, group, id, clusterId, clusterName, createdAt, specHash, user, address: way.address },
-    ...{
-      hostname: settings.hostname,
-      port: settings.port,
-      jump: way.jump ?? settings.proxyJump,
-      hostKey: survey.hostKey,
-    },
-    ...{ publicAddress: publicAddressOf(settings), privateAddress: entry.privateAddress ?? survey.ownAddress },
+    name,
+    group,
+    id,
+    clusterId,
+    clusterName,
+    createdAt,
+    specHash,
+    user,
+    address: way.address,
+    hostname: settings.hostname,
+    port: settings.port,
+    jump: way.jump ?? settings.proxyJump,
+    hostKey: survey.hostKey,
+    publicAddress: publicAddressOf(settings),
+    privateAddress: entry.privateAddress ?? survey.ownAddress,
   };
 }

@@ -137,9 +137,7 @@ export class EngineCalls implements AsyncDisposable {
         throw new BeltError(
           "engine.unfit",
           `${this.name}: the reply to ${title} is not from an engine: ${messageOf(cause)}`,
-          {
-            ...{ hint: this.#lookThere, cause },
-          },
+          { hint: this.#lookThere, cause },
         );
       throw new BeltError("engine.unreachable", `${this.name}: no answer to ${title}: ${messageOf(cause)}`, {
         hint: `Check that the engine is running: belt ssh ${this.name} -- systemctl status docker`,

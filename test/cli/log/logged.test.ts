@@ -64,8 +64,15 @@ describe("the log of a run", () => {
       { level: 30, time: expect.any(Number), ...own, command: "up", version: "1.2.3", msg: "belt up" },
       expect.objectContaining({ level: 30, time: 1, ...own, event: "started", cluster: "shop" }),
       {
-        ...{ level: 50, time: 3, ...own, event: "phase-failed", machine: "mg0", phase: "reach" },
-        ...{ code: "ssh.closed", message: "mg0 hung up", msg: "mg0: failed at reach: mg0 hung up" },
+        level: 50,
+        time: 3,
+        ...own,
+        event: "phase-failed",
+        machine: "mg0",
+        phase: "reach",
+        code: "ssh.closed",
+        message: "mg0 hung up",
+        msg: "mg0: failed at reach: mg0 hung up",
       },
       expect.objectContaining({ level: 30, exitCode: 0, durationMs: 4200 }),
     ]);
@@ -78,7 +85,9 @@ describe("the log of a run", () => {
     const { logs, setting } = logging([], { plan });
     expect((await belt(["up", "--yes"], setting)).code).toBe(5);
     expect(linesOf([...logs.values()][0]).at(-1)).toMatchObject({
-      ...{ level: 50, exitCode: 5, msg: expect.stringContaining("the API does not answer") },
+      level: 50,
+      exitCode: 5,
+      msg: expect.stringContaining("the API does not answer"),
       err: { code: "provider.unavailable", hint: "Try again.", stack: expect.stringContaining("logged.test.ts") },
     });
   });

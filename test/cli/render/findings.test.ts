@@ -41,7 +41,8 @@ describe("findings", () => {
     const spec = aSpec([aMachineSpec("mg1", { role: "manager" }), aMachineSpec("node1")]);
     const seen = observed(views, { walled: new Set(["local"]) });
     const cluster = fakeCluster({
-      ...{ spec, observe: async () => seen },
+      spec,
+      observe: async () => seen,
       firewallFaults: async () => ["mg1", "node1"].map((name) => ({ name, fault: "missing" as const })),
     });
     const { stderr } = await belt(["status"], { library: libraryOf(cluster) });

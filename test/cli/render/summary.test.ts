@@ -12,7 +12,10 @@ test.each([
   [100, 300_000, true],
 ])("after %i machines in %i ms, whether the phases are told: %s", (count, waitedMs, isTold) => {
   const outcome: Outcome = {
-    ...{ kind: "done", failures: [], next: undefined, durationMs: waitedMs },
+    kind: "done",
+    failures: [],
+    next: undefined,
+    durationMs: waitedMs,
     phasesMs: { join: 400, create: 1500 },
     machines: Array.from({ length: count }, (_, index) => aMachine(`node${index + 1}`)),
   };

@@ -35,7 +35,9 @@ describe("a run", () => {
   test("has the error that ended it", () => {
     const error = new BeltError("guard.lock", "somebody else is at work", { hint: "Wait." });
     expect(readRun("up.log", logOf([], error)).end?.error).toEqual({
-      ...{ code: "guard.lock", message: "somebody else is at work", hint: "Wait." },
+      code: "guard.lock",
+      message: "somebody else is at work",
+      hint: "Wait.",
     });
   });
 

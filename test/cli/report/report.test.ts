@@ -55,7 +55,11 @@ describe("belt report", () => {
     const files: Record<string, string> = { "/home/me/old.log": log };
     const run = await belt(["report", "old.log", "--out", "/srv/up.html", "--json"], { host: hostWith(files) });
     expect(JSON.parse(run.stdout)).toMatchObject({
-      ...{ page: "/srv/up.html", command: "up", cluster: "shop", exitCode: 3, durationMs: 12_500 },
+      page: "/srv/up.html",
+      command: "up",
+      cluster: "shop",
+      exitCode: 3,
+      durationMs: 12_500,
       failures: [{ machine: "node2", phase: "create", code: "provider.capacity" }],
     });
     expect(files["/srv/up.html"]).toMatch(/^<!doctype html>/);
@@ -82,13 +86,18 @@ describe("belt report", () => {
     expect(resource.attributes).toEqual([{ key: "service.name", value: { stringValue: "beltkit" } }]);
     const [whole, ...spans] = scopeSpans[0].spans;
     expect(whole).toMatchObject({
-      ...{ name: "belt up", startTimeUnixNano: `${start}000000`, endTimeUnixNano: `${start + 12_500}000000` },
-      ...{ traceId: expect.stringMatching(/^[0-9a-f]{32}$/), spanId: expect.stringMatching(/^[0-9a-f]{16}$/) },
+      name: "belt up",
+      startTimeUnixNano: `${start}000000`,
+      endTimeUnixNano: `${start + 12_500}000000`,
+      traceId: expect.stringMatching(/^[0-9a-f]{32}$/),
+      spanId: expect.stringMatching(/^[0-9a-f]{16}$/),
       status: { code: 2 },
     });
     expect(new Set(spans.map((span: { spanId: string }) => span.spanId)).size).toBe(6);
     expect(spans.at(-2)).toMatchObject({
-      ...{ traceId: whole.traceId, parentSpanId: whole.spanId, name: "join" },
+      traceId: whole.traceId,
+      parentSpanId: whole.spanId,
+      name: "join",
       attributes: expect.arrayContaining([{ key: "host.name", value: { stringValue: "mg1" } }]),
     });
     expect(spans.filter(({ status }: { status: { code?: number } }) => status.code === 2)).toMatchObject([

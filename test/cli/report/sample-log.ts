@@ -29,8 +29,13 @@ export function sampleEvents(name = ""): readonly BeltEvent[] {
     ...phaseOf(node1, "join", 10, 12),
     { event: "phase-started", at: start + 1000, machine: node2, phase: "create" },
     {
-      ...{ event: "phase-failed", at: start + 3000, machine: node2, phase: "create", code: "provider.capacity" },
-      ...{ message: `${node2}: no room${name}`, hint: `Choose another region.${name}` },
+      event: "phase-failed",
+      at: start + 3000,
+      machine: node2,
+      phase: "create",
+      code: "provider.capacity",
+      message: `${node2}: no room${name}`,
+      hint: `Choose another region.${name}`,
     },
     { event: "note", at: start + 5000, machine: node1, message: `swap is on${name}` },
   ];

@@ -12,13 +12,24 @@ const base64 = (text: string) => Buffer.from(text).toString("base64");
 const ours = base64(JSON.stringify(desiredKeys(anyEngine, "26.1.5")));
 
 const bare: Said = {
-  ...{ now: String(Date.UTC(2026, 0, 1) / 1000), os: "Linux", machine: "x86_64", system: "debian", version: "13" },
-  ...{ systemd: "yes", cgroup: "2", freeKiB: "9000000", end: "yes" },
+  now: String(Date.UTC(2026, 0, 1) / 1000),
+  os: "Linux",
+  machine: "x86_64",
+  system: "debian",
+  version: "13",
+  systemd: "yes",
+  cgroup: "2",
+  freeKiB: "9000000",
+  end: "yes",
 };
 const running: Said = { ...bare, dockerd: "Docker version 26.1.5+dfsg1, build a72d7cd", active: "active" };
 const packaged: Said = {
-  ...{ "service.LoadState": "loaded", "service.ActiveState": "active", "service.UnitFileState": "enabled" },
-  ...{ "socket.LoadState": "loaded", "socket.ActiveState": "active", "socket.UnitFileState": "enabled" },
+  "service.LoadState": "loaded",
+  "service.ActiveState": "active",
+  "service.UnitFileState": "enabled",
+  "socket.LoadState": "loaded",
+  "socket.ActiveState": "active",
+  "socket.UnitFileState": "enabled",
   activated: "yes",
 };
 const kept: Said = {
@@ -43,7 +54,9 @@ const answer = (command: string, said: Said): ScriptedCommand => ({
 const look = (host: Said, configuration: Said, certificates: Said = {}) =>
   previewBootstrap(
     {
-      ...{ machine, engineSpec: anyEngine, clock: hastyClock() },
+      machine,
+      engineSpec: anyEngine,
+      clock: hastyClock(),
       connection: new ScriptedConnection([
         answer("PEEK=-n", host),
         answer("read the certificates", certificates),
@@ -211,7 +224,9 @@ it("knows a copied host by its machine ID", () => {
   ] as const;
   expect(said.flatMap(([name, id]) => copies.note(name, id) ?? [])).toEqual([
     {
-      ...{ kind: "warning", name: "box3", what: expect.stringContaining("it has the machine ID of box1, ") },
+      kind: "warning",
+      name: "box3",
+      what: expect.stringContaining("it has the machine ID of box1, "),
       fix: expect.stringContaining("sudo systemd-machine-id-setup"),
     },
   ]);

@@ -13,8 +13,15 @@ const minute = 60_000;
 
 function request(name: string): MachineRequest {
   return {
-    ...{ name, group: "workers", clusterId: "c1", clusterName: "shop", size: undefined, specHash: "" },
-    ...{ authorizedKeys: [], hostKey: generateKeyPair(name), options: {} },
+    name,
+    group: "workers",
+    clusterId: "c1",
+    clusterName: "shop",
+    size: undefined,
+    specHash: "",
+    authorizedKeys: [],
+    hostKey: generateKeyPair(name),
+    options: {},
   };
 }
 
@@ -30,7 +37,8 @@ async function scene(faults: Faults, there: readonly string[]) {
   const context = {
     id: "c1",
     deps: {
-      ...{ clock, random: () => 1 },
+      clock,
+      random: () => 1,
       emit: (event: { readonly event: string; readonly message?: string }) => notes.push(event.message ?? event.event),
     },
     journal: {

@@ -20,7 +20,8 @@ test("later machines get the image that the cluster was made with, until its fil
   const { changes, findings } = await plan(all);
   expect(changes[0]?.reason).toContain("with release-1");
   expect(findings).toContainEqual({
-    ...{ kind: "advice", name: "world" },
+    kind: "advice",
+    name: "world",
     what: "new machines get release-1, which the cluster was made with; the default is release-2 now",
     fix: "to move on, set image: release-2 for a group, or in the world block for all machines",
   });

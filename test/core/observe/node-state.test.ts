@@ -31,7 +31,11 @@ function view(machine: MachineState["kind"] | "none", node?: MachineView["node"]
   ];
   const state = states.find(({ kind }) => kind === machine);
   return {
-    ...{ name: "node1", group: "workers", role: "worker", provider: "local", node },
+    name: "node1",
+    group: "workers",
+    role: "worker",
+    provider: "local",
+    node,
     machine: state && aMachine("node1", state),
   };
 }

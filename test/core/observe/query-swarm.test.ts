@@ -49,7 +49,9 @@ const leaderless = () => Promise.reject(new BeltError("swarm.no-leader", "the sw
 it("takes no quorum for lost because managers are slow, only if one of them says that there is no leader", async () => {
   expect(await troubleWhere(never)).toEqual({ kind: "slow" });
   expect(await troubleWhere((name) => (name === "mg2" ? leaderless() : never()))).toEqual({
-    ...{ kind: "no-quorum", machines: names, managers: 3 },
+    kind: "no-quorum",
+    machines: names,
+    managers: 3,
   });
   expect(await troubleWhere((name) => (name === "mg2" ? Promise.resolve([]) : never()))).toBe("answered");
 });

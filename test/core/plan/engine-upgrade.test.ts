@@ -4,7 +4,10 @@ import { readMadison } from "../../../src/core/plan/engine-versions.ts";
 
 const versions = ["5:29.7.2-1~debian.13~trixie", "5:29.1.3-1~debian.13~trixie", "5:28.5.2-1~debian.13~trixie"];
 const docker: EnginePackages = {
-  ...{ engine: "docker-ce", client: "docker-ce-cli", installed: versions[2] ?? "", candidate: versions[0] ?? "" },
+  engine: "docker-ce",
+  client: "docker-ce-cli",
+  installed: versions[2] ?? "",
+  candidate: versions[0] ?? "",
   isFormer: false,
   known: readMadison(
     ["docker-ce", "docker-ce-cli"]
@@ -20,7 +23,9 @@ describe("the version to upgrade an engine to", () => {
     ["the one that is there", "28.5", "28.5.2"],
   ])("is %s, with its client", (_, wanted, to) => {
     expect(upgradeOf("node1", docker, wanted)).toEqual({
-      ...{ from: "28.5.2", to, isInstalled: to === "28.5.2" },
+      from: "28.5.2",
+      to,
+      isInstalled: to === "28.5.2",
       engine: { version: to, source: "docker" },
       packages: [`docker-ce=5:${to}-1~debian.13~trixie`, `docker-ce-cli=5:${to}-1~debian.13~trixie`],
     });
@@ -34,7 +39,9 @@ describe("the version to upgrade an engine to", () => {
     const known = readMadison("docker.io | 26.1.5+dfsg1-9+deb13u1 | http://security.debian.org x Packages");
     const packages = { engine: "docker.io", client: undefined, isFormer: false, installed: "26.1.5+dfsg1-9", known };
     expect(upgradeOf("node1", { ...packages, candidate: "26.1.5+dfsg1-9+deb13u1" })).toMatchObject({
-      ...{ from: "26.1.5+dfsg1-9", to: "26.1.5+dfsg1-9+deb13u1", isInstalled: false },
+      from: "26.1.5+dfsg1-9",
+      to: "26.1.5+dfsg1-9+deb13u1",
+      isInstalled: false,
     });
   });
 

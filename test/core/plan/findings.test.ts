@@ -86,7 +86,9 @@ describe("what does not fit", () => {
   it("is a machine that runs the state of another one's node", () => {
     const own = view("node1", aNode("node1", { labels: linked }));
     const observed: Observed = {
-      ...{ machines: [own, view("node2")], nodes: [aNode("node1", { labels: linked })], swarmError: undefined },
+      machines: [own, view("node2")],
+      nodes: [aNode("node1", { labels: linked })],
+      swarmError: undefined,
       copies: new Map([["m-node2", "n-node1"]]),
     };
     expect(findingsOf(aSpec([aMachineSpec("node1"), aMachineSpec("node2")]), observed)).toEqual([
@@ -130,8 +132,11 @@ describe("what does not fit", () => {
     const observed: Observed = { machines: [fitting], nodes: [], swarmError: undefined, requirements };
     expect(findingsOf(aSpec([aMachineSpec("node1")]), observed)).toEqual([
       {
-        ...{ kind: "requirement", name: "local", what: "this host lacks kmod" },
-        ...{ fix: "belt up does it: Install kmod", byUp: true },
+        kind: "requirement",
+        name: "local",
+        what: "this host lacks kmod",
+        fix: "belt up does it: Install kmod",
+        byUp: true,
       },
       { kind: "requirement", name: "local", what: '"9tb" is no size', fix: "Write 1gb." },
     ]);

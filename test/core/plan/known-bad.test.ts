@@ -14,7 +14,12 @@ import { aNode, aSpec } from "../../support/world.ts";
 
 const { engine } = aSpec([]);
 const change = (action: Change["action"]): Change => ({
-  ...{ action, machine: "node1", group: "workers", role: "worker", reason: "", risk: "none" },
+  action,
+  machine: "node1",
+  group: "workers",
+  role: "worker",
+  reason: "",
+  risk: "none",
 });
 
 describe("an engine that is known to break swarms", () => {

@@ -11,7 +11,7 @@ function view(
   former?: readonly SwarmNode[],
 ): MachineView {
   const machine = aMachine(name, { kind: "running" }, { given: aGivenHost({ formerAddress }) });
-  return { ...{ name, group: "managers", role: "manager", provider: "ssh", machine, node }, ...(former && { former }) };
+  return { name, group: "managers", role: "manager", provider: "ssh", machine, node, ...(former && { former }) };
 }
 
 const spec = aSpec(

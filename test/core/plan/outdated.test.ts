@@ -4,12 +4,21 @@ import type { LocalSwarm } from "../../../src/swarm/engine.ts";
 import { aMachine } from "../../support/world.ts";
 
 const swarm: LocalSwarm = {
-  ...{ state: "active", isManager: true, nodeId: "", nodeAddress: "", error: "", swarmId: undefined, managers: [] },
+  state: "active",
+  isManager: true,
+  nodeId: "",
+  nodeAddress: "",
+  error: "",
+  swarmId: undefined,
+  managers: [],
 };
 const common = { isStranger: false, hasPower: true };
 const on = (name: string): ManagerProbe => ({ ...common, name, machine: aMachine(name), answers: true, swarm });
 const off = (name: string): ManagerProbe => ({
-  ...{ ...common, name, answers: false, swarm: undefined },
+  ...common,
+  name,
+  answers: false,
+  swarm: undefined,
   machine: aMachine(name, { kind: "stopped" }),
 });
 

@@ -85,8 +85,11 @@ describe("the plan for a machine of the file", () => {
           { kind: "failed", reason: "no route" },
           {
             given: {
-              ...{ way: { address: "a", user: undefined, port: undefined, jump: undefined }, taken: true },
-              ...{ node: undefined, hostname: "a", jump: undefined },
+              way: { address: "a", user: undefined, port: undefined, jump: undefined },
+              taken: true,
+              node: undefined,
+              hostname: "a",
+              jump: undefined,
             },
           },
         ),

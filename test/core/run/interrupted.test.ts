@@ -5,16 +5,33 @@ import { JournalFold } from "../../../src/state/journal/state.ts";
 
 const at = "2026-01-01T00:00:00.000Z";
 const by = (command: string, fence = 3): JournalRecord => ({
-  ...{ kind: "command", at, command, user: "anna", host: "laptop", fence },
+  kind: "command",
+  at,
+  command,
+  user: "anna",
+  host: "laptop",
+  fence,
 });
 const begins = (seq: number, operation: Operation, on: string): JournalRecord => ({
-  ...{ kind: "intent", at, seq, operation, on },
+  kind: "intent",
+  at,
+  seq,
+  operation,
+  on,
 });
 const ends = (seq: number): JournalRecord => ({ kind: "outcome", at, seq, ok: true, detail: "" });
 const rolls = (...flags: string[]): JournalRecord => ({ kind: "rollout", at, machines: ["node1", "mg1"], flags });
 
 const lock = (command: string, owner: "alive" | "gone") => ({
-  ...{ number: 3, pid: 1, startTime: "1", boot: "", host: "laptop", user: "anna", command, since: at, owner },
+  number: 3,
+  pid: 1,
+  startTime: "1",
+  boot: "",
+  host: "laptop",
+  user: "anna",
+  command,
+  since: at,
+  owner,
 });
 
 function found(records: readonly JournalRecord[], held?: ReturnType<typeof lock>) {

@@ -93,7 +93,8 @@ describe("evacuating nodes", () => {
     const { go, specs, now, before, orchestrator } = await scene();
     orchestrator.broken.set("one", "No such image: web:2");
     await expect(go(["node1"])).rejects.toMatchObject({
-      ...{ code: "timeout", message: "new tasks do not start elsewhere: one (No such image: web:2)" },
+      code: "timeout",
+      message: "new tasks do not start elsewhere: one (No such image: web:2)",
       hint: "Some tasks have left; no service lacks any. To stop the old ones anyway: belt evacuate node1 --force",
     });
     expect(now()).toMatchObject({ nodes: ["active", "active", "active"], fewest: whole });
@@ -156,7 +157,11 @@ describe("evacuating nodes", () => {
     manager.next.set("services.replaceSpec", [change]);
     await go(["node1"]);
     expect(orchestrator.services.get("one")?.spec).toEqual({
-      ...{ Name: "one", Labels: {}, TaskTemplate: {}, UpdateConfig: update, Mode: "theirs" },
+      Name: "one",
+      Labels: {},
+      TaskTemplate: {},
+      UpdateConfig: update,
+      Mode: "theirs",
     });
     expect(now()).toMatchObject({ nodes: ["drain", "active", "active"], fewest: whole });
   });

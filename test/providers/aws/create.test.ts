@@ -73,22 +73,29 @@ describe("a launch", () => {
     expect(machine).toMatchObject({ user: "ubuntu", image: "ubuntu-24.04", region: "us-east-1", zone: "us-east-1b" });
     const [instance] = alive();
     expect(instance).toMatchObject({
-      ...{ imageId: "ami-0a24040000000002", diskGiB: 30, isSpot: true, hasPublicAddress: true },
-      ...{ metadata: { tokens: "required", hopLimit: 1 }, keyName: "belt-shop-c1" },
+      imageId: "ami-0a24040000000002",
+      diskGiB: 30,
+      isSpot: true,
+      hasPublicAddress: true,
+      metadata: { tokens: "required", hopLimit: 1 },
+      keyName: "belt-shop-c1",
       userData: expect.stringMatching(/ssh_deletekeys: true[\s\S]*ssh_authorized_keys:\n {2}- "ssh-ed25519/),
     });
     expect(runs()[0]?.text("IamInstanceProfile", "Name")).toBe("swarm");
     expect(instance?.userData).toContain(more.trim());
     expect(Object.fromEntries(instance?.tags ?? [])).toEqual({
-      ...{ Name: "a", team: "web", "belt:cluster-id": "c1", "belt:cluster": "shop", "belt:group": "workers" },
-      ...{
-        "belt:names": "a",
-        "belt:spec": "5bec",
-        "belt:image": "ubuntu-24.04",
-        "belt:build": expect.stringContaining("24.04"),
-        "belt:size": "t3.small",
-      },
-      ...{ "belt:user": "ubuntu", "belt:address": "public" },
+      Name: "a",
+      team: "web",
+      "belt:cluster-id": "c1",
+      "belt:cluster": "shop",
+      "belt:group": "workers",
+      "belt:names": "a",
+      "belt:spec": "5bec",
+      "belt:image": "ubuntu-24.04",
+      "belt:build": expect.stringContaining("24.04"),
+      "belt:size": "t3.small",
+      "belt:user": "ubuntu",
+      "belt:address": "public",
     });
     expect(
       runs()[0]

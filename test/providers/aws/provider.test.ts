@@ -13,7 +13,8 @@ const clock = quickClock(20);
 let fake: FakeAws;
 beforeAll(async () => {
   fake = await startAws({
-    ...{ clock, machinesPerPage: 2 },
+    clock,
+    machinesPerPage: 2,
     timings: { runningMs: 3000, powerMs: 3000, terminatedMs: 4000, seenMs: 0 },
   });
 });
@@ -27,7 +28,10 @@ testProvider(
     open: () => openOn(fake, clock),
     request: (clusterId, name) =>
       aCloudRequest(name, {
-        ...{ clusterId, clusterName: "contract", size: "t3.small", options: { region: "us-east-1" } },
+        clusterId,
+        clusterName: "contract",
+        size: "t3.small",
+        options: { region: "us-east-1" },
         authorizedKeys: [keyOf(clusterId)],
       }),
     reserving,

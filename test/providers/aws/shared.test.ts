@@ -62,8 +62,12 @@ describe("what machines share", () => {
     await ensure();
     expect(await inspect()).toEqual([]);
     expect(rig.fake.left()).toEqual({
-      ...{ instances: [], keys: ["belt-shop-c1"], groups: ["belt-shop-c1", "belt-shop-workers-c1"] },
-      ...{ vpcs: ["belt-shop-c1"], subnets: ["us-east-1a", "us-east-1c"], gateways: [expect.stringMatching(/^vpc-/)] },
+      instances: [],
+      keys: ["belt-shop-c1"],
+      groups: ["belt-shop-c1", "belt-shop-workers-c1"],
+      vpcs: ["belt-shop-c1"],
+      subnets: ["us-east-1a", "us-east-1c"],
+      gateways: [expect.stringMatching(/^vpc-/)],
       addresses: [],
     });
   });
@@ -71,12 +75,23 @@ describe("what machines share", () => {
   test("is made with as few calls as there are things, all rules in one, and the second time nothing is", async () => {
     await ensure({ firewall: { ...firewall, publish: [] } });
     const looks = {
-      ...{ DescribeVpcs: 1, DescribeSubnets: 1, DescribeInternetGateways: 1 },
-      ...{ DescribeKeyPairs: 1, DescribeSecurityGroups: 1 },
+      DescribeVpcs: 1,
+      DescribeSubnets: 1,
+      DescribeInternetGateways: 1,
+      DescribeKeyPairs: 1,
+      DescribeSecurityGroups: 1,
     };
     expect(rig.fake.ledger.counts()).toEqual({
-      ...{ ...looks, DescribeRouteTables: 1, CreateVpc: 1, CreateSubnet: 2, CreateInternetGateway: 1, CreateRoute: 1 },
-      ...{ AttachInternetGateway: 1, ImportKeyPair: 1, CreateSecurityGroup: 1, AuthorizeSecurityGroupIngress: 1 },
+      ...looks,
+      DescribeRouteTables: 1,
+      CreateVpc: 1,
+      CreateSubnet: 2,
+      CreateInternetGateway: 1,
+      CreateRoute: 1,
+      AttachInternetGateway: 1,
+      ImportKeyPair: 1,
+      CreateSecurityGroup: 1,
+      AuthorizeSecurityGroupIngress: 1,
     });
     rig.fake.ledger.clear();
     await ensure({ firewall: { ...firewall, publish: [] } });

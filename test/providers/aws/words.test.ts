@@ -45,7 +45,9 @@ describe("images", () => {
 
   test("are looked for at those who publish them, for an architecture", () => {
     expect(searchFor("ubuntu-24.04", "arm64")).toEqual({
-      ...{ kind: "name", owner: "099720109477", name: "ubuntu/images/hvm-ssd*/ubuntu-*-24.04-arm64-server-*" },
+      kind: "name",
+      owner: "099720109477",
+      name: "ubuntu/images/hvm-ssd*/ubuntu-*-24.04-arm64-server-*",
     });
     expect(searchFor("debian-13", "x86_64")).toEqual({
       kind: "name",
@@ -67,8 +69,16 @@ describe("images", () => {
 });
 
 const marks: Marks = {
-  ...{ clusterId: "c1", clusterName: "shop", group: "web", names: ["node9", "node10", "node11"], specHash: "5bec" },
-  ...{ image: "ubuntu", size: "t3.small", insteadOf: undefined, user: "ubuntu", isPrivate: false },
+  clusterId: "c1",
+  clusterName: "shop",
+  group: "web",
+  names: ["node9", "node10", "node11"],
+  specHash: "5bec",
+  image: "ubuntu",
+  size: "t3.small",
+  insteadOf: undefined,
+  user: "ubuntu",
+  isPrivate: false,
 };
 
 describe("tags", () => {
@@ -86,18 +96,38 @@ describe("tags", () => {
 });
 
 const instance: Instance = {
-  ...{ InstanceId: "i-07", InstanceType: "t3.small", LaunchTime: new Date("2026-01-01T00:00:00Z"), AmiLaunchIndex: 1 },
-  ...{ State: { Name: "running" }, Placement: { AvailabilityZone: "us-east-1b" }, Tags: [...tagsFor(marks)] },
-  ...{ PrivateIpAddress: "10.200.16.4", PublicIpAddress: "203.0.113.9" },
+  InstanceId: "i-07",
+  InstanceType: "t3.small",
+  LaunchTime: new Date("2026-01-01T00:00:00Z"),
+  AmiLaunchIndex: 1,
+  State: { Name: "running" },
+  Placement: { AvailabilityZone: "us-east-1b" },
+  Tags: [...tagsFor(marks)],
+  PrivateIpAddress: "10.200.16.4",
+  PublicIpAddress: "203.0.113.9",
 };
 
 describe("an instance", () => {
   test("is the machine at its launch index", () => {
     expect(machineOf(instance, "us-east-1")).toEqual({
-      ...{ id: "i-07", name: "node10", group: "web", clusterId: "c1", clusterName: "shop", provider: "aws" },
-      ...{ state: { kind: "running" }, publicAddress: "203.0.113.9", privateAddress: "10.200.16.4" },
-      ...{ user: "ubuntu", port: 22, size: "t3.small", region: "us-east-1", zone: "us-east-1b", image: "ubuntu" },
-      ...{ hostKey: undefined, createdAt: "2026-01-01T00:00:00.000Z", specHash: "5bec" },
+      id: "i-07",
+      name: "node10",
+      group: "web",
+      clusterId: "c1",
+      clusterName: "shop",
+      provider: "aws",
+      state: { kind: "running" },
+      publicAddress: "203.0.113.9",
+      privateAddress: "10.200.16.4",
+      user: "ubuntu",
+      port: 22,
+      size: "t3.small",
+      region: "us-east-1",
+      zone: "us-east-1b",
+      image: "ubuntu",
+      hostKey: undefined,
+      createdAt: "2026-01-01T00:00:00.000Z",
+      specHash: "5bec",
     });
   });
 
@@ -152,16 +182,18 @@ describe("options", () => {
 
   test("have a default for everything but the region", () => {
     expect(awsOptions.parse({})).toEqual({
-      ...{
-        size: "t3.small",
-        otherSizes: [],
-        zones: [],
-        image: "ubuntu-24.04",
-        disk: 20,
-        subnets: [],
-        ipRange: "10.200.0.0/16",
-      },
-      ...{ publicAddress: true, securityGroups: [], spot: false, tags: {}, containersReachMetadata: false },
+      size: "t3.small",
+      otherSizes: [],
+      zones: [],
+      image: "ubuntu-24.04",
+      disk: 20,
+      subnets: [],
+      ipRange: "10.200.0.0/16",
+      publicAddress: true,
+      securityGroups: [],
+      spot: false,
+      tags: {},
+      containersReachMetadata: false,
     });
     expect(aws.describe({ size: "4gb" })).toEqual({ image: "ubuntu-24.04", region: "", defaultSize: "t3.medium" });
   });

@@ -35,15 +35,22 @@ describe("machines", () => {
     machinesIn(await create(someRequests(23)));
     expect(rig.fake.ledger.counts()).toEqual({
       "GET /providers/Microsoft.Compute/skus": 1,
-      ...{ [offers]: 1, [`${offers}/{offer}/skus/{sku}/versions`]: 1 },
+      [offers]: 1,
+      [`${offers}/{offer}/skus/{sku}/versions`]: 1,
       [orders]: 23,
     });
   });
 
   test("are all that the cluster file says", async () => {
     const options = {
-      ...{ zones: ["2"], diskGiB: 64, diskType: "Premium_LRS", spot: true, user: "ops", tags: { team: "web" } },
-      ...{ size: "Standard_D2ps_v5", publicAddress: false },
+      zones: ["2"],
+      diskGiB: 64,
+      diskType: "Premium_LRS",
+      spot: true,
+      user: "ops",
+      tags: { team: "web" },
+      size: "Standard_D2ps_v5",
+      publicAddress: false,
     };
     machinesIn(
       await create([aCloudRequest("a", { options, authorizedKeys: ["ssh-ed25519 AAAA own", "sk-ssh BBBB"] })]),
@@ -51,11 +58,9 @@ describe("machines", () => {
     const [entry] = rig.fake.ledger.calls(orders);
     expect(entry?.call.headers["if-none-match"]).toBe("*");
     expect(entry?.call.body).toMatchObject({
-      ...{
-        location: "centralus",
-        zones: ["2"],
-        tags: { team: "web", "belt-cluster-id": "c1", "belt-group": "workers" },
-      },
+      location: "centralus",
+      zones: ["2"],
+      tags: { team: "web", "belt-cluster-id": "c1", "belt-group": "workers" },
       properties: {
         hardwareProfile: { vmSize: "Standard_D2ps_v5" },
         storageProfile: {
@@ -68,13 +73,16 @@ describe("machines", () => {
           osDisk: { diskSizeGB: 64, deleteOption: "Delete", managedDisk: { storageAccountType: "Premium_LRS" } },
         },
         osProfile: {
-          ...{ computerName: "a", adminUsername: "ops" },
+          computerName: "a",
+          adminUsername: "ops",
           linuxConfiguration: {
             disablePasswordAuthentication: true,
             ssh: { publicKeys: [{ keyData: "ssh-ed25519 AAAA own" }] },
           },
         },
-        ...{ priority: "Spot", evictionPolicy: "Deallocate", billingProfile: { maxPrice: -1 } },
+        priority: "Spot",
+        evictionPolicy: "Deallocate",
+        billingProfile: { maxPrice: -1 },
       },
     });
     const text = JSON.stringify(entry?.call.body);

@@ -170,8 +170,15 @@ const cases: Readonly<Record<string, Case>> = {
   "group-with-others": {
     work: async (provider) => {
       rig?.fake.subscription.resources.set("belt-shop-c0/publicipaddresses/precious", {
-        ...{ kind: "publicIPAddresses", group: "belt-shop-c0", name: "precious", location: "eastus", tags: {} },
-        ...{ properties: {}, madeMs: 0, readyMs: 0, goesWith: undefined },
+        kind: "publicIPAddresses",
+        group: "belt-shop-c0",
+        name: "precious",
+        location: "eastus",
+        tags: {},
+        properties: {},
+        madeMs: 0,
+        readyMs: 0,
+        goesWith: undefined,
       });
       await provider.remove(await provider.list("c0", signal), signal);
       await provider.shared?.remove("c0", signal);

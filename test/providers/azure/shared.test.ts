@@ -41,8 +41,12 @@ const ensure = (change: Change = { firewall }) => rig.run(shared.ensure(specOf(r
 const ruleSchema = z.array(
   z.object({
     properties: z.object({
-      ...{ protocol: z.string(), access: z.string(), priority: z.int(), destinationPortRange: z.string() },
-      ...{ sourceAddressPrefix: z.string().optional(), sourceAddressPrefixes: z.array(z.string()).optional() },
+      protocol: z.string(),
+      access: z.string(),
+      priority: z.int(),
+      destinationPortRange: z.string(),
+      sourceAddressPrefix: z.string().optional(),
+      sourceAddressPrefixes: z.array(z.string()).optional(),
     }),
   }),
 );
@@ -131,13 +135,15 @@ describe("what machines share", () => {
 describe("what beltkit did not make", () => {
   const put = (group: string, kind: string, name: string, properties: object = {}) =>
     rig.fake.subscription.resources.set(`${group}/${kind}/${name}`.toLowerCase(), {
-      ...{
-        kind: kind === "virtualNetworks" ? "virtualNetworks" : "publicIPAddresses",
-        group,
-        name,
-        location: "eastus",
-      },
-      ...{ tags: {}, properties: { ...properties }, madeMs: 0, readyMs: 0, goesWith: undefined },
+      kind: kind === "virtualNetworks" ? "virtualNetworks" : "publicIPAddresses",
+      group,
+      name,
+      location: "eastus",
+      tags: {},
+      properties: { ...properties },
+      madeMs: 0,
+      readyMs: 0,
+      goesWith: undefined,
     });
   const theirs = () =>
     rig.fake.subscription.groups.set("theirs", { name: "theirs", location: "eastus", tags: {}, state: "Succeeded" });

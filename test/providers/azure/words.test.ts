@@ -39,12 +39,23 @@ describe("options", () => {
 
   test("have a default for everything that needs one", () => {
     expect(azureOptions.parse({})).toEqual({
-      ...{ location: "centralus", zones: [], size: "Standard_B2s_v2", otherSizes: [], image: "ubuntu-24.04" },
-      ...{ diskType: "StandardSSD_LRS", user: "belt", publicAddress: true, interfaces: "inline", spot: false },
-      ...{ tags: {}, containersReachMetadata: false },
+      location: "centralus",
+      zones: [],
+      size: "Standard_B2s_v2",
+      otherSizes: [],
+      image: "ubuntu-24.04",
+      diskType: "StandardSSD_LRS",
+      user: "belt",
+      publicAddress: true,
+      interfaces: "inline",
+      spot: false,
+      tags: {},
+      containersReachMetadata: false,
     });
     expect(azure.describe(undefined)).toEqual({
-      ...{ image: "ubuntu-24.04", region: "centralus", defaultSize: "Standard_B2s_v2" },
+      image: "ubuntu-24.04",
+      region: "centralus",
+      defaultSize: "Standard_B2s_v2",
     });
   });
 });
@@ -69,7 +80,10 @@ describe("a subnet", () => {
 
 test("an image is a reference, or the id of one", () => {
   expect(parseImage("Debian:debian-13:13-gen2:latest")).toEqual({
-    ...{ publisher: "Debian", offer: "debian-13", sku: "13-gen2", version: "latest" },
+    publisher: "Debian",
+    offer: "debian-13",
+    sku: "13-gen2",
+    version: "latest",
   });
   const id = "/subscriptions/s/resourceGroups/g/providers/Microsoft.Compute/images/golden";
   expect([parseImage(id), parseImage("ubuntu-24.04"), parseImage("a:b:c")]).toEqual([{ id }, undefined, undefined]);
@@ -101,20 +115,27 @@ describe("where a machine may be made", () => {
 });
 
 const marks = {
-  ...{ clusterId: "c1", clusterName: "shop", group: "web", specHash: "5bec", image: "ubuntu-24.04", user: "belt" },
-  ...{ size: "Standard_B2s", insteadOf: undefined, build: "24.04.202512100" },
-  ...{ isPrivate: false, call: "1" },
+  clusterId: "c1",
+  clusterName: "shop",
+  group: "web",
+  specHash: "5bec",
+  image: "ubuntu-24.04",
+  user: "belt",
+  size: "Standard_B2s",
+  insteadOf: undefined,
+  build: "24.04.202512100",
+  isPrivate: false,
+  call: "1",
 };
 const vm = {
-  ...{
-    id: "/x",
-    name: "node1",
-    location: "eastus",
-    vmId: "v1",
-    provisioningState: "Succeeded",
-    tags: { ...tagsFor(marks) },
-  },
-  ...{ timeCreated: new Date("2026-01-01T00:00:00Z"), hardwareProfile: { vmSize: "Standard_B2s" } },
+  id: "/x",
+  name: "node1",
+  location: "eastus",
+  vmId: "v1",
+  provisioningState: "Succeeded",
+  tags: { ...tagsFor(marks) },
+  timeCreated: new Date("2026-01-01T00:00:00Z"),
+  hardwareProfile: { vmSize: "Standard_B2s" },
   storageProfile: { osDisk: { managedDisk: { id: "/disk" } } },
 };
 const beside = { power: "on" as const, publicAddress: "203.0.113.9", privateAddress: "10.10.0.4", reason: undefined };

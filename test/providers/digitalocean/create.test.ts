@@ -50,14 +50,19 @@ describe("orders", () => {
     const options = {
       region: "nyc3",
       image: "docker",
-      ...{ vpc: [...rig.fake.account.vpcs.values()][0]?.name, publicAddress: false },
+      vpc: [...rig.fake.account.vpcs.values()][0]?.name,
+      publicAddress: false,
       tags: ["team:web"],
       monitoring: true,
       size: "2gb",
     };
     machinesIn(await rig.run(rig.provider.create([aCloudRequest("a", { options })], signal)));
     expect(rig.fake.ledger.calls(orders)[0]?.call.body).toMatchObject({
-      ...{ names: ["a"], region: "nyc3", size: "s-1vcpu-2gb", image: "docker-20-04", monitoring: true },
+      names: ["a"],
+      region: "nyc3",
+      size: "s-1vcpu-2gb",
+      image: "docker-20-04",
+      monitoring: true,
       public_networking: false,
       ssh_keys: [expect.stringMatching(/^([0-9a-f]{2}:){15}[0-9a-f]{2}$/)],
       vpc_uuid: [...rig.fake.account.vpcs.values()][0]?.id,

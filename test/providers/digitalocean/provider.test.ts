@@ -25,7 +25,9 @@ testProvider(
     open: () => openOn(fake, clock),
     request: (clusterId, name) =>
       aCloudRequest(name, {
-        ...{ clusterId, clusterName: "contract", size: "s-1vcpu-1gb" },
+        clusterId,
+        clusterName: "contract",
+        size: "s-1vcpu-1gb",
         authorizedKeys: [keyOf(clusterId)],
       }),
     reserving,

@@ -60,17 +60,26 @@ describe("what machines share", () => {
     await ensure();
     expect(await inspect()).toEqual([]);
     expect(rig.fake.left()).toEqual({
-      ...{ droplets: [], keys: ["belt-shop-c1"], vpcs: ["belt-shop-nyc3-c1"] },
-      ...{ projects: [], reservedIps: [] },
-      ...{ tags: ["belt-cluster-id:c1", "belt-group:c1:workers"], firewalls: ["belt-shop-c1", "belt-shop-workers-c1"] },
+      droplets: [],
+      keys: ["belt-shop-c1"],
+      vpcs: ["belt-shop-nyc3-c1"],
+      projects: [],
+      reservedIps: [],
+      tags: ["belt-cluster-id:c1", "belt-group:c1:workers"],
+      firewalls: ["belt-shop-c1", "belt-shop-workers-c1"],
     });
   });
 
   test("is made with as few calls as there are things, and the second time nothing is", async () => {
     await ensure({ firewall: { ...firewall, publish: [] } });
     expect(rig.fake.ledger.counts()).toEqual({
-      ...{ "GET /v2/vpcs": 1, "POST /v2/vpcs": 1, "GET /v2/account/keys": 1, "POST /v2/account/keys": 1 },
-      ...{ "GET /v2/firewalls": 1, "POST /v2/tags": 1, "POST /v2/firewalls": 1 },
+      "GET /v2/vpcs": 1,
+      "POST /v2/vpcs": 1,
+      "GET /v2/account/keys": 1,
+      "POST /v2/account/keys": 1,
+      "GET /v2/firewalls": 1,
+      "POST /v2/tags": 1,
+      "POST /v2/firewalls": 1,
     });
     rig.fake.ledger.clear();
     await ensure({ firewall: { ...firewall, publish: [] } });

@@ -80,7 +80,8 @@ describe("a call", () => {
 
   test("waits for the budget of the hour where the reply says when, and not for ever", async () => {
     const inSeconds = (seconds: number) => ({
-      ...{ "ratelimit-remaining": "0", "ratelimit-reset": String(Date.UTC(2026, 0, 1) / 1000 + seconds) },
+      "ratelimit-remaining": "0",
+      "ratelimit-reset": String(Date.UTC(2026, 0, 1) / 1000 + seconds),
     });
     const soon = transportWith([() => json(429, {}, inSeconds(100)), () => json(200, {})]);
     await soon.send(list);
@@ -93,7 +94,10 @@ describe("a call", () => {
   test("ends when it is interrupted, with that and nothing else", async () => {
     const stop = new AbortController();
     const transport = openTransport({
-      ...{ endpoint: "https://api", token: new Secret("t0ken"), clock: new FakeClock(), random: () => 1 },
+      endpoint: "https://api",
+      token: new Secret("t0ken"),
+      clock: new FakeClock(),
+      random: () => 1,
       fetch: (_, init) =>
         new Promise((_resolve, reject) => init.signal?.addEventListener("abort", () => reject(broken("ABORT_ERR")))),
     });

@@ -39,7 +39,9 @@ describe("images", () => {
 
   test("the plan compares with what a machine then says of itself", () => {
     expect(digitalocean.describe({ image: "docker", size: "2gb" })).toEqual({
-      ...{ image: "docker-20-04", region: "nyc3", defaultSize: "s-1vcpu-2gb" },
+      image: "docker-20-04",
+      region: "nyc3",
+      defaultSize: "s-1vcpu-2gb",
     });
     expect(digitalocean.describe(undefined).image).toBe("ubuntu-24-04-x64");
   });
@@ -98,8 +100,13 @@ test("a key's fingerprint is the one that ssh-keygen -E md5 -l prints", () => {
 });
 
 const droplet = {
-  ...{ id: 7, name: "node1", created_at: "2026-01-01T00:00:00Z", size_slug: "s-1vcpu-1gb", region: { slug: "nyc3" } },
-  ...{ status: "active" as const, tags: [...tagsFor(marks)] },
+  id: 7,
+  name: "node1",
+  created_at: "2026-01-01T00:00:00Z",
+  size_slug: "s-1vcpu-1gb",
+  region: { slug: "nyc3" },
+  status: "active" as const,
+  tags: [...tagsFor(marks)],
   networks: {
     v4: [
       { ip_address: "203.0.113.9", type: "public" },
@@ -111,10 +118,23 @@ const droplet = {
 describe("a droplet", () => {
   test("is a machine", () => {
     expect(machineOf(droplet, "c1")).toEqual({
-      ...{ id: "7", name: "node1", group: "web-1", clusterId: "c1", clusterName: "shop", provider: "digitalocean" },
-      ...{ state: { kind: "running" }, publicAddress: "203.0.113.9", privateAddress: "10.10.0.2" },
-      ...{ user: "root", port: 22, size: "s-1vcpu-1gb", region: "nyc3", image: "a_b-1", hostKey: undefined },
-      ...{ createdAt: "2026-01-01T00:00:00.000Z", specHash: "5bec" },
+      id: "7",
+      name: "node1",
+      group: "web-1",
+      clusterId: "c1",
+      clusterName: "shop",
+      provider: "digitalocean",
+      state: { kind: "running" },
+      publicAddress: "203.0.113.9",
+      privateAddress: "10.10.0.2",
+      user: "root",
+      port: 22,
+      size: "s-1vcpu-1gb",
+      region: "nyc3",
+      image: "a_b-1",
+      hostKey: undefined,
+      createdAt: "2026-01-01T00:00:00.000Z",
+      specHash: "5bec",
     });
   });
 
@@ -163,21 +183,26 @@ describe("options", () => {
 
   test("have a default for everything", () => {
     expect(digitaloceanOptions.parse({})).toEqual({
-      ...{ region: "nyc3", size: "s-1vcpu-1gb", image: "ubuntu-24-04-x64", publicAddress: true, tags: [] },
-      ...{ monitoring: false, containersReachMetadata: false },
+      region: "nyc3",
+      size: "s-1vcpu-1gb",
+      image: "ubuntu-24-04-x64",
+      publicAddress: true,
+      tags: [],
+      monitoring: false,
+      containersReachMetadata: false,
     });
   });
 });
 
 describe("secrets in user data", () => {
   const env = {
-    ...{
-      DIGITALOCEAN_ACCESS_TOKEN: " dop_v1_abcdef ",
-      DB_PASSWORD: "correct-horse",
-      SHORT_TOKEN: "1",
-      PATH: "/usr/bin:/bin",
-    },
-    ...{ SSH_PUBLIC_KEY: "ssh-ed25519 AAAAC3Nz", KEYBOARD_LAYOUT: "us-international", API_KEY: "k-12345678" },
+    DIGITALOCEAN_ACCESS_TOKEN: " dop_v1_abcdef ",
+    DB_PASSWORD: "correct-horse",
+    SHORT_TOKEN: "1",
+    PATH: "/usr/bin:/bin",
+    SSH_PUBLIC_KEY: "ssh-ed25519 AAAAC3Nz",
+    KEYBOARD_LAYOUT: "us-international",
+    API_KEY: "k-12345678",
   };
   test.each([
     ["export T=dop_v1_abcdef", "the value of DIGITALOCEAN_ACCESS_TOKEN"],

@@ -9,7 +9,8 @@ import { plannedFrom } from "../../support/provider-spec.ts";
 
 const orders = "POST /v1/servers";
 const refusal = (status: number, code: string, times = Number.POSITIVE_INFINITY, on = orders): Fault => ({
-  ...{ on, times },
+  on,
+  times,
   effect: { kind: "reply", reply: { status, body: { error: { code, message: "no", details: null } } } },
 });
 

@@ -24,10 +24,7 @@ testProvider(
     plugin: { ...hetzner, pace: { ...hetzner.pace, pollMs: 50 } },
     open: () => openHetznerOn(fake, clock),
     request: (clusterId, name) =>
-      aCloudRequest(name, {
-        ...{ clusterId, clusterName: "contract", size: "cx23" },
-        authorizedKeys: [keyOf(clusterId)],
-      }),
+      aCloudRequest(name, { clusterId, clusterName: "contract", size: "cx23", authorizedKeys: [keyOf(clusterId)] }),
     reserving,
     existing: existingParts(() => givenByHetzner(fake)),
     startsWith: "same address",

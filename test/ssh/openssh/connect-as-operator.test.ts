@@ -15,7 +15,10 @@ let own: OwnSsh;
 const { signal } = new AbortController();
 const line = (server: Sshd): string => `[127.0.0.1]:${server.port} ${server.hostKey.publicKey}`;
 const host = (change: Partial<{ address: string; port: number; jump: string }> = {}) => ({
-  ...{ address: "127.0.0.1", user: undefined, port: sshd.port, jump: undefined },
+  address: "127.0.0.1",
+  user: undefined,
+  port: sshd.port,
+  jump: undefined,
   ...change,
 });
 

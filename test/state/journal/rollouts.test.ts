@@ -5,7 +5,12 @@ import { lastRollout, rolloutState } from "../../../src/state/journal/rollouts.t
 const at = "2026-01-01T00:00:00.000Z";
 const later = "2026-01-02T00:00:00.000Z";
 const by = (user: string, fence: number, command = "belt upgrade engine"): JournalRecord => ({
-  ...{ kind: "command", at, command, user, host: "laptop", fence },
+  kind: "command",
+  at,
+  command,
+  user,
+  host: "laptop",
+  fence,
 });
 const over = (...machines: string[]): JournalRecord => ({ kind: "rollout", at, machines, flags: ["--hold", "2s"] });
 const begins = (seq: number, on: string): JournalRecord => ({ kind: "intent", at, seq, operation: "upgrade", on });
@@ -81,7 +86,8 @@ describe("a rollout in the journal", () => {
     expect(lastRollout(again)?.failed.map(({ machine }) => machine)).toEqual(["node1", "node2"]);
     const elsewhere = [...again, begins(3, "node2"), ends(3, "engine.install")];
     expect(lastRollout(elsewhere)).toMatchObject({
-      ...{ failed: [{ machine: "node2", code: "engine.install" }], left: ["node1", "mg1"] },
+      failed: [{ machine: "node2", code: "engine.install" }],
+      left: ["node1", "mg1"],
       stop: { machine: "node2", code: "engine.install" },
     });
     const more = [...elsewhere, over("mg1"), begins(4, "mg1"), ends(4, "timeout")];

@@ -19,7 +19,11 @@ function done(...operations: readonly Operation[]): readonly JournalRecord[] {
 }
 
 const failed = (phase: "create" | "reach" | "engine"): JournalRecord => ({
-  ...{ kind: "failure", at, machine: "node1", phase, code: "timeout" },
+  kind: "failure",
+  at,
+  machine: "node1",
+  phase,
+  code: "timeout",
 });
 const met: JournalRecord = { kind: "met", at, machine: "node1" };
 const recovered: JournalRecord = { kind: "recovered", at, machine: "node1" };

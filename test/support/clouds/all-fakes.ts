@@ -29,10 +29,16 @@ export async function startAllFakes(clock: Clock, folder: string): Promise<AllFa
   const opened = made.move();
   return {
     env: {
-      ...{ DIGITALOCEAN_ACCESS_TOKEN: goodToken, BELT_DIGITALOCEAN_ENDPOINT: `${ocean.url}/v2` },
-      ...{ HCLOUD_TOKEN: hetznerToken, HCLOUD_ENDPOINT: hetzner.url, AWS_ENDPOINT_URL_EC2: aws.url },
-      ...{ AWS_ACCESS_KEY_ID: goodKeys.id, AWS_SECRET_ACCESS_KEY: goodKeys.secret, AWS_REGION: "us-east-1" },
-      ...{ ...azure.env, NODE_EXTRA_CA_CERTS: authority },
+      DIGITALOCEAN_ACCESS_TOKEN: goodToken,
+      BELT_DIGITALOCEAN_ENDPOINT: `${ocean.url}/v2`,
+      HCLOUD_TOKEN: hetznerToken,
+      HCLOUD_ENDPOINT: hetzner.url,
+      AWS_ENDPOINT_URL_EC2: aws.url,
+      AWS_ACCESS_KEY_ID: goodKeys.id,
+      AWS_SECRET_ACCESS_KEY: goodKeys.secret,
+      AWS_REGION: "us-east-1",
+      ...azure.env,
+      NODE_EXTRA_CA_CERTS: authority,
     },
     changes: () =>
       [ocean, hetzner, aws, azure].flatMap(({ ledger }) => Object.keys(changesIn(ledger))).filter(isNoLogin),

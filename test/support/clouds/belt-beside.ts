@@ -53,7 +53,12 @@ export async function openBeltBeside(file: CloudFile, variables: BeltBeside["var
   };
   const belt = (...words: readonly string[]): Promise<Ended> => start(...words).ended;
   return {
-    ...{ folder: folder.path, state, variables, start, belt, describe },
+    folder: folder.path,
+    state,
+    variables,
+    start,
+    belt,
+    describe,
     up: () => belt("up", "--yes", "--json"),
     list: async () => JSON.parse((await belt("ls", "--cluster", name, "--json")).stdout).machines,
     journal: async () => recordsIn(await readFile(path.join(state, "journal"), "utf8")),

@@ -51,8 +51,15 @@ export function givenByAzure({ subscription }: FakeAzure): GivenFirewall {
   groups.set("corp", { name: "corp", location: "eastus", tags: {}, state: "Succeeded" });
   const key = "corp/networksecuritygroups/office";
   resources.set(key, {
-    ...{ kind: "networkSecurityGroups", group: "corp", name: "office", location: "eastus", tags: {}, properties: {} },
-    ...{ madeMs: 0, readyMs: 0, goesWith: undefined },
+    kind: "networkSecurityGroups",
+    group: "corp",
+    name: "office",
+    location: "eastus",
+    tags: {},
+    properties: {},
+    madeMs: 0,
+    readyMs: 0,
+    goesWith: undefined,
   });
   const isUsed = (): boolean =>
     [...resources.values()].some(
@@ -60,7 +67,8 @@ export function givenByAzure({ subscription }: FakeAzure): GivenFirewall {
         kind === "virtualNetworks" && JSON.stringify(properties).includes("/networkSecurityGroups/office"),
     );
   return {
-    ...{ options: { securityGroup: "corp/office" }, wrong: { securityGroup: "corp/offices" } },
+    options: { securityGroup: "corp/office" },
+    wrong: { securityGroup: "corp/offices" },
     state: () => ({ isThere: resources.has(key), isUsed: isUsed() }),
   };
 }
@@ -70,7 +78,8 @@ export function givenByDigitalOcean({ account }: FakeDigitalOcean): GivenFirewal
   const rules = { inbound: [], outbound: [], dropletIds: [], tags: [] };
   firewalls.set("f1", { id: "f1", createdMs: 0, name: "office", status: "succeeded", ...rules });
   return {
-    ...{ options: { firewalls: ["office"] }, wrong: { firewalls: ["offices"] } },
+    options: { firewalls: ["office"] },
+    wrong: { firewalls: ["offices"] },
     state: () => ({ isThere: firewalls.has("f1"), isUsed: (firewalls.get("f1")?.tags.length ?? 0) > 0 }),
   };
 }
@@ -79,7 +88,8 @@ export function givenByHetzner({ project }: FakeHetzner): GivenFirewall {
   const { parts, servers } = project;
   parts.firewalls.set(7, { id: 7, name: "office", rules: [], applied_to: [] });
   return {
-    ...{ options: { firewalls: ["office"] }, wrong: { firewalls: ["offices"] } },
+    options: { firewalls: ["office"] },
+    wrong: { firewalls: ["offices"] },
     state: () => ({
       isThere: parts.firewalls.has(7),
       isUsed: [...servers.values()].some(({ firewalls }) => firewalls.includes(7)),

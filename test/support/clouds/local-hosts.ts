@@ -107,9 +107,15 @@ async function start(state: State, machine: CloudMachine, userData: string | und
   const [outcome] = await provider.create(
     [
       {
-        ...{ name, clusterId, clusterName: state.name, group: "cloud", size: undefined, specHash: "" },
+        name,
+        clusterId,
+        clusterName: state.name,
+        group: "cloud",
+        size: undefined,
+        specHash: "",
         // Keys are the cloud's business: what the provider writes is replaced by cloud-init, or was not written by a cloud.
-        ...{ authorizedKeys: [], hostKey: generateKeyPair(name) },
+        authorizedKeys: [],
+        hostKey: generateKeyPair(name),
         options: { image, subnet: machine.network.range },
       },
     ],

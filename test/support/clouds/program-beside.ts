@@ -54,8 +54,16 @@ export async function openProgramBeside<Cloud extends Waiting>(
   const env = { ...beside.env };
   const { clock } = network;
   const surroundings = {
-    ...{ clock, random: () => 0.5, env, uid: process.getuid?.() ?? -1, platform: "linux" as const, pid: process.pid },
-    ...{ hostname: "desk", username: "me", cwd: folder.path, homeFolder: folder.path },
+    clock,
+    random: () => 0.5,
+    env,
+    uid: process.getuid?.() ?? -1,
+    platform: "linux" as const,
+    pid: process.pid,
+    hostname: "desk",
+    username: "me",
+    cwd: folder.path,
+    homeFolder: folder.path,
   };
   const library = realLibrary(surroundings, async () => ({ run: runProcess, providers, connect }));
   const belt = async (...words: readonly string[]): Promise<Run> => {
@@ -69,7 +77,11 @@ export async function openProgramBeside<Cloud extends Waiting>(
     return { code, stdout: out ?? "", stderr: err ?? "" };
   };
   return {
-    ...{ cloud, network, folder: folder.path, env, belt },
+    cloud,
+    network,
+    folder: folder.path,
+    env,
+    belt,
     journal: async () => {
       const lines = (await readFile(path.join(folder.path, ".belt/shop/journal"), "utf8")).split("\n");
       return lines.slice(0, -1).map((line) => JSON.parse(line));

@@ -31,7 +31,10 @@ export async function openProviderBeside<Fake extends Waiting>(
   network.watch(fake);
   const reopen = (env?: Variables) => open(fake, network, env);
   return {
-    ...{ fake, network, provider: await reopen(), reopen },
+    fake,
+    network,
+    provider: await reopen(),
+    reopen,
     run: (work) => network.clock.runUntil(work),
     [Symbol.asyncDispose]: async () => {
       await fake[Symbol.asyncDispose]();

@@ -48,7 +48,9 @@ export async function openRealRig<Cloud extends AsyncDisposable>(
   const text = `${reach ? `ssh: { reach: ${reach} }\n` : ""}${file.text}`;
   const beside = await openBeltBeside({ ...file, text }, variables);
   return {
-    ...{ ...beside, cloud, hosts },
+    ...beside,
+    cloud,
+    hosts,
     machine: (name) => {
       const machine = hosts.machine(String(idOf(name)));
       if (!machine) throw new Error(`there is no machine behind ${name}`);

@@ -123,8 +123,14 @@ async function readCall(state: ServerState, request: IncomingMessage): Promise<C
   state.number += 1;
   return {
     ...state.brain.route(method, pathname, body),
-    ...{ number: state.number, atMs: state.ground.clock.elapsed(), method, path: pathname, query: searchParams },
-    ...{ headers, authorization, body },
+    number: state.number,
+    atMs: state.ground.clock.elapsed(),
+    method,
+    path: pathname,
+    query: searchParams,
+    headers,
+    authorization,
+    body,
   };
 }
 

@@ -344,7 +344,11 @@ function localBody({ local, member }: FakeEngine): unknown {
   const { state, nodeId, nodeAddress, isManager, swarmId, error }: LocalSwarm = local;
   const managers = [...(member?.nodes.values() ?? [])].flatMap(({ manager }) => manager?.address ?? []);
   return {
-    ...{ NodeID: nodeId, NodeAddr: nodeAddress, LocalNodeState: state, ControlAvailable: isManager, Error: error },
+    NodeID: nodeId,
+    NodeAddr: nodeAddress,
+    LocalNodeState: state,
+    ControlAvailable: isManager,
+    Error: error,
     RemoteManagers: managers.map((Addr) => ({ Addr })),
     ...(swarmId === undefined ? {} : { Cluster: { ID: swarmId } }),
   };

@@ -33,7 +33,10 @@ export function worldConnect(folder: string, around: Around = { now: Date.now })
       const { name } = host.machine;
       const daemon = worldEngine(folder, name, around);
       return {
-        ...{ name: target.name, user: target.user, address: target.address, hostKey: host.machine.hostKey ?? "" },
+        name: target.name,
+        user: target.user,
+        address: target.address,
+        hostKey: host.machine.hostKey ?? "",
         exec: async (argv, options) => {
           await options.beforeInput?.();
           return await handled(folder, around, `exec ${name}`, () => run(folder, name, argv, options));
@@ -100,9 +103,12 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
         "service.LoadState": "loaded",
         "service.ActiveState": configured && !host.isEngineOff ? "active" : "inactive",
         "service.UnitFileState": "enabled",
-        ...{ "socket.LoadState": "loaded", "socket.ActiveState": "active", "socket.UnitFileState": "enabled" },
+        "socket.LoadState": "loaded",
+        "socket.ActiveState": "active",
+        "socket.UnitFileState": "enabled",
         activated: "yes",
-        ...{ ...contentsOf(host, configuration), ...appliedOn(host) },
+        ...contentsOf(host, configuration),
+        ...appliedOn(host),
       });
     case "read the certificates":
       return said(folder, title, certificatesOn(host));
@@ -169,7 +175,9 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
       if (!kept || kept.rollout !== argv[3]) return said(folder, title, {});
       const isOther = JSON.stringify(kept.files) !== JSON.stringify(host.files ?? {});
       return said(folder, title, {
-        ...{ was: `docker.io=${kept.engine}`, is: `docker.io=${engine}`, label: kept.label },
+        was: `docker.io=${kept.engine}`,
+        is: `docker.io=${engine}`,
+        label: kept.label,
         ...(configured ? {} : { down: "yes" }),
         ...(isOther ? { settings: "other" } : {}),
       });
@@ -314,8 +322,11 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
 
 /** The files of an engine's configuration, as the script that reads them calls them. */
 const configuration = {
-  ...{ daemonJson: daemonJsonFile, owned: ownedFile, dropIn: socketDropInFile },
-  ...{ proxy: proxyFile, proxyDropIn: serviceDropInFile },
+  daemonJson: daemonJsonFile,
+  owned: ownedFile,
+  dropIn: socketDropInFile,
+  proxy: proxyFile,
+  proxyDropIn: serviceDropInFile,
 };
 
 function contentsOf({ files = {} }: WorldMachine, named: Readonly<Record<string, string>>): Record<string, string> {
@@ -342,11 +353,21 @@ function facts(
   }: { readonly configured: boolean; readonly engine: string; readonly nowMs: number; readonly inSwarm: boolean },
 ): Readonly<Record<string, string>> {
   return {
-    ...{ os: "Linux", kernel: "6.12.0", machine: "x86_64", system: "debian", version: "13", codename: "trixie" },
-    ...{ systemd: "yes", cgroup: "2", freeKiB: "50000000" },
+    os: "Linux",
+    kernel: "6.12.0",
+    machine: "x86_64",
+    system: "debian",
+    version: "13",
+    codename: "trixie",
+    systemd: "yes",
+    cgroup: "2",
+    freeKiB: "50000000",
     ...(engine !== "" && { dockerd: `Docker version ${engine.replace(/^5:/, "")}` }),
-    ...{ active: configured ? "active" : "inactive", cloudInit: "none", now: String(Math.floor(nowMs / 1000)) },
-    ...{ swarm: inSwarm ? "yes" : "no", unused: inSwarm ? "no" : "yes" },
+    active: configured ? "active" : "inactive",
+    cloudInit: "none",
+    now: String(Math.floor(nowMs / 1000)),
+    swarm: inSwarm ? "yes" : "no",
+    unused: inSwarm ? "no" : "yes",
     address: `eth0 ${address}`,
     end: "yes",
   };

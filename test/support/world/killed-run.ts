@@ -61,7 +61,8 @@ async function run(cwd: string, [file = "", ...words]: readonly string[]): Promi
   const { BELT_HOME: _, ...env } = process.env;
   // One thread for files, so that strace's count, which is each thread's own, is the process's.
   const child = spawn(file, words, {
-    ...{ cwd, env: { ...env, UV_THREADPOOL_SIZE: "1" } },
+    cwd,
+    env: { ...env, UV_THREADPOOL_SIZE: "1" },
     stdio: ["ignore", "pipe", "pipe"],
   });
   const output: Buffer[] = [];

@@ -63,7 +63,9 @@ export function updateService(
     }
     return {
       services: { ...services, [now.ID]: { version: now.Version.Index + 1, spec, previous: now.Spec } },
-      ...{ tasks: moved, stopping, ledger: [...ledger, `update service ${now.Spec["Name"]}`] },
+      tasks: moved,
+      stopping,
+      ledger: [...ledger, `update service ${now.Spec["Name"]}`],
     };
   });
   return true;

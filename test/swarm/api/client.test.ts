@@ -267,16 +267,25 @@ describe("the calls that change a swarm", () => {
 
   it("read the settings of a swarm made by others, and change only what is asked", async () => {
     const spec = {
-      ...{ Name: "default", Labels: { team: "ops" }, Raft: { SnapshotInterval: 500, KeepOldSnapshots: 3 } },
-      ...{ Orchestration: { TaskHistoryRetentionLimit: 9 }, EncryptionConfig: { AutoLockManagers: true } },
+      Name: "default",
+      Labels: { team: "ops" },
+      Raft: { SnapshotInterval: 500, KeepOldSnapshots: 3 },
+      Orchestration: { TaskHistoryRetentionLimit: 9 },
+      EncryptionConfig: { AutoLockManagers: true },
       CAConfig: { NodeCertExpiry: 3_600_000_000_000, ExternalCAs: [{ Protocol: "cfssl", URL: "https://ca.example" }] },
     };
     const swarm = { ID: "s1", Version: { Index: 7 }, Spec: spec, JoinTokens: { Worker: "w", Manager: "m" } };
     const pools = { DataPathPort: 7789, DefaultAddrPool: ["10.77.0.0/16"], SubnetSize: 26 };
     daemon.handler = ({ method }) => ({ body: method === "GET" ? { ...swarm, ...pools } : "" });
     expect((await engine.swarm.inspect(signal)).settings).toEqual({
-      ...{ dataPathPort: 7789, addressPools: ["10.77.0.0/16"], subnetSize: 26, autolock: true },
-      ...{ externalCas: ["https://ca.example"], certExpiryHours: 1, taskHistory: 9, snapshotInterval: 500 },
+      dataPathPort: 7789,
+      addressPools: ["10.77.0.0/16"],
+      subnetSize: 26,
+      autolock: true,
+      externalCas: ["https://ca.example"],
+      certExpiryHours: 1,
+      taskHistory: 9,
+      snapshotInterval: 500,
     });
     await engine.swarm.configure({ taskHistory: 0, snapshotInterval: 1000 }, signal);
     const update = daemon.requests.at(-1);
@@ -325,9 +334,15 @@ describe("what a node has to do", () => {
     daemon.handler = () => ({ body: [{ ServiceID: "s1", Status: { State: "running" }, Spec }] });
     expect(await engine.tasks.list("n1", signal)).toEqual([
       {
-        ...{ nodeId: "", serviceId: "s1", slot: 0, state: "running", isEnding: false, isHeld: false },
-        ...{ localVolumes: ["data"] },
-        ...{ error: "", stopGraceMs: undefined },
+        nodeId: "",
+        serviceId: "s1",
+        slot: 0,
+        state: "running",
+        isEnding: false,
+        isHeld: false,
+        localVolumes: ["data"],
+        error: "",
+        stopGraceMs: undefined,
       },
     ]);
   });
@@ -352,7 +367,8 @@ describe("what a node has to do", () => {
     daemon.handler = () => ({
       body: [
         {
-          ...{ ID: "s1", ServiceStatus: { RunningTasks: 2, DesiredTasks: 3 } },
+          ID: "s1",
+          ServiceStatus: { RunningTasks: 2, DesiredTasks: 3 },
           Spec: {
             Name: "web",
             Mode: { Replicated: { Replicas: 3 } },
@@ -367,14 +383,36 @@ describe("what a node has to do", () => {
     expect(await engine.services.list(signal)).toEqual([
       {
         isRollback: true,
-        ...{ id: "s1", name: "web", isReplicated: true, isGlobal: false, running: 2, desired: 3 },
-        ...{ constraints: ["node.labels.disk==ssd"], maxPerNode: 2, spreadOver: ["zone"], hostPorts: ["80/tcp"] },
+        id: "s1",
+        name: "web",
+        isReplicated: true,
+        isGlobal: false,
+        running: 2,
+        desired: 3,
+        constraints: ["node.labels.disk==ssd"],
+        maxPerNode: 2,
+        spreadOver: ["zone"],
+        hostPorts: ["80/tcp"],
         reserves: { nanoCpus: 500_000_000, memoryBytes: 0 },
-        ...{ update: "paused", note: "none", mounts: [], dataLabel: "disposable" },
+        update: "paused",
+        note: "none",
+        mounts: [],
+        dataLabel: "disposable",
       },
       {
-        ...{ id: "s2", name: "agent", isReplicated: false, isGlobal: true, running: 0, desired: 0 },
-        ...{ constraints: [], maxPerNode: 0, spreadOver: [], hostPorts: [], update: "none", note: "none", mounts: [] },
+        id: "s2",
+        name: "agent",
+        isReplicated: false,
+        isGlobal: true,
+        running: 0,
+        desired: 0,
+        constraints: [],
+        maxPerNode: 0,
+        spreadOver: [],
+        hostPorts: [],
+        update: "none",
+        note: "none",
+        mounts: [],
         reserves: { nanoCpus: 0, memoryBytes: 0 },
       },
     ]);

@@ -16,7 +16,10 @@ const plain: RawObject = {
   TaskTemplate: { ContainerSpec: { Image: "web:1" }, ForceUpdate: 0 },
 };
 const full: RawObject = {
-  ...{ Name: "web", Labels: { team: "shop" }, UpdateConfig: update, Unknown: { Key: null } },
+  Name: "web",
+  Labels: { team: "shop" },
+  UpdateConfig: update,
+  Unknown: { Key: null },
   TaskTemplate: { Placement: { Constraints: ["node.role==worker", "node.id!=n1"], MaxReplicas: 3, Platforms: [{}] } },
 };
 
@@ -49,12 +52,15 @@ describe("a spec that sends tasks away", () => {
   it("keeps what its owner has changed in the meantime, wherever that is", () => {
     const away = awaySpec(full, { nodeIds: ["n2"], tasks: 0 });
     const changed = {
-      ...{ ...away, Mode: { Replicated: { Replicas: 9 } } },
+      ...away,
+      Mode: { Replicated: { Replicas: 9 } },
       UpdateConfig: { ...Object(away["UpdateConfig"]), Parallelism: 2 },
       TaskTemplate: { Placement: { Constraints: ["node.labels.a==b", "node.id!=n1", "node.id!=n2"], MaxReplicas: 3 } },
     };
     expect(ownSpec(changed)).toEqual({
-      ...{ ...full, Mode: { Replicated: { Replicas: 9 } }, UpdateConfig: { ...update, Parallelism: 2 } },
+      ...full,
+      Mode: { Replicated: { Replicas: 9 } },
+      UpdateConfig: { ...update, Parallelism: 2 },
       TaskTemplate: { Placement: { Constraints: ["node.labels.a==b", "node.id!=n1"], MaxReplicas: 3 } },
     });
   });

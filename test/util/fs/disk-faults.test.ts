@@ -32,7 +32,9 @@ describe("what the disk refuses is a sentence with the path and a way out", () =
       throw errno(code);
     });
     await expect(failing).rejects.toMatchObject({
-      ...{ code: beltCode, message: expect.stringContaining(says), hint: expect.stringContaining(hint) },
+      code: beltCode,
+      message: expect.stringContaining(says),
+      hint: expect.stringContaining(hint),
       cause: { code },
     });
   });

@@ -109,7 +109,9 @@ async function agreedToReplace(context: CliContext, call: Call, { replaced }: Sc
   if (replaced.length === 0 || call.flag("--replace-all")) return true;
   const what = `every machine of ${replaced.join(" and ")}`;
   return await confirm(context, {
-    ...{ text: `Replace ${what}?`, what: `replacing ${what}`, flag: "--replace-all" },
+    text: `Replace ${what}?`,
+    what: `replacing ${what}`,
+    flag: "--replace-all",
     isOwn: true,
   });
 }

@@ -31,8 +31,13 @@ export const providerLs: CliCommand = {
 
 function document({ name, title, kind, path: where, version, standing, problem }: ListedProvider) {
   return {
-    ...{ name, title: title ?? null, kind, path: where ?? null, packageVersion: version ?? null },
-    ...{ trust: standing, problem: problem ?? null },
+    name,
+    title: title ?? null,
+    kind,
+    path: where ?? null,
+    packageVersion: version ?? null,
+    trust: standing,
+    problem: problem ?? null,
   };
 }
 

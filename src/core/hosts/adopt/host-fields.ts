@@ -27,9 +27,13 @@ export function hostFrom(value: object): FoundHost | undefined {
   const inner = addresses.find((one) => isInner(one) && isIP(one.address) !== 0 && one.address !== first.address);
   const port = Number(text("port"));
   return {
-    ...{ address: first.address, privateAddress: inner?.address, purpose: text("role", "roles", "group") },
-    ...{ name: nameFrom(text("name", "machine name", "hostname") ?? ""), user: text("user", "username") },
-    ...{ port: port > 0 ? port : undefined, keyFile: text("key path", "private key file", "identity file") },
+    address: first.address,
+    privateAddress: inner?.address,
+    purpose: text("role", "roles", "group"),
+    name: nameFrom(text("name", "machine name", "hostname") ?? ""),
+    user: text("user", "username"),
+    port: port > 0 ? port : undefined,
+    keyFile: text("key path", "private key file", "identity file"),
     ...labelsOf(value),
   };
 }

@@ -55,11 +55,17 @@ function targetsOf(word: string, { spec, jump, hostKeys }: ProbeOptions): readon
   const named = machinesNamed(word, spec);
   if (named.length > 0)
     return named.map(({ name, group, host }) => ({
-      ...{ ...common, name, hostSpec: spec && hostSpecFor(spec, group), privateAddress: host.privateAddress },
+      ...common,
+      name,
+      hostSpec: spec && hostSpecFor(spec, group),
+      privateAddress: host.privateAddress,
       host: { address: host.address, user: host.user, port: host.port, jump: jump ?? host.jump },
     }));
   return parseHostArguments([word]).map(({ name, address, user, port }) => ({
-    ...{ ...common, name: name ?? address, hostSpec: spec?.host, privateAddress: undefined },
+    ...common,
+    name: name ?? address,
+    hostSpec: spec?.host,
+    privateAddress: undefined,
     host: { address, user: user ?? spec?.ssh.user, port, jump: jump ?? spec?.ssh.jump },
   }));
 }

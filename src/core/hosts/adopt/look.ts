@@ -110,16 +110,20 @@ async function lookOver(
   const { facts, changes, restarts, obstacles, warnings, engine } = examined;
   const foreign = marker && clusterId && foreignMarker(marker, { name, clusterId, address: host.address });
   return {
-    ...{ name, address: host.address, user, hostname: about.hostname, hostKey: keyText(connection) },
-    ...{
-      system: titleOf(facts),
-      architecture: facts.architecture,
-      machineId: facts.machineId,
-      networks: facts.networks,
-      isFiltered: isFiltered(facts),
-    },
-    ...{ engine: facts.engineVersion, swarm: engine.local?.state },
-    ...{ containers: engine.containers, storageDriver: engine.storageDriver },
+    name,
+    address: host.address,
+    user,
+    hostname: about.hostname,
+    hostKey: keyText(connection),
+    system: titleOf(facts),
+    architecture: facts.architecture,
+    machineId: facts.machineId,
+    networks: facts.networks,
+    isFiltered: isFiltered(facts),
+    engine: facts.engineVersion,
+    swarm: engine.local?.state,
+    containers: engine.containers,
+    storageDriver: engine.storageDriver,
     belongsTo: marker && { cluster: marker.clusterName, machine: marker.machine },
     changes: [
       ...(marker ? [] : [`write ${markerFile}`, `add the cluster's public key to ~${user}/.ssh/authorized_keys`]),
@@ -160,7 +164,9 @@ export async function examineHost(
   const ofSwarm = joins ? await joinObstacles({ machine, facts, local: engine.local }, joins, signal) : [];
   const ofEngine = isNode && engine.liveRestore ? staleLiveRestore(name, obstacles) : [];
   return {
-    ...{ ...ahead, engine, warnings: closedInput({ ...context, facts }) },
+    ...ahead,
+    engine,
+    warnings: closedInput({ ...context, facts }),
     obstacles: [...obstacles, ...ofEngine, ...ofSwarm],
   };
 }
@@ -224,9 +230,20 @@ function staleLiveRestore(name: string, known: readonly Finding[]): readonly Fin
 /** The host as a machine, with the fields that affect the engine's configuration. */
 function machineOf(known: Pick<Machine, "name" | "user" | "privateAddress" | "publicAddress">, way: OwnHost): Machine {
   return {
-    ...{ ...known, id: "", group: "", clusterId: "", clusterName: "", provider: "ssh", state: { kind: "running" } },
-    ...{ port: 22, size: "", region: "", image: "", hostKey: undefined },
-    ...{ createdAt: "", specHash: "" },
+    ...known,
+    id: "",
+    group: "",
+    clusterId: "",
+    clusterName: "",
+    provider: "ssh",
+    state: { kind: "running" },
+    port: 22,
+    size: "",
+    region: "",
+    image: "",
+    hostKey: undefined,
+    createdAt: "",
+    specHash: "",
     given: { way, taken: false, node: undefined, hostname: way.address, jump: way.jump },
   };
 }

@@ -111,15 +111,15 @@ function newHost(
   const { address, user, port, jump, privateAddress } = host;
   const isNode = role !== "none";
   return {
-    ...{
-      name,
-      host: { address, user, port, jump },
-      privateAddress,
-      isNode,
-      clusterId,
-      otherHosts: otherHostsIn(spec, name),
-    },
-    ...{ engineSpec: spec.engine, hostSpec: hostSpecFor(spec, group), dataPathPort: dataPathPortOf(context) },
+    name,
+    host: { address, user, port, jump },
+    privateAddress,
+    isNode,
+    clusterId,
+    otherHosts: otherHostsIn(spec, name),
+    engineSpec: spec.engine,
+    hostSpec: hostSpecFor(spec, group),
+    dataPathPort: dataPathPortOf(context),
     joins: isNode ? { addresses: spec.swarm, swarmId: journal.state.swarmId, node: host.node, nodes } : undefined,
   };
 }

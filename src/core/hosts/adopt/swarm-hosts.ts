@@ -79,7 +79,12 @@ function header(address: string): string {
 function hostOf(node: SwarmNode, { address, user, port }: ListedHost): ListedHost {
   const labels = Object.entries(node.labels).filter(([key]) => !key.startsWith("belt."));
   return {
-    ...{ name: labelFrom(node.hostname) || undefined, address, user, port, role: node.role, node: node.id },
+    name: labelFrom(node.hostname) || undefined,
+    address,
+    user,
+    port,
+    role: node.role,
+    node: node.id,
     ...(labels.length === 0 ? {} : { labels: Object.fromEntries(labels) }),
     ...(node.availability === "active" ? {} : { availability: node.availability }),
     privateAddress: addressOf(node) === address ? undefined : addressOf(node),

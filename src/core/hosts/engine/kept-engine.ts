@@ -140,7 +140,9 @@ export function restoreEngine(rollout: string): Step {
     phase: "configure",
     title: "Former engine configuration",
     look: async () => ({
-      ...{ detail: "as before the rollout", changes: ["bring back the engine's former settings"], restarts: true },
+      detail: "as before the rollout",
+      changes: ["bring back the engine's former settings"],
+      restarts: true,
       act: async (context, signal) => {
         await context.beforeChange();
         await configureBy(

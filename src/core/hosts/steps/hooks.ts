@@ -34,7 +34,8 @@ export function hook(name: Exclude<HookName, "healthy">): Step {
         if (!text || field(await mustRunScript(connection, script, signal), "done") === digest)
           return { detail, changes: [] };
         return {
-          ...{ detail, changes: [`run the hook ${name}`] },
+          detail,
+          changes: [`run the hook ${name}`],
           act: async (context, inner) => {
             const work = async (): Promise<void> => {
               await context.beforeChange();

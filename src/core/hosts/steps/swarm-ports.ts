@@ -83,7 +83,8 @@ export function closedInput(context: InspectContext): readonly Finding[] {
   );
   return [
     {
-      ...{ kind: "warning", name: machine.name },
+      kind: "warning",
+      name: machine.name,
       what: `${by} what they do not name, and name no port of the swarm (${neededPorts(dataPathPort).join(", ")})`,
       fix: `unless they let the other machines in, type there: ${commands.join(" && ")}; and add that to the rules that it loads at boot`,
     },

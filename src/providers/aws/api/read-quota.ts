@@ -25,7 +25,11 @@ export async function readQuota(
   const url = new URL(endpoint ?? `https://servicequotas.${region}.amazonaws.com`);
   const body = JSON.stringify({ ServiceCode: service, QuotaCode: code });
   const request = {
-    ...{ method: "POST", protocol: url.protocol, hostname: url.hostname, path: "/", body },
+    method: "POST",
+    protocol: url.protocol,
+    hostname: url.hostname,
+    path: "/",
+    body,
     ...(url.port === "" ? {} : { port: Number(url.port) }),
     headers: {
       host: url.host,
@@ -36,7 +40,8 @@ export async function readQuota(
   try {
     const { signer } = ec2.config;
     const { headers } = await (typeof signer === "function" ? await signer() : signer).sign(request, {
-      ...{ signingRegion: region, signingService: "servicequotas" },
+      signingRegion: region,
+      signingService: "servicequotas",
     });
     return await withDeadline({ ms: answerMs, what: "no answer" }, clock, signal, async (inner) => {
       const response = await fetch(url, { method: "POST", headers, body, redirect: "error", signal: inner });

@@ -146,7 +146,9 @@ async function make(
 ): Promise<string> {
   const about = { doing: `create the security group ${name}`, action: "CreateSecurityGroup" };
   const input = {
-    ...{ GroupName: name, VpcId: vpcId, Description: `The machines of the beltkit cluster ${spec.clusterName}` },
+    GroupName: name,
+    VpcId: vpcId,
+    Description: `The machines of the beltkit cluster ${spec.clusterName}`,
     TagSpecifications: [
       { ResourceType: "security-group" as const, Tags: [...clusterTags(spec), ...ownTags(spec.options)] },
     ],

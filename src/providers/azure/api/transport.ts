@@ -108,7 +108,11 @@ export class Transport {
     const requestId = headerIn(headers, "x-ms-request-id");
     const id = String(field(error, "code") ?? "unknown");
     return {
-      ...{ kind: "answer", status, id: scrub(id), message: scrub(message), waitMs },
+      kind: "answer",
+      status,
+      id: scrub(id),
+      message: scrub(message),
+      waitMs,
       requestId: requestId && scrub(requestId),
     };
   }

@@ -39,7 +39,9 @@ export async function makeInterface(client: Client, order: Order, signal: AbortS
     ? { publicIPAddress: { id: publicId, ...(isKept ? {} : { deleteOption: "Delete" }) } }
     : {};
   const body = {
-    ...{ location, tags, networkSecurityGroup: { id: securityGroupId(order) } },
+    location,
+    tags,
+    networkSecurityGroup: { id: securityGroupId(order) },
     ipConfigurations: [{ name: "primary", primary: true, subnet: { id: subnetOf(order) }, ...address }],
   };
   const begun = await client.begin(

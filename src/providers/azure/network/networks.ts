@@ -77,11 +77,14 @@ export async function makeNetwork(
   const range = rangeOf(options);
   const given = givenGroupId(client, tenant);
   const body = {
-    ...{ location: options.location, tags: { ...sharedTags(tenant, options.tags) } },
+    location: options.location,
+    tags: { ...sharedTags(tenant, options.tags) },
     addressSpace: { addressPrefixes: [range] },
     subnets: [
       {
-        ...{ name: ownSubnet, addressPrefix: range, defaultOutboundAccess: true },
+        name: ownSubnet,
+        addressPrefix: range,
+        defaultOutboundAccess: true,
         ...(given === undefined ? {} : { networkSecurityGroup: { id: given } }),
       },
     ],

@@ -188,7 +188,9 @@ function rulesOf(wanted: readonly InboundRule[], subnetRange: string) {
   const inbound = { direction: "Inbound", sourcePortRange: "*", destinationAddressPrefix: "*" };
   const allowed = wanted.flatMap(({ protocol, ports, addresses, peers }) => {
     const common = {
-      ...{ ...inbound, access: "Allow", protocol: `${protocol.slice(0, 1).toUpperCase()}${protocol.slice(1)}` },
+      ...inbound,
+      access: "Allow",
+      protocol: `${protocol.slice(0, 1).toUpperCase()}${protocol.slice(1)}`,
       destinationPortRange: ports === "0" ? "*" : ports,
     };
     const name = `belt-${protocol}-${ports}`;

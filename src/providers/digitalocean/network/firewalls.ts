@@ -103,7 +103,10 @@ function inboundOf({ inbound_rules }: Firewall, clusterId: string): readonly Inb
   const own = clusterTag(clusterId);
   const peerOf = (tag: string): string => (tag === own ? members : `droplets with the tag ${tag}`);
   return (inbound_rules ?? []).map(({ protocol, ports, sources }) => ({
-    ...{ protocol, ports, addresses: sources.addresses ?? [], peers: (sources.tags ?? []).map(peerOf) },
+    protocol,
+    ports,
+    addresses: sources.addresses ?? [],
+    peers: (sources.tags ?? []).map(peerOf),
   }));
 }
 
@@ -155,13 +158,13 @@ function bodyOf({ name, tag, clusterId, inbound }: DesiredFirewall) {
   const none = { droplet_ids: [], load_balancer_uids: [] };
   const everywhere = { ...none, addresses: ["0.0.0.0/0", "::/0"], tags: [] };
   return {
-    ...{ name, droplet_ids: [], tags: [tag] },
+    name,
+    droplet_ids: [],
+    tags: [tag],
     inbound_rules: inbound.map(({ protocol, ports, addresses, peers }) => ({
-      ...{
-        protocol,
-        ports,
-        sources: { ...none, addresses: [...addresses], tags: peers.length > 0 ? [clusterTag(clusterId)] : [] },
-      },
+      protocol,
+      ports,
+      sources: { ...none, addresses: [...addresses], tags: peers.length > 0 ? [clusterTag(clusterId)] : [] },
     })),
     outbound_rules: ["tcp", "udp", "icmp"].map((protocol) => ({ protocol, ports: "0", destinations: everywhere })),
   };

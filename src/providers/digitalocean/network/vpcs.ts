@@ -9,7 +9,10 @@ import { isGone } from "../api/fault.ts";
 import { optionsOf } from "../options.ts";
 
 const vpcSchema = z.object({
-  ...{ id: z.string(), name: z.string(), region: z.string(), default: z.boolean().nullish() },
+  id: z.string(),
+  name: z.string(),
+  region: z.string(),
+  default: z.boolean().nullish(),
   ip_range: z.string().nullish(),
 });
 

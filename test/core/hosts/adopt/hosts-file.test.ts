@@ -16,20 +16,30 @@ const count = (number: number) => listed(...Array.from({ length: number }, (_, i
 describe("the cluster file of hosts", () => {
   it("is one that is read, with all that was said of them", async () => {
     const host: ListedHost = {
-      ...{ name: "mg1", address: "fd00::5", privateAddress: "10.0.0.5", user: "ops", port: 2222 },
-      ...{
-        role: "manager",
-        labels: { disk: "ssd", on: "yes" },
-        availability: "drain",
-        node: "k2j3h4k2j3h4k2j3h4k2j3h4k",
-      },
+      name: "mg1",
+      address: "fd00::5",
+      privateAddress: "10.0.0.5",
+      user: "ops",
+      port: 2222,
+      role: "manager",
+      labels: { disk: "ssd", on: "yes" },
+      availability: "drain",
+      node: "k2j3h4k2j3h4k2j3h4k2j3h4k",
     };
     expect(await machines([host], { jump: "ops@bastion:22" })).toEqual([
       expect.objectContaining({
-        ...{ name: "mg1", group: "managers", role: "manager", provider: "ssh", availability: "drain" },
+        name: "mg1",
+        group: "managers",
+        role: "manager",
+        provider: "ssh",
+        availability: "drain",
         labels: { disk: "ssd", on: "yes" },
         host: {
-          ...{ address: "fd00::5", privateAddress: "10.0.0.5", user: "ops", port: 2222, jump: "ops@bastion:22" },
+          address: "fd00::5",
+          privateAddress: "10.0.0.5",
+          user: "ops",
+          port: 2222,
+          jump: "ops@bastion:22",
           node: "k2j3h4k2j3h4k2j3h4k2j3h4k",
         },
       }),

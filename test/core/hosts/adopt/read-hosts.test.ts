@@ -81,9 +81,13 @@ describe("hosts in documents by others", () => {
     [
       "numbered outputs, with a command and a DNS name of each",
       {
-        ...{ manager_public_ip: "203.0.113.1", manager_public_dns: "ec2-1.example", manager_private_ip: "10.0.0.1" },
-        ...{ worker_1_public_ip: "203.0.113.2", worker_1_private_ip: "10.0.0.2" },
-        ...{ worker_2_public_ip: "203.0.113.3", worker_2_private_ip: "10.0.0.3" },
+        manager_public_ip: "203.0.113.1",
+        manager_public_dns: "ec2-1.example",
+        manager_private_ip: "10.0.0.1",
+        worker_1_public_ip: "203.0.113.2",
+        worker_1_private_ip: "10.0.0.2",
+        worker_2_public_ip: "203.0.113.3",
+        worker_2_private_ip: "10.0.0.3",
         ssh_command: "ssh -i ~/.ssh/id_rsa ubuntu@203.0.113.1",
       },
       [
@@ -114,8 +118,12 @@ describe("hosts in documents by others", () => {
     [
       "what stands before and beside the machines",
       {
-        ...{ control_plane_node_0_ip: "203.0.113.1", worker_node_0_ip: "203.0.113.2", elb_dns_name: "x.elb.example" },
-        ...{ manager_subnet_ids: ["subnet-1"], efs_mount_target_dns: "fs-1.efs.example", master_lb_ip: "203.0.113.8" },
+        control_plane_node_0_ip: "203.0.113.1",
+        worker_node_0_ip: "203.0.113.2",
+        elb_dns_name: "x.elb.example",
+        manager_subnet_ids: ["subnet-1"],
+        efs_mount_target_dns: "fs-1.efs.example",
+        master_lb_ip: "203.0.113.8",
       },
       [
         "manager 203.0.113.1",

@@ -5,13 +5,21 @@ import { bareHost, machine } from "../../../support/step-context.ts";
 import { aManagerNode, aNode } from "../../../support/world.ts";
 
 const out: LocalSwarm = {
-  ...{ state: "inactive", nodeId: "", nodeAddress: "", isManager: false, error: "", swarmId: undefined, managers: [] },
+  state: "inactive",
+  nodeId: "",
+  nodeAddress: "",
+  isManager: false,
+  error: "",
+  swarmId: undefined,
+  managers: [],
 };
 const worker: LocalSwarm = { ...out, state: "active", nodeId: "n-box", managers: ["10.9.9.9:2377"] };
 const manager: LocalSwarm = { ...worker, isManager: true, swarmId: "s-other" };
 
 const fresh: SwarmToJoin = {
-  ...{ addresses: { advertise: "private" }, swarmId: undefined, node: undefined },
+  addresses: { advertise: "private" },
+  swarmId: undefined,
+  node: undefined,
   nodes: async () => expect.fail("there is no swarm to ask"),
 };
 const ours: SwarmToJoin = { ...fresh, swarmId: "s-1", nodes: async () => [aManagerNode("mg1"), aNode("box")] };

@@ -24,7 +24,10 @@ it("gives an engine the present addresses of its host, and leaves all else in it
     DataPathAddr: "10.0.0.9",
   };
   expect(next({ ...joined, ...others })).toEqual({
-    ...{ LocalAddr: "", ListenAddr: "10.0.0.5:2377", AdvertiseAddr: "10.0.0.5:2377", DataPathAddr: "10.0.0.5" },
+    LocalAddr: "",
+    ListenAddr: "10.0.0.5:2377",
+    AdvertiseAddr: "10.0.0.5:2377",
+    DataPathAddr: "10.0.0.5",
     ...others,
   });
   const byHand = {
@@ -34,7 +37,10 @@ it("gives an engine the present addresses of its host, and leaves all else in it
     DataPathAddr: "",
   };
   expect(next({ ...byHand, ...others })).toEqual({
-    ...{ LocalAddr: "10.0.0.5", ListenAddr: "0.0.0.0:2377", AdvertiseAddr: "10.0.0.5:2377", DataPathAddr: "" },
+    LocalAddr: "10.0.0.5",
+    ListenAddr: "0.0.0.0:2377",
+    AdvertiseAddr: "10.0.0.5:2377",
+    DataPathAddr: "",
     ...others,
   });
 });

@@ -51,7 +51,10 @@ it("reads what each zone lets in, with the ports of services from their files", 
   expect(zones).toEqual([
     { name: "docker", isDefault: false, interfaces: ["docker0"], hasSources: false, allowed: ["any any"] },
     {
-      ...{ name: "internal", isDefault: false, interfaces: ["eth1"], hasSources: false },
+      name: "internal",
+      isDefault: false,
+      interfaces: ["eth1"],
+      hasSources: false,
       allowed: ["tcp 22", "tcp 2377", "tcp 7000:8000", "udp 7946"],
     },
     { name: "public", isDefault: true, interfaces: ["eth0"], hasSources: false, allowed: ["tcp 22"] },

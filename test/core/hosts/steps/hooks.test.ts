@@ -8,7 +8,8 @@ it("the error of a hook shows no registry's password, however short, and no toke
   const stderr = "first\nlogin with pw1 or pw1-long failed, and so did SWMTKN-1-49nj1-8vxv8";
   const connection = new ScriptedConnection([{ command: "run the hook", answer: { code: 1, stderr } }]);
   const registries = ["pw1", "pw1-long"].map((password) => ({
-    ...{ server: `${password.length}.example.com`, username: "anna" },
+    server: `${password.length}.example.com`,
+    username: "anna",
     password: new Secret(password),
   }));
   const hook = { name: "beforeJoin", text: new Secret("log in"), engine: { ...anyEngine, registries } } as const;

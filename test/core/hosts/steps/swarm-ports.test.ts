@@ -7,8 +7,11 @@ import { bareHost, contextOver, machine } from "../../../support/step-context.ts
 
 const signal = () => AbortSignal.timeout(60_000);
 const existing = {
-  ...{ way: { address: "box1", user: undefined, port: undefined, jump: undefined }, taken: false, node: undefined },
-  ...{ hostname: "box1", jump: undefined },
+  way: { address: "box1", user: undefined, port: undefined, jump: undefined },
+  taken: false,
+  node: undefined,
+  hostname: "box1",
+  jump: undefined,
 };
 /** What DigitalOcean's image with Docker lets in. */
 const marketplace = ["tcp 2375", "tcp 2376"];

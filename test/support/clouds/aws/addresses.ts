@@ -14,7 +14,10 @@ export const addressActions: Readonly<Record<string, Action>> = {
       values: { "allocation-id": ({ id }) => [id] },
       tags: ({ tags }) => tags,
     }).map(({ id, publicIp, instanceId, tags }) => ({
-      ...{ allocationId: id, publicIp, domain: "vpc", tagSet: tagSet(tags) },
+      allocationId: id,
+      publicIp,
+      domain: "vpc",
+      tagSet: tagSet(tags),
       ...(instanceId === undefined ? {} : { instanceId, associationId: `eipassoc-${id.slice(9)}` }),
     })),
   }),

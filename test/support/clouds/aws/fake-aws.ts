@@ -104,7 +104,13 @@ export async function startAws(options: AwsFakeOptions): Promise<FakeAws> {
     while (account.underWay.size > 0) await Promise.all(account.underWay);
   };
   return {
-    ...{ url: server.url, ledger, faults, timings: account.timings, account, waiting: server.waiting, settled },
+    url: server.url,
+    ledger,
+    faults,
+    timings: account.timings,
+    account,
+    waiting: server.waiting,
+    settled,
     decideFate: (fateOf) => {
       account.fateOf = fateOf;
     },
@@ -123,17 +129,36 @@ export async function startAws(options: AwsFakeOptions): Promise<FakeAws> {
 function openAccount(options: AwsFakeOptions, region: string): Account {
   const { clock, hosts, timings, vcpuQuota = 20_000, machinesPerPage = 1000 } = options;
   const account: Account = {
-    ...{ agenda: new Agenda(clock), hosts: hosts ?? paperHosts(), region, vcpuQuota, machinesPerPage },
+    agenda: new Agenda(clock),
+    hosts: hosts ?? paperHosts(),
+    region,
+    vcpuQuota,
+    machinesPerPage,
     timings: {
-      ...{ runningMs: 15_000, publicMs: 1000, seenMs: 1500, taggableMs: 2500, powerMs: 20_000 },
-      ...{ terminatedMs: 30_000, partsMs: 0 },
+      runningMs: 15_000,
+      publicMs: 1000,
+      seenMs: 1500,
+      taggableMs: 2500,
+      powerMs: 20_000,
+      terminatedMs: 30_000,
+      partsMs: 0,
       ...timings,
     },
     epochMs: clock.now() - clock.elapsed(),
-    ...{ roomIn: () => Number.POSITIVE_INFINITY, fateOf: () => "well" },
-    ...{ instances: new Map(), tokens: new Map(), vpcs: new Map(), subnets: new Map(), gateways: new Map() },
-    ...{ routeTables: new Map(), groups: new Map(), keys: new Map(), addresses: new Map(), counters: { id: 0 } },
-    ...{ underWay: new Set(), failures: [] },
+    roomIn: () => Number.POSITIVE_INFINITY,
+    fateOf: () => "well",
+    instances: new Map(),
+    tokens: new Map(),
+    vpcs: new Map(),
+    subnets: new Map(),
+    gateways: new Map(),
+    routeTables: new Map(),
+    groups: new Map(),
+    keys: new Map(),
+    addresses: new Map(),
+    counters: { id: 0 },
+    underWay: new Set(),
+    failures: [],
   };
   const vpc = addVpc(account, "172.31.0.0/16", new Map(), true);
   openVpc(account, vpc);

@@ -31,9 +31,13 @@ export async function openInstanceRig(options: InstanceRigOptions): Promise<Inst
       cloud,
       file: { name, provider: "aws", block: lines, text },
       variables: {
-        ...{ AWS_ACCESS_KEY_ID: goodKeys.id, AWS_SECRET_ACCESS_KEY: goodKeys.secret, AWS_ENDPOINT_URL_EC2: cloud.url },
-        ...{ AWS_CONFIG_FILE: "/nonexistent", AWS_SHARED_CREDENTIALS_FILE: "/nonexistent" },
-        ...{ AWS_EC2_METADATA_DISABLED: "true", ...env },
+        AWS_ACCESS_KEY_ID: goodKeys.id,
+        AWS_SECRET_ACCESS_KEY: goodKeys.secret,
+        AWS_ENDPOINT_URL_EC2: cloud.url,
+        AWS_CONFIG_FILE: "/nonexistent",
+        AWS_SHARED_CREDENTIALS_FILE: "/nonexistent",
+        AWS_EC2_METADATA_DISABLED: "true",
+        ...env,
       },
       idOf: (machine) =>
         [...cloud.account.instances.values()].find(

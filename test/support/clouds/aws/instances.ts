@@ -69,9 +69,15 @@ export function instanceXml(account: Account, instance: Instance): Xml {
   const isThere = state !== "terminated";
   const isPublic = (state === "running" || state === "stopping") && account.agenda.nowMs() >= instance.publicFromMs;
   return {
-    ...{ instanceId: id, imageId: instance.imageId, instanceType: type, amiLaunchIndex: instance.launchIndex },
-    ...{ instanceState: { code: codes[state], name: state }, launchTime: timestamp(account, instance.createdMs) },
-    ...{ placement: { availabilityZone: zone }, clientToken: instance.token, keyName: instance.keyName },
+    instanceId: id,
+    imageId: instance.imageId,
+    instanceType: type,
+    amiLaunchIndex: instance.launchIndex,
+    instanceState: { code: codes[state], name: state },
+    launchTime: timestamp(account, instance.createdMs),
+    placement: { availabilityZone: zone },
+    clientToken: instance.token,
+    keyName: instance.keyName,
     ...(isThere ? { subnetId: instance.subnetId, vpcId: instance.vpcId } : {}),
     ...(isThere ? { privateIpAddress: addresses?.privateAddress } : {}),
     ...(isPublic || elastic ? { ipAddress: elastic?.publicIp ?? addresses?.publicAddress } : {}),
@@ -109,7 +115,8 @@ function describe(account: Account, query: Query): ReturnType<Action> {
   const isMore = start + size < found.length;
   return {
     reservationSet: page.map((instance) => ({
-      ...{ reservationId: `r-${instance.id.slice(2)}`, ownerId: "123456789012" },
+      reservationId: `r-${instance.id.slice(2)}`,
+      ownerId: "123456789012",
       instancesSet: [instanceXml(account, instance)],
     })),
     ...(isMore ? { nextToken: String(start + size) } : {}),

@@ -10,7 +10,10 @@ export const keyActions: Readonly<Record<string, Action>> = {
       values: { "key-name": ({ name }) => [name] },
       tags: ({ tags }) => tags,
     }).map(({ id, name, publicKey, tags }) => ({
-      ...{ keyPairId: id, keyName: name, keyFingerprint: "00:11", tagSet: tagSet(tags) },
+      keyPairId: id,
+      keyName: name,
+      keyFingerprint: "00:11",
+      tagSet: tagSet(tags),
       ...(query.flag("IncludePublicKey") ? { publicKey: `${publicKey} ${name}` } : {}),
     })),
   }),

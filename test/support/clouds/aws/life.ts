@@ -15,11 +15,15 @@ export function beginLife(account: Account, instance: Instance): void {
   const key = account.keys.get(instance.keyName ?? "");
   const image = images.find(({ id }) => id === instance.imageId)?.name ?? "";
   const machine = {
-    ...{ id: instance.id, name: instance.id, image, size: instance.type },
+    id: instance.id,
+    name: instance.id,
+    image,
+    size: instance.type,
     network: { id: instance.vpcId, range: vpc?.range ?? "" },
     metaData: { "ami-launch-index": instance.launchIndex },
     user: image.startsWith("debian-") ? "admin" : "ubuntu",
-    ...{ hasPublicAddress: instance.hasPublicAddress, authorizedKeys: key ? [key.publicKey] : [] },
+    hasPublicAddress: instance.hasPublicAddress,
+    authorizedKeys: key ? [key.publicKey] : [],
   };
   const work =
     fate === "well" ? follow(account.underWay, instance, () => hosts.start(machine, instance.userData)) : undefined;

@@ -9,7 +9,11 @@ const noTags = () => new Map<string, string>();
 export const listActions: Readonly<Record<string, Action>> = {
   DescribeAvailabilityZones: ({ region }) => {
     const zone = (name: string, zoneState: string, zoneType = "availability-zone") => ({
-      ...{ zoneName: name, zoneState, regionName: region, zoneType, optInStatus: "opt-in-not-required" },
+      zoneName: name,
+      zoneState,
+      regionName: region,
+      zoneType,
+      optInStatus: "opt-in-not-required",
     });
     return {
       availabilityZoneInfo: [
@@ -33,7 +37,9 @@ export const listActions: Readonly<Record<string, Action>> = {
     return {
       instanceTypeOfferingSet: found.flatMap(({ name, zones = zoneLetters }) =>
         zones.map((letter) => ({
-          ...{ instanceType: name, locationType: "availability-zone", location: `${region}${letter}` },
+          instanceType: name,
+          locationType: "availability-zone",
+          location: `${region}${letter}`,
         })),
       ),
     };
@@ -52,8 +58,13 @@ export const listActions: Readonly<Record<string, Action>> = {
     };
     return {
       imagesSet: filtered(query, chosen, { values, tags: noTags }).map((image) => ({
-        ...{ imageId: image.id, name: image.name, imageOwnerId: image.owner, creationDate: image.createdAt },
-        ...{ imageState: "available", architecture: image.architecture, rootDeviceName: "/dev/sda1" },
+        imageId: image.id,
+        name: image.name,
+        imageOwnerId: image.owner,
+        creationDate: image.createdAt,
+        imageState: "available",
+        architecture: image.architecture,
+        rootDeviceName: "/dev/sda1",
         blockDeviceMapping: [{ deviceName: "/dev/sda1", ebs: { volumeSize: image.diskGiB } }],
       })),
     };

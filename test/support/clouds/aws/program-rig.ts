@@ -16,7 +16,9 @@ export async function openProgramRig({ text, ...account }: ProgramRigOptions): P
   return await openProgramBeside(async (clock) => {
     const cloud = await startAws({ clock, ...account });
     const env = {
-      ...{ AWS_ACCESS_KEY_ID: goodKeys.id, AWS_SECRET_ACCESS_KEY: goodKeys.secret, AWS_REGION: "us-east-1" },
+      AWS_ACCESS_KEY_ID: goodKeys.id,
+      AWS_SECRET_ACCESS_KEY: goodKeys.secret,
+      AWS_REGION: "us-east-1",
       AWS_ENDPOINT_URL_EC2: cloud.url,
     };
     const connect = paperMachines(

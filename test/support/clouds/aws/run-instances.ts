@@ -142,9 +142,18 @@ function launchOne(
   const [face] = query.items("NetworkInterface");
   const userData = query.find("UserData");
   const instance: Instance = {
-    ...{ id: nextInstanceId(account), type, zone, vpcId, subnetId, groupIds, imageId, token, launchIndex: index },
+    id: nextInstanceId(account),
+    type,
+    zone,
+    vpcId,
+    subnetId,
+    groupIds,
+    imageId,
+    token,
+    launchIndex: index,
     profile: query.find("IamInstanceProfile", "Name"),
-    ...{ keyName: query.find("KeyName"), isSpot: query.find("InstanceMarketOptions", "MarketType") === "spot" },
+    keyName: query.find("KeyName"),
+    isSpot: query.find("InstanceMarketOptions", "MarketType") === "spot",
     hasPublicAddress: face?.flag("AssociatePublicIpAddress") ?? false,
     userData: userData === undefined ? undefined : Buffer.from(userData, "base64").toString(),
     metadata: {
@@ -152,8 +161,13 @@ function launchOne(
       hopLimit: query.number("MetadataOptions", "HttpPutResponseHopLimit") ?? 1,
     },
     diskGiB: query.items("BlockDeviceMapping")[0]?.number("Ebs", "VolumeSize"),
-    ...{ createdMs: account.agenda.nowMs(), tags: tagsIn(query, "instance"), state: "pending", reason: undefined },
-    ...{ publicFromMs: Number.POSITIVE_INFINITY, goneMs: Number.POSITIVE_INFINITY, behind: Promise.resolve() },
+    createdMs: account.agenda.nowMs(),
+    tags: tagsIn(query, "instance"),
+    state: "pending",
+    reason: undefined,
+    publicFromMs: Number.POSITIVE_INFINITY,
+    goneMs: Number.POSITIVE_INFINITY,
+    behind: Promise.resolve(),
   };
   beginLife(account, instance);
   return instance;

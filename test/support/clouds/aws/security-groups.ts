@@ -14,7 +14,11 @@ export const groupActions: Readonly<Record<string, Action>> = {
       values: { "group-id": ({ id }) => [id], "group-name": ({ name }) => [name], "vpc-id": ({ vpcId }) => [vpcId] },
       tags: ({ tags }) => tags,
     }).map(({ id, name, vpcId, rules, tags }) => ({
-      ...{ groupId: id, groupName: name, vpcId, groupDescription: name, tagSet: tagSet(tags) },
+      groupId: id,
+      groupName: name,
+      vpcId,
+      groupDescription: name,
+      tagSet: tagSet(tags),
       ipPermissions: rules.map(ruleXml),
     })),
   }),
@@ -89,7 +93,10 @@ function keyOf({ protocol, from, to, source }: Rule): string {
 
 function ruleXml({ protocol, from, to, source }: Rule) {
   return {
-    ...{ ipProtocol: protocol, fromPort: from, toPort: to, prefixListIds: [] },
+    ipProtocol: protocol,
+    fromPort: from,
+    toPort: to,
+    prefixListIds: [],
     groups: source.kind === "group" ? [{ userId: "123456789012", groupId: source.value }] : [],
     ipv6Ranges: source.kind === "ipv6" ? [{ cidrIpv6: source.value }] : [],
     ipRanges: source.kind === "ipv4" ? [{ cidrIp: source.value }] : [],

@@ -28,7 +28,8 @@ export const vpcActions: Readonly<Record<string, Action>> = {
   DescribeSubnets: (account, query) => ({
     subnetSet: filtered<Subnet>(query, seen(account, account.subnets), {
       values: {
-        ...{ "vpc-id": ({ vpcId }: Subnet) => [vpcId], "subnet-id": ({ id }: Subnet) => [id] },
+        "vpc-id": ({ vpcId }: Subnet) => [vpcId],
+        "subnet-id": ({ id }: Subnet) => [id],
         "availability-zone": ({ zone }) => [zone],
       },
       tags: ({ tags }) => tags,
@@ -95,9 +96,12 @@ export const vpcActions: Readonly<Record<string, Action>> = {
       values: { "vpc-id": ({ vpcId }) => [vpcId], "association.main": () => ["true"] },
       tags: ({ tags }) => tags,
     }).map(({ id, vpcId, routes }) => ({
-      ...{ routeTableId: id, vpcId, associationSet: [{ main: true }] },
+      routeTableId: id,
+      vpcId,
+      associationSet: [{ main: true }],
       routeSet: routes.map(({ destination, gatewayId }) => ({
-        ...{ destinationCidrBlock: destination, state: "active" },
+        destinationCidrBlock: destination,
+        state: "active",
         ...(gatewayId.startsWith("nat-") ? { natGatewayId: gatewayId } : { gatewayId }),
       })),
     })),

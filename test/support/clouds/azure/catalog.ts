@@ -52,8 +52,13 @@ export function renderSize(location: string, { name, family, cores, isArm, gener
       ? [{ ...restriction, type: "Location", restrictionInfo: { locations: [location] } }]
       : [{ ...restriction, type: "Zone", restrictionInfo: { locations: [location], zones: closed } }];
   return {
-    ...{ resourceType: "virtualMachines", name, family, tier: "Standard", size: name.slice("Standard_".length) },
-    ...{ locations: [location], locationInfo: [{ location, zones, zoneDetails: [] }] },
+    resourceType: "virtualMachines",
+    name,
+    family,
+    tier: "Standard",
+    size: name.slice("Standard_".length),
+    locations: [location],
+    locationInfo: [{ location, zones, zoneDetails: [] }],
     capabilities: [
       { name: "vCPUs", value: String(cores) },
       { name: "HyperVGenerations", value: generations },

@@ -46,8 +46,11 @@ const bodySchema = z.object({
     hardwareProfile: z.object({ vmSize: z.string() }),
     storageProfile: z.object({
       imageReference: z.object({
-        ...{ id: z.string().optional(), publisher: z.string().optional(), offer: z.string().optional() },
-        ...{ sku: z.string().optional(), version: z.string().optional() },
+        id: z.string().optional(),
+        publisher: z.string().optional(),
+        offer: z.string().optional(),
+        sku: z.string().optional(),
+        version: z.string().optional(),
       }),
       osDisk: z.object({ createOption: z.literal("FromImage"), deleteOption: z.string().optional() }),
     }),
@@ -93,14 +96,13 @@ export function createVm(subscription: Subscription, call: Call): Reply {
   beginLife(subscription, vm, {
     operation,
     machine: {
-      ...{
-        id: String(vm.number),
-        name: osProfile.computerName,
-        image: storageProfile.imageReference.id === ownImage ? "docker" : "ubuntu",
-        size: vm.size,
-        network,
-      },
-      ...{ hasPublicAddress: vm.hasPublicAddress, user: osProfile.adminUsername },
+      id: String(vm.number),
+      name: osProfile.computerName,
+      image: storageProfile.imageReference.id === ownImage ? "docker" : "ubuntu",
+      size: vm.size,
+      network,
+      hasPublicAddress: vm.hasPublicAddress,
+      user: osProfile.adminUsername,
       authorizedKeys: osProfile.linuxConfiguration.ssh.publicKeys.map(({ keyData }) => keyData),
     },
     userData: Buffer.from(osProfile.customData ?? "", "base64").toString(),
@@ -205,12 +207,24 @@ function add(subscription: Subscription, { group, name, body, properties }: Want
   const separateNic = separate && findNetworkPart(subscription, separate.id);
   const address = inline?.properties.ipConfigurations[0]?.properties.publicIPAddressConfiguration;
   const vm: Vm = {
-    ...{ number, vmId: uuidOf(number), group, name, location: body.location, zone: body.zones[0], tags: body.tags },
-    ...{ size: hardwareProfile.vmSize, properties, interfaceName: inline?.name ?? separateNic?.name ?? "" },
+    number,
+    vmId: uuidOf(number),
+    group,
+    name,
+    location: body.location,
+    zone: body.zones[0],
+    tags: body.tags,
+    size: hardwareProfile.vmSize,
+    properties,
+    interfaceName: inline?.name ?? separateNic?.name ?? "",
     hasPublicAddress:
       address !== undefined || JSON.stringify(separateNic?.properties ?? {}).includes("publicIPAddress"),
-    ...{ state: "Creating", power: "none", hasDisk: false, failure: undefined },
-    ...{ madeMs: subscription.agenda.nowMs(), behind: Promise.resolve() },
+    state: "Creating",
+    power: "none",
+    hasDisk: false,
+    failure: undefined,
+    madeMs: subscription.agenda.nowMs(),
+    behind: Promise.resolve(),
   };
   subscription.vms.set(keyOf(group, name), vm);
   const put = (kind: Resource["kind"], own: string, tags: Resource["tags"], more: Resource["properties"]): void => {

@@ -99,8 +99,16 @@ export async function startAzure(options: AzureOptions): Promise<FakeAzure> {
     while (subscription.underWay.size > 0) await Promise.all(subscription.underWay);
   };
   return {
-    ...{ url: server.url, caPem: authority.certificatePem, ledger, faults, timings: subscription.timings },
-    ...{ subscription, login, waiting: server.waiting, settled, env: environment(server.url) },
+    url: server.url,
+    caPem: authority.certificatePem,
+    ledger,
+    faults,
+    timings: subscription.timings,
+    subscription,
+    login,
+    waiting: server.waiting,
+    settled,
+    env: environment(server.url),
     decideFate: (fateOf) => {
       subscription.fateOf = fateOf;
     },
@@ -115,27 +123,44 @@ export async function startAzure(options: AzureOptions): Promise<FakeAzure> {
 
 function environment(url: string): Readonly<Record<string, string>> {
   return {
-    ...{ AZURE_SUBSCRIPTION_ID: goodSubscription, BELT_AZURE_ENDPOINT: url, AZURE_AUTHORITY_HOST: url },
-    ...{ AZURE_TENANT_ID: goodApp.tenant, AZURE_CLIENT_ID: goodApp.client, AZURE_CLIENT_SECRET: goodApp.secret },
+    AZURE_SUBSCRIPTION_ID: goodSubscription,
+    BELT_AZURE_ENDPOINT: url,
+    AZURE_AUTHORITY_HOST: url,
+    AZURE_TENANT_ID: goodApp.tenant,
+    AZURE_CLIENT_ID: goodApp.client,
+    AZURE_CLIENT_SECRET: goodApp.secret,
   };
 }
 
 function openSubscription({ clock, hosts = paperHosts(), timings = {}, ...options }: AzureOptions): Subscription {
   return {
-    ...{ id: goodSubscription, agenda: new Agenda(clock), hosts, epochMs: clock.now() - clock.elapsed() },
+    id: goodSubscription,
+    agenda: new Agenda(clock),
+    hosts,
+    epochMs: clock.now() - clock.elapsed(),
     timings: {
-      ...{ allocatedMs: 20_000, createdMs: 45_000, addressMs: 5000, actionMs: 20_000, deletedMs: 40_000 },
-      ...{ networkMs: 3000, groupMs: 30_000, indexMs: 60_000, ...timings },
+      allocatedMs: 20_000,
+      createdMs: 45_000,
+      addressMs: 5000,
+      actionMs: 20_000,
+      deletedMs: 40_000,
+      networkMs: 3000,
+      groupMs: 30_000,
+      indexMs: 60_000,
+      ...timings,
     },
-    ...{
-      fateOf: () => "well",
-      cores: options.cores ?? 10_000,
-      addresses: options.addresses ?? 10_000,
-      machinesPerPage: options.machinesPerPage ?? usualPage,
-      takesInlineAddresses: options.takesInlineAddresses ?? true,
-    },
-    ...{ groups: new Map(), resources: new Map(), vms: new Map(), operations: new Map() },
-    ...{ counters: { vm: 0, operation: 0 }, underWay: new Set(), failures: [] },
+    fateOf: () => "well",
+    cores: options.cores ?? 10_000,
+    addresses: options.addresses ?? 10_000,
+    machinesPerPage: options.machinesPerPage ?? usualPage,
+    takesInlineAddresses: options.takesInlineAddresses ?? true,
+    groups: new Map(),
+    resources: new Map(),
+    vms: new Map(),
+    operations: new Map(),
+    counters: { vm: 0, operation: 0 },
+    underWay: new Set(),
+    failures: [],
   };
 }
 

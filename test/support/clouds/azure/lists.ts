@@ -101,8 +101,12 @@ interface Indexed {
 
 function everything(subscription: Subscription): readonly Indexed[] {
   const vms = [...subscription.vms.values()].map((vm) => ({
-    ...{ id: vmIdOf(subscription, vm), group: vm.group, name: vm.name, type: "Microsoft.Compute/virtualMachines" },
-    ...{ tags: vm.tags, madeMs: vm.madeMs },
+    id: vmIdOf(subscription, vm),
+    group: vm.group,
+    name: vm.name,
+    type: "Microsoft.Compute/virtualMachines",
+    tags: vm.tags,
+    madeMs: vm.madeMs,
   }));
   const others = [...subscription.resources.values()].map(({ kind, group, name, tags, madeMs }) => {
     const type = `Microsoft.${kind === "disks" ? "Compute" : "Network"}/${kind}`;

@@ -20,7 +20,9 @@ export async function openMachineRig(options: MachineRigOptions): Promise<Machin
   return await openRealRig(options, async (hosts) => {
     const quick = { allocatedMs: 500, createdMs: 1000, addressMs: 300, actionMs: 300, deletedMs: 500, networkMs: 200 };
     const cloud = await startAzure({
-      ...{ ...subscription, clock: systemClock, hosts },
+      ...subscription,
+      clock: systemClock,
+      hosts,
       timings: { ...quick, groupMs: 500, indexMs: 2000, ...timings },
     });
     const ca = path.join(hosts.root, "ca.pem"); // gone with the machines

@@ -126,8 +126,13 @@ function put(subscription: Subscription, kind: Kind, call: Call): Reply {
   const known = subscription.resources.get(key);
   const now = subscription.agenda.nowMs();
   const resource: Resource = {
-    ...{ kind, group: group.name, name, ...body, madeMs: known?.madeMs ?? now },
-    ...{ readyMs: now + subscription.timings.networkMs, goesWith: known?.goesWith },
+    kind,
+    group: group.name,
+    name,
+    ...body,
+    madeMs: known?.madeMs ?? now,
+    readyMs: now + subscription.timings.networkMs,
+    goesWith: known?.goesWith,
   };
   subscription.resources.set(key, resource);
   const operation = beginOperation(subscription, subscription.timings.networkMs, () => {});
@@ -154,7 +159,9 @@ const rulesSchema = z.array(
   z.object({
     name: z.string(),
     properties: z.object({
-      ...{ priority: z.int().min(100).max(4096), direction: z.string(), access: z.string() },
+      priority: z.int().min(100).max(4096),
+      direction: z.string(),
+      access: z.string(),
       sourceAddressPrefixes: z.array(z.string()).default([]),
     }),
   }),
@@ -215,7 +222,10 @@ function render(subscription: Subscription, resource: Resource): object {
   const vm = [...subscription.vms.values()].find(({ number }) => number === resource.goesWith);
   const provisioningState = readyMs <= subscription.agenda.nowMs() ? "Succeeded" : "Updating";
   return {
-    ...{ id: idOf(subscription, group, `Microsoft.Network/${kind}/${name}`), name, location, tags },
+    id: idOf(subscription, group, `Microsoft.Network/${kind}/${name}`),
+    name,
+    location,
+    tags,
     type: `Microsoft.Network/${kind}`,
     properties: { ...properties, ...addressesOf(subscription, resource, vm), provisioningState },
   };

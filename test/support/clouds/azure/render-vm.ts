@@ -8,11 +8,17 @@ export function renderVm(subscription: Subscription, vm: Vm) {
   const { name, group, location, tags, zone, vmId, state, size, hasDisk, madeMs, interfaceName } = vm;
   const disk = idOf(subscription, group, `Microsoft.Compute/disks/${name}_OsDisk_1`);
   return {
-    ...{ id: vmIdOf(subscription, vm), name, type: "Microsoft.Compute/virtualMachines", location, tags },
+    id: vmIdOf(subscription, vm),
+    name,
+    type: "Microsoft.Compute/virtualMachines",
+    location,
+    tags,
     ...(zone === undefined ? {} : { zones: [zone] }),
     etag: '"1"',
     properties: {
-      ...{ vmId, provisioningState: state, hardwareProfile: { vmSize: size } },
+      vmId,
+      provisioningState: state,
+      hardwareProfile: { vmSize: size },
       timeCreated: new Date(subscription.epochMs + madeMs).toISOString(),
       storageProfile: {
         imageReference: ordered.parse(vm.properties).storageProfile.imageReference,

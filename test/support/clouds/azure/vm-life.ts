@@ -45,7 +45,8 @@ export function beginLife(
   }
   vm.power = "starting";
   beginAct(subscription, vm, {
-    ...{ operation, ms: timings.createdMs },
+    operation,
+    ms: timings.createdMs,
     host: () => hosts.start(machine, userData),
     done: () => {
       if (vm.state !== "Deleting") Object.assign(vm, { state: "Succeeded", power: "running", hasDisk: true });

@@ -106,7 +106,8 @@ function resize(subscription: Subscription, call: Call): Reply {
   const operation = openOperation(subscription);
   vm.state = "Updating";
   beginAct(subscription, vm, {
-    ...{ operation, ms: subscription.timings.actionMs },
+    operation,
+    ms: subscription.timings.actionMs,
     done: () => Object.assign(vm, { state: "Succeeded", size: vmSize }),
   });
   return accepted(call, subscription, operation, { status: 200, body: renderVm(subscription, vm) });
@@ -134,7 +135,9 @@ function power(subscription: Subscription, call: Call, verb: "start" | "restart"
   }
   vm.power = verb === "deallocate" ? "deallocating" : "starting";
   beginAct(subscription, vm, {
-    ...{ operation, ms: timings.actionMs, host: host[verb] },
+    operation,
+    ms: timings.actionMs,
+    host: host[verb],
     done: () => Object.assign(vm, { state: "Succeeded", power: verb === "deallocate" ? "deallocated" : "running" }),
   });
   return accepted(call, subscription, operation, { status: 202 });

@@ -117,15 +117,25 @@ function make(account: Account, wanted: Wanted): { readonly droplet: Droplet; re
   const now = agenda.nowMs();
   account.counters.droplet += 1;
   const droplet: Droplet = {
-    ...{ id: 500_000_000 + account.counters.droplet, name, region, size, disk: size.disk, image, vpcId: vpc.id },
-    ...{ fate: account.fateOf(name), ipv6: body.ipv6 ?? false, monitoring: body.monitoring ?? false },
-    ...{ status: "new", locked: true, pending: undefined, deleted: false, behind: Promise.resolve() },
-    ...{
-      createdMs: now,
-      addressesMs: now + timings.addressMs,
-      listedMs: now + timings.listedMs,
-      unlistedMs: Number.POSITIVE_INFINITY,
-    },
+    id: 500_000_000 + account.counters.droplet,
+    name,
+    region,
+    size,
+    disk: size.disk,
+    image,
+    vpcId: vpc.id,
+    fate: account.fateOf(name),
+    ipv6: body.ipv6 ?? false,
+    monitoring: body.monitoring ?? false,
+    status: "new",
+    locked: true,
+    pending: undefined,
+    deleted: false,
+    behind: Promise.resolve(),
+    createdMs: now,
+    addressesMs: now + timings.addressMs,
+    listedMs: now + timings.listedMs,
+    unlistedMs: Number.POSITIVE_INFINITY,
   };
   const hasPublicAddress = body.public_networking ?? true;
   const birth = { vpc, userData: body.user_data ?? undefined, authorizedKeys, hasPublicAddress };

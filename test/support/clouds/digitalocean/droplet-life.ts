@@ -7,8 +7,13 @@ export function beginAction(account: Account, droplet: Droplet, plan: ActionPlan
   const startedMs = account.agenda.nowMs();
   const { id: dropletId, region } = droplet;
   const action: Action = {
-    ...{ id: 2_000_000_000 + account.counters.action, type: plan.type, dropletId, region, startedMs },
-    ...{ status: "in-progress", completedMs: undefined },
+    id: 2_000_000_000 + account.counters.action,
+    type: plan.type,
+    dropletId,
+    region,
+    startedMs,
+    status: "in-progress",
+    completedMs: undefined,
   };
   account.actions.set(action.id, action);
   droplet.pending = action.id;
@@ -34,8 +39,13 @@ export function beginLife(account: Account, droplet: Droplet, birth: Birth): Act
   const { vpc, userData, authorizedKeys, hasPublicAddress } = birth;
   account.droplets.set(droplet.id, droplet);
   const machine = {
-    ...{ id: String(droplet.id), name: droplet.name, image: droplet.image.slug, size: droplet.size.slug },
-    ...{ network: { id: vpc.id, range: vpc.range }, hasPublicAddress, authorizedKeys },
+    id: String(droplet.id),
+    name: droplet.name,
+    image: droplet.image.slug,
+    size: droplet.size.slug,
+    network: { id: vpc.id, range: vpc.range },
+    hasPublicAddress,
+    authorizedKeys,
   };
   const isStuck = droplet.fate === "stuck";
   return beginAction(account, droplet, {

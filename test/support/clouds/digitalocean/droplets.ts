@@ -78,7 +78,8 @@ function list(account: Account, call: Call): Reply {
       (name === null || droplet.name.toLowerCase() === name.toLowerCase()),
   );
   return paged(call, "droplets", {
-    ...{ all: seen.toReversed(), perPage: account.machinesPerPage },
+    all: seen.toReversed(),
+    perPage: account.machinesPerPage,
     render: (droplet) => renderDroplet(account, droplet),
   });
 }

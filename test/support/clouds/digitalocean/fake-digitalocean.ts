@@ -93,7 +93,13 @@ export async function startDigitalOcean(options: DigitalOceanOptions): Promise<F
     while (account.underWay.size > 0) await Promise.all(account.underWay);
   };
   return {
-    ...{ url: server.url, ledger, faults, timings: account.timings, account, waiting: server.waiting, settled },
+    url: server.url,
+    ledger,
+    faults,
+    timings: account.timings,
+    account,
+    waiting: server.waiting,
+    settled,
     decideFate: (fateOf) => {
       account.fateOf = fateOf;
     },

@@ -11,8 +11,14 @@ export const listRoutes: readonly Route[] = [
     answer: ({ email, dropletLimit }) =>
       ok({
         account: {
-          ...{ droplet_limit: dropletLimit, floating_ip_limit: 3, email, name: "Belt", email_verified: true },
-          ...{ uuid: "b6fr89dbf6d9156cace5f3c78dc9851d957381ef", status: "active", status_message: "" },
+          droplet_limit: dropletLimit,
+          floating_ip_limit: 3,
+          email,
+          name: "Belt",
+          email_verified: true,
+          uuid: "b6fr89dbf6d9156cace5f3c78dc9851d957381ef",
+          status: "active",
+          status_message: "",
           team: { uuid: "5df3e3004a17e242b7c20ca6c9fc25b701a47ece", name: "My Team" },
         },
       }),

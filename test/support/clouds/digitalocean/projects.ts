@@ -52,7 +52,15 @@ function mustFind(account: Account, call: Call): Project {
 function render(account: Account, { id, name, description, purpose, createdMs }: Project): object {
   const created_at = timestamp(account, createdMs);
   return {
-    ...{ id, name, description, purpose, environment: "Production", is_default: false },
-    ...{ created_at, updated_at: created_at, owner_id: 258992, owner_uuid: "99525febec065ca37b2ffe4f852fd2b2581895e7" },
+    id,
+    name,
+    description,
+    purpose,
+    environment: "Production",
+    is_default: false,
+    created_at,
+    updated_at: created_at,
+    owner_id: 258992,
+    owner_uuid: "99525febec065ca37b2ffe4f852fd2b2581895e7",
   };
 }

@@ -6,15 +6,28 @@ export function renderDroplet(account: Account, droplet: Droplet): object {
   const { id, name, size, disk, locked, status, image, region, vpcId } = droplet;
   const optional = [...(droplet.ipv6 ? ["ipv6"] : []), ...(droplet.monitoring ? ["monitoring"] : [])];
   return {
-    ...{ id, name, memory: size.memory, vcpus: size.vcpus, disk, locked, status, kernel: null },
+    id,
+    name,
+    memory: size.memory,
+    vcpus: size.vcpus,
+    disk,
+    locked,
+    status,
+    kernel: null,
     disk_info: [{ type: "local", size: { amount: disk, unit: "gib" } }],
     created_at: timestamp(account, droplet.createdMs),
     features: [...optional, "private_networking", "droplet_agent"],
-    ...{ backup_ids: [], next_backup_window: null, snapshot_ids: [], volume_ids: [] },
-    ...{ image: renderImage(image), size: renderSize(size), size_slug: size.slug },
+    backup_ids: [],
+    next_backup_window: null,
+    snapshot_ids: [],
+    volume_ids: [],
+    image: renderImage(image),
+    size: renderSize(size),
+    size_slug: size.slug,
     networks: { v4: networks(account, droplet), v6: [] },
     region: renderRegion(regions.find(({ slug }) => slug === region)),
-    ...{ tags: tagsOf(account, id), vpc_uuid: vpcId },
+    tags: tagsOf(account, id),
+    vpc_uuid: vpcId,
   };
 }
 
@@ -22,7 +35,12 @@ export function renderDroplet(account: Account, droplet: Droplet): object {
 export function renderAction(account: Account, action: Action): object {
   const { id, type, status, dropletId, region } = action;
   return {
-    ...{ id, type, status, resource_id: dropletId, resource_type: "droplet", region_slug: region },
+    id,
+    type,
+    status,
+    resource_id: dropletId,
+    resource_type: "droplet",
+    region_slug: region,
     started_at: timestamp(account, action.startedMs),
     completed_at: action.completedMs === undefined ? null : timestamp(account, action.completedMs),
     region: renderRegion(regions.find(({ slug }) => slug === region)),
@@ -32,8 +50,16 @@ export function renderAction(account: Account, action: Action): object {
 /** A size as the API shows it. */
 export function renderSize({ slug, description, memory, vcpus, disk, ...size }: Size): object {
   return {
-    ...{ slug, description, memory, vcpus, disk, regions: size.regions, available: size.available },
-    ...{ transfer: vcpus, price_hourly: size.priceHourly, price_monthly: Math.round(size.priceHourly * 672) },
+    slug,
+    description,
+    memory,
+    vcpus,
+    disk,
+    regions: size.regions,
+    available: size.available,
+    transfer: vcpus,
+    price_hourly: size.priceHourly,
+    price_monthly: Math.round(size.priceHourly * 672),
     disk_info: [{ type: "local", size: { amount: disk, unit: "gib" } }],
   };
 }
@@ -49,9 +75,20 @@ export function renderRegion(region: Region | undefined): object | undefined {
 /** An image as the API shows it. */
 export function renderImage({ id, slug, name, distribution, kind, minDiskGiB }: Image): object {
   return {
-    ...{ id, slug, name, distribution, public: true, regions: regions.map((region) => region.slug) },
-    ...{ type: kind === "distribution" ? "base" : "snapshot", min_disk_size: minDiskGiB, size_gigabytes: 2.36 },
-    ...{ created_at: "2026-04-24T05:47:50Z", description: name, tags: [], status: "available", error_message: "" },
+    id,
+    slug,
+    name,
+    distribution,
+    public: true,
+    regions: regions.map((region) => region.slug),
+    type: kind === "distribution" ? "base" : "snapshot",
+    min_disk_size: minDiskGiB,
+    size_gigabytes: 2.36,
+    created_at: "2026-04-24T05:47:50Z",
+    description: name,
+    tags: [],
+    status: "available",
+    error_message: "",
   };
 }
 
@@ -82,8 +119,14 @@ export function renderFirewall(account: Account, firewall: Firewall): object {
   );
   const pending = droplets.map((droplet) => ({ droplet_id: droplet.id, removing: false, status: "waiting" }));
   return {
-    ...{ id, name, status, created_at: timestamp(account, firewall.createdMs) },
-    ...{ inbound_rules: inbound, outbound_rules: outbound, droplet_ids: dropletIds, tags },
+    id,
+    name,
+    status,
+    created_at: timestamp(account, firewall.createdMs),
+    inbound_rules: inbound,
+    outbound_rules: outbound,
+    droplet_ids: dropletIds,
+    tags,
     pending_changes: status === "waiting" ? pending : [],
   };
 }
@@ -96,8 +139,13 @@ export function renderTag(call: string, { name, droplets }: { name: string; drop
   return {
     name,
     resources: {
-      ...{ count: droplets.size, ...last_tagged_uri, droplets: { count: droplets.size, ...last_tagged_uri } },
-      ...{ images: none, volumes: none, volume_snapshots: none, databases: none },
+      count: droplets.size,
+      ...last_tagged_uri,
+      droplets: { count: droplets.size, ...last_tagged_uri },
+      images: none,
+      volumes: none,
+      volume_snapshots: none,
+      databases: none,
     },
   };
 }

@@ -55,8 +55,13 @@ function assign(account: Account, call: Call): Reply {
   if (droplet.region !== address.region) throw unprocessable("The Droplet is in another region.");
   account.counters.action += 1;
   const action: Action = {
-    ...{ id: 2_000_000_000 + account.counters.action, type: "assign_ip", dropletId: droplet_id },
-    ...{ region: address.region, startedMs: account.agenda.nowMs(), status: "in-progress", completedMs: undefined },
+    id: 2_000_000_000 + account.counters.action,
+    type: "assign_ip",
+    dropletId: droplet_id,
+    region: address.region,
+    startedMs: account.agenda.nowMs(),
+    status: "in-progress",
+    completedMs: undefined,
   };
   address.isLocked = true;
   account.agenda.after(account.timings.actionMs, () => {
@@ -75,7 +80,10 @@ function mustFind(account: Account, call: Call): ReservedIp {
 function render(account: Account, { ip, region, projectId, dropletId, isLocked }: ReservedIp): object {
   const droplet = account.droplets.get(dropletId ?? 0);
   return {
-    ...{ ip, region: renderRegion(regions.find(({ slug }) => slug === region)), locked: isLocked },
-    ...{ droplet: droplet ? renderDroplet(account, droplet) : null, project_id: projectId },
+    ip,
+    region: renderRegion(regions.find(({ slug }) => slug === region)),
+    locked: isLocked,
+    droplet: droplet ? renderDroplet(account, droplet) : null,
+    project_id: projectId,
   };
 }

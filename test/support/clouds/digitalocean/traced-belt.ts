@@ -36,7 +36,8 @@ export async function tracedUp(
   ];
   const { BELT_HOME: _, ...own } = process.env;
   const child = spawn("strace", [...strace, ...program, "up", "--yes"], {
-    ...{ cwd: folder, stdio: ["ignore", "pipe", "pipe"] },
+    cwd: folder,
+    stdio: ["ignore", "pipe", "pipe"],
     // One thread for files, so that strace's count, which is each thread's own, is the process's.
     env: { ...own, ...variables, UV_THREADPOOL_SIZE: "1" },
   });

@@ -33,7 +33,9 @@ export const vpcRoutes: readonly Route[] = [
       return paged(call, "members", {
         all: members,
         render: ({ id, name, createdMs }) => ({
-          ...{ urn: `do:droplet:${id}`, name, created_at: timestamp(account, createdMs) },
+          urn: `do:droplet:${id}`,
+          name,
+          created_at: timestamp(account, createdMs),
         }),
       });
     },
@@ -85,7 +87,9 @@ type Wanted = Pick<Vpc, "name" | "description" | "region" | "isDefault"> & { rea
 
 function add(account: Account, { range, ...vpc }: Wanted): Vpc {
   const made = {
-    ...{ ...vpc, id: nextUuid(account), createdMs: account.agenda.nowMs() },
+    ...vpc,
+    id: nextUuid(account),
+    createdMs: account.agenda.nowMs(),
     range: range ?? account.rangeOf(account.counters.range++),
   };
   account.vpcs.set(made.id, made);

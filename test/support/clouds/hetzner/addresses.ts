@@ -62,8 +62,15 @@ export function deleteAddress(project: Project, id: number): undefined {
 export function renderAddress(project: Project, address: PrimaryIp): object {
   const { id, name, labels, auto_delete, location, serverId = null } = address;
   return {
-    ...{ id, name, labels, auto_delete, type: "ipv4", ip: ipOf(project, address) },
-    ...{ assignee_id: serverId, assignee_type: "server", location: { name: location } },
+    id,
+    name,
+    labels,
+    auto_delete,
+    type: "ipv4",
+    ip: ipOf(project, address),
+    assignee_id: serverId,
+    assignee_type: "server",
+    location: { name: location },
   };
 }
 

@@ -37,7 +37,12 @@ export type Left = Readonly<Record<(typeof partKinds)[number] | "primary_ips" | 
 
 /** A project that is as it was before. */
 export const nothingLeft: Left = {
-  ...{ servers: [], firewalls: [], networks: [], placement_groups: [], ssh_keys: [], primary_ips: [] },
+  servers: [],
+  firewalls: [],
+  networks: [],
+  placement_groups: [],
+  ssh_keys: [],
+  primary_ips: [],
 };
 
 /** A Hetzner Cloud of a test's own, on loopback. */
@@ -85,7 +90,12 @@ export async function startHetzner(options: HetznerFakeOptions): Promise<FakeHet
     while (project.underWay.size > 0) await Promise.all(project.underWay);
   };
   return {
-    ...{ url: server.url, ledger, faults, project, waiting: server.waiting, settled },
+    url: server.url,
+    ledger,
+    faults,
+    project,
+    waiting: server.waiting,
+    settled,
     decideFate: (fateOf) => {
       project.fateOf = fateOf;
     },
@@ -94,9 +104,12 @@ export async function startHetzner(options: HetznerFakeOptions): Promise<FakeHet
       const namesOf = (things: Iterable<{ readonly name: string }>) => [...things].map(({ name }) => name).sort();
       const { firewalls, networks, placement_groups, ssh_keys } = project.parts;
       return {
-        ...{ servers: namesOf(project.servers.values()), firewalls: namesOf(firewalls.values()) },
-        ...{ networks: namesOf(networks.values()), placement_groups: namesOf(placement_groups.values()) },
-        ...{ ssh_keys: namesOf(ssh_keys.values()), primary_ips: namesOf(project.addresses.values()) },
+        servers: namesOf(project.servers.values()),
+        firewalls: namesOf(firewalls.values()),
+        networks: namesOf(networks.values()),
+        placement_groups: namesOf(placement_groups.values()),
+        ssh_keys: namesOf(ssh_keys.values()),
+        primary_ips: namesOf(project.addresses.values()),
       };
     },
     [Symbol.asyncDispose]: async () => {
@@ -109,20 +122,22 @@ export async function startHetzner(options: HetznerFakeOptions): Promise<FakeHet
 
 function openProject({ clock, hosts, serverLimit = 10, machinesPerPage = 50, timings }: HetznerFakeOptions): Project {
   return {
-    ...{
-      agenda: new Agenda(clock),
-      hosts: hosts ?? paperHosts(),
-      serverLimit,
-      machinesPerPage,
-      hasRoom: () => true,
-      fateOf: () => "well",
-      lastId: 1000,
-    },
+    agenda: new Agenda(clock),
+    hosts: hosts ?? paperHosts(),
+    serverLimit,
+    machinesPerPage,
+    hasRoom: () => true,
+    fateOf: () => "well",
+    lastId: 1000,
     timings: { runningMs: 15_000, attachedMs: 3000, actionMs: 5000, unlistedMs: 2000, ...timings },
     epochMs: clock.now() - clock.elapsed(),
-    ...{ servers: new Map(), addresses: new Map() },
+    servers: new Map(),
+    addresses: new Map(),
     parts: { firewalls: new Map(), networks: new Map(), placement_groups: new Map(), ssh_keys: new Map() },
-    ...{ actions: new Map(), userData: [], underWay: new Set(), failures: [] },
+    actions: new Map(),
+    userData: [],
+    underWay: new Set(),
+    failures: [],
   };
 }
 

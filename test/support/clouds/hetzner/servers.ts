@@ -58,17 +58,34 @@ export function createServer(project: Project, call: Call): object {
 
   const { name, labels, location } = order;
   const server: Server = {
-    ...{ id: nextId(project), name, labels, location, networkId, firewalls, placementGroup: group, imageId: image.id },
-    ...{ createdMs: project.agenda.nowMs(), hasPublicAddress: order.public_net.enable_ipv4, type: type.name },
-    ...{ disk: type.disk, status: "initializing", isAttached: false, lockedBy: undefined, behind: Promise.resolve() },
+    id: nextId(project),
+    name,
+    labels,
+    location,
+    networkId,
+    firewalls,
+    placementGroup: group,
+    imageId: image.id,
+    createdMs: project.agenda.nowMs(),
+    hasPublicAddress: order.public_net.enable_ipv4,
+    type: type.name,
+    disk: type.disk,
+    status: "initializing",
+    isAttached: false,
+    lockedBy: undefined,
+    behind: Promise.resolve(),
   };
   if (server.hasPublicAddress) giveAddress(project, server, order.public_net.ipv4);
   project.servers.set(server.id, server);
   project.userData.push(order.user_data);
   const machine = {
-    ...{ id: String(server.id), name, image: String(image.name), size: type.name },
-    ...{ network: { id: String(networkId), range: String(network?.["ip_range"] ?? "10.0.0.0/24") } },
-    ...{ hasPublicAddress: server.hasPublicAddress, authorizedKeys: keys.map((key) => String(key?.["public_key"])) },
+    id: String(server.id),
+    name,
+    image: String(image.name),
+    size: type.name,
+    network: { id: String(networkId), range: String(network?.["ip_range"] ?? "10.0.0.0/24") },
+    hasPublicAddress: server.hasPublicAddress,
+    authorizedKeys: keys.map((key) => String(key?.["public_key"])),
   };
   const isStuck = project.fateOf(name) === "stuck";
   const action = beginAction(project, server, {
@@ -191,13 +208,16 @@ export function renderServer(project: Project, server: Server): object {
   const { id, name, status, labels, location, type, networkId, isAttached, disk } = server;
   const addresses = project.hosts.addresses(String(id));
   return {
-    ...{ id, name, status, labels, created: new Date(project.epochMs + server.createdMs).toISOString() },
-    ...{ public_net: { ipv4: addressOf(project, id), ipv6: null }, primary_disk_size: disk },
-    ...{ private_net: isAttached && addresses ? [{ network: networkId, ip: addresses.privateAddress }] : [] },
-    ...{
-      server_type: serverTypes.find((one) => one.name === type),
-      image: images.find((one) => one.id === server.imageId),
-    },
+    id,
+    name,
+    status,
+    labels,
+    created: new Date(project.epochMs + server.createdMs).toISOString(),
+    public_net: { ipv4: addressOf(project, id), ipv6: null },
+    primary_disk_size: disk,
+    private_net: isAttached && addresses ? [{ network: networkId, ip: addresses.privateAddress }] : [],
+    server_type: serverTypes.find((one) => one.name === type),
+    image: images.find((one) => one.id === server.imageId),
     location: locations.find((one) => one.name === location),
   };
 }
