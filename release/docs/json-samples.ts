@@ -1,7 +1,7 @@
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import type { Library } from "../../src/cli/library.ts";
-import type { HostReport } from "../../src/core/hosts/adopt/look.ts";
+import type { HostReport } from "../../src/core/hosts/adopt/probe-hosts.ts";
 import type { ImageInfo } from "../../src/providers/image-info.ts";
 import { newIdentity, sealFor } from "../../src/state/seal.ts";
 import type { SeenLock } from "../../src/state/store.ts";

@@ -1,6 +1,6 @@
 import type { ClusterSpec, MachineSpec } from "../config/types.ts";
 import type { Understood } from "../core/hosts/adopt/gather-hosts.ts";
-import type { ListedHost } from "../core/hosts/adopt/host-words.ts";
+import type { ListedHost } from "../core/hosts/adopt/host-arguments.ts";
 import type { Dependencies } from "../state/dependencies.ts";
 import { BeltError } from "../util/errors.ts";
 import { compressNames } from "../util/ranges/ranges.ts";
@@ -13,14 +13,14 @@ export function hostsOn(
 ): Pick<Workspace, "probeHosts" | "hostsFile" | "swarmFile"> {
   return {
     probeHosts: async (hosts, { description, jump, hostKeys = "strict" }, signal) => {
-      const { probeHosts } = await import("../core/hosts/adopt/look-at-hosts.ts");
+      const { probeHosts } = await import("../core/hosts/adopt/probe-hosts.ts");
       const spec = description && (await specOf(description));
       return await probeHosts(hosts, { jump, hostKeys, spec }, await dependencies(), signal);
     },
     hostsFile: async ({ hosts: words = [], input, name, managers, jump }) => {
       const file = { name, managers, jump };
       const [{ parseHostArguments }, { readHosts }, { withNamedRoles }, { hostsFileText }] = await Promise.all([
-        import("../core/hosts/adopt/host-words.ts"),
+        import("../core/hosts/adopt/host-arguments.ts"),
         import("../core/hosts/adopt/read-hosts.ts"),
         import("../core/hosts/adopt/named-roles.ts"),
         import("../core/hosts/adopt/hosts-file.ts"),
@@ -47,7 +47,7 @@ export function hostsOn(
 }
 
 async function oneHost(word: string): Promise<ListedHost> {
-  const { parseHostArguments } = await import("../core/hosts/adopt/host-words.ts");
+  const { parseHostArguments } = await import("../core/hosts/adopt/host-arguments.ts");
   const [host, ...others] = parseHostArguments([word]);
   if (host && others.length === 0) return host;
   throw new BeltError("usage.invalid", `${word} names several hosts`, { hint: "Name one manager of the swarm." });

@@ -7,11 +7,14 @@ import { blockOf } from "../core/kept-defaults.ts";
 import { placeOf, registryFor } from "../core/plugins/registry-for.ts";
 import { operatorLogin, reachWith, reportWaiting, Sessions } from "../core/sessions.ts";
 import { nothingGiven, readGiven, type Wishes } from "../core/variables.ts";
+import { findUndoable, lastStepMs } from "../ops/rollout/history.ts";
 import { readPublicKeys } from "../ssh/keys.ts";
 import { openKnownHosts } from "../ssh/known-hosts.ts";
 import type { Dependencies, SpecSource } from "../state/dependencies.ts";
 import { type ClusterFolder, clusterFolder, clusterNames, type Home } from "../state/home/home.ts";
 import { type Journal, openJournal } from "../state/journal/journal.ts";
+import type { JournalRecord } from "../state/journal/records.ts";
+import { lastRollout } from "../state/journal/rollouts.ts";
 import type { Given, JournalState } from "../state/journal/state.ts";
 import { ensureAuthority, ensureSshKey, operatorHere, requireSshKey } from "../state/keys/keys.ts";
 import { UnlockKeys } from "../state/keys/unlock-keys.ts";
@@ -21,7 +24,6 @@ import { fromStored } from "../state/stored-spec.ts";
 import { BeltError, isBeltError, messageOf } from "../util/errors.ts";
 import { randomHex } from "../util/random.ts";
 import { clusterOn } from "./cluster.ts";
-import { journalViews } from "./journal-views.ts";
 import { refuseMoved, renamed } from "./named.ts";
 import type { Cluster } from "./types.ts";
 
@@ -229,4 +231,16 @@ function noCluster(home: Home, name: string, names: readonly string[]): BeltErro
         ? `Existing clusters: ${names.join(", ")}`
         : "There are no clusters here. To create one: belt up",
   });
+}
+
+/** Everything that is read from a journal's old rollouts. Compaction may drop whatever does not show here. */
+export function journalViews(records: readonly JournalRecord[]): unknown {
+  const commands = new Set(records.flatMap((record) => (record.kind === "command" ? [record.command] : [])));
+  const durations = [...commands].sort().flatMap((command) =>
+    [false, true].flatMap((replaces) => {
+      const ms = lastStepMs(records, { command, replaces });
+      return ms === undefined ? [] : [{ command, replaces, ms }];
+    }),
+  );
+  return { last: lastRollout(records), undoable: findUndoable(records), durations };
 }

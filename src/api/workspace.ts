@@ -1,5 +1,5 @@
 import type { Managers } from "../core/hosts/adopt/hosts-file.ts";
-import type { HostReport } from "../core/hosts/adopt/look.ts";
+import type { HostReport } from "../core/hosts/adopt/probe-hosts.ts";
 import type { Images } from "../core/machines/images.ts";
 import type { Finding } from "../core/plan/planned.ts";
 import type { Restored } from "../ops/backup/cluster-of-backup.ts";

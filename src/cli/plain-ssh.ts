@@ -1,7 +1,7 @@
 import path from "node:path";
 import type { Cluster } from "../api/types.ts";
+import { addressFromHere, jumpTo } from "../core/machine-address.ts";
 import type { MachineView } from "../core/observe/observed.ts";
-import { addressFromHere, jumpTo } from "../core/way-to.ts";
 import type { SshConfigFiles, SshConfigHost } from "../ssh/config.ts";
 import { BeltError } from "../util/errors.ts";
 import type { CliContext } from "./context.ts";

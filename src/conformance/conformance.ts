@@ -1,5 +1,11 @@
+import type { MachineRequest, ProviderContext } from "../providers/provider.ts";
+import { generateKeyPair } from "../ssh/keys.ts";
 import { systemClock } from "../util/async/clock.ts";
 import { withDeadline } from "../util/async/deadline.ts";
+import { digest } from "../util/digest.ts";
+import { runProcess } from "../util/process/processes.ts";
+import { surroundings } from "../util/process/surroundings.ts";
+import { jitter } from "../util/random.ts";
 import { Bench } from "./bench.ts";
 import { abilityCases } from "./cases/abilities.ts";
 import { clusterCases } from "./cases/clusters.ts";
@@ -52,4 +58,53 @@ async function run(one: Case, bench: Bench, signal: AbortSignal): Promise<CaseRe
   if (reason !== undefined) return { kind: "skipped", reason };
   await one.run(bench, signal);
   return { kind: "passed" };
+}
+
+/** How a test changes the provider's context. */
+export interface ContextOptions {
+  /** The environment; that of this process by default. */
+  readonly env?: Readonly<Record<string, string | undefined>>;
+  /** How much faster than real time the provider's clock runs, to shorten pauses meant for a real cloud; 1 by default. */
+  readonly speed?: number;
+}
+
+/** The context of a provider opened without a cluster, for `plugin.open(…)` in a test. */
+export function providerContext({ env, speed = 1 }: ContextOptions = {}): ProviderContext {
+  const own = surroundings();
+  return {
+    env: env ?? own.env,
+    uid: own.uid,
+    platform: own.platform,
+    run: runProcess,
+    random: jitter,
+    clock: {
+      now: () => systemClock.now(),
+      elapsed: () => systemClock.elapsed() * speed,
+      sleep: (ms, signal) => systemClock.sleep(ms / speed, signal),
+    },
+  };
+}
+
+/** The relevant parts of a machine request; the rest is filled in. */
+export interface AskedMachine {
+  readonly clusterId: string;
+  readonly name: string;
+  readonly size?: string;
+  /** The provider's options, parsed; none by default. */
+  readonly options?: unknown;
+}
+
+/** A request like beltkit's own, with new keys, for the group `workers` in a cluster named after its id. */
+export function machineRequest({ clusterId, name, size, options = {} }: AskedMachine): MachineRequest {
+  return {
+    name,
+    clusterId,
+    clusterName: clusterId,
+    group: "workers",
+    size,
+    options,
+    authorizedKeys: [generateKeyPair("conformance").publicKey],
+    hostKey: generateKeyPair(name),
+    specHash: digest({ size, options }),
+  };
 }

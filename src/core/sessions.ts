@@ -10,7 +10,7 @@ import type { Engine } from "../swarm/engine.ts";
 import type { Clock } from "../util/async/clock.ts";
 import { BeltError } from "../util/errors.ts";
 import type { Secret } from "../util/secret.ts";
-import { addressFromHere, jumpTo } from "./way-to.ts";
+import { addressFromHere, jumpTo } from "./machine-address.ts";
 
 /** A connected machine: its only connection, and its engine's API over that connection. */
 export interface Session {

@@ -1,6 +1,6 @@
 import type { Connection } from "../ssh/connection.ts";
 import type { Secret } from "../util/secret.ts";
-import type { FileFault, FileWish } from "./file-wish.ts";
+import type { FileFault, FileWish } from "./file-request.ts";
 import type { FirewallSpec } from "./firewall-spec.ts";
 import type { GivenHost, HostEntry } from "./hosts.ts";
 import type { ImageInfo } from "./image-info.ts";

@@ -2,7 +2,7 @@ import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import { describe, expect, it, vi } from "vitest";
 import type { HostsFrom, InspectedHost } from "../../src/api/workspace.ts";
-import type { HostReport } from "../../src/core/hosts/adopt/look.ts";
+import type { HostReport } from "../../src/core/hosts/adopt/probe-hosts.ts";
 import type { Change } from "../../src/core/plan/planned.ts";
 import type { MachineState } from "../../src/providers/provider.ts";
 import { BeltError } from "../../src/util/errors.ts";

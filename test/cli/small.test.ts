@@ -3,7 +3,7 @@ import { durationText, parseDuration } from "../../src/cli/arguments/units.ts";
 import { shellLines, shellOf } from "../../src/cli/docker/shell-env.ts";
 import { createInterrupts } from "../../src/cli/host/interrupts.ts";
 import { renderError } from "../../src/cli/render/error.ts";
-import { lineDiff } from "../../src/cli/render/line-diff.ts";
+import { lineDiff } from "../../src/cli/render/file-change.ts";
 import { colorWanted, painter } from "../../src/cli/render/paint.ts";
 import { table } from "../../src/cli/render/table.ts";
 import { BeltError } from "../../src/util/errors.ts";

@@ -1,6 +1,6 @@
 import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { probeHost } from "../../src/core/hosts/adopt/look.ts";
+import { probeHost } from "../../src/core/hosts/adopt/probe-hosts.ts";
 import type { HostEntry } from "../../src/providers/hosts.ts";
 import type { Machine, MachineRequest, Provider, ProviderContext } from "../../src/providers/provider.ts";
 import { ssh } from "../../src/providers/ssh/index.ts";

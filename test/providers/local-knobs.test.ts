@@ -1,7 +1,7 @@
 import { readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { raiseKnobs, releaseKnobs } from "../../src/providers/local/knobs.ts";
+import { raiseKnobs, releaseKnobs } from "../../src/providers/local/sysctls.ts";
 import { pathExists } from "../../src/util/fs/host-files.ts";
 import { temporaryFolder } from "../support/temporary.ts";
 

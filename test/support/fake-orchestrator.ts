@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { RawObject, ServiceSpecs, SwarmNode, SwarmService, SwarmTask } from "../../src/swarm/engine.ts";
-import { isNoted, isOwnersUpdate } from "../../src/swarm/tasks/away-spec.ts";
 import { fits, isOpen } from "../../src/swarm/tasks/placement.ts";
+import { isNoted, isOwnersUpdate } from "../../src/swarm/tasks/temporary-spec.ts";
 import { aService, aTask } from "./world.ts";
 
 /** How many looks at the tasks a new one takes until it runs. */

@@ -1,15 +1,21 @@
-import type { Emit } from "../../state/events.ts";
+import type { BeltEvent, Emit } from "../../state/events.ts";
+import { Gathering } from "../../util/async/batching.ts";
 import { credentialsIn, hidingCredentials } from "../../util/credentials.ts";
 import { messageOf } from "../../util/errors.ts";
 import { isMissing } from "../../util/fs/files.ts";
+import type { LogFile } from "../../util/fs/log-folder.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
 import { visible } from "../../util/text/visible.ts";
+import { durationText } from "../arguments/units.ts";
 import type { CliContext, Io } from "../context.ts";
 import { exitCodeOf, exitCodes } from "../exit-code.ts";
 import { say } from "../output.ts";
-import { endOf, entryOf, type LogEntry } from "./entry.ts";
-import { levels } from "./levels.ts";
+import { errorJson, stackLines } from "../render/error.ts";
+import { failureText } from "../render/progress/failure.ts";
+import { verifiedLine } from "../render/progress/plain-lines.ts";
+import { waitingText } from "../render/progress/waiting.ts";
+import { type Level, levels } from "./levels.ts";
 import { listening } from "./listening.ts";
-import { RunFile } from "./run-file.ts";
 
 /** A command that leaves a log. */
 export interface Logged {
@@ -86,4 +92,150 @@ export function lineFormat({ env, host }: Pick<Io, "env" | "host">): (entry: Log
     const own = { level: levels[level], time, pid: host.pid, hostname: host.hostname };
     return `${JSON.stringify({ ...own, ...fields, msg }, hidden)}\n`;
   };
+}
+
+/** The most bytes of one log. Past three quarters of them, only warnings and errors are written. */
+const mostBytes = 16 * 1024 * 1024;
+
+/** How much of earlier runs is kept. */
+const earlier = { files: 49, bytes: 16 * 1024 * 1024 };
+
+/** The log of one run in its cluster's folder. Lines wait in memory until {@link RunFile.begin}. */
+export class RunFile {
+  readonly #context: Pick<CliContext, "io" | "library">;
+  readonly #name: string;
+  readonly #lines: Gathering<string>;
+  #waiting: string[] | undefined = [];
+  #opened: LogFile | undefined;
+  #last = Promise.resolve();
+  #bytes = 0;
+  /** The cluster, once it is known. Without one, there is no log. */
+  cluster: string | undefined;
+  /** Why the log is missing or ends too early. */
+  fault: unknown;
+
+  constructor(context: Pick<CliContext, "io" | "library">, command: string) {
+    this.#context = context;
+    const at = new Date(context.io.clock.now()).toISOString().replace(/[-:]/g, "");
+    this.#name = `${at}-${command.replaceAll(" ", "-")}.log`;
+    this.#lines = new Gathering(async (lines) => {
+      if (this.fault !== undefined || this.cluster === undefined) return;
+      this.#opened ??= await this.#open(this.cluster);
+      await this.#opened.append(lines.join(""));
+    });
+  }
+
+  /** Without a level, the line is written even if the log is full. */
+  add(line: string, level?: Level): void {
+    this.#bytes += Buffer.byteLength(line);
+    if (level !== undefined && this.#bytes > (levels[level] >= levels.warn ? mostBytes : mostBytes * 0.75)) return;
+    if (this.#waiting) this.#waiting.push(line);
+    else this.#write([line]);
+  }
+
+  /** Writes what was added, and from now on each line at once. */
+  begin(): void {
+    if (!this.#waiting) return;
+    const lines = this.#waiting;
+    this.#waiting = undefined;
+    this.#write(lines);
+  }
+
+  /** Resolves once all lines are in the file. */
+  async close(): Promise<void> {
+    await this.#last;
+    await this.#opened?.close().catch(() => {});
+  }
+
+  #write(lines: readonly string[]): void {
+    this.#last = this.#lines.add(lines).catch((error: unknown) => {
+      this.fault ??= error;
+    });
+  }
+
+  async #open(cluster: string): Promise<LogFile> {
+    const { clusterFolder } = await import("../../state/home/home.ts");
+    const { log } = clusterFolder({ path: await this.#context.library.home() }, cluster);
+    return await this.#context.io.host.openLog(log, this.#name, earlier);
+  }
+}
+
+/** One line of a log, before it is written. */
+export interface LogEntry {
+  readonly level: Level;
+  /** In milliseconds since the epoch. */
+  readonly time: number;
+  readonly msg: string;
+  readonly fields: Readonly<Record<string, unknown>>;
+}
+
+/** An event as a line: all its fields, and a sentence. */
+export function entryOf(event: BeltEvent): LogEntry {
+  const { at: time, ...fields } = event;
+  const [level, msg] = told(event);
+  return { level, time, msg, fields };
+}
+
+/** The last line: how the command ended, with the error if it was thrown. */
+export function endOf({ name, code, error, time, durationMs }: End): LogEntry {
+  const isMild = code === exitCodes.partial || code === exitCodes.interrupted;
+  const level = code === exitCodes.done ? "info" : isMild ? "warn" : "error";
+  const msg = `belt ${name} ended after ${durationText(durationMs)} with exit code ${code}`;
+  if (error === undefined) return { level, time, msg, fields: { exitCode: code, durationMs: Math.round(durationMs) } };
+  const all = error instanceof AggregateError ? error.errors : [error];
+  const err = { ...errorJson(error), message: all.map(messageOf).join("\n"), stack: stackLines(error).join("\n") };
+  return {
+    level,
+    time,
+    msg: `${msg}: ${err.message}`,
+    fields: { exitCode: code, durationMs: Math.round(durationMs), err },
+  };
+}
+
+interface End {
+  readonly name: string;
+  readonly code: number;
+  readonly error: unknown;
+  readonly time: number;
+  readonly durationMs: number;
+}
+
+function told(event: BeltEvent): readonly [Level, string] {
+  switch (event.event) {
+    case "started":
+      return ["info", `cluster ${event.cluster} on ${event.provider}, from ${event.source}`];
+    case "phase-started":
+      return ["debug", `${event.machine}: ${event.phase} ...`];
+    case "phase-finished": {
+      const detail = event.detail === undefined ? "" : ` (${event.detail})`;
+      return [event.effect === "changed" ? "info" : "debug", `${event.machine}: ${event.phase} done${detail}`];
+    }
+    case "phase-failed":
+      return ["error", `${event.machine}: failed ${failureText(event)}`];
+    case "machine-state":
+      return ["debug", `${event.machine}: ${event.state}`];
+    case "waiting":
+      return ["warn", `${event.machine} ${waitingText(event)}`];
+    case "machine-ready":
+      return ["info", `${event.machine}: ready`];
+    case "machine-removed":
+      return ["info", `${event.machine}: ${event.released ? "released" : "removed"}`];
+    case "work-started":
+      return ["info", `${event.work} ...`];
+    case "work-finished":
+      return ["info", `${event.work}: done`];
+    case "file-changed":
+      return ["info", `${event.path}: written`];
+    case "note":
+      return ["info", event.machine === undefined ? event.message : `${event.machine}: ${event.message}`];
+    case "verified":
+      return ["info", verifiedLine(event.nodes)];
+    case "finished":
+      return finishedText(event);
+  }
+}
+
+function finishedText({ outcome, failed }: Extract<BeltEvent, { event: "finished" }>): readonly [Level, string] {
+  const level = outcome === "failed" ? "error" : outcome === "done" || outcome === "unchanged" ? "info" : "warn";
+  return [level, `finished: ${outcome}${failed.length === 0 ? "" : ` (${compressNames(failed)})`}`];
 }

@@ -1,5 +1,8 @@
 import { type Ipv4Network, networksOverlap, parseIpv4Network } from "../../util/net/ipv4-network.ts";
-import { lookUp, type MapTree, type Path, placeOf, problemAt, type Tree, textOf } from "../read/tree.ts";
+import { nearest } from "../../util/text/nearest.ts";
+import { entriesOf, lookUp, type MapTree, type Path, placeOf, problemAt, type Tree, textOf } from "../read/tree.ts";
+import { parsePorts } from "../schema/firewall.ts";
+import type { ProviderBlocks } from "../schema/provider-blocks.ts";
 import type { SpecProblem } from "../types.ts";
 
 /** Checks for settings that conflict with each other: address pools, and the engine's version with its source. */
@@ -57,4 +60,87 @@ function checkEngine(tree: MapTree): readonly SpecProblem[] {
 
 function at(tree: MapTree, path: Path, message: string): SpecProblem {
   return problemAt(placeOf(tree, path), path, message);
+}
+
+/**
+ * Checks the firewall against the providers in use: machines that face the internet need a firewall, and a firewall that no
+ * provider would enforce is refused. Also checks for unknown groups, and for an engine that is opened to nobody or by accident.
+ */
+export function checkFirewall(tree: MapTree, { firewalls }: Pick<ProviderBlocks, "firewalls">): readonly SpecProblem[] {
+  const has = lookUp(tree, ["firewall"]) !== undefined;
+  return [
+    ...(has ? unenforced(tree, firewalls) : unguarded(tree, firewalls)),
+    ...unknownGroups(tree),
+    ...openEngines(tree),
+    ...openToOperators(tree),
+  ];
+}
+
+function unguarded(tree: MapTree, firewalls: ProviderBlocks["firewalls"]): readonly SpecProblem[] {
+  const facing = [...firewalls].find(([, firewall]) => firewall === "provider");
+  if (!facing) return [];
+  const message = `machines of ${facing[0]} face the internet: set who may log in, such as firewall: { operators: [203.0.113.7/32] } with your own address`;
+  return [problemAt(placeOf(tree, ["provider"]), ["firewall"], message)];
+}
+
+function unenforced(tree: MapTree, firewalls: ProviderBlocks["firewalls"]): readonly SpecProblem[] {
+  if (firewalls.size === 0 || [...firewalls.values()].some((firewall) => firewall !== "none")) return [];
+  const names = [...firewalls.keys()].join(" and ");
+  const message = `machines of ${names} cannot be reached from outside and have no firewall; remove this block`;
+  return [problemAt(placeOf(tree, ["firewall"]), ["firewall"], message)];
+}
+
+function unknownGroups(tree: MapTree): readonly SpecProblem[] {
+  const known = entriesOf(lookUp(tree, ["groups"])).map(([name]) => name);
+  return publications(tree).flatMap((path) => {
+    const groups = lookUp(tree, [...path, "groups"]);
+    if (groups?.kind !== "list") return [];
+    return groups.items.flatMap((item, index) => {
+      const name = textOf(item);
+      if (name === undefined || known.includes(name)) return [];
+      const near = nearest(name, known);
+      const hint = near === undefined ? `the groups are ${known.join(", ")}` : `did you mean "${near}"?`;
+      return [problemAt(item.place, [...path, "groups", index], `"${name}" is not a group; ${hint}`)];
+    });
+  });
+}
+
+/** The ports of the swarm and the engine are never opened to others: anyone who reaches them can take over the cluster. */
+const ownPorts: ReadonlyMap<number, string> = new Map([
+  [2375, "the engine API without a password"],
+  [2376, "the engine API; use engine.api: operators"],
+  [2377, "the swarm's managers"],
+  [4789, "the overlay networks, which have no authentication"],
+  [7946, "the swarm's gossip"],
+]);
+
+function openEngines(tree: MapTree): readonly SpecProblem[] {
+  const dataPath = Number(textOf(lookUp(tree, ["swarm", "dataPathPort"])));
+  const closed = [...ownPorts, [dataPath, "the overlay networks, which have no authentication"] as const];
+  return publications(tree).flatMap((path) => {
+    const ports = lookUp(tree, [...path, "ports"]);
+    if (ports?.kind !== "list") return [];
+    return ports.items.flatMap((item, index) => {
+      const range = parsePorts(textOf(item) ?? "");
+      const own = range && closed.find(([port]) => range.from <= port && port <= range.to);
+      if (!own) return [];
+      return [
+        problemAt(item.place, [...path, "ports", index], `cannot be opened: port ${own[0]} is used by ${own[1]}`),
+      ];
+    });
+  });
+}
+
+function openToOperators(tree: MapTree): readonly SpecProblem[] {
+  const path = ["engine", "api"];
+  const operators = lookUp(tree, ["firewall", "operators"]);
+  if (textOf(lookUp(tree, path)) !== "operators" || (operators?.kind === "list" && operators.items.length > 0))
+    return [];
+  const message = "operators needs firewall.operators; otherwise use members, loopback or off";
+  return [problemAt(placeOf(tree, path), path, message)];
+}
+
+function publications(tree: MapTree): readonly Path[] {
+  const list = lookUp(tree, ["firewall", "publish"]);
+  return list?.kind === "list" ? list.items.map((_, index) => ["firewall", "publish", index]) : [];
 }

@@ -1,12 +1,9 @@
 import type { z } from "zod";
 import { nearest } from "../../util/text/nearest.ts";
-import { checkFirewall } from "../checks/firewall.ts";
 import { checkHosts } from "../checks/hosts.ts";
-import { checkImages } from "../checks/images.ts";
-import { checkMachines } from "../checks/machines.ts";
-import { checkProviderLimits } from "../checks/provider-limits.ts";
-import { checkSettings } from "../checks/settings.ts";
-import { checkZones } from "../checks/zones.ts";
+import { checkMachines, checkZones } from "../checks/machines.ts";
+import { checkImages, checkProviderLimits } from "../checks/provider-limits.ts";
+import { checkFirewall, checkSettings } from "../checks/settings.ts";
 import { clusterFileJsonSchema } from "../schema/json-schema.ts";
 import { type PluginOptions, readProviders } from "../schema/provider-blocks.ts";
 import { readProviderPaths } from "../schema/provider-paths.ts";

@@ -12,7 +12,7 @@ import type { Finding } from "../plan/planned.ts";
 import { awaitingFacts } from "./bootstrap-context.ts";
 import { configureEngine } from "./engine/configure-engine.ts";
 import { readHost } from "./inspect/inspect-host.ts";
-import { problemOf } from "./look-ahead.ts";
+import { problemOf } from "./preview.ts";
 import { type HostReading, readingAhead } from "./read-ahead.ts";
 import { settingsDrift } from "./settings-drift.ts";
 import { certificates } from "./steps/certificates.ts";

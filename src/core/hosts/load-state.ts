@@ -1,10 +1,11 @@
 import type { Connection, ExecOptions } from "../../ssh/connection.ts";
 import type { Engine } from "../../swarm/engine.ts";
 import { inventoryOf, type SwarmItem } from "../../swarm/inventory.ts";
-import { itemsInSnapshot } from "../../swarm/snapshot.ts";
+import { openRaftRecord } from "../../swarm/node-key.ts";
 import type { Clock } from "../../util/async/clock.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import type { Secret } from "../../util/secret.ts";
+import { bytesAt, fieldsOf } from "../../util/text/protobuf.ts";
 import { startThrowaway } from "./second-engine.ts";
 import { field, mustRunScript } from "./steps/script.ts";
 import { findRoot, openNodeKey } from "./swarm-state.ts";
@@ -108,4 +109,34 @@ say snapshot "$(stat -c '%n %s' -- *.snap 2>/dev/null | tail -n 1)"`;
   const found = await mustRunScript(connection, { title: "look at the swarm's snapshot", text }, signal);
   const [name = "", bytes = 0] = field(found, "snapshot").split(" ");
   return { name, bytes: Number(bytes) };
+}
+
+/** Where each kind is in a snapshot's store, and the path to its name. Source: swarmkit, api/snapshot.proto and api/objects.proto. */
+const stored = [
+  { kind: "service", field: 2, name: [3, 1, 1] },
+  { kind: "secret", field: 6, name: [3, 1, 1] },
+  { kind: "config", field: 9, name: [3, 1, 1] },
+  { kind: "network", field: 3, name: [3, 1, 1] },
+  { kind: "node", field: 1, name: [4, 1] },
+] as const;
+
+/**
+ * What a manager's snapshot file holds, as the engine's API would list it.
+ *
+ * @param nodeKey the file `swarm-node.key`, not locked.
+ * @returns `undefined` if that does not open it.
+ */
+export async function itemsInSnapshot(file: Buffer, nodeKey: string): Promise<readonly SwarmItem[] | undefined> {
+  const snapshot = await openRaftRecord(nodeKey, bytesAt(file, 2, 1));
+  if (!snapshot) return undefined;
+  const store = fieldsOf(bytesAt(snapshot, 3)).bytes;
+  return stored.flatMap(({ kind, field, name: path }) =>
+    (store.get(field) ?? []).flatMap((object) => {
+      const name = bytesAt(object, ...path).toString();
+      // The API hides the networks that every engine has, and services that run plug-ins.
+      if (kind === "network" && (name === "bridge" || name === "host")) return [];
+      if (kind === "service" && bytesAt(object, 3, 2, 10).length > 0) return [];
+      return [{ kind, id: bytesAt(object, 1).toString(), name }];
+    }),
+  );
 }

@@ -17,7 +17,7 @@ import { verify } from "../membership/verify.ts";
 import { closeRollout } from "../rollout/runner.ts";
 import type { Paused, RestartOptions } from "../rollout/settings.ts";
 import { bringUp } from "./bring-up.ts";
-import { proveOverlay } from "./prove-overlay.ts";
+import { proveOverlay } from "./overlay-trial.ts";
 
 /** The existing machines, and a manager to join if only some of the file's machines are brought up. */
 export interface Found extends Pick<RestartOptions, "replaced" | "waiting"> {

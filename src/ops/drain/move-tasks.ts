@@ -4,7 +4,7 @@ import { cordonLabel } from "../../core/plan/owned-labels.ts";
 import { nodeNow } from "../../core/run/node-wait.ts";
 import type { Engine, NodeUpdate, SwarmNode, SwarmService } from "../../swarm/engine.ts";
 import { election } from "../../swarm/managers.ts";
-import { lackingSince, lackText } from "../../swarm/tasks/lacking.ts";
+import { lackingSince, lackText } from "../../swarm/tasks/missing-tasks.ts";
 import { movesOf } from "../../swarm/tasks/moves.ts";
 import { isOwnersTurn, type SwarmWork, type TaskData, withData } from "../../swarm/tasks/moving.ts";
 import { retry } from "../../util/async/retry.ts";

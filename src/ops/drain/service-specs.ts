@@ -1,6 +1,7 @@
 import { type ClusterContext, emit } from "../../core/context.ts";
 import type { Engine, RawObject, ServiceSpecs, SwarmNode, SwarmService } from "../../swarm/engine.ts";
 import { election } from "../../swarm/managers.ts";
+import { isHalfway, isOwnersTurn } from "../../swarm/tasks/moving.ts";
 import {
   type Away,
   awaySpec,
@@ -9,8 +10,7 @@ import {
   nodesLeft,
   ownersPrevious,
   specToRestore,
-} from "../../swarm/tasks/away-spec.ts";
-import { isHalfway, isOwnersTurn } from "../../swarm/tasks/moving.ts";
+} from "../../swarm/tasks/temporary-spec.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { retry } from "../../util/async/retry.ts";
 import { poll } from "../../util/async/wait.ts";

@@ -1,3 +1,4 @@
+import { gunzipSync } from "node:zlib";
 import {
   answerDeadlineMs,
   type ClusterContext,
@@ -12,15 +13,16 @@ import { findRoot, usualRoot } from "../../core/hosts/swarm-state.ts";
 import { haveSameSnapshot } from "../../core/observe/manager-state.ts";
 import type { Session } from "../../core/sessions.ts";
 import type { Machine } from "../../providers/provider.ts";
+import type { Connection } from "../../ssh/connection.ts";
 import { countsOf, countsText, without } from "../../swarm/inventory.ts";
 import { hostIn } from "../../swarm/ports.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { withProgress } from "../../util/async/wait.ts";
 import { isBeltError, messageOf } from "../../util/errors.ts";
+import { fieldsOf } from "../../util/text/protobuf.ts";
 import { expiredAs } from "../membership/expired.ts";
-import { isSurvivor, type ManagerProbe, type Membership } from "./plan.ts";
-import { readRaftPosition } from "./raft-position.ts";
+import { isSurvivor, type ManagerProbe, type Membership, type RaftPosition } from "./plan.ts";
 
 /** How long a machine may take to answer before it counts as hanging, and may be restarted: some are only busy. */
 const silentMs = 60_000;
@@ -185,4 +187,48 @@ export async function withDamage(
   return managers.map((one) =>
     damages.has(one.name) ? { ...one, swarm: undefined, damage: damages.get(one.name) } : one,
   );
+}
+
+/** How the script ends if there is no log. */
+const noLog = 44;
+
+/** The newest file of a manager's log. Most of it is zeros, which take no space when compressed. */
+const script = `${findRoot}
+newest=$(ls "$root"/swarm/raft/wal-v3-encrypted/*.wal 2>/dev/null | tail -n 1)
+[ -n "$newest" ] || exit ${noLog}
+gzip -1c "$newest"`;
+
+/**
+ * Reads how far the log on a manager's disk reaches, while its engine runs. The entries are encrypted, but not their positions.
+ *
+ * @returns zeros if it has no log, `undefined` for one in an unknown format.
+ */
+export async function readRaftPosition(connection: Connection, signal: AbortSignal): Promise<RaftPosition | undefined> {
+  const chunks: Buffer[] = [];
+  const onStdout = (chunk: Buffer): void => void chunks.push(chunk);
+  const { code } = await connection.exec(["sh", "-c", script], { sudo: true, collect: false, onStdout, signal });
+  if (code === noLog) return { term: 0, index: 0 };
+  return code === 0 ? lastPosition(gunzipSync(Buffer.concat(chunks), { maxOutputLength: 2 ** 28 })) : undefined;
+}
+
+/** The type of a record with an entry of the log. Source: etcd, server/storage/wal. */
+const entryType = 2;
+
+/**
+ * The position of the last entry in a file of the write-ahead log: records with their length before them, in steps of 8 bytes. The
+ * rest of the file is zeros.
+ */
+export function lastPosition(file: Buffer): RaftPosition | undefined {
+  let last: RaftPosition | undefined;
+  for (let at = 0; at + 8 <= file.length; ) {
+    const length = file.readUIntLE(at, 6);
+    const padding = file.readUInt8(at + 7) & 0x07;
+    if (length === 0 || at + 8 + length > file.length) break;
+    const record = fieldsOf(file.subarray(at + 8, at + 8 + length));
+    const entry =
+      record.numbers.get(1) === entryType ? fieldsOf(record.bytes.get(3)?.[0] ?? Buffer.alloc(0)) : undefined;
+    if (entry) last = { term: entry.numbers.get(2) ?? 0, index: entry.numbers.get(3) ?? 0 };
+    at += 8 + length + padding;
+  }
+  return last;
 }

@@ -5,7 +5,7 @@ import { type ManagerClient, managerNow } from "../../core/observe/manager-clien
 import type { Machine } from "../../providers/provider.ts";
 import type { FailedTask, SwarmService } from "../../swarm/engine.ts";
 import { mayPass } from "../../swarm/managers.ts";
-import { type Lack, lackingSince, lackText } from "../../swarm/tasks/lacking.ts";
+import { type Lack, lackingSince, lackText } from "../../swarm/tasks/missing-tasks.ts";
 import { poll } from "../../util/async/wait.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";

@@ -4,7 +4,7 @@ import { oldestRelease } from "../cloud/oldest-release.ts";
 import type { Machine } from "../provider.ts";
 import { codeOf } from "./api/codes.ts";
 import type { Client } from "./client.ts";
-import { type Architecture, loginOf, ltsImage, ltsRelease, newest, ofNewestLts, searchFor } from "./image-words.ts";
+import { type Architecture, loginOf, ltsImage, ltsRelease, newest, ofNewestLts, searchFor } from "./image-names.ts";
 
 const zonesSchema = z.object({
   AvailabilityZones: z

@@ -4,13 +4,12 @@ import { userDataProblems } from "../cloud/user-data-problems.ts";
 import type { PlannedMachine, Problem, ProviderSpec } from "../provider.ts";
 import { type Image, typesHint } from "./catalog.ts";
 import type { Cloud } from "./cloud.ts";
-import type { Architecture } from "./image-words.ts";
-import type { SharedInfrastructure } from "./network/ground.ts";
+import type { Architecture } from "./image-names.ts";
 import { networkProblems } from "./network/network-problems.ts";
-import { optionsOf, zoneIn } from "./options.ts";
+import type { SharedInfrastructure } from "./network/shared.ts";
+import { optionsOf, userDataLimit, zoneIn } from "./options.ts";
 import { quotaProblems } from "./quota-problems.ts";
 import { instanceType } from "./sizes.ts";
-import { userDataLimit } from "./user-data-limit.ts";
 
 /** Finds everything that would make a creation fail: credentials, zones, sizes, images, networks, user data. */
 export async function findProblems(

@@ -4,7 +4,7 @@ import { mapBounded } from "../../util/async/concurrency.ts";
 import { safeEndpoint } from "../cloud/endpoint.ts";
 import { Inventory, type InventorySource } from "../cloud/inventory.ts";
 import type { Machine, ProviderContext } from "../provider.ts";
-import { unlessGone } from "./api/codes.ts";
+import { onceSeen, unlessGone } from "./api/codes.ts";
 import { loadSdk } from "./api/load-sdk.ts";
 import { Bulk } from "./bulk.ts";
 import { Catalog } from "./catalog.ts";
@@ -12,7 +12,6 @@ import { type Client, openClient } from "./client.ts";
 import { findInstances, type Instance, listInstances, mostValues, terminateInstances } from "./instances.ts";
 import { machineOf } from "./map.ts";
 import { type AwsOptions, optionsOf } from "./options.ts";
-import { onceSeen } from "./seen.ts";
 
 /** What every part of the provider uses. */
 export interface Cloud {

@@ -1,21 +1,20 @@
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { BeltError } from "../../util/errors.ts";
 import { compressNames, parseRange } from "../../util/ranges/ranges.ts";
-import { isKeptApart, zonesRoundRobin } from "../cloud/apart.ts";
 import { createMissing, nameOf, refusal } from "../cloud/create-missing.ts";
 import { faultOf } from "../cloud/fault.ts";
 import { buildUserData, type UserDataPart } from "../cloud/user-data.ts";
 import { refuseSecrets } from "../cloud/user-data-problems.ts";
+import { isKeptApart, zonesRoundRobin } from "../cloud/zones.ts";
 import type { CreateOutcome, MachineRequest } from "../provider.ts";
 import { isCapacity, roomHint } from "./api/errors.ts";
 import type { Cloud } from "./cloud.ts";
 import { keyName } from "./keys.ts";
 import { fitsTag, type Launch, launch } from "./launch.ts";
 import { machineOf } from "./map.ts";
-import type { SharedInfrastructure } from "./network/ground.ts";
-import { optionsOf } from "./options.ts";
+import type { SharedInfrastructure } from "./network/shared.ts";
+import { optionsOf, userDataLimit } from "./options.ts";
 import { instanceType } from "./sizes.ts";
-import { userDataLimit } from "./user-data-limit.ts";
 
 /** How many calls run in parallel. */
 const sideBySide = 4;

@@ -6,12 +6,11 @@ import { createMachines } from "./create.ts";
 import { findInstances } from "./instances.ts";
 import { providerName } from "./map.ts";
 import { openAddresses } from "./network/addresses.ts";
-import { SharedInfrastructure } from "./network/ground.ts";
+import { SharedInfrastructure } from "./network/shared.ts";
 import { awsOptions, optionsOf } from "./options.ts";
 import { policy } from "./policy.ts";
-import { openPower } from "./power.ts";
+import { openPower, openResize } from "./power.ts";
 import { removalOn } from "./remove.ts";
-import { openResize } from "./resize.ts";
 import { instanceType } from "./sizes.ts";
 import { clusterNameKey, readMarks } from "./tags.ts";
 

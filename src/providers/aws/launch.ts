@@ -2,13 +2,12 @@ import { z } from "zod";
 import { digest } from "../../util/digest.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import type { MachineRequest } from "../provider.ts";
-import { codeOf } from "./api/codes.ts";
+import { codeOf, onceSeen } from "./api/codes.ts";
 import type { Ec2 } from "./api/sdk-errors.ts";
 import type { Cloud } from "./cloud.ts";
 import { findInstances, type Instance, reservationSchema } from "./instances.ts";
 import { isAlive } from "./map.ts";
 import { type AwsOptions, ownTags } from "./options.ts";
-import { onceSeen } from "./seen.ts";
 import { mostValue, type Tag, tagsFor } from "./tags.ts";
 
 /** What one call creates: instances that differ only in their launch index. */

@@ -1,8 +1,9 @@
 import { z } from "zod";
 import { commonOptions, privateRange, reachesMetadata } from "../cloud/options.ts";
 import { addressesOption } from "../cloud/reserved.ts";
+import type { UserDataLimit } from "../cloud/user-data.ts";
 import { parseOptions } from "../parse-options.ts";
-import { defaultImage, isImageName } from "./image-words.ts";
+import { defaultImage, isImageName } from "./image-names.ts";
 import { type Tag, tagPrefix } from "./tags.ts";
 
 const size = z.string().regex(/^[a-z0-9][a-z0-9.-]{0,63}$/i, { error: "must be an instance type such as t3.small" });
@@ -122,3 +123,11 @@ export function hasOwnVpc({ vpc, subnets }: AwsOptions): boolean {
 export function zoneIn(region: string, zone: string): string {
   return /^[a-z]$/.test(zone) ? `${region}${zone}` : zone;
 }
+
+/** 16 KiB before encoding. Source: EC2's user guide, user data. */
+export const userDataLimit: UserDataLimit = {
+  bytes: 16_384,
+  cloud: "EC2",
+  machines: "instances",
+  option: "aws.userData",
+};

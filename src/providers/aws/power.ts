@@ -1,10 +1,12 @@
+import { z } from "zod";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { untilNextLook } from "../cloud/together.ts";
-import type { Machine, PowerControl } from "../provider.ts";
+import type { Machine, PowerControl, ResizeControl } from "../provider.ts";
 import { codeOf } from "./api/codes.ts";
 import type { Cloud } from "./cloud.ts";
 import type { Instance } from "./instances.ts";
 import { isAlive } from "./map.ts";
+import { instanceType } from "./sizes.ts";
 
 type StateName = Instance["State"]["Name"];
 
@@ -97,4 +99,28 @@ async function untilState(cloud: Cloud, machine: Machine, wanted: StateName, sig
       );
     await untilNextLook(cloud.clock, lookEveryMs, signal);
   }
+}
+
+/** An instance's type can change only while it is stopped. */
+export function openResize(cloud: Cloud): ResizeControl {
+  return {
+    restarts: true,
+    resize: async (machine, size, signal) => {
+      const type = instanceType(size);
+      const wasOn = machine.state.kind === "running";
+      if ((await mustFind(cloud, machine, signal)).InstanceType !== type) {
+        await powerOff(cloud, machine, signal);
+        const about = { doing: `resize ${machine.name} to ${type}`, action: "ModifyInstanceAttribute" };
+        const input = { InstanceId: machine.id, InstanceType: { Value: type } };
+        const change = () =>
+          cloud.client.call(z.unknown(), (ec2, options) => ec2.modifyInstanceAttribute(input, options), about, signal);
+        await whenFree(cloud, signal, change).catch(async (error: unknown) => {
+          // Power the machine back on even if the size is not available.
+          if (!signal.aborted && wasOn) await powerOn(cloud, machine, signal);
+          throw error;
+        });
+      }
+      if (wasOn) await powerOn(cloud, machine, signal);
+    },
+  };
 }

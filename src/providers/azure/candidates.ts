@@ -1,4 +1,4 @@
-import { isKeptApart, zonesRoundRobin } from "../cloud/apart.ts";
+import { isKeptApart, zonesRoundRobin } from "../cloud/zones.ts";
 import type { PlannedMachine } from "../provider.ts";
 import { type Size, sizeNamed } from "./catalog.ts";
 import { defaultSize, optionsOf } from "./options.ts";

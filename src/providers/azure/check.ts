@@ -3,18 +3,18 @@ import { nearest } from "../../util/text/nearest.ts";
 import { poolProblems } from "../cloud/pools.ts";
 import { subnetProblems } from "../cloud/subnet-room.ts";
 import { userDataProblems } from "../cloud/user-data-problems.ts";
+import { hasSeveralManagers, isKeptApart } from "../cloud/zones.ts";
 import type { PlannedMachine, Problem, ProviderSpec } from "../provider.ts";
 import { candidatesFor, sizesFor } from "./candidates.ts";
 import { type Quota, type Size, sizeNamed } from "./catalog.ts";
 import type { Cloud } from "./cloud.ts";
 import { imageFor } from "./images.ts";
+import type { Tenant } from "./locations.ts";
 import { givenGroupPlace } from "./network/network-names.ts";
 import { findSubnet, noSubnet } from "./network/networks.ts";
 import { hasSecurityGroup } from "./network/security-groups.ts";
-import { type AzureOptions, optionsOf, rangeOf } from "./options.ts";
-import type { Tenant } from "./places.ts";
+import { type AzureOptions, optionsOf, rangeOf, userDataLimit } from "./options.ts";
 import { findGroup, noGroup } from "./resource-groups.ts";
-import { userDataLimit } from "./user-data-limit.ts";
 
 /** Finds everything that would make a creation fail: credentials, location, sizes, zones, quotas, images, existing resources. */
 export async function findProblems(cloud: Cloud, spec: ProviderSpec, signal: AbortSignal): Promise<readonly Problem[]> {
@@ -181,4 +181,21 @@ function quotaProblems(
 
 function distinct<T>(items: readonly T[]): readonly T[] {
   return [...new Map(items.map((item) => [JSON.stringify(item), item])).values()];
+}
+
+/** Reports managers that no zone keeps apart, because their location has none for their size. */
+export async function advise({ catalog }: Cloud, spec: ProviderSpec, signal: AbortSignal): Promise<readonly Problem[]> {
+  const loose = spec.requests.filter((one) => isKeptApart(one, optionsOf(one.options).zones));
+  const [first] = loose;
+  if (!first || !hasSeveralManagers(loose)) return [];
+  const { location } = optionsOf(first.options);
+  const sizes = await catalog.sizes(location, signal);
+  const [{ size, zone }] = candidatesFor(first, sizes);
+  if (zone !== undefined || sizes.length === 0) return [];
+  return [
+    {
+      message: `${location} has no zones for ${size}: several managers may run on the same hardware, and fail together`,
+      hint: "choose a location with zones, such as westeurope",
+    },
+  ];
 }

@@ -3,9 +3,9 @@ import { Together } from "../cloud/together.ts";
 import type { Machine, ProviderContext } from "../provider.ts";
 import { type Client, openClient } from "./api/client.ts";
 import { Catalog } from "./catalog.ts";
-import { Elsewhere } from "./elsewhere.ts";
+import { Elsewhere } from "./fallback.ts";
 import { Inventory } from "./inventory.ts";
-import { Places } from "./places.ts";
+import { Places } from "./locations.ts";
 import { readSettings } from "./settings.ts";
 import { findVm, listStatuses, type PlacedVm, readStatus, type VmStatus } from "./vms.ts";
 

@@ -10,7 +10,7 @@ import { capacityCodes } from "./api/refusals.ts";
 import { type Candidate, candidatesFor, requestedSize } from "./candidates.ts";
 import { sizeNamed } from "./catalog.ts";
 import type { Cloud } from "./cloud.ts";
-import type { Attempt } from "./elsewhere.ts";
+import type { Attempt } from "./fallback.ts";
 import { imageFor } from "./images.ts";
 import { providerName } from "./map.ts";
 import { makeInterface, removeInterface } from "./network/interfaces.ts";

@@ -1,9 +1,8 @@
 import { removeWith } from "../cloud/remove.ts";
 import type { Provider, ProviderContext, ProviderPlugin } from "../provider.ts";
-import { advise } from "./advise.ts";
 import { requestedSize } from "./candidates.ts";
 import { sizeNamed } from "./catalog.ts";
-import { findProblems } from "./check.ts";
+import { advise, findProblems } from "./check.ts";
 import { type Cloud, openCloud } from "./cloud.ts";
 import { createMachines } from "./create.ts";
 import { buildOf, imageFor } from "./images.ts";
@@ -11,9 +10,8 @@ import { providerName } from "./map.ts";
 import { openAddresses } from "./network/reserved.ts";
 import { azureOptions, optionsOf } from "./options.ts";
 import { policy } from "./policy.ts";
-import { openPower } from "./power.ts";
+import { openPower, openResize } from "./power.ts";
 import { removalOn } from "./remove.ts";
-import { openResize } from "./resize.ts";
 import { openShared } from "./shared.ts";
 
 /** Virtual machines of the subscription in AZURE_SUBSCRIPTION_ID, with the credentials that Azure's own tools use. */

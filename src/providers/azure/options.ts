@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { commonOptions, privateRange, reachesMetadata } from "../cloud/options.ts";
 import { addressesOption } from "../cloud/reserved.ts";
+import type { UserDataLimit } from "../cloud/user-data.ts";
 import { parseOptions } from "../parse-options.ts";
 import { defaultImage, readsAsImage } from "./image-names.ts";
 import { tagPrefix } from "./tags.ts";
@@ -129,3 +130,11 @@ const reserved: ReadonlySet<string> = new Set(
     " ",
   ),
 );
+
+/** Azure's limit for custom data, which carries the user data. Source: its reference of osProfile.customData. */
+export const userDataLimit: UserDataLimit = {
+  bytes: 65_535,
+  cloud: "Azure",
+  machines: "machines",
+  option: "azure.userData",
+};

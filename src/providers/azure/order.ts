@@ -7,9 +7,8 @@ import { type Candidate, requestedSize } from "./candidates.ts";
 import type { ImageReference } from "./image-names.ts";
 import { buildOf } from "./images.ts";
 import { networkId, securityGroupName, subnetId, subnetPlace } from "./network/network-names.ts";
-import { type AzureOptions, optionsOf } from "./options.ts";
+import { type AzureOptions, optionsOf, userDataLimit } from "./options.ts";
 import { tagsFor } from "./tags.ts";
-import { userDataLimit } from "./user-data-limit.ts";
 
 /** Everything needed to create a machine. */
 export interface Order {

@@ -2,8 +2,8 @@ import { z } from "zod";
 import { BeltError } from "../../util/errors.ts";
 import type { Client } from "./api/client.ts";
 import { isGone } from "./api/gone.ts";
+import type { Tenant } from "./locations.ts";
 import { optionsOf } from "./options.ts";
-import type { Tenant } from "./places.ts";
 import { idTag, sharedTags } from "./tags.ts";
 
 const groupSchema = z.object({

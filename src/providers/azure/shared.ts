@@ -1,11 +1,11 @@
 import { BeltError } from "../../util/errors.ts";
 import type { ProviderSpec, SharedResources } from "../provider.ts";
 import type { Cloud } from "./cloud.ts";
+import type { Tenant } from "./locations.ts";
 import { partKind, removeNetworkPart } from "./network/interfaces.ts";
 import { findSubnet, givenGroupId, makeNetwork, noSubnet, type Subnet } from "./network/networks.ts";
 import { ensureSecurityGroups, inspectSecurityGroups } from "./network/security-groups.ts";
 import { optionsOf, rangeOf } from "./options.ts";
-import type { Tenant } from "./places.ts";
 import { findGroup, isOwn, listResources, makeGroup, type Resource, removeGroup } from "./resource-groups.ts";
 import { idTag } from "./tags.ts";
 

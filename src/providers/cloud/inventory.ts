@@ -1,6 +1,6 @@
 import type { Clock } from "../../util/async/clock.ts";
 import type { Machine } from "../provider.ts";
-import { Roll } from "./roll.ts";
+import { Roll } from "./known-items.ts";
 
 /** How long a list is recent enough to conclude that a machine does not exist. */
 const freshMs = 60_000;

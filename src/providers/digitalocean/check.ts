@@ -1,6 +1,6 @@
 import { isBeltError } from "../../util/errors.ts";
 import { nearest } from "../../util/text/nearest.ts";
-import { firewallProblems } from "../cloud/given-firewalls.ts";
+import { firewallProblems } from "../cloud/existing-firewalls.ts";
 import { poolProblems } from "../cloud/pools.ts";
 import { reservesAddress } from "../cloud/reserved.ts";
 import { subnetProblems } from "../cloud/subnet-room.ts";
@@ -17,7 +17,7 @@ import {
   type Size,
 } from "./catalog.ts";
 import type { Cloud } from "./cloud.ts";
-import { findGiven } from "./network/given-firewalls.ts";
+import { findGiven } from "./network/existing-firewalls.ts";
 import type { Vpcs } from "./network/vpcs.ts";
 import { type DigitaloceanOptions, optionsOf } from "./options.ts";
 import { sizeSlug } from "./sizes.ts";

@@ -9,8 +9,8 @@ import { type Client, openClient } from "./api/client.ts";
 import { tokenVariable } from "./api/errors.ts";
 import { listSizes, type Size } from "./catalog.ts";
 import { deleteDroplet, findDroplet, listDroplets } from "./droplets.ts";
-import { type Looks, openLooks } from "./looks.ts";
 import { machineOf } from "./map.ts";
+import { type Looks, openLooks } from "./polling.ts";
 import { clusterTag } from "./tags.ts";
 
 /** What every part of the provider uses. */

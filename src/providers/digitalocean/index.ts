@@ -1,5 +1,5 @@
-import { hasSeveralManagers } from "../cloud/apart.ts";
 import { removeWith } from "../cloud/remove.ts";
+import { hasSeveralManagers } from "../cloud/zones.ts";
 import type { Problem, Provider, ProviderPlugin } from "../provider.ts";
 import { findImage } from "./catalog.ts";
 import { findProblems } from "./check.ts";
@@ -11,10 +11,9 @@ import { openAddresses } from "./network/addresses.ts";
 import { Vpcs } from "./network/vpcs.ts";
 import { digitaloceanOptions, optionsOf } from "./options.ts";
 import { policy } from "./policy.ts";
-import { openPower } from "./power.ts";
+import { openPower, openResize } from "./power.ts";
 import { openPrices } from "./prices.ts";
 import { removalOn } from "./remove.ts";
-import { openResize } from "./resize.ts";
 import { openShared } from "./shared.ts";
 import { sizeSlug } from "./sizes.ts";
 import { listTags } from "./tag-calls.ts";

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { firewallsOption } from "../cloud/given-firewalls.ts";
+import { firewallsOption } from "../cloud/existing-firewalls.ts";
 import { commonOptions, privateRange, reachesMetadata } from "../cloud/options.ts";
 import { addressesOption } from "../cloud/reserved.ts";
 import { parseOptions } from "../parse-options.ts";

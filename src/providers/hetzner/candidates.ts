@@ -1,4 +1,4 @@
-import { zonesRoundRobin } from "../cloud/apart.ts";
+import { zonesRoundRobin } from "../cloud/zones.ts";
 import type { PlannedMachine } from "../provider.ts";
 import type { Offers } from "./catalog.ts";
 import { optionsOf } from "./options.ts";

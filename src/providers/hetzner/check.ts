@@ -1,17 +1,16 @@
 import { z } from "zod";
 import { isBeltError } from "../../util/errors.ts";
 import { nearest } from "../../util/text/nearest.ts";
-import { firewallProblems } from "../cloud/given-firewalls.ts";
+import { firewallProblems } from "../cloud/existing-firewalls.ts";
 import { poolProblems } from "../cloud/pools.ts";
 import { userDataProblems } from "../cloud/user-data-problems.ts";
-import type { FileFault, FileWish } from "../file-wish.ts";
+import type { FileFault, FileWish } from "../file-request.ts";
 import type { PlannedMachine, Problem, ProviderSpec } from "../provider.ts";
 import { candidatesFor, sizesOf } from "./candidates.ts";
 import type { Image, Location, ServerType } from "./catalog.ts";
 import type { Cloud } from "./cloud.ts";
 import { codeOf } from "./errors.ts";
-import { optionsOf } from "./options.ts";
-import { userDataLimit } from "./user-data-limit.ts";
+import { optionsOf, userDataLimit } from "./options.ts";
 
 /** How many servers a network has room for. Hetzner does not raise this limit. Source: its documentation, Networks. */
 const mostInNetwork = 100;

@@ -10,9 +10,9 @@ import type { Machine, ProviderContext } from "../provider.ts";
 import { Catalog } from "./catalog.ts";
 import { type Client, openClient } from "./client.ts";
 import { endpointVariable, tokenVariable } from "./errors.ts";
-import { Ground } from "./ground.ts";
 import { ofCluster } from "./labels.ts";
 import { machineOf } from "./map.ts";
+import { Ground } from "./resources.ts";
 import { actionSchema, deleteServer, findServer, listServers, type Server } from "./servers.ts";
 
 /** What every part of the provider uses. */

@@ -13,9 +13,8 @@ import type { Cloud } from "./cloud.ts";
 import { codeOf } from "./errors.ts";
 import { keyMark, readMarks, serverLabels } from "./labels.ts";
 import { machineOf } from "./map.ts";
-import { optionsOf } from "./options.ts";
+import { optionsOf, userDataLimit } from "./options.ts";
 import { findServerNamed, orderServer, type Server, type ServerOrder } from "./servers.ts";
-import { userDataLimit } from "./user-data-limit.ts";
 
 /** How many create calls run in parallel. */
 const sideBySide = 8;

@@ -1,6 +1,6 @@
 import { BeltError, type ErrorCode } from "../../util/errors.ts";
 import { type Fault, faultOf } from "../cloud/fault.ts";
-import { type Answer, type Callee, errorFrom, messageWithoutAnswer, type Words } from "../cloud/words.ts";
+import { type Answer, type Callee, errorFrom, messageWithoutAnswer, type Words } from "../cloud/messages.ts";
 
 /** The environment variables with the token and another endpoint: those of Hetzner's own tools. */
 export const tokenVariable = "HCLOUD_TOKEN";

@@ -2,7 +2,8 @@ import { z } from "zod";
 import { mayHaveHappened } from "../cloud/fault.ts";
 import { describeChanges, desiredFirewalls, type InboundRule, members } from "../cloud/firewall-rules.ts";
 import { nameFor } from "../cloud/names.ts";
-import type { ProviderSpec } from "../provider.ts";
+import type { ProviderSpec, SharedResources } from "../provider.ts";
+import { releaseAddresses } from "./addresses.ts";
 import type { Client } from "./client.ts";
 import type { Cloud } from "./cloud.ts";
 import { codeOf } from "./errors.ts";
@@ -154,4 +155,22 @@ async function remove(cloud: Cloud, firewall: Firewall, signal: AbortSignal): Pr
       },
     );
   return await removePart(cloud, "firewalls", firewall, signal);
+}
+
+/** What a cluster's machines share: a network, keys, placement groups and firewalls. Removed last, with reserved addresses, and only what beltkit made. */
+export function openShared(cloud: Cloud): SharedResources {
+  const { client, ground } = cloud;
+  return {
+    inspect: async (spec, signal) =>
+      (await Promise.all([ground.inspect(spec, signal), inspectFirewalls(client, spec, signal)])).flat(),
+    ensure: async (spec, signal) => {
+      await ground.ensure(spec, signal);
+      await ensureFirewalls(cloud, spec, signal); // in place before the first machine exists
+    },
+    remove: async (clusterId, signal) => {
+      const firewalls = await removeFirewalls(cloud, clusterId, signal);
+      const addresses = await releaseAddresses(cloud, clusterId, signal);
+      return [...firewalls, ...addresses, ...(await ground.remove(clusterId, cloud.clock, signal))];
+    },
+  };
 }

@@ -4,16 +4,15 @@ import { openAddresses } from "./addresses.ts";
 import { fileFaults, findProblems } from "./check.ts";
 import { type Cloud, openCloud } from "./cloud.ts";
 import { createMachines } from "./create.ts";
+import { openShared } from "./firewalls.ts";
 import { ofClustersNamed } from "./labels.ts";
 import { machineOf, providerName } from "./map.ts";
 import { hetznerOptions, optionsOf } from "./options.ts";
 import { policy } from "./policy.ts";
-import { openPower } from "./power.ts";
+import { openPower, openResize } from "./power.ts";
 import { openPrices } from "./prices.ts";
 import { removalOn } from "./remove.ts";
-import { openResize } from "./resize.ts";
 import { listServers } from "./servers.ts";
-import { openShared } from "./shared.ts";
 import { serverType } from "./sizes.ts";
 
 /** Servers of Hetzner Cloud, with the token in HCLOUD_TOKEN. */

@@ -1,7 +1,8 @@
 import { z } from "zod";
-import { firewallsOption } from "../cloud/given-firewalls.ts";
+import { firewallsOption } from "../cloud/existing-firewalls.ts";
 import { commonOptions, privateRange, reachesMetadata } from "../cloud/options.ts";
 import { addressesOption } from "../cloud/reserved.ts";
+import type { UserDataLimit } from "../cloud/user-data.ts";
 import { parseOptions } from "../parse-options.ts";
 import { labelPrefix } from "./labels.ts";
 
@@ -85,3 +86,11 @@ export type HetznerOptions = z.infer<typeof hetznerOptions>;
 export function optionsOf(options: unknown): HetznerOptions {
   return parseOptions("hetzner", hetznerOptions, options);
 }
+
+/** 32 KiB. Source: Hetzner's API reference, create a server. */
+export const userDataLimit: UserDataLimit = {
+  bytes: 32_768,
+  cloud: "Hetzner",
+  machines: "servers",
+  option: "hetzner.userData",
+};

@@ -6,7 +6,6 @@ import { runLocked } from "./boot.ts";
 import { type Cgroups, isOccupied } from "./cgroup.ts";
 import { type Host, isAtWork, thisProcess } from "./host.ts";
 import { loadModules } from "./kernel.ts";
-import { raiseKnobs } from "./knobs.ts";
 import { machineFolder } from "./layout.ts";
 import { movedSubnet } from "./moved-subnet.ts";
 import { bridgePrefix, ensureNetwork, hasLink, hostNetworks } from "./network.ts";
@@ -15,6 +14,7 @@ import type { ClusterRecord, MachineRecord } from "./record.ts";
 import { hexDigits } from "./seed.ts";
 import { parseSize, unlimited } from "./size.ts";
 import { formatSubnet, freeAddress, freeSubnet, overlaps, parseSubnet, type Subnet } from "./subnet.ts";
+import { raiseKnobs } from "./sysctls.ts";
 
 /** The result of a request: a machine to create, one that exists or is being created, or one that is half removed. */
 export type Allocation =

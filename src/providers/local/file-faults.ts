@@ -1,5 +1,5 @@
 import { messageOf } from "../../util/errors.ts";
-import type { FileFault, FileWish } from "../file-wish.ts";
+import type { FileFault, FileWish } from "../file-request.ts";
 import { localOptions } from "./options.ts";
 import { parseSize } from "./size.ts";
 import { capacityOf, formatSubnet, parseSubnet, type Subnet, widened } from "./subnet.ts";

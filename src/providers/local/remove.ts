@@ -9,12 +9,12 @@ import { runLocked } from "./boot.ts";
 import { dropNetwork } from "./boot-script.ts";
 import { type Cgroups, killCgroup, removeCgroup, removeParentCgroup } from "./cgroup.ts";
 import type { Host } from "./host.ts";
-import { releaseKnobs } from "./knobs.ts";
 import { clusterFolder, hostLockFile, hostLockFolder, machineFolder, machinesFolder } from "./layout.ts";
 import { recordOf } from "./machine.ts";
 import { removeNetwork } from "./network.ts";
 import type { MachineRecord } from "./record.ts";
 import { hexDigits } from "./seed.ts";
+import { releaseKnobs } from "./sysctls.ts";
 
 /** How many machines are removed at a time. */
 const sideBySide = 4;

@@ -20,8 +20,8 @@ import { readMarker } from "./marker.ts";
 import { type Memory, openMemory, type TakenHost } from "./memory.ts";
 import { observeLinked, observeTaken } from "./observe.ts";
 import { releaseHost } from "./release.ts";
+import { resolveWay, wayTo } from "./route.ts";
 import { takeHost } from "./take.ts";
-import { resolveWay, wayTo } from "./way.ts";
 
 /** The provider has no options of its own: its settings are with the hosts and in the `ssh` block. */
 export const sshOptions = z.strictObject({});

@@ -1,7 +1,7 @@
 import type { HostEntry } from "../hosts.ts";
 import type { Machine, MachineState } from "../provider.ts";
 import type { TakenHost } from "./memory.ts";
-import { wayTo } from "./way.ts";
+import { wayTo } from "./route.ts";
 
 /** The name of this provider, on every machine. */
 export const providerName = "ssh";

@@ -6,7 +6,7 @@ import type { Machine, MachineState, ProviderCluster, ProviderContext } from "..
 import { providerName, takenMachine } from "./machine.ts";
 import { type Marker, parseMarker, printMarker } from "./marker.ts";
 import type { TakenHost } from "./memory.ts";
-import { publicAddressOf, resolveWay, wayTo } from "./way.ts";
+import { publicAddressOf, resolveWay, wayTo } from "./route.ts";
 
 /** How long a host may take to report which cluster it belongs to. */
 const answerMs = 6000;

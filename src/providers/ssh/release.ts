@@ -5,7 +5,7 @@ import { BeltError, isBeltError } from "../../util/errors.ts";
 import type { Machine, ProviderCluster, ProviderContext } from "../provider.ts";
 import { type Marker, markerFile, readMarker } from "./marker.ts";
 import type { Memory } from "./memory.ts";
-import { resolveWay } from "./way.ts";
+import { resolveWay } from "./route.ts";
 
 /** What releasing hosts needs. */
 export interface Releasing {

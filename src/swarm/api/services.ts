@@ -1,8 +1,8 @@
 import { z } from "zod";
 import { isBeltError } from "../../util/errors.ts";
 import type { EngineServices, RawObject, ServiceSpecs, SwarmService } from "../engine.ts";
-import { isNoted, isOwnersUpdate } from "../tasks/away-spec.ts";
 import { dataLabel, moveLabel } from "../tasks/moving.ts";
+import { isNoted, isOwnersUpdate } from "../tasks/temporary-spec.ts";
 import type { EngineCalls } from "./calls.ts";
 import { labels, nanosecondsPerMillisecond, resources, text } from "./values.ts";
 

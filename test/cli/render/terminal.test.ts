@@ -1,7 +1,7 @@
 import { PassThrough } from "node:stream";
 import { expect, test } from "vitest";
 import { painter } from "../../../src/cli/render/paint.ts";
-import { terminalRows } from "../../../src/cli/render/progress/terminal.ts";
+import { terminalRows } from "../../../src/cli/render/progress/progress.ts";
 import { FakeClock } from "../../support/clock.ts";
 import { anOutcome, belt, fakeCluster, libraryOf } from "../fakes.ts";
 

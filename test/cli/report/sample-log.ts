@@ -1,5 +1,4 @@
-import { endOf, entryOf } from "../../../src/cli/log/entry.ts";
-import { lineFormat } from "../../../src/cli/log/logged.ts";
+import { endOf, entryOf, lineFormat } from "../../../src/cli/log/logged.ts";
 import type { BeltEvent, Phase } from "../../../src/state/events.ts";
 import { fakeHost } from "../fakes.ts";
 

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { CopiedHosts } from "../../../src/core/hosts/copied-hosts.ts";
 import { desiredKeys } from "../../../src/core/hosts/engine/daemon-json.ts";
 import { socketDropIn } from "../../../src/core/hosts/engine/engine-unit.ts";
-import { previewBootstrap } from "../../../src/core/hosts/look-ahead.ts";
+import { previewBootstrap } from "../../../src/core/hosts/preview.ts";
 import { type ScriptedCommand, ScriptedConnection } from "../../support/scripted-connection.ts";
 import { anyEngine, hastyClock, machine } from "../../support/step-context.ts";
 

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { MachineView } from "../../../src/core/observe/observed.ts";
-import { type Candidate, chooseLeaving, nextNames } from "../../../src/ops/apply/scale-choice.ts";
+import { type Candidate, chooseLeaving, nextNames } from "../../../src/ops/apply/scale-plan.ts";
 import type { MachineState } from "../../../src/providers/provider.ts";
 import type { SwarmNode } from "../../../src/swarm/engine.ts";
 import { aMachine, aManagerNode, aNode } from "../../support/world.ts";

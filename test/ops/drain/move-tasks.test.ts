@@ -3,7 +3,7 @@ import { drainedByHand } from "../../../src/ops/drain/empty.ts";
 import { changeEach, type Evacuation, evacuate } from "../../../src/ops/drain/move-tasks.ts";
 import { openJournal } from "../../../src/state/journal/journal.ts";
 import type { ServiceSpecs } from "../../../src/swarm/engine.ts";
-import { awaySpec } from "../../../src/swarm/tasks/away-spec.ts";
+import { awaySpec } from "../../../src/swarm/tasks/temporary-spec.ts";
 import { testDependencies } from "../../support/dependencies.ts";
 import { FakeEngine, FakeSwarm } from "../../support/fake-swarm.ts";
 import { JumpingClock } from "../../support/jumping-clock.ts";

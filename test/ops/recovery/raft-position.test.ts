@@ -1,6 +1,6 @@
 import { gzipSync } from "node:zlib";
 import { expect, it } from "vitest";
-import { lastPosition, readRaftPosition } from "../../../src/ops/recovery/raft-position.ts";
+import { lastPosition, readRaftPosition } from "../../../src/ops/recovery/inspect.ts";
 import type { Connection } from "../../../src/ssh/connection.ts";
 import { ScriptedConnection } from "../../support/scripted-connection.ts";
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { hostNamePart } from "../../../src/providers/aws/create.ts";
-import { isImageName, loginOf, newest, searchFor } from "../../../src/providers/aws/image-words.ts";
+import { isImageName, loginOf, newest, searchFor } from "../../../src/providers/aws/image-names.ts";
 import { aws } from "../../../src/providers/aws/index.ts";
 import type { Instance } from "../../../src/providers/aws/instances.ts";
 import { machineOf } from "../../../src/providers/aws/map.ts";

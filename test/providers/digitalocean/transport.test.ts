@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { Budget } from "../../../src/providers/cloud/budget.ts";
 import { CallFailed } from "../../../src/providers/cloud/fault.ts";
 import type { ApiCall, Fetch } from "../../../src/providers/cloud/json-api.ts";
-import { openTransport } from "../../../src/providers/digitalocean/api/transport.ts";
+import { openTransport } from "../../../src/providers/digitalocean/api/client.ts";
 import { Secret } from "../../../src/util/secret.ts";
 import { FakeClock } from "../../support/clock.ts";
 

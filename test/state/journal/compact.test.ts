@@ -2,7 +2,7 @@ import { spawnSync } from "node:child_process";
 import { appendFile, readdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { describe, expect, it } from "vitest";
-import { journalViews } from "../../../src/api/journal-views.ts";
+import { journalViews } from "../../../src/api/open-cluster.ts";
 import { compact } from "../../../src/state/journal/compact.ts";
 import { journalFile } from "../../../src/state/journal/file.ts";
 import { openJournal } from "../../../src/state/journal/journal.ts";

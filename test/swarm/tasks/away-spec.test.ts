@@ -7,7 +7,7 @@ import {
   ownersPrevious,
   ownSpec,
   specToRestore,
-} from "../../../src/swarm/tasks/away-spec.ts";
+} from "../../../src/swarm/tasks/temporary-spec.ts";
 
 const update = { Parallelism: 1, Delay: 10_000_000_000, Order: "stop-first", Monitor: 5_000_000_000 };
 const plain: RawObject = {

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { lackingSince, lackText } from "../../../src/swarm/tasks/lacking.ts";
+import { lackingSince, lackText } from "../../../src/swarm/tasks/missing-tasks.ts";
 
 const web = { id: "1", name: "web", isReplicated: true, isGlobal: false, running: 3, desired: 3 };
 const logs = { id: "2", name: "logs", isReplicated: false, isGlobal: true, running: 5, desired: 5 };

@@ -9,7 +9,7 @@ import { say } from "../../output.ts";
 import { canAsk, confirm } from "../../prompts/prompt.ts";
 import { guardLines } from "../../render/guard.ts";
 import { changesText } from "../../render/plan.ts";
-import { upTimeLines } from "../../render/turn-time.ts";
+import { upTimeLines } from "../../render/step-time.ts";
 
 /** Refuses before any question, since a yes would not help. A name conflict has a question of its own. @throws BeltError */
 export function refuseBlocked({ blockers = [] }: Pick<Plan, "blockers">): void {

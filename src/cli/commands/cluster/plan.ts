@@ -7,7 +7,7 @@ import { notesTo } from "../../open-cluster.ts";
 import { printJson, printText, say } from "../../output.ts";
 import { guardLines } from "../../render/guard.ts";
 import { planText } from "../../render/plan.ts";
-import { upTimeLines } from "../../render/turn-time.ts";
+import { upTimeLines } from "../../render/step-time.ts";
 import { describeCluster } from "./describe-cluster.ts";
 import { writePlanFile } from "./plan-file.ts";
 

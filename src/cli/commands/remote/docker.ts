@@ -1,12 +1,16 @@
+import type { Cluster } from "../../../api/types.ts";
+import type { Connection } from "../../../ssh/connection.ts";
 import { parseRanges } from "../../../util/ranges/ranges.ts";
 import { selectMachines } from "../../arguments/select-machines.ts";
 import type { CliCommand } from "../../command.ts";
+import type { CliContext } from "../../context.ts";
 import { findSwarmJoin } from "../../docker/arguments.ts";
 import { joinThroughApi } from "../../docker/join.ts";
 import { dockerOnMany } from "../../docker/many.ts";
-import { dockerOnOne } from "../../docker/one.ts";
+import { openTunnel } from "../../docker/tunnel.ts";
 import { stoppable } from "../../host/stoppable.ts";
 import { openCluster } from "../../open-cluster.ts";
+import { writeAll } from "../../render/ordered-output.ts";
 
 /** Runs the docker command on an engine of the cluster. */
 export const docker: CliCommand = {
@@ -38,3 +42,43 @@ export const docker: CliCommand = {
     return await stoppable(context, async (inner) => await dockerOnMany(inner, cluster, { names, args }));
   },
 };
+
+/** One docker command on one machine's engine. */
+export interface DockerCall {
+  readonly name: string;
+  readonly args: readonly string[];
+}
+
+/** Runs docker on belt's own input and outputs; resolves with its exit code. */
+export async function dockerOnOne(context: CliContext, cluster: Cluster, call: DockerCall): Promise<number> {
+  const { io } = context;
+  const connection = await cluster.machines.connect(call.name, context.signal);
+  context.endHeartbeat?.();
+  const program = await io.host.findProgram("docker");
+  if (program === undefined)
+    return await stoppable(context, async (inner) => await dockerOverSsh(inner, connection, call.args));
+  await using tunnel = await openTunnel(context, connection);
+  // Docker handles Ctrl-C itself, for example to end `logs --follow`; belt exits when docker does.
+  using _held = io.holdInterrupts();
+  return await io.host.runAttached([program, ...call.args], tunnel.env);
+}
+
+/** Without a docker command here, runs the machine's own: files and builds are then the machine's. */
+async function dockerOverSsh(context: CliContext, connection: Connection, args: readonly string[]): Promise<number> {
+  const { io } = context;
+  const argv = ["docker", ...args];
+  if (io.terminal.stdin && io.terminal.stdout) {
+    const asRoot = connection.user === "root" ? argv : ["sudo", "-n", "--", ...argv];
+    return await connection.terminal(io.streams, asRoot, context.signal);
+  }
+  const { code } = await connection.exec(argv, {
+    signal: context.signal,
+    deadlineMs: Number.POSITIVE_INFINITY,
+    sudo: true,
+    stdin: io.stdin,
+    collect: false,
+    onStdout: (chunk) => writeAll(io.stdout, chunk, context.signal),
+    onStderr: (chunk) => writeAll(io.stderr, chunk, context.signal),
+  });
+  return code;
+}

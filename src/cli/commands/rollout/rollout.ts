@@ -1,3 +1,4 @@
+import path from "node:path";
 import { agreementTo } from "../../../api/approvals.ts";
 import type { Cluster, ResumeOptions } from "../../../api/types.ts";
 import type { Undoable } from "../../../ops/rollout/history.ts";
@@ -12,14 +13,15 @@ import type { CliContext } from "../../context.ts";
 import { followManager } from "../../docker/context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { forCluster } from "../../for-cluster.ts";
+import { logsOf } from "../../log/logs-of.ts";
 import { acceptedBy, askGuard } from "../../named-work.ts";
 import { clusterName, notesTo, openCluster } from "../../open-cluster.ts";
 import { printJson, printText, say } from "../../output.ts";
 import { perform } from "../../perform.ts";
 import { confirm } from "../../prompts/prompt.ts";
 import { planText } from "../../render/plan.ts";
-import { type ReportedFailure, rolloutText } from "../../render/rollout.ts";
-import { failureIn } from "../../report/failure-in.ts";
+import { table } from "../../render/table.ts";
+import { readRun } from "../../report/read-run.ts";
 import { rollingOptions, shownPlan, untilWindow, upgrade, wait } from "./upgrade.ts";
 
 /** Shows the last rollout. */
@@ -183,4 +185,76 @@ function json(
     next: words ?? null,
     resumable: resumable ?? null,
   };
+}
+
+/** How far the end of a failure may be from its record in the journal, in milliseconds. */
+const toleranceMs = 60_000;
+
+/** How many logs are read: others may have been written while the machine was changed. */
+const mostLogs = 10;
+
+/** What a machine's failure was, from the logs of the cluster: the journal has only its code. `undefined` if its log is gone. */
+export async function failureIn(
+  context: CliContext,
+  cluster: string,
+  { machine, at }: { readonly machine: string; readonly at: string },
+): Promise<string | undefined> {
+  const begun = at.replace(/[-:]/g, ""); // as in the names of logs
+  const logs = (await logsOf(context, cluster)).filter((file) => path.basename(file) <= begun);
+  for (const file of logs.slice(0, mostLogs)) {
+    const text = await context.io.host.readText(path.resolve(context.io.cwd, file));
+    const spans = text === undefined ? [] : readRun(file, text).spans;
+    const failed = spans.find(
+      ({ thread, args, end }) =>
+        thread === machine && args.message !== undefined && Math.abs(end - Date.parse(at)) < toleranceMs,
+    );
+    if (failed) return failed.args.message;
+  }
+  return undefined;
+}
+
+/** A machine that failed, and why in the words of its log, if that is still there. */
+export type ReportedFailure = RolloutStatus["failed"][number] & { readonly message: string | undefined };
+
+/** A rollout for people: who, how far, why it stopped, and the commands that go on and back. */
+export function rolloutText(rollout: RolloutStatus, failures: readonly ReportedFailure[]): string {
+  const { command, startedAt, user, host, state, done, underWay, left, next } = rollout;
+  const failed = failures.map(culprit);
+  const waiting = failures.flatMap(({ machine, spare }) => (spare === undefined ? [] : [machine]));
+  const rows = [
+    ["done", namesOf(done)],
+    [state === "under way" ? "under way" : "begun", namesOf([...underWay, ...waiting])],
+    ...(failed.length > 0 ? [["failed", namesOf(failed)]] : []),
+    ["left", namesOf(left)],
+  ];
+  const why = [...pauseText(rollout), ...failures.map(failureText)].join("; ");
+  const lines = [
+    `\`${command}\` of ${user} on ${host}, started at ${startedAt}: ${state}${why === "" ? "" : `, ${why}`}`,
+    table(["", "MACHINES"], rows).trimEnd(),
+    ...(next ? [`Next: belt rollout resume, which runs ${quoteCommand(["belt", ...next])}`] : []),
+    ...undoText(rollout),
+  ];
+  return `${lines.join("\n")}\n`;
+}
+
+/** The way back, unless it is what goes on. */
+function undoText({ startedAt, state, next, undo }: RolloutStatus): readonly string[] {
+  if (!undo || state === "under way" || next?.join(" ").startsWith("rollout undo")) return [];
+  const since =
+    undo.startedAt === startedAt ? "" : ` \`${undo.command}\`, started at ${undo.startedAt} and not finished`;
+  return [`${next ? "Or back" : "Back"} to what was before${since}: belt rollout undo`];
+}
+
+function namesOf(names: readonly string[] | undefined): string {
+  if (!names) return "known where it was started";
+  return names.length === 0 ? "none" : compressNames(names);
+}
+
+function pauseText({ stop, pausing }: RolloutStatus): readonly string[] {
+  if (pausing !== undefined) return [`pausing, as ${pausing} asked`];
+  return stop?.kind === "paused" ? [`as ${stop.by} asked`] : [];
+}
+
+function failureText({ code, message, ...turn }: ReportedFailure): string {
+  return message ?? `${culprit(turn)} with ${code}`;
 }

@@ -2,7 +2,7 @@ import type { Cluster } from "../../../api/types.ts";
 import type { MachineView } from "../../../core/observe/observed.ts";
 import { actionsOn } from "../../../core/run/approval.ts";
 import type { Overrides } from "../../../core/run/overrides.ts";
-import type { UpgradePlan, UpgradeTarget } from "../../../ops/rollout/upgrade.ts";
+import type { PlannedUpgrade, UpgradePlan, UpgradeTarget } from "../../../ops/rollout/upgrade.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
 import { agreed, allowBadEngine, moveLocalVolumes, now } from "../../arguments/overrides.ts";
@@ -16,8 +16,8 @@ import { printJson, say } from "../../output.ts";
 import { perform } from "../../perform.ts";
 import { confirm } from "../../prompts/prompt.ts";
 import { guardLines } from "../../render/guard.ts";
-import { stepTimeLines } from "../../render/turn-time.ts";
-import { currentText, upgradeLines } from "../../render/upgrade.ts";
+import { stepTimeLines } from "../../render/step-time.ts";
+import { table } from "../../render/table.ts";
 
 /** The flag that waits for `rollout.window`. */
 export const wait: OptionSpec = {
@@ -193,4 +193,35 @@ async function closedFor(context: CliContext, ranges: readonly string[]) {
   const machines = ranges.length > 0 ? await selectMachines(cluster, ranges, context.signal) : spec.machines;
   const first = machines.find(({ role }) => role === "worker") ?? machines[0];
   return first && closedWindow(first.group, { spec, atMs: context.io.clock.now() }, {});
+}
+
+/** The machines in the order in which they are upgraded, then the services that lack tasks meanwhile. Empty if there are none. */
+export function upgradeLines(upgrades: readonly PlannedUpgrade[]): readonly string[] {
+  if (upgrades.length === 0) return [];
+  const rows = upgrades.map(({ name, role = "none", change }) => [`  ${name}`, role, wordsFor(change)]);
+  const short = upgrades.flatMap(({ name, moves }) =>
+    moves
+      .filter(({ how }) => how !== "starts-first")
+      .map(
+        ({ service, how, why }) =>
+          `  ${service} ${how === "ends" ? `stops until ${name} is back` : `stops on ${name} before it starts elsewhere`}: ${why}`,
+      ),
+  );
+  return [...table(["  MACHINE", "ROLE", "UPGRADE"], rows).trimEnd().split("\n"), ...short];
+}
+
+/** The engines that need no upgrade, after what is said of that: ": Docker Engine 28.5.2 runs on mg1,node1". */
+export function currentText(current: UpgradePlan["current"]): string {
+  const machines = Map.groupBy(Object.keys(current), (name) => current[name]);
+  const parts = [...machines].map(([version, names]) => `Docker Engine ${version} runs on ${compressNames(names)}`);
+  return parts.length === 0 ? "" : `: ${parts.join("; ")}`;
+}
+
+function wordsFor(change: PlannedUpgrade["change"]): string {
+  if (!change) return "finish the last one";
+  if ("to" in change) return `${change.from} → ${change.to}`;
+  if ("former" in change) return `back to ${change.former}`;
+  const { packages, needsReboot } = change;
+  const parts = [packages.length > 0 ? count(packages.length, "package") : "", needsReboot ? "reboot" : ""];
+  return parts.filter((part) => part !== "").join(", ");
 }

@@ -1,6 +1,6 @@
 import { BlockList, isIP } from "node:net";
+import type { ListedHost } from "./host-arguments.ts";
 import { isAddressName, isPrivateName, wordsIn } from "./host-names.ts";
-import type { ListedHost } from "./host-words.ts";
 import { labelFrom } from "./hosts-file.ts";
 
 /** A host in a document, as far as its own fields say. */

@@ -1,4 +1,4 @@
-import type { ListedHost } from "./host-words.ts";
+import type { ListedHost } from "./host-arguments.ts";
 
 /** What documents call managers and workers, in swarms and in other clusters. */
 const manager = /\b(?:manager|mgr|master|leader|control|controlplane|controller)s?\d*\b/;

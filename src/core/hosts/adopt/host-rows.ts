@@ -1,6 +1,6 @@
+import { parseHostArguments } from "./host-arguments.ts";
 import { isAddress, nameFrom } from "./host-fields.ts";
 import { isAddressName, roleIn } from "./host-names.ts";
-import { parseHostArguments } from "./host-words.ts";
 import { type Mention, mentionOf, mentionsIn } from "./mentions.ts";
 
 /**

@@ -2,7 +2,7 @@ import { isIP } from "node:net";
 import { BeltError } from "../../../util/errors.ts";
 import { quoteArgument } from "../../../util/process/shell.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
-import type { ListedHost } from "./host-words.ts";
+import type { ListedHost } from "./host-arguments.ts";
 
 export type Managers = number | readonly string[];
 

@@ -1,6 +1,6 @@
+import type { ListedHost } from "./host-arguments.ts";
 import { type FoundHost, hostFrom, isAddress, nameFrom } from "./host-fields.ts";
 import { kindIn, roleIn, speaksOfAddress, subjectOf } from "./host-names.ts";
-import type { ListedHost } from "./host-words.ts";
 
 /** One place in a document that has a host, or an address of one. */
 export interface Mention {

@@ -1,5 +1,5 @@
+import type { ListedHost } from "./host-arguments.ts";
 import { isManagerName } from "./host-names.ts";
-import type { ListedHost } from "./host-words.ts";
 
 /** If no host has a role, and some have names like `mg1` or `manager-2`, those become managers and the others workers. */
 export function withNamedRoles(hosts: readonly ListedHost[]): readonly ListedHost[] {

@@ -9,10 +9,10 @@ import type { Observed } from "../../observe/observed.ts";
 import { poolsForNew } from "../../plan/address-pools.ts";
 import type { Finding } from "../../plan/planned.ts";
 import { CopiedHosts } from "../copied-hosts.ts";
-import { problemOf } from "../look-ahead.ts";
+import { problemOf } from "../preview.ts";
 import type { HostReading } from "../read-ahead.ts";
 import { dataPathPortOf, otherHostsIn } from "../run-steps.ts";
-import { examineHost, type HostReport, type LookedAt, probeHost } from "./look.ts";
+import { examineHost, type HostReport, type LookedAt, probeHost } from "./probe-hosts.ts";
 import type { SwarmToJoin } from "./swarm-to-join.ts";
 
 /** How many hosts are inspected at a time. */

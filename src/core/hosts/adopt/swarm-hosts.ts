@@ -6,7 +6,7 @@ import type { SwarmNode, SwarmSettings } from "../../../swarm/engine.ts";
 import { defaultDataPathPort } from "../../../swarm/ports.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { naturalCompare } from "../../../util/ranges/natural-compare.ts";
-import type { ListedHost } from "./host-words.ts";
+import type { ListedHost } from "./host-arguments.ts";
 import { hostsFileText, labelFrom } from "./hosts-file.ts";
 
 /** A manager of an existing swarm, and the name for its cluster. */

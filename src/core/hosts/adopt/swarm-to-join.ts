@@ -7,7 +7,7 @@ import { isBeltError } from "../../../util/errors.ts";
 import type { Finding } from "../../plan/planned.ts";
 import { swarmAddresses } from "../advertise.ts";
 import type { HostFacts } from "../inspect/facts.ts";
-import { problemOf } from "../look-ahead.ts";
+import { problemOf } from "../preview.ts";
 
 /** The swarm that a new host is to join. */
 export interface SwarmToJoin {

@@ -8,7 +8,6 @@ import type { Session } from "../../sessions.ts";
 import { dataPathPortOf, runSteps } from "../run-steps.ts";
 import { firewallSteps } from "../steps/index.ts";
 import type { HostFirewallSpec } from "../steps/step.ts";
-import { memberAddresses } from "./member-addresses.ts";
 import { removeFirewall } from "./remove-firewall.ts";
 
 /** The deadline for a new connection through new rules, in milliseconds: shorter than their trial. */
@@ -93,4 +92,23 @@ export async function removeFirewalls(
     const { reason } = result;
     return [{ kind: "failed", machine, error: reason instanceof Error ? reason : new Error(messageOf(reason)) }];
   });
+}
+
+/** The addresses of a machine. */
+type Addressed = Pick<Machine, "publicAddress" | "privateAddress">;
+
+/**
+ * The source addresses of traffic between a cluster's machines, sorted: those that `swarm.advertise` selects if every machine has
+ * one, else all of them, because machines reach one with a single kind of address from the same kind. With an interface's name,
+ * all addresses count.
+ */
+export function memberAddresses(advertise: string, machines: readonly Addressed[]): readonly string[] {
+  const key = ({ private: "privateAddress", public: "publicAddress" } as const)[advertise];
+  const chosen = key && machines.map((machine) => machine[key]).filter(isAddress);
+  const all = machines.flatMap((machine) => [machine.privateAddress, machine.publicAddress]).filter(isAddress);
+  return [...new Set(chosen?.length === machines.length ? chosen : all)].sort();
+}
+
+function isAddress(text: string | undefined): text is string {
+  return text !== undefined && /^(?:\d{1,3}(?:\.\d{1,3}){3}|[0-9a-f:]*:[0-9a-f:.]*)$/i.test(text);
 }

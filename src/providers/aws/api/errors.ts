@@ -1,6 +1,6 @@
 import { BeltError, type ErrorCode } from "../../../util/errors.ts";
 import type { Fault } from "../../cloud/fault.ts";
-import { type Answer, type Callee, errorFrom, messageWithoutAnswer, type Words } from "../../cloud/words.ts";
+import { type Answer, type Callee, errorFrom, messageWithoutAnswer, type Words } from "../../cloud/messages.ts";
 
 /** What a call does, for messages. */
 export interface About {

@@ -2,11 +2,10 @@ import { z } from "zod";
 import { BeltError } from "../../../util/errors.ts";
 import { reservesAddress, unneededAddresses } from "../../cloud/reserved.ts";
 import type { Machine, ReservedAddresses } from "../../provider.ts";
-import { codeOf } from "../api/codes.ts";
+import { codeOf, onceSeen } from "../api/codes.ts";
 import type { Cloud } from "../cloud.ts";
 import { tagSchema } from "../instances.ts";
 import { optionsOf, ownTags } from "../options.ts";
-import { onceSeen } from "../seen.ts";
 import { addressOfKey, clusterIdKey, clusterTags } from "../tags.ts";
 import { removeOnceUnused } from "./remove-vpcs.ts";
 

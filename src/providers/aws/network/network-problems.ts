@@ -4,9 +4,9 @@ import { subnetProblems } from "../../cloud/subnet-room.ts";
 import type { Problem, ProviderSpec } from "../../provider.ts";
 import type { Client } from "../client.ts";
 import { hasOwnVpc, optionsOf } from "../options.ts";
-import type { SharedInfrastructure } from "./ground.ts";
 import type { Ground, Tenant } from "./networks.ts";
 import { missingGroups } from "./security-groups.ts";
+import type { SharedInfrastructure } from "./shared.ts";
 import { listRoutes, routesOf } from "./vpc-calls.ts";
 
 interface Around {

@@ -4,11 +4,10 @@ import { BeltError } from "../../../util/errors.ts";
 import { parseIpv4Network } from "../../../util/net/ipv4-network.ts";
 import { faultOf } from "../../cloud/fault.ts";
 import { nameFor } from "../../cloud/names.ts";
-import { unlessCode } from "../api/codes.ts";
+import { onceSeen, unlessCode } from "../api/codes.ts";
 import type { Catalog } from "../catalog.ts";
 import type { Client } from "../client.ts";
 import { hasOwnVpc, optionsOf, ownTags, zoneIn } from "../options.ts";
-import { onceSeen } from "../seen.ts";
 import { clusterIdKey, clusterTags, type Tag } from "../tags.ts";
 import { removeVpcs } from "./remove-vpcs.ts";
 import {

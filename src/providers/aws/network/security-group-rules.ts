@@ -1,9 +1,8 @@
 import { z } from "zod";
 import { BeltError } from "../../../util/errors.ts";
-import { codeOf } from "../api/codes.ts";
+import { codeOf, onceSeen } from "../api/codes.ts";
 import type { Cloud } from "../cloud.ts";
 import { atomsOf, minus, type Permission } from "../permissions.ts";
-import { onceSeen } from "../seen.ts";
 import { listGroups } from "./security-group-list.ts";
 
 /** A change to the rules of a security group. */

@@ -1,6 +1,6 @@
 import { nameFor } from "../../cloud/names.ts";
+import type { Tenant } from "../locations.ts";
 import { optionsOf } from "../options.ts";
-import type { Tenant } from "../places.ts";
 
 /** Where a subnet is. */
 export interface SubnetPlace {

@@ -4,7 +4,7 @@ import { untilNextLook } from "../../cloud/together.ts";
 import type { Machine } from "../../provider.ts";
 import type { Cloud } from "../cloud.ts";
 import type { Droplet } from "../droplets.ts";
-import { actionSchema } from "../looks.ts";
+import { actionSchema } from "../polling.ts";
 import type { Client } from "./client.ts";
 import { isBusy } from "./fault.ts";
 

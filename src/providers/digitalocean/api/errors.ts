@@ -1,7 +1,7 @@
 import { BeltError, type ErrorCode } from "../../../util/errors.ts";
 import type { Fault } from "../../cloud/fault.ts";
 import { longestWaitMs } from "../../cloud/json-api.ts";
-import { type Answer, type Callee, errorFrom, messageWithoutAnswer, type Words } from "../../cloud/words.ts";
+import { type Answer, type Callee, errorFrom, messageWithoutAnswer, type Words } from "../../cloud/messages.ts";
 
 /** The environment variable with the token. */
 export const tokenVariable = "DIGITALOCEAN_ACCESS_TOKEN";

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { parseHostArguments } from "../../../../src/core/hosts/adopt/host-words.ts";
+import { parseHostArguments } from "../../../../src/core/hosts/adopt/host-arguments.ts";
 
 describe("a host as a user types it", () => {
   it.each([

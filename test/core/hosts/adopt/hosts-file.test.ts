@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { parseSpec } from "../../../../src/config/read/parse-spec.ts";
-import type { ListedHost } from "../../../../src/core/hosts/adopt/host-words.ts";
+import type { ListedHost } from "../../../../src/core/hosts/adopt/host-arguments.ts";
 import { type HostsFile, hostsFileText, type Managers } from "../../../../src/core/hosts/adopt/hosts-file.ts";
 import { providers } from "../../../../src/providers/registry.ts";
 

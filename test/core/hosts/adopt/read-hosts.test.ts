@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 import path from "node:path";
 import { describe, expect, it } from "vitest";
-import type { ListedHost } from "../../../../src/core/hosts/adopt/host-words.ts";
+import type { ListedHost } from "../../../../src/core/hosts/adopt/host-arguments.ts";
 import { readHosts } from "../../../../src/core/hosts/adopt/read-hosts.ts";
 
 /** What was understood, one host a line: `manager mg1=ops@203.0.113.1:2222 (10.0.0.1)`. */

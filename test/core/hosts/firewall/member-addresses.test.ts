@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { memberAddresses } from "../../../../src/core/hosts/firewall/member-addresses.ts";
+import { memberAddresses } from "../../../../src/core/hosts/firewall/host-firewall.ts";
 
 const both = { publicAddress: "203.0.113.11", privateAddress: "10.0.0.11" };
 const other = { publicAddress: "203.0.113.12", privateAddress: "10.0.0.12" };

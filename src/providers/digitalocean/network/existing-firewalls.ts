@@ -1,6 +1,6 @@
 import { z } from "zod";
+import { namedIn } from "../../cloud/existing-firewalls.ts";
 import { repeatIfLost } from "../../cloud/fault.ts";
-import { namedIn } from "../../cloud/given-firewalls.ts";
 import { isNameOf } from "../../cloud/names.ts";
 import type { ProviderSpec } from "../../provider.ts";
 import type { Client } from "../api/client.ts";

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import type { Clock } from "../../util/async/clock.ts";
 import { BeltError } from "../../util/errors.ts";
-import { namedIn } from "../cloud/given-firewalls.ts";
+import { namedIn } from "../cloud/existing-firewalls.ts";
 import { storedKeys } from "../cloud/key-fingerprint.ts";
 import { nameFor } from "../cloud/names.ts";
 import type { MachineRequest, ProviderSpec } from "../provider.ts";
