@@ -29,10 +29,10 @@ it("the scaling scripts scale, replace and grow a real cluster by the library al
   expect(await script("grow-when-pending.ts", "workers", "3")).toContain("0 tasks are pending");
   await using folder = await temporaryFolder();
   const tar = await busyboxTar(folder.path);
-  expect((await rig.belt("--host", "node1", "docker", "import", tar, "box:1")).code).toBe(0);
+  expect((await rig.belt("--host", "node1", "docker", "import", tar, "localhost:1/box:1")).code).toBe(0);
   const limits = ["--replicas", "2", "--replicas-max-per-node", "1", "--constraint", "node.role==worker"];
   const create = ["docker", "service", "create", "--detach", "--no-resolve-image", "--name", "web", ...limits];
-  expect((await rig.belt(...create, "box:1", "/bin/busybox", "sleep", "7777")).code).toBe(0);
+  expect((await rig.belt(...create, "localhost:1/box:1", "/bin/busybox", "sleep", "7777")).code).toBe(0);
   await until(
     async () => {
       const { stdout } = await rig.belt("docker", "service", "ps", "web", "--format", "{{.CurrentState}}");

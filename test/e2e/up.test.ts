@@ -72,7 +72,7 @@ describe("one command makes a real swarm", () => {
   it("runs a service of three replicas on three nodes, from an image that came without a registry", async () => {
     const tar = await busyboxTar(folder.path);
     for (const name of ["mg1", "node1", "node2"])
-      expect((await belt("--host", name, "docker", "import", tar, "box:1")).code).toBe(0);
+      expect((await belt("--host", name, "docker", "import", tar, "localhost:1/box:1")).code).toBe(0);
     const sleep = ["/bin/busybox", "sleep", "7777"];
     const create = await belt(
       "docker",
@@ -84,7 +84,7 @@ describe("one command makes a real swarm", () => {
       "web",
       "--replicas",
       "3",
-      "box:1",
+      "localhost:1/box:1",
       ...sleep,
     );
     expect(create.stderr + create.stdout).not.toContain("belt:");
@@ -100,7 +100,7 @@ describe("one command makes a real swarm", () => {
   });
 
   it("deploys a stack from a compose file that lies here", async () => {
-    const compose = 'services:\n  one:\n    image: box:1\n    command: ["/bin/busybox", "sleep", "7777"]\n';
+    const compose = 'services:\n  one:\n    image: localhost:1/box:1\n    command: ["/bin/busybox", "sleep", "7777"]\n';
     await writeFile(path.join(folder.path, "compose.yml"), compose);
     const deploy = await belt(
       "docker",

@@ -70,10 +70,12 @@ beforeAll(async () => {
   await worker.script(setUp(link));
   await using folder = await temporaryFolder();
   const tar = await busyboxTar(folder.path);
-  expect((await rig.belt("--host", "node1", "docker", "import", tar, "box:1")).code).toBe(0);
+  expect((await rig.belt("--host", "node1", "docker", "import", tar, "localhost:1/box:1")).code).toBe(0);
   for (const [index, place] of places.entries()) {
     const name = `box${index}`;
-    await worker.script(`docker run -d --name ${name} ${networks[place]} box:1 /bin/busybox httpd -f -p 80`);
+    await worker.script(
+      `docker run -d --name ${name} ${networks[place]} localhost:1/box:1 /bin/busybox httpd -f -p 80`,
+    );
     const key = place === "with an address of IPv6" ? "GlobalIPv6Address" : "IPAddress";
     const format = `{{range .NetworkSettings.Networks}}{{.${key}}}{{end}}`;
     containers.set(place, { name, address: (await worker.run("docker", "inspect", "-f", format, name)).trim() });

@@ -206,15 +206,15 @@ async function answersOver(network: string, machines: Readonly<Record<string, st
   const [client = "", server = ""] = Object.keys(machines);
   const tar = await busyboxTar(folder.path);
   for (const name of Object.values(machines))
-    expect((await belt("--host", name, "docker", "import", tar, "box:1")).code).toBe(0);
+    expect((await belt("--host", name, "docker", "import", tar, "localhost:1/box:1")).code).toBe(0);
   await on("alpha", `docker network create -d overlay --attachable ${network}`);
-  await on(server, `docker run -d --name web --network ${network} box:1 /bin/busybox httpd -f -p 80`);
+  await on(server, `docker run -d --name web --network ${network} localhost:1/box:1 /bin/busybox httpd -f -p 80`);
   const format = `{{.NetworkSettings.Networks.${network}.IPAddress}}`;
   const web = (await on(server, `docker inspect web --format '${format}'`)).trim();
-  const ask = `docker run --rm --network ${network} box:1 /bin/sh -c 'for i in $(/bin/busybox seq 60); do echo GET / | /bin/busybox nc -w 2 ${web} 80 && break; /bin/busybox sleep 0.5; done'`;
+  const ask = `docker run --rm --network ${network} localhost:1/box:1 /bin/sh -c 'for i in $(/bin/busybox seq 60); do echo GET / | /bin/busybox nc -w 2 ${web} 80 && break; /bin/busybox sleep 0.5; done'`;
   expect(await on(client, ask)).toContain("HTTP/1");
-  await on(server, "docker rm -f web; docker rmi box:1");
-  await on(client, "docker rmi box:1");
+  await on(server, "docker rm -f web; docker rmi localhost:1/box:1");
+  await on(client, "docker rmi localhost:1/box:1");
   return web;
 }
 

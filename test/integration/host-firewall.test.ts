@@ -83,9 +83,10 @@ beforeAll(async () => {
   stranger = await openStranger(await rig.folder());
   const folder = await temporaryFolder();
   const tar = await busyboxTar(folder.path);
-  expect((await rig.belt("--host", "node1", "docker", "import", tar, "box:1")).code).toBe(0);
+  expect((await rig.belt("--host", "node1", "docker", "import", tar, "localhost:1/box:1")).code).toBe(0);
   await folder[Symbol.asyncDispose]();
-  for (const port of [8080, 8081]) await worker.script(`docker run -d -p ${port}:80 box:1 /bin/busybox httpd -f -p 80`);
+  for (const port of [8080, 8081])
+    await worker.script(`docker run -d -p ${port}:80 localhost:1/box:1 /bin/busybox httpd -f -p 80`);
 });
 afterAll(async () => {
   await stranger?.[Symbol.asyncDispose]();
@@ -156,8 +157,8 @@ describe("hosts around which nobody keeps a firewall", () => {
   });
 
   it("let containers out, and to the host that they run on", async () => {
-    const run = `docker run --rm box:1 /bin/busybox nc -w 2 ${at("mg1")} 7946 </dev/null && echo out
-      docker run --rm box:1 /bin/busybox nc -w 2 172.17.0.1 22 </dev/null | head -c 3`;
+    const run = `docker run --rm localhost:1/box:1 /bin/busybox nc -w 2 ${at("mg1")} 7946 </dev/null && echo out
+      docker run --rm localhost:1/box:1 /bin/busybox nc -w 2 172.17.0.1 22 </dev/null | head -c 3`;
     await expect.poll(() => worker.script(run)).toBe("out\nSSH");
   });
 

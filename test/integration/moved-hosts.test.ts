@@ -59,10 +59,12 @@ it("hosts with other addresses come back as the nodes that they were, with their
   );
   const made = await belt("up", "--yes", "--json");
   expect(endingOf(made), made.stderr).toBe("done");
-  expect((await belt("--host", "node1", "docker", "import", await busyboxTar(folder.path), "box:1")).code).toBe(0);
+  expect(
+    (await belt("--host", "node1", "docker", "import", await busyboxTar(folder.path), "localhost:1/box:1")).code,
+  ).toBe(0);
   await hosts.run(
     alpha,
-    "docker network create -d overlay inner && docker service create --detach --no-resolve-image --name web --network inner --constraint node.hostname==delta box:1 /bin/busybox httpd -f",
+    "docker network create -d overlay inner && docker service create --detach --no-resolve-image --name web --network inner --constraint node.hostname==delta localhost:1/box:1 /bin/busybox httpd -f",
   );
   /** Any of the managers may lead. */
   const nodes = async () =>

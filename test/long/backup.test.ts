@@ -39,10 +39,10 @@ groups:
   const tar = await busyboxTar(space.path);
   await rig.belt("scp", tar, "mg[1:3]:/tmp/image.tar");
   await rig.belt("scp", tar, "node1:/tmp/image.tar");
-  await onAll((machine) => machine.run("docker", "import", "/tmp/image.tar", "shell:1"));
+  await onAll((machine) => machine.run("docker", "import", "/tmp/image.tar", "localhost:1/shell:1"));
   const { code } = await rig.belt(
     ...["docker", "service", "create", "--detach", "--name", "web", "--replicas", "4", "--no-resolve-image"],
-    ...["shell:1", "sh", "-c", "while :; do sleep 1; done"],
+    ...["localhost:1/shell:1", "sh", "-c", "while :; do sleep 1; done"],
   );
   expect(code).toBe(0);
   await until(
@@ -194,7 +194,7 @@ it("brings the swarm back on new machines with new addresses, from a backup made
   await rig.belt("docker", "config", "create", "settings", "/etc/hostname");
   await rig.belt("docker", "secret", "create", "key", "/etc/hostname");
   const creating = (await rig.machine("mg1")).script(
-    "for i in $(seq 20); do docker service create -d --name many$i --no-resolve-image --replicas 0 shell:1 sh >/dev/null; done",
+    "for i in $(seq 20); do docker service create -d --name many$i --no-resolve-image --replicas 0 localhost:1/shell:1 sh >/dev/null; done",
   );
   expect((await backup()).code).toBe(0);
   await creating;

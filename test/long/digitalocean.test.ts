@@ -64,19 +64,19 @@ testRealSwarm(swarms, groups, ({ rig }) => {
   it("carry an overlay network from one to the other", async () => {
     await using folder = await temporaryFolder();
     const tar = await busyboxTar(folder.path);
-    expect((await rig().belt("--host", "node[1:4]", "docker", "import", tar, "box:1")).code).toBe(0);
+    expect((await rig().belt("--host", "node[1:4]", "docker", "import", tar, "localhost:1/box:1")).code).toBe(0);
     const net = await rig().belt("docker", "network", "create", "--driver", "overlay", "--attachable", "mesh");
     expect(net.code, said(net)).toBe(0);
     const create = ["docker", "service", "create", "--detach", "--no-resolve-image", "--name", "echo"];
     const placed = ["--network", "mesh", "--endpoint-mode", "dnsrr", "--constraint", "node.hostname==node1"];
     const server = ["/bin/busybox", "nc", "-ll", "-p", "8080", "-e", "/bin/busybox", "echo", "from node1"];
-    const created = await rig().belt(...create, ...placed, "box:1", ...server);
+    const created = await rig().belt(...create, ...placed, "localhost:1/box:1", ...server);
     expect(created.code, said(created)).toBe(0);
     const client = ["/bin/busybox", "nc", "-w", "3", "echo", "8080"];
     const answer = (): Promise<string> =>
       rig()
         .machine("node2")
-        .run("docker", "run", "--rm", "--pull", "never", "--network", "mesh", "box:1", ...client);
+        .run("docker", "run", "--rm", "--pull", "never", "--network", "mesh", "localhost:1/box:1", ...client);
     await until(
       async () => (await answer().catch(() => "")).includes("from node1"),
       () => "node2 does not reach node1 over the overlay network",
@@ -87,7 +87,7 @@ testRealSwarm(swarms, groups, ({ rig }) => {
   it("grow and shrink while a service of four replicas runs, which are never fewer", async () => {
     const placed = ["--replicas", "4", "--constraint", "node.role==worker"];
     const create = ["docker", "service", "create", "--detach", "--no-resolve-image", "--name", "web", ...placed];
-    const created = await rig().belt(...create, "box:1", "/bin/busybox", "sleep", "7777");
+    const created = await rig().belt(...create, "localhost:1/box:1", "/bin/busybox", "sleep", "7777");
     expect(created.code, said(created)).toBe(0);
     await until(
       async () => (await runningReplicas(workers(first4), "web")) === 4,

@@ -23,7 +23,7 @@ beforeAll(async () => {
   expect(endingOf(up), up.stdout + up.stderr).toBe("done");
   await using folder = await temporaryFolder();
   const tar = await busyboxTar(folder.path);
-  expect((await rig.belt("--host", "node[1:4]", "docker", "import", tar, "box:1")).code).toBe(0);
+  expect((await rig.belt("--host", "node[1:4]", "docker", "import", tar, "localhost:1/box:1")).code).toBe(0);
   machines = await Promise.all(workers.map((name) => rig.machine(name)));
   // What runs on node2 stays there when it may run anywhere; a task that has no node yet is made anew.
   const there = "node.hostname==node2";
@@ -55,7 +55,7 @@ async function docker(...words: readonly string[]): Promise<string> {
 
 async function startService(name: string, ...words: readonly string[]): Promise<void> {
   const create = ["service", "create", "--detach", "--no-resolve-image", "--name", name, ...words];
-  await docker(...create, "box:1", "/bin/busybox", "sleep", "7777");
+  await docker(...create, "localhost:1/box:1", "/bin/busybox", "sleep", "7777");
 }
 
 async function untilComplete(services: Readonly<Record<string, number>> = { ...movable, ...others }): Promise<void> {

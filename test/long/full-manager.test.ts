@@ -63,7 +63,9 @@ systemctl start docker || true`);
 
 it("takes back a manager whose disk was filled by what its tasks printed", async () => {
   const machine = await rig.machine("mg2");
-  expect((await rig.belt("--host", "mg2", "docker", "import", await busyboxTar(space.path), "box:1")).code).toBe(0);
+  expect(
+    (await rig.belt("--host", "mg2", "docker", "import", await busyboxTar(space.path), "localhost:1/box:1")).code,
+  ).toBe(0);
   const node = (await rig.list()).find(({ name }) => name === "mg2")?.node?.id;
   const print = "yes $(seq -s - 300) | head -c 500000000; sleep 7777";
   const service = [
@@ -76,7 +78,7 @@ it("takes back a manager whose disk was filled by what its tasks printed", async
     "--constraint",
     `node.id==${node}`,
   ];
-  expect((await rig.belt("docker", ...service, "box:1", "sh", "-c", print)).code).toBe(0);
+  expect((await rig.belt("docker", ...service, "localhost:1/box:1", "sh", "-c", print)).code).toBe(0);
   await until(
     async () => Number((await machine.script("df -k --output=avail /var/lib/docker | tail -n 1")).trim()) < 100,
     () => "the disk is not full",

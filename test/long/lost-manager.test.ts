@@ -35,7 +35,14 @@ beforeAll(async () => {
       "--restart-delay",
       "1s",
     ],
-    ...["--mount", "type=bind,src=/root,dst=/host", "perl:1", "perl", "-e", 'exit 7 unless -e "/host/settings"; sleep'],
+    ...[
+      "--mount",
+      "type=bind,src=/root,dst=/host",
+      "localhost:1/perl:1",
+      "perl",
+      "-e",
+      'exit 7 unless -e "/host/settings"; sleep',
+    ],
   );
   await typed(rig, "belt backup --skip-proof");
   await typed(rig, "belt backup --to /srv/backups", { "/srv/backups": backups });

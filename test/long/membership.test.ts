@@ -19,7 +19,7 @@ beforeAll(async () => {
   expect(endingOf(await rig.up())).toBe("done");
   await using folder = await temporaryFolder();
   const tar = await busyboxTar(folder.path);
-  expect((await rig.belt("--host", "node[1:3]", "docker", "import", tar, "box:1")).code).toBe(0);
+  expect((await rig.belt("--host", "node[1:3]", "docker", "import", tar, "localhost:1/box:1")).code).toBe(0);
 });
 afterAll(async () => {
   await rig[Symbol.asyncDispose]();
@@ -29,7 +29,7 @@ const said = ({ code, stderr }: Ended): string => `${code} ${stderr}`;
 
 async function startService(name: string, ...words: readonly string[]): Promise<void> {
   const create = ["docker", "service", "create", "--detach", "--no-resolve-image", "--name", name, ...words];
-  expect((await rig.belt(...create, "box:1", "/bin/busybox", "sleep", "7777")).code).toBe(0);
+  expect((await rig.belt(...create, "localhost:1/box:1", "/bin/busybox", "sleep", "7777")).code).toBe(0);
 }
 
 async function managers(): Promise<readonly string[]> {

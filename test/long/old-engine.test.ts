@@ -8,7 +8,8 @@ const names = ["mg1", "node1", "node2"];
 const replicas = 6;
 
 /** An image for containers, from the machine's own files: no machine reaches a registry. */
-const makeImage = "tar -chC / bin/sleep $(ldd /bin/sleep | grep -o '/lib[^ ]*') 2>/dev/null | docker import - box:1";
+const makeImage =
+  "tar -chC / bin/sleep $(ldd /bin/sleep | grep -o '/lib[^ ]*') 2>/dev/null | docker import - localhost:1/box:1";
 
 /** Debian 12 has the oldest engine that beltkit works with. */
 const file = (engine: string): string => `rollout: { hold: 2s }
@@ -27,7 +28,9 @@ beforeAll(async () => {
   expect(endingOf(up), up.stdout + up.stderr).toBe("done");
   machines = await Promise.all(names.map(rig.machine));
   const options = ["--detach", "--no-resolve-image", "--name", "web", "--replicas", String(replicas)];
-  expect((await rig.belt("docker", "service", "create", ...options, "box:1", "/bin/sleep", "7777")).code).toBe(0);
+  expect(
+    (await rig.belt("docker", "service", "create", ...options, "localhost:1/box:1", "/bin/sleep", "7777")).code,
+  ).toBe(0);
   await until(
     async () => (await runningReplicas(machines, "web")) === replicas,
     () => "the service does not run",

@@ -30,7 +30,7 @@ beforeAll(async () => {
   await expectEngine(rig);
   await using folder = await temporaryFolder();
   const tar = await busyboxTar(folder.path);
-  expect((await rig.belt("--host", "node[1:2]", "docker", "import", tar, "box:1")).code).toBe(0);
+  expect((await rig.belt("--host", "node[1:2]", "docker", "import", tar, "localhost:1/box:1")).code).toBe(0);
   hosts = await Promise.all(workers.map(rig.machine));
   await (await rig.machine("mg1")).script(
     `printf secret | docker secret create key -; printf config | docker config create settings -`,
@@ -44,7 +44,7 @@ afterAll(async () => {
 
 async function serve(name: keyof typeof replicas, ...options: readonly string[]): Promise<void> {
   const create = ["service", "create", "--detach", "--no-resolve-image", "--name", name, ...options];
-  const words = [...create, "--replicas", String(replicas[name]), "box:1", "/bin/busybox", "sleep", "7777"];
+  const words = [...create, "--replicas", String(replicas[name]), "localhost:1/box:1", "/bin/busybox", "sleep", "7777"];
   expect((await rig.belt("docker", ...words)).code).toBe(0);
   await until(
     async () => (await runningReplicas(hosts, name)) === replicas[name],

@@ -19,7 +19,7 @@ beforeAll(async () => {
   const options = ["--detach", "--no-resolve-image", "--network", "shop", "--endpoint-mode", "dnsrr", ...health];
   for (const [name, replicas] of Object.entries(services)) {
     const own = ["--name", name, "--replicas", String(replicas), "--constraint", "node.role==worker"];
-    await manager.run("docker", "service", "create", ...options, ...own, "perl:1", "perl", "-e", server);
+    await manager.run("docker", "service", "create", ...options, ...own, "localhost:1/perl:1", "perl", "-e", server);
   }
   await untilSettled();
 });

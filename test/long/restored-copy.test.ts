@@ -51,7 +51,17 @@ async function swarmOf(cluster: string): Promise<object> {
 }
 
 it("is tried beside the living cluster, also after a kill, and neither knows of the other", async () => {
-  const service = ["service", "create", "--detach", "--replicas", "0", "--name", "web", "--no-resolve-image", "web:1"];
+  const service = [
+    "service",
+    "create",
+    "--detach",
+    "--replicas",
+    "0",
+    "--name",
+    "web",
+    "--no-resolve-image",
+    "localhost:1/web:1",
+  ];
   expect((await rig.belt("docker", ...service)).code).toBe(0);
   const passphrase = ["--passphrase-file", path.join(space.path, "passphrase"), "--yes"];
   expect((await rig.belt("backup", "--to", space.path, ...passphrase)).code).toBe(0);
@@ -74,7 +84,9 @@ it("is tried beside the living cluster, also after a kill, and neither knows of 
   expect((await belt("drill", "swarm", "unlock-key")).stdout).toMatch(/^SWMKEY-1-/);
   // The copy has another address, for which a second engine ran beside the manager's own.
   const onManager = async (script: string) => await belt("drill", "ssh", "mg1", script);
-  const plain = await onManager(`${makePerlImage} && docker run --rm --pull never perl:1 perl -e 'print "started"'`);
+  const plain = await onManager(
+    `${makePerlImage} && docker run --rm --pull never localhost:1/perl:1 perl -e 'print "started"'`,
+  );
   expect(plain.stdout, plain.stderr).toMatch(/started$/);
   expect((await onManager("ip -brief link")).stdout).not.toContain("beltkit");
   const drill = await swarmOf("drill");

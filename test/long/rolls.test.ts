@@ -13,7 +13,8 @@ import { until } from "../support/sshd.ts";
 const replicas = { web: 12, pinned: 2, one: 1 };
 
 /** An image for containers, from the machine's own files: no machine reaches a registry. */
-const makeImage = "tar -chC / bin/sleep $(ldd /bin/sleep | grep -o '/lib[^ ]*') 2>/dev/null | docker import - box:1";
+const makeImage =
+  "tar -chC / bin/sleep $(ldd /bin/sleep | grep -o '/lib[^ ]*') 2>/dev/null | docker import - localhost:1/box:1";
 
 let repository: EngineRepository;
 let rig: Rig;
@@ -69,7 +70,7 @@ const countOf = (names: readonly string[], name: string): number => names.filter
 
 async function startService(name: string, ...words: readonly string[]): Promise<void> {
   const options = ["--detach", "--no-resolve-image", "--stop-grace-period", "1s", "--name", name, ...words];
-  const created = await rig.belt("docker", "service", "create", ...options, "box:1", "/bin/sleep", "7777");
+  const created = await rig.belt("docker", "service", "create", ...options, "localhost:1/box:1", "/bin/sleep", "7777");
   expect(created.code, said(created)).toBe(0);
 }
 

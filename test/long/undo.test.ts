@@ -18,9 +18,20 @@ beforeAll(async () => {
   for (const machine of machines) await machine.script(offerBothEngines);
   await using folder = await temporaryFolder();
   const tar = await busyboxTar(folder.path);
-  expect((await rig.belt("--host", "node[1:2]", "docker", "import", tar, "box:1")).code).toBe(0);
+  expect((await rig.belt("--host", "node[1:2]", "docker", "import", tar, "localhost:1/box:1")).code).toBe(0);
   const options = ["--detach", "--no-resolve-image", "--replicas", "2", "--constraint", "node.role==worker"];
-  const create = ["docker", "service", "create", "--name", "web", ...options, "box:1", "/bin/busybox", "sleep", "7777"];
+  const create = [
+    "docker",
+    "service",
+    "create",
+    "--name",
+    "web",
+    ...options,
+    "localhost:1/box:1",
+    "/bin/busybox",
+    "sleep",
+    "7777",
+  ];
   expect((await rig.belt(...create)).code).toBe(0);
   await until(
     async () => (await runningReplicas(machines, "web")) === 2,

@@ -48,7 +48,7 @@ beforeAll(async () => {
   await Promise.all(machines.map((machine) => machine.script(offerPackages)));
   await using folder = await temporaryFolder();
   const tar = await busyboxTar(folder.path);
-  expect((await rig.belt("--host", "node[1:2]", "docker", "import", tar, "box:1")).code).toBe(0);
+  expect((await rig.belt("--host", "node[1:2]", "docker", "import", tar, "localhost:1/box:1")).code).toBe(0);
   const options = ["--detach", "--no-resolve-image", "--replicas", "2", "--constraint", "node.role==worker"];
   const service = [
     "docker",
@@ -57,7 +57,7 @@ beforeAll(async () => {
     "--name",
     "web",
     ...options,
-    "box:1",
+    "localhost:1/box:1",
     "/bin/busybox",
     "sleep",
     "7777",

@@ -25,7 +25,7 @@ beforeAll(async () => {
   for (const machine of [...workers, ...managers]) await machine.script(offerNewerEngine);
   await using folder = await temporaryFolder();
   const tar = await busyboxTar(folder.path);
-  expect((await rig.belt("--host", "node[1:2]", "docker", "import", tar, "box:1")).code).toBe(0);
+  expect((await rig.belt("--host", "node[1:2]", "docker", "import", tar, "localhost:1/box:1")).code).toBe(0);
   await startService("web", "--replicas", "2");
   await startService("db", "--constraint", "node.hostname==node1", "--mount", "type=volume,source=data,target=/data");
   await until(
@@ -41,7 +41,7 @@ const said = ({ code, stdout, stderr }: Ended): string => `${code} ${stdout} ${s
 
 async function startService(name: string, ...words: readonly string[]): Promise<void> {
   const create = ["docker", "service", "create", "--detach", "--no-resolve-image", "--name", name, ...words];
-  const created = await rig.belt(...create, "box:1", "/bin/busybox", "sleep", "7777");
+  const created = await rig.belt(...create, "localhost:1/box:1", "/bin/busybox", "sleep", "7777");
   expect(created.code, said(created)).toBe(0);
 }
 

@@ -3,7 +3,7 @@ import { until } from "./sshd.ts";
 
 /** A shell command that makes the image `perl:1` of a machine's own files: a shell and perl. */
 export const makePerlImage =
-  "tar -ch /bin/sh /usr/bin/perl /usr/lib/*/perl-base $(ldd /usr/bin/perl | grep -o '/lib[^ ]*') 2>/dev/null | docker import - perl:1";
+  "tar -ch /bin/sh /usr/bin/perl /usr/lib/*/perl-base $(ldd /usr/bin/perl | grep -o '/lib[^ ]*') 2>/dev/null | docker import - localhost:1/perl:1";
 
 /** A server in perl on port 80: it takes 2 s to start, and on SIGTERM it finishes the requests that it has. */
 export const server = `
@@ -72,7 +72,7 @@ export async function requestsWhile(
   { network, services }: { readonly network: string; readonly services: readonly string[] },
   work: () => Promise<void>,
 ): Promise<Requests> {
-  const run = ["run", "--detach", "--network", network, "perl:1", "perl", "-e", client];
+  const run = ["run", "--detach", "--network", network, "localhost:1/perl:1", "perl", "-e", client];
   const id = (await machine.run("docker", ...run, ...services)).trim();
   const log = (): Promise<string> => machine.run("docker", "logs", "--timestamps", id);
   await until(

@@ -49,7 +49,7 @@ export function testDebian(suite: Suite): void {
     describe("with an image of the host's busybox on all machines", () => {
       beforeAll(async () => {
         await vm.script(
-          "for name in mg1 node1 node2; do tar -C / -c bin/busybox | belt --host $name docker import - box:1; done",
+          "for name in mg1 node1 node2; do tar -C / -c bin/busybox | belt --host $name docker import - localhost:1/box:1; done",
         );
       });
       testRoutingMesh(() => vm);

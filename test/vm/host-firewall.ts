@@ -44,7 +44,7 @@ END`);
     it("keeps a stranger out, but for what the file publishes", async () => {
       for (const port of [8080, 8081])
         await vm().script(
-          `${inHosts} belt ssh node1 -- docker run -d -p ${port}:80 box:1 /bin/busybox nc -ll -p 80 -e /bin/busybox hostname`,
+          `${inHosts} belt ssh node1 -- docker run -d -p ${port}:80 localhost:1/box:1 /bin/busybox nc -ll -p 80 -e /bin/busybox hostname`,
         );
       expect(await knock("stranger", "node1", 8080)).toBe("open");
       for (const [name, port] of [
@@ -82,7 +82,7 @@ local: { image: debian-13-docker }
 groups: { bare: { role: bare, machines: "mg1,node1" } }
 END
 belt up --yes && belt ssh-config >/root/.ssh/config
-tar -C / -c bin/busybox >box.tar; belt ssh node1 -- 'systemctl start docker && docker import - box:1' <box.tar`;
+tar -C / -c bin/busybox >box.tar; belt ssh node1 -- 'systemctl start docker && docker import - localhost:1/box:1' <box.tar`;
 
 /** Somebody on the hosts' network who is none of them. */
 const strangerAt = (address: string): string => `

@@ -10,7 +10,7 @@ const numbers = Array.from({ length: 1_000_000 }, (_, index) => `${index + 1}\n`
 export function testOverlay(vm: () => Vm): void {
   describe("an overlay network between two machines", () => {
     const box = (machine: string, name: string, words: string) =>
-      `belt --host ${machine} docker run -d --name ${name} --network wide --pull never box:1 /bin/busybox ${words}`;
+      `belt --host ${machine} docker run -d --name ${name} --network wide --pull never localhost:1/box:1 /bin/busybox ${words}`;
 
     beforeAll(async () => {
       await vm().script("belt docker network create --driver overlay --attachable wide");

@@ -8,7 +8,7 @@ export function testRoutingMesh(vm: () => Vm): void {
       const { script } = vm();
       await script(`belt docker service create --detach=false --quiet --name hello --no-resolve-image \\
         --constraint node.hostname==node2 --hostname 'hello-from-{{.Node.Hostname}}' --publish 8080:80 \\
-        box:1 /bin/busybox nc -ll -p 80 -e /bin/busybox hostname`);
+        localhost:1/box:1 /bin/busybox nc -ll -p 80 -e /bin/busybox hostname`);
       for (const machine of ["mg1", "node1", "node2"])
         expect(await script(`timeout 30 bash -c "cat </dev/tcp/$(belt ip ${machine})/8080"`)).toBe(
           "hello-from-node2\n",
@@ -20,11 +20,11 @@ export function testRoutingMesh(vm: () => Vm): void {
       const { script } = vm();
       // A health check needs a shell.
       await script(`root=$(mktemp -d); mkdir "$root/bin"; cp /bin/busybox "$root/bin"; ln -s busybox "$root/bin/sh"
-        for name in node1 node2; do tar -C "$root" -c . | belt --host $name docker import - web:1; done`);
+        for name in node1 node2; do tar -C "$root" -c . | belt --host $name docker import - localhost:1/web:1; done`);
       await script(`belt docker service create --detach=false --quiet --name moving --no-resolve-image \\
         --constraint node.role==worker --hostname '{{.Node.Hostname}}' --publish 8081:80 --stop-grace-period 2s \\
         --health-cmd '/bin/busybox nc -w 9 127.0.0.1 80 </dev/null' --health-interval 3s --health-timeout 10s \\
-        web:1 /bin/busybox nc -ll -p 80 -e /bin/busybox hostname`);
+        localhost:1/web:1 /bin/busybox nc -ll -p 80 -e /bin/busybox hostname`);
       const counts = await script(`at=$(belt ip mg1); answers=$(mktemp)
         ask() { answer=$(timeout 30 bash -c "cat </dev/tcp/$at/8081") || true; echo "\${answer:-lost}"; }
         node=$(ask)
