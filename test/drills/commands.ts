@@ -3,8 +3,8 @@ import type { Survey } from "./survey.ts";
 
 /** One command to be killed, and how it is seen to be done. */
 export interface Drill {
-  readonly verb: string;
-  readonly words: readonly string[];
+  readonly kind: string;
+  readonly args: readonly string[];
   /** What of the command is not brought about yet, from outside; empty when all of it is. */
   readonly missing: (after: Survey) => string;
 }
@@ -20,33 +20,33 @@ export interface Choosing {
 const workersFrom = 2;
 const workersTo = 4;
 
-/** Every verb, with the command that it is on a cluster as it is now. */
-export const verbs: Readonly<Record<string, (choosing: Choosing) => Drill>> = {
-  up: () => ({ verb: "up", words: ["up", "--yes", "--allow-remove"], missing: isWhole }),
+/** Every kind of drill, with the command that it is on a cluster as it is now. */
+export const commands: Readonly<Record<string, (choosing: Choosing) => Drill>> = {
+  up: () => ({ kind: "up", args: ["up", "--yes", "--allow-remove"], missing: isWhole }),
   scale: ({ before, random }) => {
     const count = workersIn(before).length;
-    const wanted = count <= workersFrom || (count < workersTo && random() < 0.5) ? count + 1 : count - 1;
+    const desired = count <= workersFrom || (count < workersTo && random() < 0.5) ? count + 1 : count - 1;
     return {
-      verb: wanted > count ? "scale-up" : "scale-down",
-      words: ["scale", `workers=${wanted}`, "--yes"],
+      kind: desired > count ? "scale-up" : "scale-down",
+      args: ["scale", `workers=${desired}`, "--yes"],
       missing: (after) =>
-        isAsNamed(after) || (workersIn(after).length === wanted ? "" : `${workersIn(after).length} workers`),
+        isAsNamed(after) || (workersIn(after).length === desired ? "" : `${workersIn(after).length} workers`),
     };
   },
   rm: ({ before, random }) => {
     const manager = random() < 0.3 || workersIn(before).length <= workersFrom;
     const name = manager ? managerOf(before, random) : workerOf(before, random);
     return {
-      verb: manager ? "rm-manager" : "rm",
-      words: ["rm", name, "--yes", ...(manager ? ["--no-file"] : [])],
+      kind: manager ? "rm-manager" : "rm",
+      args: ["rm", name, "--yes", ...(manager ? ["--no-file"] : [])],
       missing: (after) => has(after.machines, name, "is there") || hasNode(after, name),
     };
   },
   leave: ({ before, random }) => {
     const name = random() < 0.4 ? managerOf(before, random) : workerOf(before, random);
     return {
-      verb: "leave",
-      words: ["swarm", "leave", name, "--yes"],
+      kind: "leave",
+      args: ["swarm", "leave", name, "--yes"],
       missing: (after) =>
         hasNode(after, name) || (machine(after, name)?.nodeId === "" ? "" : `${name} is still in a swarm`),
     };
@@ -54,16 +54,16 @@ export const verbs: Readonly<Record<string, (choosing: Choosing) => Drill>> = {
   promote: ({ before, random }) => {
     const name = workerOf(before, random);
     return {
-      verb: "promote",
-      words: ["swarm", "promote", name, "--yes"],
+      kind: "promote",
+      args: ["swarm", "promote", name, "--yes"],
       missing: (after) => (machine(after, name)?.isManager && node(after, name)?.manager ? "" : `${name} is a worker`),
     };
   },
   demote: ({ before, random }) => {
     const name = managerOf(before, random);
     return {
-      verb: "demote",
-      words: ["swarm", "demote", name, "--yes"],
+      kind: "demote",
+      args: ["swarm", "demote", name, "--yes"],
       missing: (after) => (machine(after, name)?.isManager || node(after, name)?.manager ? `${name} is a manager` : ""),
     };
   },
@@ -71,8 +71,8 @@ export const verbs: Readonly<Record<string, (choosing: Choosing) => Drill>> = {
     const name = workerOf(before, random);
     const back = node(before, name)?.availability === "Drain";
     return {
-      verb: back ? "activate" : "drain",
-      words: ["swarm", back ? "activate" : "drain", name, "--yes"],
+      kind: back ? "activate" : "drain",
+      args: ["swarm", back ? "activate" : "drain", name, "--yes"],
       missing: (after) =>
         node(after, name)?.availability === (back ? "Active" : "Drain") ? "" : `${name} takes tasks as before`,
     };
@@ -80,36 +80,50 @@ export const verbs: Readonly<Record<string, (choosing: Choosing) => Drill>> = {
   stop: ({ before, random }) => {
     const name = random() < 0.3 ? managerOf(before, random) : workerOf(before, random);
     return {
-      verb: "stop",
-      words: ["stop", name, "--yes"],
+      kind: "stop",
+      args: ["stop", name, "--yes"],
       missing: (after) => (machine(after, name)?.isOn ? `${name} is on` : ""),
     };
   },
   resize: ({ before, random }) => ({
-    verb: "resize",
-    words: ["resize", workerOf(before, random), oneOf(random, ["512mb", "640mb", "768mb", "1cpu-512mb"]), "--yes"],
+    kind: "resize",
+    args: ["resize", workerOf(before, random), oneOf(random, ["512mb", "640mb", "768mb", "1cpu-512mb"]), "--yes"],
     missing: isAsNamed,
   }),
+  restart: ({ before, random }) => ({
+    kind: "restart",
+    args: ["restart", random() < 0.3 ? managerOf(before, random) : workerOf(before, random), "--yes"],
+    missing: (after) => isAsNamed(after) || cordonedSince(before, after),
+  }),
+  evacuate: ({ before, random }) => {
+    const name = workerOf(before, random);
+    if (node(before, name)?.availability === "Drain") return commands["drain"]({ before, random });
+    return {
+      kind: "evacuate",
+      args: ["evacuate", name, "--yes"],
+      missing: (after) => (node(after, name)?.availability === "Drain" ? "" : `${name} still takes tasks`),
+    };
+  },
   down: ({ cluster }) => ({
-    verb: "down",
-    words: ["down", cluster, "--yes"],
+    kind: "down",
+    args: ["down", cluster, "--yes"],
     missing: ({ machines }) => (machines.length === 0 ? "" : `${machines.length} machines are there`),
   }),
 };
 
 /** Whether the file, the provider and the swarm name the same machines, each once. */
 function isAsNamed({ file, machines, nodes }: Survey): string {
-  const wanted = file.map(({ name }) => name);
+  const desired = file.map(({ name }) => name);
   return together([
     differ(
       "the provider has",
       machines.map(({ name }) => name),
-      wanted,
+      desired,
     ),
     differ(
       "the swarm has",
       nodes.map(({ hostname }) => hostname),
-      wanted,
+      desired,
     ),
   ]);
 }
@@ -146,12 +160,18 @@ export function isBroken({ machines, nodes }: Survey): string {
   ]);
 }
 
+/** The nodes that took tasks before a command and no longer do. */
+function cordonedSince(before: Survey, { nodes }: Survey): string {
+  const cordoned = nodes.filter(({ hostname, availability }) => availability !== node(before, hostname)?.availability);
+  return together(cordoned.map(({ hostname, availability }) => `${hostname} is left in ${availability}`));
+}
+
 function together(problems: readonly string[]): string {
   return problems.filter((problem) => problem !== "").join("; ");
 }
 
-function differ(title: string, are: readonly string[], wanted: readonly string[]): string {
-  const [left, right] = [are.toSorted().join(","), wanted.toSorted().join(",")];
+function differ(title: string, are: readonly string[], desired: readonly string[]): string {
+  const [left, right] = [are.toSorted().join(","), desired.toSorted().join(",")];
   return left === right ? "" : `${title} ${left || "nothing"}, the file ${right}`;
 }
 

@@ -3,11 +3,11 @@ import path from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { type Ended, openRig, type Rig } from "../support/rig.ts";
 import { oneOf, seeded } from "../support/seeded.ts";
+import { commands, type Drill, isBroken, isWhole } from "./commands.ts";
 import { type Disturbance, disturb } from "./disturbance.ts";
-import { cut, journalLines, resolveTargetAt, type Typical, wordsOf } from "./killed.ts";
+import { chooseKill, cut, journalLines, killText, type Typical } from "./killed.ts";
 import type { Counts } from "./summary.ts";
 import { giveImage, replicasOf, type Survey, survey } from "./survey.ts";
-import { type Drill, isBroken, isWhole, verbs } from "./verbs.ts";
 
 /** The cluster that is drilled, one beside it that nobody names, and what is known so far. */
 export interface Drilling {
@@ -18,7 +18,7 @@ export interface Drilling {
   readonly typical: Map<string, Typical>;
 }
 
-const image = "box:1";
+const image = "localhost:1/box:1";
 const replicas = 4;
 /** How often a command is killed before it may run to its end. */
 const maxKills = 3;
@@ -49,17 +49,17 @@ export async function openDrilling(name: string, seed: number, counts: Counts): 
   };
 }
 
-/** One drill: a verb that is killed once or several times and run again, then `up` likewise, which makes all as the file says. */
+/** One drill: a command that is killed once or several times and run again, then `up` likewise, which makes all as the file says. */
 export async function drill(drilling: Drilling, names: readonly string[]): Promise<void> {
   const before = await survey(drilling.rig);
   const [first = "up", ...rest] = names;
-  const verb = oneOf(drilling.random, [first, ...rest]);
-  if (verb === "down" && rest.length > 0 && drilling.random() < 0.7) return; // it takes far longer than the others
-  const chosen = verbs[verb]?.({ cluster: drilling.rig.name, before, random: drilling.random });
+  const kind = oneOf(drilling.random, [first, ...rest]);
+  if (kind === "down" && rest.length > 0 && drilling.random() < 0.7) return; // it takes far longer than the others
+  const chosen = commands[kind]?.({ cluster: drilling.rig.name, before, random: drilling.random });
   if (!chosen) return;
   const disturbance =
-    drilling.random() < 0.2 && verb !== "down" ? await disturb(drilling, before, verb === "up") : undefined;
-  await killAndMend(drilling, chosen, disturbance);
+    drilling.random() < 0.2 && kind !== "down" ? await disturb(drilling, before, kind === "up") : undefined;
+  await killAndRetry(drilling, chosen, disturbance);
   await disturbance?.end();
   await restore(drilling);
 }
@@ -68,8 +68,8 @@ export async function drill(drilling: Drilling, names: readonly string[]): Promi
 async function restore(drilling: Drilling): Promise<void> {
   const { rig, random } = drilling;
   const before = await survey(rig);
-  const up = isWhole(before) === "" ? undefined : verbs["up"]?.({ cluster: rig.name, before, random });
-  if (up) await killAndMend(drilling, up, undefined);
+  const up = isWhole(before) === "" ? undefined : commands["up"]?.({ cluster: rig.name, before, random });
+  if (up) await killAndRetry(drilling, up, undefined);
   if ((await settled(drilling, isWhole)) !== "") {
     for (let tries = 0; tries < 2 && (await rig.belt("up", "--yes", "--allow-remove")).code !== 0; ) tries += 1;
     if ((await settled(drilling, isWhole)) !== "") {
@@ -82,18 +82,18 @@ async function restore(drilling: Drilling): Promise<void> {
   await serve(drilling);
 }
 
-async function killAndMend(drilling: Drilling, chosen: Drill, disturbance: Disturbance | undefined): Promise<void> {
+async function killAndRetry(drilling: Drilling, chosen: Drill, disturbance: Disturbance | undefined): Promise<void> {
   const { rig, random, counts, typical } = drilling;
-  const { verb, words } = chosen;
-  const line = `belt ${words.join(" ")}`;
+  const { kind, args } = chosen;
+  const line = `belt ${args.join(" ")}`;
   const kills = 1 + Math.floor(random() * maxKills);
   const story: string[] = disturbance ? [disturbance.what] : [];
-  const usual = typical.get(verb) ?? { ms: 8000, lines: 12 };
+  const usual = typical.get(kind) ?? { ms: 8000, lines: 12 };
   for (let count = 0; count < kills; count += 1) {
-    const aim = resolveTargetAt(usual, random);
-    const ended = await cut(rig, words, aim);
+    const kill = chooseKill(usual, random);
+    const ended = await cut(rig, args, kill);
     if (ended.wasHit) counts.kills += 1;
-    story.push(`${wordsOf(aim)}: ${ended.wasHit ? "hit" : `ended with ${ended.code}`}`);
+    story.push(`${killText(kill)}: ${ended.wasHit ? "hit" : `ended with ${ended.code}`}`);
     if (!ended.wasHit) {
       if (ended.code !== 0) story.push(tail(ended));
       break;
@@ -103,7 +103,7 @@ async function killAndMend(drilling: Drilling, chosen: Drill, disturbance: Distu
   }
   await disturbance?.end();
   const from = journalLines(rig);
-  const again = await rig.belt(...words);
+  const again = await rig.belt(...args);
   counts.runs += 1;
   const problems = await judge(drilling, chosen, again, disturbance !== undefined);
   const verdict = problems === "" ? (again.code === 0 ? "ok" : "refused, as it is done") : problems;
@@ -118,19 +118,19 @@ async function killAndMend(drilling: Drilling, chosen: Drill, disturbance: Distu
     );
   if (problems !== "") console.log(`${again.stdout}\n${again.stderr}`);
   const lines = Math.max(3, journalLines(rig) - from);
-  typical.set(verb, { ms: (usual.ms + again.durationMs) / 2, lines: Math.round((usual.lines + lines) / 2) });
+  typical.set(kind, { ms: (usual.ms + again.durationMs) / 2, lines: Math.round((usual.lines + lines) / 2) });
 }
 
 /** What is wrong after the command was run again; empty if nothing is. Beside a dead machine the guard may rightly say no. */
-async function judge(drilling: Drilling, { missing, verb }: Drill, again: Ended, disturbed: boolean): Promise<string> {
+async function judge(drilling: Drilling, { missing, kind }: Drill, again: Ended, disturbed: boolean): Promise<string> {
   const harm = await bystanderIsHarmed(drilling);
   const guarded = disturbed && again.code === 4 && /quorum|no manager answers/.test(again.stderr);
   const problemOf = (after: Survey): string =>
-    (guarded ? "" : missing(after)) || (verb === "down" ? "" : isBroken(after));
+    (guarded ? "" : missing(after)) || (kind === "down" ? "" : isBroken(after));
   const left = await settled(drilling, problemOf);
   const refused = guarded || ((again.code === 2 || again.code === 4) && left === "");
   const ended = again.code === 0 || refused ? "" : `ended with ${again.code}`;
-  const service = verb === "down" || left !== "" ? "" : await serviceIsWhole(drilling);
+  const service = kind === "down" || left !== "" ? "" : await serviceIsWhole(drilling);
   return [ended, left, service, harm].filter((problem) => problem !== "").join("; ");
 }
 
@@ -147,9 +147,9 @@ async function serve({ rig }: Drilling): Promise<void> {
   const seen = await survey(rig);
   await giveImage(seen, image);
   if ((await replicasOf(seen, "web")) !== "") return;
-  const words = ["--detach", "--no-resolve-image", "--name", "web", "--replicas", String(replicas)];
+  const args = ["--detach", "--no-resolve-image", "--name", "web", "--replicas", String(replicas)];
   const stop = ["--stop-grace-period", "1s", "--restart-delay", "1s"];
-  await rig.belt("docker", "service", "create", ...words, ...stop, image, "/usr/bin/sleep", "7777");
+  await rig.belt("docker", "service", "create", ...args, ...stop, image, "/usr/bin/sleep", "7777");
 }
 
 async function serviceIsWhole(drilling: Drilling): Promise<string> {

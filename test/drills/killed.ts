@@ -5,7 +5,7 @@ import type { Ended, Rig } from "../support/rig.ts";
 import { oneOf } from "../support/seeded.ts";
 
 /** How a run is ended from outside: after a time, or as soon as its journal has so many lines more. */
-export type ResolvedTarget =
+export type Kill =
   | { readonly signal: Signal; readonly afterMs: number }
   | { readonly signal: Signal; readonly afterLines: number };
 
@@ -27,38 +27,38 @@ export interface Cut extends Ended {
 const politeMs = 180_000;
 
 /** Chooses how and when to end a run. */
-export function resolveTargetAt({ ms, lines }: Typical, random: () => number): ResolvedTarget {
+export function chooseKill({ ms, lines }: Typical, random: () => number): Kill {
   const signal = oneOf<Signal>(random, ["SIGKILL", "SIGKILL", "SIGKILL", "SIGINT", "SIGTERM"]);
   if (random() < 0.5) return { signal, afterLines: 1 + Math.floor(random() * lines) };
   return { signal, afterMs: Math.round(random() * ms) };
 }
 
 /** Says where a run was aimed at. */
-export function wordsOf(aim: ResolvedTarget): string {
-  return "afterMs" in aim
-    ? `${aim.signal} after ${(aim.afterMs / 1000).toFixed(1)} s`
-    : `${aim.signal} at journal line +${aim.afterLines}`;
+export function killText(kill: Kill): string {
+  return "afterMs" in kill
+    ? `${kill.signal} after ${(kill.afterMs / 1000).toFixed(1)} s`
+    : `${kill.signal} at journal line +${kill.afterLines}`;
 }
 
 /** Starts a command and ends it as aimed. A run that goes on after a polite signal is killed in the end, and says so. */
-export async function cut(rig: Rig, words: readonly string[], aim: ResolvedTarget): Promise<Cut> {
+export async function cut(rig: Rig, args: readonly string[], kill: Kill): Promise<Cut> {
   const from = journalLines(rig);
-  const running = rig.start(...words);
+  const running = rig.start(...args);
   const over = new AbortController();
   const ended = running.ended.finally(() => over.abort());
   let wasHit = false;
   const hit = (): void => {
     if (wasHit || over.signal.aborted) return;
     wasHit = true;
-    running.signal(aim.signal);
+    running.signal(kill.signal);
   };
-  const watcher = "afterLines" in aim && existsSync(rig.state) ? watch(rig.state) : undefined;
-  if ("afterLines" in aim)
+  const watcher = "afterLines" in kill && existsSync(rig.state) ? watch(rig.state) : undefined;
+  if ("afterLines" in kill)
     watcher?.on("change", () => {
-      if (journalLines(rig) >= from + aim.afterLines) hit();
+      if (journalLines(rig) >= from + kill.afterLines) hit();
     });
-  else void delay(aim.afterMs, undefined, { signal: over.signal }).then(hit, () => {});
-  void delay(politeMs + ("afterMs" in aim ? aim.afterMs : 0) + 300_000, undefined, { signal: over.signal }).then(
+  else void delay(kill.afterMs, undefined, { signal: over.signal }).then(hit, () => {});
+  void delay(politeMs + ("afterMs" in kill ? kill.afterMs : 0) + 300_000, undefined, { signal: over.signal }).then(
     () => running.kill(),
     () => {},
   );

@@ -1,7 +1,7 @@
 import { parseArgs } from "node:util";
+import { commands } from "./commands.ts";
 import { drill, openDrilling } from "./drill.ts";
 import { type Counts, summaryOf } from "./summary.ts";
-import { verbs } from "./verbs.ts";
 
 /** Kills commands on real machines, over and over, and tells whether the same command made it good: see README.md beside. */
 const { values } = parseArgs({
@@ -9,15 +9,15 @@ const { values } = parseArgs({
     seed: { type: "string", default: String(Math.floor(Math.random() * 1e9)) },
     count: { type: "string", default: "300" },
     minutes: { type: "string", default: "60" },
-    verbs: { type: "string", default: Object.keys(verbs).join(",") },
+    commands: { type: "string", default: Object.keys(commands).join(",") },
     name: { type: "string", default: "drill" },
   },
 });
 
-const names = values.verbs.split(",");
-const unknown = names.filter((name) => !Object.hasOwn(verbs, name));
+const names = values.commands.split(",");
+const unknown = names.filter((name) => !Object.hasOwn(commands, name));
 if (unknown.length > 0) {
-  console.error(`There is no verb ${unknown.join(", ")}; there are ${Object.keys(verbs).join(", ")}.`);
+  console.error(`There is no drill ${unknown.join(", ")}; there are ${Object.keys(commands).join(", ")}.`);
   process.exit(2);
 }
 

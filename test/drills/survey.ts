@@ -86,12 +86,12 @@ async function nodesSeenBy(machines: readonly SeenMachine[]): Promise<readonly S
   return [];
 }
 
-/** How many tasks of a service the swarm says run, as `running/wanted`; empty where nobody says. */
+/** How many tasks of a service the swarm says run, as `running/desired`; empty where nobody says. */
 export async function replicasOf({ machines }: Survey, service: string): Promise<string> {
   for (const machine of machines.filter(({ isManager }) => isManager)) {
-    const words = ["docker", "service", "ls", "--filter", `name=${service}`, "--format", "{{.Replicas}}"];
+    const args = ["docker", "service", "ls", "--filter", `name=${service}`, "--format", "{{.Replicas}}"];
     const said = await outside(machine)
-      .run("timeout", "20", ...words)
+      .run("timeout", "20", ...args)
       .catch(() => undefined);
     if (said !== undefined) return said.trim();
   }
