@@ -51,7 +51,7 @@ export function countsOf(items: readonly SwarmItem[]): SwarmCounts {
   };
 }
 
-/** Counts in words, without the kinds that have none: `1 service, 3 nodes`. */
+/** Counts as text, without the kinds that have none: `1 service, 3 nodes`. */
 export function countsText(counts: SwarmCounts): string {
   return kinds
     .flatMap((kind) => {

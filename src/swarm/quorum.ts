@@ -30,7 +30,7 @@ export interface ManagerChange {
 }
 
 /** How many managers may fail before the swarm can no longer decide anything; negative if that is already the case. */
-export interface Spare {
+export interface FaultTolerance {
   readonly before: number;
   readonly after: number;
 }
@@ -40,9 +40,19 @@ export interface Spare {
  * there is one.
  */
 export type Verdict =
-  | { readonly kind: "allowed"; readonly spare: Spare; readonly reason: string }
-  | { readonly kind: "ask"; readonly spare: Spare; readonly reason: string; readonly offer: string | undefined }
-  | { readonly kind: "refused"; readonly spare: Spare; readonly reason: string; readonly offer: string | undefined };
+  | { readonly kind: "allowed"; readonly tolerance: FaultTolerance; readonly reason: string }
+  | {
+      readonly kind: "ask";
+      readonly tolerance: FaultTolerance;
+      readonly reason: string;
+      readonly offer: string | undefined;
+    }
+  | {
+      readonly kind: "refused";
+      readonly tolerance: FaultTolerance;
+      readonly reason: string;
+      readonly offer: string | undefined;
+    };
 
 /** How many of `count` managers must answer for the swarm to decide anything: more than half. Source: Raft, section 5. */
 export function majorityOf(count: number): number {
@@ -60,19 +70,19 @@ export function faultToleranceOf(managers: readonly ManagerState[]): number {
  */
 export function judge(managers: readonly ManagerState[], change: ManagerChange): Verdict {
   const after = stateAfter(managers, change);
-  const spare = { before: faultToleranceOf(managers), after: after.length === 0 ? -1 : faultToleranceOf(after) };
-  const reason = reasonFor(change, managers, spare);
+  const tolerance = { before: faultToleranceOf(managers), after: after.length === 0 ? -1 : faultToleranceOf(after) };
+  const reason = reasonFor(change, managers, tolerance);
   const offer = offerFor(change, managers);
   // If all managers answer, a pause of seconds ends by itself, even if the swarm cannot decide anything until then: the user
   // decides. One of less than a second always ends by itself.
-  const isShort = change.kind === "pause-engine" && spare.before >= 0;
+  const isShort = change.kind === "pause-engine" && tolerance.before >= 0;
   const pauses = change.kind === "restart-engine" || (change.kind === "upgrade" && after.length === 0);
   const isPause = isShort || (pauses && managers.every(({ reachable }) => reachable));
-  if (isPause && spare.after < 0) return { kind: "ask", spare, reason, offer };
+  if (isPause && tolerance.after < 0) return { kind: "ask", tolerance, reason, offer };
   const isHasty = change.kind === "upgrade" && after.some(({ reachable }) => !reachable);
-  if (spare.before < 0 || spare.after < 0 || isHasty) return { kind: "refused", spare, reason, offer };
-  if (spare.after === 0 && !isShort && change.kind !== "promote") return { kind: "ask", spare, reason, offer };
-  return { kind: "allowed", spare, reason };
+  if (tolerance.before < 0 || tolerance.after < 0 || isHasty) return { kind: "refused", tolerance, reason, offer };
+  if (tolerance.after === 0 && !isShort && change.kind !== "promote") return { kind: "ask", tolerance, reason, offer };
+  return { kind: "allowed", tolerance, reason };
 }
 
 /** The order in which to remove managers, one at a time: unreachable ones first, the leader last. */
@@ -102,14 +112,14 @@ function stateAfter(managers: readonly ManagerState[], { kind, manager }: Manage
 function reasonFor(
   { kind, manager: { name } }: ManagerChange,
   managers: readonly ManagerState[],
-  spare: Spare,
+  tolerance: FaultTolerance,
 ): string {
   const silent = managers.filter(({ reachable }) => !reachable).map((one) => one.name);
   const now = `${managers.length - silent.length} of ${managers.length} managers answer`;
-  if (spare.before < 0) return `the quorum is already lost: ${now}, ${majorityOf(managers.length)} are needed`;
-  if (kind === "pause-engine" && spare.after < 0)
+  if (tolerance.before < 0) return `the quorum is already lost: ${now}, ${majorityOf(managers.length)} are needed`;
+  if (kind === "pause-engine" && tolerance.after < 0)
     return `the swarm cannot make changes while the engine of ${name} is paused, for about a second`;
-  if (kind === "restart-engine" && spare.after < 0 && silent.length === 0)
+  if (kind === "restart-engine" && tolerance.after < 0 && silent.length === 0)
     return `the swarm cannot make changes until the engine of ${name} is back: ${now}, ${majorityOf(managers.length)} are needed`;
   if (managers.length === 1 && kind === "upgrade")
     return `${name} is the only manager: the swarm cannot make changes until its engine is back`;
@@ -125,11 +135,11 @@ function reasonFor(
     upgrade: "upgraded",
     promote: "promoted",
   };
-  if (spare.after < 0)
+  if (tolerance.after < 0)
     return `with ${name} ${past[kind]} the swarm loses its quorum: ${now}${silent.length > 0 ? ` (not ${silent.join(", ")})` : ""}`;
   if (kind === "upgrade" && silent.some((one) => one !== name))
     return `${name} can only be upgraded while all other managers answer: ${now} (not ${silent.join(", ")})`;
-  return `managers that may fail: ${spare.before} now, ${spare.after} with ${name} ${past[kind]}`;
+  return `managers that may fail: ${tolerance.before} now, ${tolerance.after} with ${name} ${past[kind]}`;
 }
 
 /** What to do first: bring back an unreachable manager, or add a new one before removing one. */

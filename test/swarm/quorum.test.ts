@@ -40,7 +40,10 @@ describe("the quorum guard", () => {
     ["a promotion", managers("m1*"), "promote", "m2", "allowed", 0, 0],
     ["a promotion while the majority is lost", managers("m1", "m2!", "m3!"), "promote", "m4", "refused", -1, -1],
   ])("judges %s", (_, all, kind, manager, verdict, before, after) => {
-    expect(judge(all, { kind, manager: named(manager) })).toMatchObject({ kind: verdict, spare: { before, after } });
+    expect(judge(all, { kind, manager: named(manager) })).toMatchObject({
+      kind: verdict,
+      tolerance: { before, after },
+    });
   });
 
   it("names the managers that do not answer, and offers to bring them back first", () => {
@@ -71,8 +74,14 @@ describe("the quorum guard", () => {
       ...managers("m1*", "m2"),
       { id: "new", name: "m3", reachable: true, leader: false },
     ];
-    expect(judge(twins, { kind: "remove", manager: { id: "old", name: "m3" } }).spare).toEqual({ before: 0, after: 1 });
-    expect(judge(twins, { kind: "remove", manager: { id: "new", name: "m3" } }).spare).toEqual({ before: 0, after: 0 });
+    expect(judge(twins, { kind: "remove", manager: { id: "old", name: "m3" } }).tolerance).toEqual({
+      before: 0,
+      after: 1,
+    });
+    expect(judge(twins, { kind: "remove", manager: { id: "new", name: "m3" } }).tolerance).toEqual({
+      before: 0,
+      after: 0,
+    });
   });
 
   it("takes silent managers first and the leader last", () => {

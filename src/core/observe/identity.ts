@@ -53,12 +53,12 @@ export async function queryDoubtful(
   timeoutMs?: number,
 ): Promise<ReadonlyMap<string, OwnWord>> {
   const doubtful = machines.filter((machine) => isDoubtful(machine, machines, nodes));
-  const words = await mapBounded(doubtful, maxAtOnce, (machine) => queryOwnNode(context, machine, signal, timeoutMs));
+  const reports = await mapBounded(doubtful, maxAtOnce, (machine) => queryOwnNode(context, machine, signal, timeoutMs));
   signal.throwIfAborted();
   return new Map(
-    words.flatMap((word, index) => {
+    reports.flatMap((report, index) => {
       const machine = doubtful[index];
-      return machine && word.status === "fulfilled" ? [[machine.id, word.value] as const] : [];
+      return machine && report.status === "fulfilled" ? [[machine.id, report.value] as const] : [];
     }),
   );
 }
@@ -81,7 +81,7 @@ export function isDoubtful(machine: Machine, machines: readonly Machine[], nodes
 export function nodesByMachine(
   machines: readonly Machine[],
   nodes: readonly SwarmNode[],
-  words: ReadonlyMap<string, OwnWord>,
+  reports: ReadonlyMap<string, OwnWord>,
 ): ReadonlyMap<string, SwarmNode> {
   const found = new Map<string, SwarmNode>();
   const taken = new Set<string>();
@@ -91,16 +91,16 @@ export function nodesByMachine(
     found.set(machine.id, node);
   };
   const claims = machines.flatMap((machine) => {
-    const word = words.get(machine.id);
-    return word?.kind === "node" ? [{ machine, node: nodes.find(({ id }) => id === word.nodeId) }] : [];
+    const report = reports.get(machine.id);
+    return report?.kind === "node" ? [{ machine, node: nodes.find(({ id }) => id === report.nodeId) }] : [];
   });
   // If two machines report the same node, one is a copy: the original has the label's machine id, else the node's address.
   const rank = ({ machine, node }: (typeof claims)[number]): number =>
     node && machineOf(node) === machine.id ? 0 : node && isAt(node, machine) ? 1 : 2;
   for (const { machine, node } of claims.toSorted((left, right) => rank(left) - rank(right))) take(machine, node);
   for (const machine of machines) {
-    const word = words.get(machine.id);
-    if (word && word.kind !== "silent") continue;
+    const report = reports.get(machine.id);
+    if (report && report.kind !== "silent") continue;
     const hints = hintsFor(machine, nodes).filter(({ id }) => !taken.has(id));
     take(machine, hints.find(({ status }) => status === "ready") ?? hints[0]);
   }
@@ -109,14 +109,14 @@ export function nodesByMachine(
 
 /** The machines that report the node of another machine: copies, by machine id, each with that node's id. Pure. */
 export function copiesAmong(
-  words: ReadonlyMap<string, OwnWord>,
+  reports: ReadonlyMap<string, OwnWord>,
   nodes: ReadonlyMap<string, SwarmNode>,
 ): ReadonlyMap<string, string> {
   const holders = new Set([...nodes.values()].map(({ id }) => id));
   return new Map(
-    [...words].flatMap(([id, word]) =>
-      word.kind === "node" && nodes.get(id)?.id !== word.nodeId && holders.has(word.nodeId)
-        ? [[id, word.nodeId] as const]
+    [...reports].flatMap(([id, report]) =>
+      report.kind === "node" && nodes.get(id)?.id !== report.nodeId && holders.has(report.nodeId)
+        ? [[id, report.nodeId] as const]
         : [],
     ),
   );
@@ -129,13 +129,13 @@ export function copiesAmong(
 export function isLeftBehind(
   node: SwarmNode,
   machines: readonly Machine[],
-  words: ReadonlyMap<string, OwnWord>,
+  reports: ReadonlyMap<string, OwnWord>,
 ): boolean {
   const linked = machines.find(({ id }) => id === machineOf(node));
-  const word = linked && words.get(linked.id);
-  if (!linked || !word || word.kind === "silent") return false;
+  const report = linked && reports.get(linked.id);
+  if (!linked || !report || report.kind === "silent") return false;
   return (
-    (word.kind === "none" || word.nodeId !== node.id) && !machines.some((one) => one !== linked && isAt(node, one))
+    (report.kind === "none" || report.nodeId !== node.id) && !machines.some((one) => one !== linked && isAt(node, one))
   );
 }
 

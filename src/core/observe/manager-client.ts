@@ -35,20 +35,20 @@ export async function managerAmong(
     return answer.by.engine;
   };
   let last = await find(signal);
-  let isSilent = false;
-  const ask = async <T>(inner: AbortSignal, call: (manager: Engine) => Promise<T>): Promise<T> => {
-    if (isSilent) last = await find(inner, readingDeadlineMs); // whoever calls again is patient
-    isSilent = false;
+  let isUnreachable = false;
+  const query = async <T>(inner: AbortSignal, call: (manager: Engine) => Promise<T>): Promise<T> => {
+    if (isUnreachable) last = await find(inner, readingDeadlineMs); // the caller retries
+    isUnreachable = false;
     const asked = last;
     try {
       return await call(asked);
     } catch (error) {
-      isSilent ||= asked === last && mayPass(error);
+      isUnreachable ||= asked === last && mayPass(error);
       throw error;
     }
   };
   const managers = async (inner: AbortSignal) => {
-    const own = nodesByMachine([...among.values()], await ask(inner, ({ nodes }) => nodes.list(inner)), new Map());
+    const own = nodesByMachine([...among.values()], await query(inner, ({ nodes }) => nodes.list(inner)), new Map());
     return [...among.values()].map((machine) => ({ machine, node: own.get(machine.id) }));
   };
   return {
@@ -56,29 +56,29 @@ export async function managerAmong(
       return last.name;
     },
     nodes: {
-      list: (inner) => ask(inner, ({ nodes }) => nodes.list(inner)),
-      get: (id, inner) => ask(inner, ({ nodes }) => nodes.get(id, inner)),
+      list: (inner) => query(inner, ({ nodes }) => nodes.list(inner)),
+      get: (id, inner) => query(inner, ({ nodes }) => nodes.get(id, inner)),
       update: async (node, change, inner) => {
         if (change.role === "worker") await guardElection(context, [{ node }], () => managers(inner), inner);
-        await ask(inner, ({ nodes }) => nodes.update(node, change, inner));
+        await query(inner, ({ nodes }) => nodes.update(node, change, inner));
       },
       remove: async (id, force, inner) => {
         const node = firstSeen?.find((one) => one.id === id);
         if (node) await rememberNode(context, except || node.hostname, node);
-        await ask(inner, ({ nodes }) => nodes.remove(id, force, inner));
+        await query(inner, ({ nodes }) => nodes.remove(id, force, inner));
       },
     },
     services: {
-      list: (inner) => ask(inner, ({ services }) => services.list(inner)),
-      specs: (id, inner) => ask(inner, ({ services }) => services.specs(id, inner)),
-      replaceSpec: (service, spec, inner) => ask(inner, ({ services }) => services.replaceSpec(service, spec, inner)),
+      list: (inner) => query(inner, ({ services }) => services.list(inner)),
+      specs: (id, inner) => query(inner, ({ services }) => services.specs(id, inner)),
+      replaceSpec: (service, spec, inner) => query(inner, ({ services }) => services.replaceSpec(service, spec, inner)),
     },
     tasks: {
-      list: (nodeId, inner) => ask(inner, ({ tasks }) => tasks.list(nodeId, inner)),
-      countByNode: (inner) => ask(inner, ({ tasks }) => tasks.countByNode(inner)),
-      countPending: (inner) => ask(inner, ({ tasks }) => tasks.countPending(inner)),
-      failed: (inner) => ask(inner, ({ tasks }) => tasks.failed(inner)),
-      lastError: (id, inner) => ask(inner, ({ tasks }) => tasks.lastError(id, inner)),
+      list: (nodeId, inner) => query(inner, ({ tasks }) => tasks.list(nodeId, inner)),
+      countByNode: (inner) => query(inner, ({ tasks }) => tasks.countByNode(inner)),
+      countPending: (inner) => query(inner, ({ tasks }) => tasks.countPending(inner)),
+      failed: (inner) => query(inner, ({ tasks }) => tasks.failed(inner)),
+      lastError: (id, inner) => query(inner, ({ tasks }) => tasks.lastError(id, inner)),
     },
   };
 }

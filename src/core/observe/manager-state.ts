@@ -161,17 +161,17 @@ export async function flushLogs(manager: Engine, signal: AbortSignal): Promise<v
  * Refuses to end the leader's term while a follower with another state could be elected: it would become the swarm's state.
  *
  * @param going the nodes that are about to be stopped or demoted; nothing is asked unless the leader is among them.
- * @param look finds the cluster's machines with their nodes.
+ * @param readViews finds the cluster's machines with their nodes.
  * @throws BeltError `swarm.damaged`
  */
 export async function guardElection(
   context: EngineContext,
   going: readonly Pick<MachineView, "node">[],
-  look: () => Promise<readonly Seen[]>,
+  readViews: () => Promise<readonly Seen[]>,
   signal: AbortSignal,
 ): Promise<void> {
   if (!going.some(({ node }) => node?.manager?.leader)) return;
-  const damages = await damagedFollowers(context, await look(), signal);
+  const damages = await damagedFollowers(context, await readViews(), signal);
   if (damages.length > 0) throw damageError("a manager that may be elected is not fit to lead", damages);
 }
 

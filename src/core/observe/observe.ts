@@ -75,14 +75,14 @@ export async function observedFrom(
   machines: ReadonlyMap<string, Machine>,
   { nodes: listed, words = new Map() }: Seen,
 ): Promise<Observed> {
-  const [wanted, walled] = await Promise.all([desiredMakes(context), hostFirewallProviders(context)]);
+  const [desired, walled] = await Promise.all([desiredMakes(context), hostFirewallProviders(context)]);
   const nodes = listed && withoutPower(machines, listed, words);
   const own = nodesByMachine([...machines.values()], nodes ?? [], words);
   const copies = copiesAmong(words, own);
   const views = viewsOf(context, machines, own).map((view) =>
     withFormer(view, { machines, nodes: nodes ?? [], own, words }),
   );
-  return { machines: views, nodes, swarmError: undefined, words, copies, wanted, walled };
+  return { machines: views, nodes, swarmError: undefined, words, copies, wanted: desired, walled };
 }
 
 /** Marks nodes of stopped machines as down, because the list of nodes is late. */
@@ -119,8 +119,8 @@ interface Joined {
 
 /** Adds a machine's old nodes that are still listed and that no engine runs as. */
 function withFormer(view: MachineView, { machines, nodes, own, words }: Joined): MachineView {
-  const word = view.machine && words.get(view.machine.id);
-  if (!word || word.kind === "silent") return view;
+  const report = view.machine && words.get(view.machine.id);
+  if (!report || report.kind === "silent") return view;
   const taken = new Set([...own.values()].map(({ id }) => id));
   const all = [...machines.values()];
   const former = nodes.filter(
@@ -137,11 +137,11 @@ function viewsOf(
   machines: ReadonlyMap<string, Machine>,
   nodes: ReadonlyMap<string, SwarmNode>,
 ): readonly MachineView[] {
-  const wanted = new Map(context.spec.machines.map((machine) => [machine.name, machine]));
-  const names = new Set([...wanted.keys(), ...machines.keys()]);
+  const desired = new Map(context.spec.machines.map((machine) => [machine.name, machine]));
+  const names = new Set([...desired.keys(), ...machines.keys()]);
   return [...names].sort(naturalCompare).map((name) => {
     const machine = machines.get(name);
-    const spec = wanted.get(name);
+    const spec = desired.get(name);
     return {
       name,
       group: spec?.group ?? machine?.group ?? "",

@@ -6,12 +6,12 @@ import { type ClusterContext, emit } from "../context.ts";
 const wait = { ms: 90_000, everyMs: 1000, what: "the new leader does not know the state of all nodes" };
 
 /**
- * Looks again until the managers know the state of all nodes that were seen. After a change of leader, a node is `unknown` until it
+ * Polls again until the managers know the state of all nodes that were seen. After a change of leader, a node is `unknown` until it
  * has found the new one: usually for a moment, at most half a minute. It runs its tasks meanwhile, and gets no new ones.
  */
 export async function onceClear<Seen>(
   context: Pick<ClusterContext, "deps">,
-  look: () => Promise<Seen>,
+  read: () => Promise<Seen>,
   nodesOf: (seen: Seen) => readonly Pick<SwarmNode, "status">[],
   signal: AbortSignal,
 ): Promise<Seen> {
@@ -19,7 +19,7 @@ export async function onceClear<Seen>(
   let last: Seen | undefined;
   await poll(context.deps, wait, signal, async () => {
     const isFirst = last === undefined;
-    last = await look();
+    last = await read();
     if (isClear(last)) return true;
     const message = "the swarm has a new leader, which does not know the state of all nodes yet: waiting for it";
     if (isFirst) emit(context, { event: "note", message });

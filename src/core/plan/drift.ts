@@ -12,13 +12,13 @@ export function isOfSize(difference: string): boolean {
  * How a machine differs from the cluster file, as phrases: `image is debian-12, should be debian-13`. Values that the provider
  * does not report are not compared.
  */
-export function driftOf(machine: Machine, wanted: WantedMake): readonly string[] {
-  return differing(machine, wanted).map((key) => `${key} is ${machine[key]}, should be ${wanted[key]}`);
+export function driftOf(machine: Machine, desired: WantedMake): readonly string[] {
+  return differing(machine, desired).map((key) => `${key} is ${machine[key]}, should be ${desired[key]}`);
 }
 
 /** What a machine is where it differs from the cluster file: `image debian-12 and size 1gb`. */
-export function formerMake(machine: Machine, wanted: WantedMake): string {
-  return differing(machine, wanted)
+export function formerMake(machine: Machine, desired: WantedMake): string {
+  return differing(machine, desired)
     .map((key) => `${key} ${machine[key]}`)
     .join(" and ");
 }
@@ -32,11 +32,11 @@ export function missingMake(former: string, machine: WantedMake): string {
     .join(" and ");
 }
 
-function differing(machine: Machine, wanted: WantedMake): readonly (typeof keys)[number][] {
+function differing(machine: Machine, desired: WantedMake): readonly (typeof keys)[number][] {
   const has = {
-    image: machine.release === wanted.image ? wanted.image : machine.image,
-    size: wanted.otherSizes?.includes(machine.size) ? wanted.size : machine.size,
+    image: machine.release === desired.image ? desired.image : machine.image,
+    size: desired.otherSizes?.includes(machine.size) ? desired.size : machine.size,
     region: machine.region,
   };
-  return keys.filter((key) => has[key] !== "" && wanted[key] !== "" && has[key] !== wanted[key]);
+  return keys.filter((key) => has[key] !== "" && desired[key] !== "" && has[key] !== desired[key]);
 }

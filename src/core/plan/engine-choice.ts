@@ -38,10 +38,10 @@ export function engineIn({ package: name, upstream }: Pick<PackageVersion, "pack
   return { version: upstream, source: name === "docker-ce" ? "docker" : "distro" };
 }
 
-/** The newest sound version that `wanted` means; if there is none, and something is wanted, the newest with a fault. */
-export function pickSound(offered: readonly PackageVersion[], wanted: string | undefined): PackageVersion | undefined {
+/** The newest sound version that `desired` means; if there is none, and something is desired, the newest with a fault. */
+export function pickSound(offered: readonly PackageVersion[], desired: string | undefined): PackageVersion | undefined {
   const sound = offered.filter(({ upstream }) => isSound(upstream));
-  return pickVersion(sound, wanted) ?? (wanted === undefined ? undefined : pickVersion(offered, wanted));
+  return pickVersion(sound, desired) ?? (desired === undefined ? undefined : pickVersion(offered, desired));
 }
 
 /** The cluster's version, whatever its faults; else the next sound one, or the last one before it; else {@link pickSound}. */

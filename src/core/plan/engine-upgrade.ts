@@ -35,46 +35,46 @@ export interface EngineUpgrade {
   readonly mayGoBack?: boolean;
 }
 
-/** The newest sound version that `wanted` means, else the one that apt prefers, from the engine's own source. */
+/** The newest sound version that `desired` means, else the one that apt prefers, from the engine's own source. */
 function ownChoice(
   { engine, installed, candidate, known }: EnginePackages,
-  wanted: string | undefined,
+  desired: string | undefined,
 ): PackageVersion | undefined {
   const asPackage = (version: string) => ({ package: engine, version, source: "", upstream: upstreamOf(version) });
   // Of packages with the same version of Docker, the first is taken. Apt may know the installed one only from the machine.
   const [preferred, present] = [asPackage(candidate), asPackage(installed)];
   const all = [preferred, present, ...known.filter((one) => one.package === engine)];
   const later = all.filter(({ upstream }) => isAtLeast(upstream, present.upstream));
-  if (wanted !== undefined) return pickSound(later, wanted) ?? pickSound(all, wanted);
+  if (desired !== undefined) return pickSound(later, desired) ?? pickSound(all, desired);
   if (isSound(candidate) || engine !== "docker-ce") return preferred;
   return pickSound(later, undefined) ?? preferred;
 }
 
-/** Whether Docker's repository may have what the distribution lacks: a newer version that is wanted, or a sound one. */
-export function outgrowsDistro(packages: EnginePackages, wanted: string | undefined): boolean {
+/** Whether Docker's repository may have what the distribution lacks: a newer version that is desired, or a sound one. */
+export function outgrowsDistro(packages: EnginePackages, desired: string | undefined): boolean {
   if (packages.engine === "docker-ce") return false;
-  const own = ownChoice(packages, wanted);
-  if (!own) return isAtLeast(wanted ?? "", upstreamOf(packages.installed));
-  return !isSound(own.upstream) && isSound(wanted ?? "");
+  const own = ownChoice(packages, desired);
+  if (!own) return isAtLeast(desired ?? "", upstreamOf(packages.installed));
+  return !isSound(own.upstream) && isSound(desired ?? "");
 }
 
 /**
  * Chooses the version to install: see {@link ownChoice}; Docker's own packages take the place of the distribution's if only they have
- * the wanted version, or a sound one.
+ * the desired version, or a sound one.
  *
  * @throws BeltError `engine.install` if there is none, or only an older one than the installed: engines cannot go back.
  */
-export function upgradeOf(machine: string, packages: EnginePackages, wanted?: string): EngineUpgrade {
+export function upgradeOf(machine: string, packages: EnginePackages, desired?: string): EngineUpgrade {
   const { engine, installed, isFormer, client = "", known } = packages;
   const from = upstreamOf(installed);
-  const own = ownChoice(packages, wanted);
+  const own = ownChoice(packages, desired);
   const dockers = known.filter((one) => one.package === "docker-ce" && isAtLeast(one.upstream, from));
-  const other = outgrowsDistro(packages, wanted) ? pickSound(dockers, wanted) : undefined;
+  const other = outgrowsDistro(packages, desired) ? pickSound(dockers, desired) : undefined;
   const next = other && (!own || isSound(other.upstream)) ? other : own;
   if (!next) {
     const offered = [...new Set([from, ...known.map(({ upstream }) => upstream)])].slice(0, 12).join(", ");
     const more = dockers.length > 0 ? "" : ` With "engine.install: auto", newer ones come from Docker's repository.`;
-    throw new BeltError("engine.install", `${machine}: apt has no ${engine} ${wanted}`, {
+    throw new BeltError("engine.install", `${machine}: apt has no ${engine} ${desired}`, {
       hint: `Choose a version that it has: ${offered}.${more}`,
     });
   }

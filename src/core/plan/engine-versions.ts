@@ -27,9 +27,9 @@ export function compareVersions(left: string, right: string): number {
   return 0;
 }
 
-/** Whether `version` is the wanted one: the same, or one that goes on where the wanted one ends (`29.1` takes `29.1.3`). */
-export function matchesVersion(version: string, wanted: string): boolean {
-  return version === wanted || version.startsWith(`${wanted}.`);
+/** Whether `version` is the desired one: the same, or one that goes on where the desired one ends (`29.1` takes `29.1.3`). */
+export function matchesVersion(version: string, desired: string): boolean {
+  return version === desired || version.startsWith(`${desired}.`);
 }
 
 /** One version of a package that apt can install. */
@@ -58,20 +58,20 @@ export function readPool(page: string): readonly PackageVersion[] {
   return versions.map((version) => ({ package: "docker-ce", version, source: "pool", upstream: upstreamOf(version) }));
 }
 
-/** The newest version that `wanted` means (any final release when absent), or `undefined`. A pre-release must be named in full. */
+/** The newest version that `desired` means (any final release when absent), or `undefined`. A pre-release must be named in full. */
 export function pickVersion(
   candidates: readonly PackageVersion[],
-  wanted: string | undefined,
+  desired: string | undefined,
 ): PackageVersion | undefined {
   return candidates
-    .filter((candidate) => isMeant(candidate, wanted))
+    .filter((candidate) => isMeant(candidate, desired))
     .toSorted((a, b) => compareVersions(b.upstream, a.upstream))[0];
 }
 
-function isMeant(candidate: PackageVersion, wanted: string | undefined): boolean {
-  if (candidate.version === wanted || candidate.upstream === wanted) return true;
+function isMeant(candidate: PackageVersion, desired: string | undefined): boolean {
+  if (candidate.version === desired || candidate.upstream === desired) return true;
   if (candidate.upstream.includes("~")) return false;
-  return wanted === undefined || matchesVersion(candidate.upstream, wanted);
+  return desired === undefined || matchesVersion(candidate.upstream, desired);
 }
 
 /**

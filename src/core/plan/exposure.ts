@@ -42,11 +42,11 @@ export function exposuresOf(
   return spec.machines
     .filter(({ provider }) => walled.has(provider))
     .filter(({ name }) => !spec.firewall || machines.get(name)?.given?.taken === false)
-    .flatMap((wanted) => {
-      const way = machines.get(wanted.name) ?? wayInFile(wanted);
+    .flatMap((desired) => {
+      const way = machines.get(desired.name) ?? wayInFile(desired);
       const { dataPathPort = defaultDataPathPort } = observed.swarm ?? spec.swarm;
-      const isFiltered = wanted.host ? observed.filtered?.get(wanted.name) : false;
-      return way ? exposed(spec, wanted, { ...way, dataPathPort, isFiltered }) : [];
+      const isFiltered = desired.host ? observed.filtered?.get(desired.name) : false;
+      return way ? exposed(spec, desired, { ...way, dataPathPort, isFiltered }) : [];
     });
 }
 
@@ -60,12 +60,12 @@ interface Reached extends Way {
   readonly isFiltered: boolean | undefined;
 }
 
-function exposed(spec: ClusterSpec, wanted: MachineSpec, way: Reached): readonly Exposure[] {
+function exposed(spec: ClusterSpec, desired: MachineSpec, way: Reached): readonly Exposure[] {
   const { publicAddress, privateAddress } = way;
   const addresses = [...new Set([publicAddress, privateAddress])].filter((address) => address !== undefined);
-  const everywhere = everywhereOpen(spec, wanted, way);
+  const everywhere = everywhereOpen(spec, desired, way);
   const parts = addresses.flatMap((address, index) => {
-    const here = !way.isFiltered && isAdvertised(spec, way, address) ? advertisedOpen(spec, wanted) : [];
+    const here = !way.isFiltered && isAdvertised(spec, way, address) ? advertisedOpen(spec, desired) : [];
     const ports = index === 0 ? [...everywhere, ...here] : here;
     if (ports.length === 0) return [];
     const which = address === publicAddress ? "public" : "private";
@@ -74,32 +74,32 @@ function exposed(spec: ClusterSpec, wanted: MachineSpec, way: Reached): readonly
   const unless = way.isFiltered === undefined ? ", unless its own firewall closes them" : "";
   return parts.length === 0
     ? []
-    : [{ name: wanted.name, what: `open to anyone who reaches ${parts.join("; or ")}${unless}` }];
+    : [{ name: desired.name, what: `open to anyone who reaches ${parts.join("; or ")}${unless}` }];
 }
 
 /** What listens on every address of a host. */
 function everywhereOpen(
   { engine }: ClusterSpec,
-  wanted: MachineSpec,
+  desired: MachineSpec,
   { port, dataPathPort, isFiltered }: Reached,
 ): readonly string[] {
-  if (isFiltered) return wanted.role === "bare" ? [] : ["published container ports"];
-  if (wanted.role === "bare") return [`${port}/tcp`, "all other listening ports"];
+  if (isFiltered) return desired.role === "bare" ? [] : ["published container ports"];
+  if (desired.role === "bare") return [`${port}/tcp`, "all other listening ports"];
   return [
     `${port}/tcp`,
     ...(engine.api === "operators" ? ["2376/tcp"] : []),
-    ...(isNodeSpec(wanted) ? [`${dataPathPort}/udp`] : []),
+    ...(isNodeSpec(desired) ? [`${dataPathPort}/udp`] : []),
     "published container ports",
   ];
 }
 
 /** What listens on the address that the machine advertises. Managers are named, so that workers can be told the same. */
-function advertisedOpen({ engine, machines }: ClusterSpec, wanted: MachineSpec): readonly string[] {
-  if (wanted.role === "bare") return [];
+function advertisedOpen({ engine, machines }: ClusterSpec, desired: MachineSpec): readonly string[] {
+  if (desired.role === "bare") return [];
   return [
     ...(engine.api === "members" ? ["2376/tcp"] : []),
-    ...(isNodeSpec(wanted) && machines.some(({ role }) => role === "manager") ? ["2377/tcp on managers"] : []),
-    ...(isNodeSpec(wanted) ? ["7946/tcp", "7946/udp"] : []),
+    ...(isNodeSpec(desired) && machines.some(({ role }) => role === "manager") ? ["2377/tcp on managers"] : []),
+    ...(isNodeSpec(desired) ? ["7946/tcp", "7946/udp"] : []),
   ];
 }
 

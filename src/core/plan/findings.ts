@@ -20,9 +20,9 @@ import { swarmFindings } from "./swarm-settings.ts";
  * description and one fix. Pure.
  */
 export function findingsOf(spec: ClusterSpec, observed: Observed): readonly Finding[] {
-  const wanted = new Map(spec.machines.map((machine) => [machine.name, machine]));
-  const ofMachines = observed.machines.flatMap((view) => findingOf(view, wanted.get(view.name), spec, observed) ?? []);
-  const ofNodes = looseNodes(observed).map((node) => ofNode(node, wanted.has(node.hostname), observed));
+  const desired = new Map(spec.machines.map((machine) => [machine.name, machine]));
+  const ofMachines = observed.machines.flatMap((view) => findingOf(view, desired.get(view.name), spec, observed) ?? []);
+  const ofNodes = looseNodes(observed).map((node) => ofNode(node, desired.has(node.hostname), observed));
   const ofSwarm = observed.swarm ? swarmFindings(spec.swarm, observed.swarm) : [];
   const ofProviders = [...required(observed), ...advised(observed), ...badEngineFindings(spec, observed)];
   return [...ofMachines, ...ofNodes, ...exposed(spec, observed), ...ofProviders, ...ofSwarm].sort((left, right) =>
@@ -37,8 +37,8 @@ export function looseNodes({ machines, nodes = [] }: Observed): readonly SwarmNo
 }
 
 /** The nodes of former cluster machines that are to be removed from the swarm once they are known to be dead. */
-export function staleNodesIn({ machines: wanted }: ClusterSpec, observed: Observed): readonly SwarmNode[] {
-  const named = new Set(wanted.map(({ name }) => name));
+export function staleNodesIn({ machines: desired }: ClusterSpec, observed: Observed): readonly SwarmNode[] {
+  const named = new Set(desired.map(({ name }) => name));
   return looseNodes(observed).filter((node) => {
     if (!isStaleNode(node, named.has(node.hostname))) return false;
     // A node that answers may run at a provider that the file does not use: check it only if the cluster cannot work with it.
@@ -104,7 +104,7 @@ function advised({ advice = [] }: Observed): readonly Finding[] {
 
 function findingOf(
   view: MachineView,
-  wanted: MachineSpec | undefined,
+  desired: MachineSpec | undefined,
   spec: ClusterSpec,
   observed: Observed,
 ): Finding | undefined {
@@ -119,25 +119,25 @@ function findingOf(
       fix: `belt rm ${name}`,
     };
   const { maskedUnits } = machine.given ?? {};
-  if (maskedUnits && wanted && wanted.role !== "bare") return unmasking(name, maskedUnits);
+  if (maskedUnits && desired && desired.role !== "bare") return unmasking(name, maskedUnits);
   const inNone = observed.nodes !== undefined && !node;
-  if (!wanted && mayHoldLastState(view, observed))
+  if (!desired && mayHoldLastState(view, observed))
     return { kind: "unnamed", name, what: "not in the cluster file", fix: "add it to the file: it may have the swarm" };
-  if (!wanted)
+  if (!desired)
     return inNone
       ? { kind: "orphan", name, what: "neither in the swarm nor in the cluster file", fix: `belt rm ${name}` }
       : { kind: "unnamed", name, what: "not in the cluster file", fix: `belt rm ${name}, or add it to the file` };
-  if (inNone && isNodeSpec(wanted))
+  if (inNone && isNodeSpec(desired))
     return { kind: "orphan", name, what: "a machine that is not in the swarm", fix: "belt up joins it", byUp: true };
-  const drift = driftIn(view, wanted, spec, observed);
+  const drift = driftIn(view, desired, spec, observed);
   if (drift !== undefined) return drift;
-  const kept = node && isNodeSpec(wanted) ? (availabilityToSet(wanted, node) ?? node.availability) : undefined;
-  if (kept !== undefined && kept !== wanted.availability)
+  const kept = node && isNodeSpec(desired) ? (availabilityToSet(desired, node) ?? node.availability) : undefined;
+  if (kept !== undefined && kept !== desired.availability)
     return {
       kind: "held",
       name,
-      what: `availability was set to ${kept} by hand, should be ${wanted.availability}`,
-      fix: setsAvailability[wanted.availability](name),
+      what: `availability was set to ${kept} by hand, should be ${desired.availability}`,
+      fix: setsAvailability[desired.availability](name),
     };
   return undefined;
 }
@@ -154,7 +154,7 @@ const keepingFix = "belt resize keeps the machine and its data; belt up --allow-
 
 function driftIn(
   { name, machine, node }: MachineView,
-  wanted: MachineSpec,
+  desired: MachineSpec,
   { engine }: ClusterSpec,
   observed: Observed,
 ): Finding | undefined {
@@ -162,7 +162,7 @@ function driftIn(
   const made = machine && make ? driftOf(machine, make) : [];
   if (made.length > 0)
     return { kind: "drifted", name, what: made.join("; "), fix: made.every(isOfSize) ? keepingFix : replacingFix };
-  if (!node || !isNodeSpec(wanted)) return undefined;
+  if (!node || !isNodeSpec(desired)) return undefined;
   const { version } = engine;
   const runs = bareVersion(node.engineVersion);
   if (version !== undefined && runs !== "" && !matchesVersion(runs, version)) {
@@ -172,8 +172,8 @@ function driftIn(
     const fix = isOlder ? { fix: back } : { fix: "belt up upgrades it", byUp: true };
     return { kind: "drifted", name, what, ...fix };
   }
-  if (node.role === wanted.role) return undefined;
-  return { kind: "drifted", name, what: `role is ${node.role}, should be ${wanted.role}`, fix: "belt up", byUp: true };
+  if (node.role === desired.role) return undefined;
+  return { kind: "drifted", name, what: `role is ${node.role}, should be ${desired.role}`, fix: "belt up", byUp: true };
 }
 
 function holderOf(nodeId: string, { machines }: Observed): string {

@@ -112,9 +112,13 @@ export function enforce(report: GuardReport, acceptNoSpare: boolean): void {
 }
 
 /** Refuses more machines than the cluster file allows, including those that are removed later. @throws BeltError `guard.limit` */
-export function guardCount(spec: ClusterSpec, existing: ReadonlyMap<string, Machine>, wanted: readonly string[]): void {
-  const why = wanted.length <= spec.limits.maxMachines ? `, including the ${existing.size} that exist now,` : "";
-  guardSize(spec, new Set([...existing.keys(), ...wanted]).size, why);
+export function guardCount(
+  spec: ClusterSpec,
+  existing: ReadonlyMap<string, Machine>,
+  desired: readonly string[],
+): void {
+  const why = desired.length <= spec.limits.maxMachines ? `, including the ${existing.size} that exist now,` : "";
+  guardSize(spec, new Set([...existing.keys(), ...desired]).size, why);
 }
 
 /** {@link guardCount} for a number of machines, before they have names. @throws BeltError `guard.limit` */
@@ -152,13 +156,14 @@ function judgeRolling(kind: GuardedChange, all: readonly ManagerState[], order: 
   let managers = all;
   let report: GuardReport = { verdict: "allowed", reasons: [], offer: undefined };
   for (const manager of order) {
-    const word = judge(managers, { kind, manager });
-    const offer = word.kind === "allowed" ? report.offer : (word.offer ?? report.offer);
-    if (word.kind === "refused" && kind === "stop" && manager !== order[0]) return tooManyStopped(all, order);
-    if (word.kind === "refused") return { verdict: "refused", reasons: [...report.reasons, word.reason], offer };
+    const judgement = judge(managers, { kind, manager });
+    const offer = judgement.kind === "allowed" ? report.offer : (judgement.offer ?? report.offer);
+    if (judgement.kind === "refused" && kind === "stop" && manager !== order[0]) return tooManyStopped(all, order);
+    if (judgement.kind === "refused")
+      return { verdict: "refused", reasons: [...report.reasons, judgement.reason], offer };
     report = {
-      verdict: word.kind === "ask" ? "ask" : report.verdict,
-      reasons: [...report.reasons, word.reason],
+      verdict: judgement.kind === "ask" ? "ask" : report.verdict,
+      reasons: [...report.reasons, judgement.reason],
       offer,
     };
     managers = afterwards(managers, { kind, manager });
@@ -172,8 +177,8 @@ function tooManyStopped(all: readonly ManagerState[], order: readonly Manager[])
   const left = all.filter(({ id, reachable }) => reachable && order.every((one) => one.id !== id));
   const names = compressNames(order.map(({ name }) => name));
   const reason = `with ${names} stopped the swarm loses its quorum: ${left.length} of ${all.length} managers would answer, ${majorityOf(all.length)} are needed`;
-  const spare = faultToleranceOf(all);
-  const some = spare > 0 ? `at most ${spare} of the managers that answer` : "no manager that answers";
+  const tolerance = faultToleranceOf(all);
+  const some = tolerance > 0 ? `at most ${tolerance} of the managers that answer` : "no manager that answers";
   return { verdict: "refused", reasons: [reason], offer: `Stop ${some}, or all machines of the cluster.` };
 }
 

@@ -185,7 +185,7 @@ export function badEngineFindings({ engine }: Pick<ClusterSpec, "engine">, obser
     .flatMap(({ fault, version, names, fix }) => names.map((name) => advice(name, version, fault, fix)));
 }
 
-/** The grave faults of the engines that run, or `all` of them, in words and with the way out. */
+/** The grave faults of the engines that run, or `all` of them, as text and with the way out. */
 export function engineRisks(
   { engine }: Pick<ClusterSpec, "engine">,
   observed: Pick<Observed, "machines">,

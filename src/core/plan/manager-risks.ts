@@ -2,7 +2,7 @@ import type { ClusterSpec } from "../../config/types.ts";
 import { isMember } from "../../swarm/members.ts";
 import type { Observed } from "../observe/observed.ts";
 
-/** What is wrong with an even number of managers, in words. */
+/** What is wrong with an even number of managers, as text. */
 function evenRisk(count: number): readonly string[] {
   return count > 0 && count % 2 === 0
     ? [`${count} managers survive no more failures than ${count - 1}: add or demote one`]
@@ -20,7 +20,7 @@ export function managersOf({ machines }: Pick<ClusterSpec, "machines">): number 
   return machines.filter(({ role }) => role === "manager").length;
 }
 
-/** What makes it likelier than it need be that the swarm loses the majority of its managers, in words. Pure. */
+/** What makes it likelier than it need be that the swarm loses the majority of its managers, as text. Pure. */
 export function managerRisks({ machines, nodes = [] }: Pick<Observed, "machines" | "nodes">): readonly string[] {
   const count = nodes.filter(isMember).length;
   const zones = new Set(machines.flatMap(({ node, machine }) => (node && isMember(node) ? [machine?.zone] : [])));

@@ -7,7 +7,7 @@ import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import type { Observed } from "../observe/observed.ts";
 
-/** A manager whose host no longer has the address at which the others look for it. */
+/** A manager whose host no longer has the address at which the others expect it. */
 export interface MovedManager {
   readonly name: string;
   readonly node: SwarmNode;

@@ -4,7 +4,7 @@ import type { SwarmNode } from "../../swarm/engine.ts";
 /** The label that stores the availability that the cluster file last asked for. */
 export const availabilityLabel = "belt.availability";
 
-/** The label that stores what a node was before a command put it aside for a moment: see {@link beforeCordon}. */
+/** The label that stores what a node was before a command cordoned it for a moment: see {@link beforeCordon}. */
 export const cordonLabel = "belt.aside";
 
 /** The label that stores which label keys came from the cluster file, so that they can be removed when the file drops them. */
@@ -18,7 +18,7 @@ export function wasCordoned(node: Cordon): boolean {
   return beforeCordon(node) !== undefined;
 }
 
-/** What a node was before a command put it aside; nothing if it was not, or if someone has activated it since. */
+/** What a node was before a command cordoned it; nothing if it was not, or if someone has activated it since. */
 export function beforeCordon({ availability, labels }: Cordon): Pick<SwarmNode, "availability" | "role"> | undefined {
   const note = labels[cordonLabel];
   if (availability === "active" || note === undefined) return undefined;
@@ -29,7 +29,7 @@ export function beforeCordon({ availability, labels }: Cordon): Pick<SwarmNode, 
   };
 }
 
-/** The value of {@link cordonLabel} for a node that is about to be put aside: `active`, or `active manager`. */
+/** The value of {@link cordonLabel} for a node that is about to be cordoned: `active`, or `active manager`. */
 export function noteOf(now: Cordon & Pick<SwarmNode, "role">): string {
   const { availability } = beforeCordon(now) ?? now;
   return now.role === "manager" ? `${availability} manager` : availability;
@@ -37,13 +37,13 @@ export function noteOf(now: Cordon & Pick<SwarmNode, "role">): string {
 
 /**
  * The availability to set on a node, if any: only if the file asks for another one than last time, or if an interrupted command
- * put the node aside. A node that was drained by hand since then stays drained.
+ * cordoned the node. A node that was drained by hand since then stays drained.
  */
-export function availabilityToSet(wanted: MachineSpec, node: Cordon): Availability | undefined {
+export function availabilityToSet(desired: MachineSpec, node: Cordon): Availability | undefined {
   const before = beforeCordon(node)?.availability;
-  if (before !== undefined) return before === "active" ? wanted.availability : before;
+  if (before !== undefined) return before === "active" ? desired.availability : before;
   const lastAsked = node.labels[availabilityLabel];
-  return lastAsked === wanted.availability ? undefined : wanted.availability;
+  return lastAsked === desired.availability ? undefined : desired.availability;
 }
 
 /** The label that stores a digest of the last known settings of a node's machine: see settings.ts. */
@@ -53,22 +53,22 @@ export const settingsLabel = "belt.settings";
 const zoneLabel = "belt.zone";
 
 /** What a node's labels store about its machine: its zone and a digest of its settings, if known. */
-interface Told {
+interface Derived {
   readonly zone?: string | undefined;
   readonly settings?: string | undefined;
 }
 
 /** The labels for a node: those of the file, those that beltkit uses itself, and those about its machine. */
 export function labelsFor(
-  wanted: MachineSpec,
+  desired: MachineSpec,
   node: SwarmNode | undefined,
-  { zone, settings }: Told = {},
+  { zone, settings }: Derived = {},
 ): Readonly<Record<string, string>> {
-  const keys = Object.keys(wanted.labels).sort().join(",");
+  const keys = Object.keys(desired.labels).sort().join(",");
   const remember = keys !== "" || node?.labels[ownedKeysLabel] !== undefined;
   return {
-    ...wanted.labels,
-    [availabilityLabel]: wanted.availability,
+    ...desired.labels,
+    [availabilityLabel]: desired.availability,
     ...(zone === undefined ? {} : { [zoneLabel]: zone }),
     ...(settings === undefined ? {} : { [settingsLabel]: settings }),
     ...(remember ? { [ownedKeysLabel]: keys } : {}),
@@ -76,9 +76,9 @@ export function labelsFor(
 }
 
 /** The label keys on a node that came from the file and are no longer in it. */
-export function keysToDrop(wanted: MachineSpec, node: SwarmNode): readonly string[] {
+export function keysToDrop(desired: MachineSpec, node: SwarmNode): readonly string[] {
   const owned = (node.labels[ownedKeysLabel] ?? "").split(",").filter((key) => key !== "");
-  return owned.filter((key) => !Object.hasOwn(wanted.labels, key) && Object.hasOwn(node.labels, key));
+  return owned.filter((key) => !Object.hasOwn(desired.labels, key) && Object.hasOwn(node.labels, key));
 }
 
 /** The label with the ids that a node's machine had in the swarm before, the latest first: constraints may still name them. */

@@ -41,7 +41,7 @@ export function plan(spec: ClusterSpec, observed: Observed): readonly Change[] {
   const changes = [
     ...(observed.shared ?? []).map(configuring),
     ...swarmText(spec, observed).map((what) => configuring({ provider: "swarm", what })),
-    ...spec.machines.flatMap((wanted) => changesFor(wanted, views.get(wanted.name), observed)),
+    ...spec.machines.flatMap((desired) => changesFor(desired, views.get(desired.name), observed)),
     ...staleNodesIn(spec, observed).flatMap((node) => forgetting(node, observed)),
     ...observed.machines.filter(({ name, machine }) => machine && !named.has(name)).flatMap((view) => removal(view)),
   ];
@@ -79,8 +79,8 @@ function configuring({ provider, what }: SharedChange): Change {
   return { action: "configure", machine: provider, group: "", role: undefined, reason: what, risk: "none" };
 }
 
-function swarmText({ swarm: wanted }: ClusterSpec, { swarm }: Observed): readonly string[] {
-  return swarm ? wordsFor(swarm, settingsToChange(wanted, swarm)) : [];
+function swarmText({ swarm: desired }: ClusterSpec, { swarm }: Observed): readonly string[] {
+  return swarm ? wordsFor(swarm, settingsToChange(desired, swarm)) : [];
 }
 
 /** Managers join before workers, and leave after them. */
@@ -91,9 +91,9 @@ function lateness({ action, role }: Change): number {
 
 type MakeChange = (action: ChangeAction, reason: string, risk?: Risk) => Change;
 
-function changesFor(wanted: MachineSpec, view: MachineView | undefined, observed: Observed): readonly Change[] {
-  const { name, group } = wanted;
-  const role = isNodeSpec(wanted) ? wanted.role : undefined;
+function changesFor(desired: MachineSpec, view: MachineView | undefined, observed: Observed): readonly Change[] {
+  const { name, group } = desired;
+  const role = isNodeSpec(desired) ? desired.role : undefined;
   const change: MakeChange = (action, reason, risk = "none") => ({
     action,
     machine: name,
@@ -101,16 +101,16 @@ function changesFor(wanted: MachineSpec, view: MachineView | undefined, observed
     role,
     reason,
     risk,
-    ...(action === "create" && wanted.host ? { adopts: true } : {}),
+    ...(action === "create" && desired.host ? { adopts: true } : {}),
   });
   const enter = [
-    ...(wanted.role === "bare" ? [] : [change("bootstrap", "engine and certificates")]),
+    ...(desired.role === "bare" ? [] : [change("bootstrap", "engine and certificates")]),
     ...(role === undefined ? [] : [change("join", `as a ${role} of the swarm`)]),
   ];
   const machine = view?.machine;
   if (!machine) {
-    if (wanted.host) return [change("create", `existing host, in group ${group}`), ...enter];
-    const make = makeText(wanted, observed);
+    if (desired.host) return [change("create", `existing host, in group ${group}`), ...enter];
+    const make = makeText(desired, observed);
     return [change("create", `in group ${group}, but does not exist yet${make}`), ...enter];
   }
   const make = observed.wanted?.get(name);
@@ -128,19 +128,19 @@ function changesFor(wanted: MachineSpec, view: MachineView | undefined, observed
         change("start", "it is stopped"),
         ...settingsChanges(view, drift.length > 0 ? withoutVersion(observed) : observed, change),
         ...(view?.node || observed.nodes === undefined ? [] : enter),
-        ...(view?.node && isNodeSpec(wanted) ? updates(wanted, { node: view.node, machine }, change) : []),
+        ...(view?.node && isNodeSpec(desired) ? updates(desired, { node: view.node, machine }, change) : []),
         ...(drift.length > 0 ? [replace()] : []),
       ];
     case "running":
       if (drift.length > 0)
         return [
           ...settingsChanges(view, withoutVersion(observed), change),
-          ...(view?.node && isNodeSpec(wanted) ? roleChange(wanted, view.node, change) : []),
+          ...(view?.node && isNodeSpec(desired) ? roleChange(desired, view.node, change) : []),
           replace(),
         ];
-      if (!isNodeSpec(wanted)) return settingsChanges(view, observed, change); // whether it was joined by hand is not the file's business
+      if (!isNodeSpec(desired)) return settingsChanges(view, observed, change); // whether it was joined by hand is not the file's business
       if (view?.node)
-        return [...settingsChanges(view, observed, change), ...updates(wanted, { node: view.node, machine }, change)];
+        return [...settingsChanges(view, observed, change), ...updates(desired, { node: view.node, machine }, change)];
       // The machine may be in a swarm that does not answer: what to do is unknown.
       return observed.nodes === undefined && observed.swarmKnown === true ? [] : enter;
   }
@@ -199,8 +199,8 @@ function movedText(view: MachineView | undefined, nodes: readonly SwarmNode[]): 
 }
 
 /** The image that it gets, and the provider's name for a size of the file, if it differs. */
-function makeText({ name, size }: MachineSpec, { wanted }: Observed): string {
-  const { image = "", size: called } = wanted?.get(name) ?? {};
+function makeText({ name, size }: MachineSpec, { wanted: desired }: Observed): string {
+  const { image = "", size: called } = desired?.get(name) ?? {};
   const isSame = size === undefined || called === undefined || called === size;
   return `${image === "" ? "" : `; with ${image}`}${isSame ? "" : `; the size ${size} is ${called}`}`;
 }
@@ -213,36 +213,36 @@ function whyFailed({ given, state }: Machine): string {
 }
 
 function updates(
-  wanted: NodeSpec,
+  desired: NodeSpec,
   { node, machine }: { readonly node: SwarmNode; readonly machine: Machine },
   change: MakeChange,
 ): readonly Change[] {
-  const differing = Object.entries(wanted.labels).filter(([key, value]) => node.labels[key] !== value);
+  const differing = Object.entries(desired.labels).filter(([key, value]) => node.labels[key] !== value);
   const reasons = [
     ...differing.map(([key, value]) => `label ${key} should be "${value}"`),
-    ...keysToDrop(wanted, node).map((key) => `label ${key} is no longer in the cluster file`),
+    ...keysToDrop(desired, node).map((key) => `label ${key} is no longer in the cluster file`),
     ...([undefined, machine.id].includes(machineOf(node)) ? [] : ["it is linked to another machine"]),
   ];
-  const moves = availabilityToSet(wanted, node);
+  const moves = availabilityToSet(desired, node);
   const since = wasCordoned(node) ? `an unfinished command set it to ${node.availability}, ` : "";
   return [
     ...(reasons.length > 0 ? [change("label", reasons.join("; "))] : []),
     ...(moves === undefined || moves === node.availability
       ? []
       : [change("availability", `${since}should be ${moves}`, moves === "drain" ? "moves-work" : "none")]),
-    ...roleChange(wanted, node, change),
+    ...roleChange(desired, node, change),
   ];
 }
 
-function roleChange(wanted: NodeSpec, node: SwarmNode, change: MakeChange): readonly Change[] {
+function roleChange(desired: NodeSpec, node: SwarmNode, change: MakeChange): readonly Change[] {
   // After a swarm was re-formed, the managers that it cut off keep their role but have no vote.
-  if (wanted.role === "manager" && node.role === "manager" && !isMember(node))
+  if (desired.role === "manager" && node.role === "manager" && !isMember(node))
     return [change("promote", "role is manager, but it has no vote")];
-  if (wanted.role === "worker" && node.role === "worker" && isMember(node))
+  if (desired.role === "worker" && node.role === "worker" && isMember(node))
     return [change("demote", "role is worker, but it still has a vote", "quorum")];
-  if (node.role === wanted.role) return [];
-  const reason = `role is ${node.role}, should be ${wanted.role}`;
-  return [wanted.role === "manager" ? change("promote", reason) : change("demote", reason, "quorum")];
+  if (node.role === desired.role) return [];
+  const reason = `role is ${node.role}, should be ${desired.role}`;
+  return [desired.role === "manager" ? change("promote", reason) : change("demote", reason, "quorum")];
 }
 
 /** Removes a node whose machine is gone for good; a Raft member is demoted first. */

@@ -20,7 +20,7 @@ export function swarmHealth(observed: Observed): SwarmHealth {
   const stopped = managers.filter(({ machine }) => machine?.state.kind === "stopped").map(({ name }) => name);
   const moved = managers.filter(({ machine }) => machine?.given?.formerAddress !== undefined).map(({ name }) => name);
   const late = managers.filter(({ machine }) => isLate(machine?.state)).map(({ name }) => name);
-  const away = { stopped, moved, ...(late.length > 0 && { late }) };
+  const absent = { stopped, moved, ...(late.length > 0 && { late }) };
   switch (trouble?.kind) {
     case "locked":
       return { kind: "locked", machines: trouble.machines };
@@ -28,21 +28,21 @@ export function swarmHealth(observed: Observed): SwarmHealth {
       const [count, answering] = [Math.max(trouble.managers, managers.length), trouble.machines.length];
       // So many can elect a leader.
       if (answering >= majorityOf(count))
-        return { kind: "silent", why: `no leader yet on ${compressNames(trouble.machines)}`, ...away };
-      return { kind: "quorum-lost", managers: { count, answering }, ...away };
+        return { kind: "silent", why: `no leader yet on ${compressNames(trouble.machines)}`, ...absent };
+      return { kind: "quorum-lost", managers: { count, answering }, ...absent };
     }
     case "expired": {
       const why = `the swarm certificate of ${compressNames(trouble.machines)} has expired`;
-      return { kind: "silent", why, ...away, expired: trouble.machines };
+      return { kind: "silent", why, ...absent, expired: trouble.machines };
     }
     case "outdated":
-      return { kind: "silent", why: observed.swarmError ?? "", ...away };
+      return { kind: "silent", why: observed.swarmError ?? "", ...absent };
     case "slow":
     case "silent":
     case "absent":
       // Also if all managers' machines are gone: there was a swarm.
       return observed.swarmKnown === true && observed.machines.some(({ role }) => role === "manager")
-        ? silent(managers, observed, away)
+        ? silent(managers, observed, absent)
         : { kind: "none" };
     case undefined:
       return { kind: "none" };
@@ -122,12 +122,13 @@ function healthOf(nodes: NonNullable<Observed["nodes"]>, observed: Observed): Sw
 function silent(
   managers: readonly MachineView[],
   { swarmError }: Observed,
-  away: Pick<Extract<SwarmHealth, { kind: "silent" }>, "late" | "moved" | "stopped">,
+  absent: Pick<Extract<SwarmHealth, { kind: "silent" }>, "late" | "moved" | "stopped">,
 ): SwarmHealth {
   // A stopped manager does not answer: if a majority is stopped, the quorum is lost.
   const count = managers.length;
-  const left = count - away.stopped.length;
-  if (count > 0 && left < majorityOf(count)) return { kind: "quorum-lost", managers: { count, answering: 0 }, ...away };
+  const left = count - absent.stopped.length;
+  if (count > 0 && left < majorityOf(count))
+    return { kind: "quorum-lost", managers: { count, answering: 0 }, ...absent };
   const why = count === 0 ? "their machines no longer exist" : (swarmError ?? "no manager was asked");
-  return { kind: "silent", why, ...away };
+  return { kind: "silent", why, ...absent };
 }

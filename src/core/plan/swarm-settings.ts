@@ -2,7 +2,7 @@ import type { SwarmSpec } from "../../config/types.ts";
 import type { LiveChange, LiveSettings, SwarmSettings } from "../../swarm/engine.ts";
 import type { Finding } from "./planned.ts";
 
-/** The settings that the file can change in a running swarm, each with a value in words. */
+/** The settings that the file can change in a running swarm, each with a value as text. */
 const live = {
   certExpiryHours: (value) => `certificates of nodes are valid for ${value}`,
   taskHistory: (value) => `${value} ended tasks are kept for each slot`,
@@ -19,15 +19,15 @@ export function settingsToChange(spec: SwarmSpec, actual: SwarmSettings): LiveCh
   );
 }
 
-/** {@link settingsToChange} in words, one sentence each. */
+/** {@link settingsToChange} as text, one sentence each. */
 export function wordsFor(actual: SwarmSettings, change: LiveChange): readonly string[] {
   return keys.flatMap((key) => {
-    const wanted = change[key];
-    return wanted === undefined ? [] : [`${live[key](inWords(key, actual[key]))}, should be ${inWords(key, wanted)}`];
+    const desired = change[key];
+    return desired === undefined ? [] : [`${live[key](asText(key, actual[key]))}, should be ${asText(key, desired)}`];
   });
 }
 
-function inWords(key: keyof LiveSettings, value: number | boolean): string {
+function asText(key: keyof LiveSettings, value: number | boolean): string {
   if (typeof value === "boolean") return value ? "on" : "off";
   return key === "certExpiryHours" ? `${value}h` : `${value}`;
 }
@@ -36,12 +36,12 @@ function inWords(key: keyof LiveSettings, value: number | boolean): string {
 export function swarmFindings(spec: SwarmSpec, actual: SwarmSettings): readonly Finding[] {
   const { dataPathPort, addressPools, subnetSize, externalCas } = actual;
   const pools = `${addressPools.join(", ")} in subnets of /${subnetSize}`;
-  const wanted = spec.addressPools.map(({ base }) => base);
+  const desired = spec.addressPools.map(({ base }) => base);
   const finding = (kind: "drifted" | "warning") => (what: string, fix: string) => ({ kind, name: "swarm", what, fix });
   const [drifted, warning] = [finding("drifted"), finding("warning")];
   const hasOtherPools =
-    wanted.length > 0 &&
-    (wanted.toSorted().join() !== addressPools.toSorted().join() || spec.addressPools[0]?.size !== subnetSize);
+    desired.length > 0 &&
+    (desired.toSorted().join() !== addressPools.toSorted().join() || spec.addressPools[0]?.size !== subnetSize);
   return [
     ...(spec.dataPathPort === undefined || spec.dataPathPort === dataPathPort
       ? []

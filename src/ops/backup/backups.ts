@@ -35,7 +35,7 @@ export interface Backups {
   strayManagers(observed: Observed, signal: AbortSignal): Promise<readonly Damage[]>;
   /**
    * Brings back the swarm from a backup when no manager is left, and then the whole cluster as `up` does. Watches it as `recover`
-   * does. `again` is the command that goes on if this one is interrupted: `belt restore …`. `lost` names managers that are off for
+   * does. `again` is the command that resumes if this one is interrupted: `belt restore …`. `lost` names managers that are off for
    * good.
    *
    * @throws BeltError `guard.quorum` before anything is done, if a manager may still have the swarm.

@@ -32,7 +32,7 @@ export async function openBackup(sealed: string, key: BackupKey): Promise<Backup
   throw incomplete(undefined);
 }
 
-/** The words for exported clusters do not fit: whoever needs a backup may have no cluster left to export. */
+/** The messages for exported clusters do not fit: whoever needs a backup may have no cluster left to export. */
 function asBackup(error: unknown): unknown {
   if (isBeltError(error, "state.newer"))
     return new BeltError(error.code, "this backup was made by a newer version of beltkit", {

@@ -47,7 +47,7 @@ type SwarmBackup = Backup["swarm"];
 /** A restore does not edit the cluster file. */
 const save = async (): Promise<void> => {};
 
-/** The backup, how the end is watched, and the command that goes on after an interruption. */
+/** The backup, how the end is watched, and the command that resumes after an interruption. */
 interface Restoring extends Allowing {
   readonly backup: Backup;
   readonly watching: Watching;
@@ -165,7 +165,7 @@ async function bringUpRest(
 /**
  * The managers of the backup's cluster file that the present one does not name: they may still have the swarm.
  *
- * @throws BeltError `guard.quorum` if the file has other providers for its managers: nobody would look whether the former ones live.
+ * @throws BeltError `guard.quorum` if the file has other providers for its managers: nobody would check whether the former ones live.
  */
 async function formerManagers({ id, spec, folder, deps }: ClusterContext, backup: Backup): Promise<readonly string[]> {
   if (id !== backup.id) return []; // a copy is beside whatever lives
@@ -218,7 +218,7 @@ async function findBegun(
 ): Promise<Begun | undefined> {
   const off = managers.filter(({ name, state }) => state.kind !== "running" && !givenUp.has(name));
   if (off.length > 0) throw mayHaveSwarm(off, again);
-  const look = async (machine: Machine) => {
+  const inspect = async (machine: Machine) => {
     const isLost = givenUp.has(machine.name);
     try {
       const connection = await context.sessions.connect(machine, isLost ? answerDeadlineMs : bootDeadlineMs, signal);
@@ -229,11 +229,11 @@ async function findBegun(
       throw mayHaveSwarm([machine], again);
     }
   };
-  const looked = (await Promise.all(managers.filter(({ state }) => state.kind === "running").map(look))).flat();
-  const back = looked.filter(({ machine, isIn }) => isIn && givenUp.has(machine.name));
+  const inspected = (await Promise.all(managers.filter(({ state }) => state.kind === "running").map(inspect))).flat();
+  const back = inspected.filter(({ machine, isIn }) => isIn && givenUp.has(machine.name));
   // Such a one is not among those that joined the restored swarm.
-  const ours = back.length > 0 ? undefined : looked.find(({ restoredFrom }) => restoredFrom === at);
-  const others = looked.filter((one) => one !== ours && one.isIn).map(({ machine }) => machine.name);
+  const ours = back.length > 0 ? undefined : inspected.find(({ restoredFrom }) => restoredFrom === at);
+  const others = inspected.filter((one) => one !== ours && one.isIn).map(({ machine }) => machine.name);
   if (ours) return { machine: ours.machine, hasOthers: others.length > 0 };
   if (others.length === 0) return undefined;
   const message = `${compressNames(others)} still has the swarm; a restore would start a second one`;

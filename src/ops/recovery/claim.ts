@@ -13,7 +13,7 @@ const unit = "beltkit-recovery";
 /** How long a claim lasts if its owner never ends it, in seconds. */
 const longest = 900;
 
-/** The owner's id is the first word of the description, so that the same command can go on after a kill. */
+/** The owner's id is the first word of the description, so that the same command can resume after a kill. */
 const claimScript = `
 holder() { systemctl show --property Description --value ${unit}.service; }
 if systemctl --quiet is-active ${unit}.service && case "$(holder)" in "$1 "*) true ;; *) false ;; esac; then

@@ -47,12 +47,12 @@ export async function completeManagers(
   const observed = await observeSwarm(context, signal);
   const { leader } = observed;
   const machines = machinesIn(observed);
-  const wanted = [
+  const desired = [
     ...missingManagers(context.spec, observed, givenUp),
     ...(await expiredWorkers(context, observed, signal)),
   ];
-  const obtain = await obtainMachines(context, wanted, machines, signal);
-  const tasks = wanted.map((node): Task => {
+  const obtain = await obtainMachines(context, desired, machines, signal);
+  const tasks = desired.map((node): Task => {
     const { name } = node;
     return { name, node, bootstrap: true, existed: machines.has(name), ...obtain(name) };
   });
@@ -72,13 +72,13 @@ async function expiredWorkers(
   { machines }: Observed,
   signal: AbortSignal,
 ): Promise<readonly NodeSpec[]> {
-  const away = machines
+  const returning = machines
     .filter(isPresent)
     .filter(
       ({ role, machine, node }) => role === "worker" && machine.state.kind === "running" && node?.status !== "ready",
     );
   const expired = new Set<string>();
-  await mapBounded(away, atOnce, async ({ name, machine }) => {
+  await mapBounded(returning, atOnce, async ({ name, machine }) => {
     if (await expiredAs(context, machine, signal)) expired.add(name);
   });
   signal.throwIfAborted();

@@ -33,7 +33,7 @@ export interface Found {
 const electionMs = 120_000;
 
 /**
- * Looks at what is left of a cluster and finds the way back. Changes nothing.
+ * Inspects what is left of a cluster and finds the way back. Changes nothing.
  *
  * @throws BeltError `usage.no-cluster` if there never was a swarm, `usage.invalid` if what was given up is no manager,
  *   `guard.unseen`, `swarm.no-leader`, `guard.quorum`.
@@ -64,7 +64,7 @@ export async function findRecovery(
   };
   const withoutQuorum = async (probes: readonly ManagerProbe[]): Promise<Found> => {
     const managers = await withDamage(context, probes, signal);
-    return found(recoverQuorum({ managers, givenUp, wanted: ofFile }), managers);
+    return found(recoverQuorum({ managers, givenUp, desired: ofFile }), managers);
   };
 
   // The swarm is not asked what the provider has told: the question would wait for the dead leader, and hold up the survivor.
@@ -93,7 +93,7 @@ export async function findRecovery(
       });
     managers = await inspect();
     if (observed.trouble?.kind === "outdated" && givenUp.has(observed.trouble.current))
-      return found(recoverQuorum({ managers, givenUp, wanted: ofFile, goesBack: true }), managers);
+      return found(recoverQuorum({ managers, givenUp, desired: ofFile, goesBack: true }), managers);
     return !canElect(managers) && !isStarting(managers) && (await withoutQuorum(managers));
   });
   const result = settled ?? unsettled;
@@ -123,15 +123,15 @@ function isStarting(managers: readonly ManagerProbe[]): boolean {
   return managers.some(({ swarm }) => swarm?.state === "pending" && !swarm.isManager);
 }
 
-/** What the managers that are wanted say of themselves. */
+/** What the desired managers report of themselves. */
 async function inspectDesired(
   context: LiveCluster,
   observed: Observed,
   givenUp: ReadonlySet<string>,
   signal: AbortSignal,
 ): Promise<readonly ManagerProbe[]> {
-  const wanted = new Set(names(context, givenUp));
-  const machines = [...machinesIn(observed)].filter(([name]) => wanted.has(name));
+  const desired = new Set(names(context, givenUp));
+  const machines = [...machinesIn(observed)].filter(([name]) => desired.has(name));
   return machines.length === 0 ? [] : await inspectManagers(context, new Map(machines), signal);
 }
 

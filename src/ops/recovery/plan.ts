@@ -82,7 +82,7 @@ export interface Recovery {
 export interface Evidence {
   readonly managers: readonly ManagerProbe[];
   readonly givenUp: ReadonlySet<string>;
-  readonly wanted: readonly string[];
+  readonly desired: readonly string[];
   /** Whether the swarm from before a rebuild is to be used again, since the current one is given up. */
   readonly goesBack?: boolean;
 }
@@ -97,7 +97,7 @@ const about = { power: 20, lead: 15, join: 20, verify: 10 } as const;
  *
  * @throws BeltError `swarm.no-leader` if no manager's state is left, `guard.quorum` if a lost manager may still run.
  */
-export function recoverQuorum({ managers, givenUp, wanted, goesBack = false }: Evidence): Recovery {
+export function recoverQuorum({ managers, givenUp, desired, goesBack = false }: Evidence): Recovery {
   const closed = managers.filter(({ name, refusal }) => refusal !== undefined && !givenUp.has(name));
   if (closed.length > 0) throw shutOut(closed);
   const alive = managers.filter(isSurvivor);
@@ -112,7 +112,7 @@ export function recoverQuorum({ managers, givenUp, wanted, goesBack = false }: E
   const isEnough = alive.length + mayReturn.length >= majorityOf(votes.length) && !goesBack;
   if (isEnough || (alive.length === 0 && mayReturn.length > 0)) {
     const outside = missing.flatMap(({ name, machine, swarm }) => (machine && swarm ? [name] : []));
-    const joining = outside.filter((name) => wanted.includes(name) && !givenUp.has(name));
+    const joining = outside.filter((name) => desired.includes(name) && !givenUp.has(name));
     return {
       situation: "off",
       lost,
@@ -130,8 +130,8 @@ export function recoverQuorum({ managers, givenUp, wanted, goesBack = false }: E
   if (!best) throw nothingLeft(missing);
   const uncertain = missing.filter((one) => !givenUp.has(one.name) && fenceFor(one) === "trust");
   if (uncertain.length > 0) throw notCertain(uncertain, givenUp);
-  const joining = wanted.filter((name) => name !== best.name && !givenUp.has(name));
-  const absent = wanted.filter((name) => givenUp.has(name));
+  const joining = desired.filter((name) => name !== best.name && !givenUp.has(name));
+  const absent = desired.filter((name) => givenUp.has(name));
   const renewal = best.isExpired ? "gets a new certificate, " : "";
   return {
     situation: "rebuild",

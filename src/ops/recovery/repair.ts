@@ -59,8 +59,8 @@ export function repairSwarm(
   const whole = isRebuilt ? "rebuilt" : "healthy";
   const situation =
     missing.length + gone.length + damaged.size > 0 ? "repair" : off.length + locked.length > 0 ? "off" : whole;
-  const away = missingManagers(spec, observed, new Set()).filter(({ name }) => givenUp.has(name));
-  const later = away.length === 0 ? [] : [laterText(away.map(({ name }) => name))];
+  const postponed = missingManagers(spec, observed, new Set()).filter(({ name }) => givenUp.has(name));
+  const later = postponed.length === 0 ? [] : [laterText(postponed.map(({ name }) => name))];
   const seconds = (off.length > 0 ? 20 : 0) + 20 * Math.min(missing.length, 3) + 10;
   return { situation, lost, steps, unsaved: [], others: [...later, ...leftToUp(spec, views)], seconds };
 }
@@ -138,8 +138,8 @@ export function faultsAfter(spec: ClusterSpec, observed: Observed, givenUp: Read
       : [];
   });
   const nodes = observed.machines.filter(({ machine, node }) => machine?.state.kind === "running" && node);
-  const wanted = new Set(desiredManagers(spec, new Set()).map(({ name }) => name));
-  const voteless = nodes.filter(({ name, node }) => node?.role === "manager" && !isMember(node) && !wanted.has(name));
+  const desired = new Set(desiredManagers(spec, new Set()).map(({ name }) => name));
+  const voteless = nodes.filter(({ name, node }) => node?.role === "manager" && !isMember(node) && !desired.has(name));
   const late = nodes.filter(({ node }) => node?.status !== "ready");
   return [
     ...managers,
@@ -151,8 +151,8 @@ export function faultsAfter(spec: ClusterSpec, observed: Observed, givenUp: Read
 /** The managers with a vote that the file does not have as managers, by name. */
 export function extraManagers(spec: ClusterSpec, observed: Observed): readonly string[] {
   const { nodes = [], machines } = observed;
-  const wanted = new Set(desiredManagers(spec, new Set()).map(({ name }) => name));
-  const ids = new Set(machines.flatMap(({ name, node }) => (node && wanted.has(name) ? [node.id] : [])));
+  const desired = new Set(desiredManagers(spec, new Set()).map(({ name }) => name));
+  const ids = new Set(machines.flatMap(({ name, node }) => (node && desired.has(name) ? [node.id] : [])));
   return nodes.filter((node) => isMember(node) && !ids.has(node.id)).map((node) => nodeName(node, observed));
 }
 

@@ -73,7 +73,7 @@ async function untilSteady(context: LiveCluster, watch: Watch, signal: AbortSign
   return { effect: "unchanged", detail: "all nodes are ready" };
 }
 
-/** Looks until nothing is wrong. @throws BeltError `swarm.unverified` at the end of the time. */
+/** Polls until nothing is wrong. @throws BeltError `swarm.unverified` at the end of the time. */
 async function untilComplete(
   context: LiveCluster,
   { givenUp }: Pick<Watch, "givenUp">,
@@ -145,7 +145,7 @@ function runningManagers(
 
 interface Check {
   readonly faults: readonly string[];
-  /** What another look would not change: services without all of their tasks, and managers that differ from the file. */
+  /** What another check would not change: services without all of their tasks, and managers that differ from the file. */
   readonly notes: readonly string[];
   /** The names of the services without all of their tasks. */
   readonly short: readonly string[];
@@ -183,7 +183,7 @@ async function check(context: LiveCluster, givenUp: ReadonlySet<string>, signal:
   }
 }
 
-/** The managers that have no leader by their own word: the list of nodes may still be from before they were off. */
+/** The managers that have no leader by their own report: the list of nodes may still be from before they were off. */
 async function cutOff(
   context: LiveCluster,
   givenUp: ReadonlySet<string>,
@@ -192,10 +192,10 @@ async function cutOff(
 ): Promise<readonly string[]> {
   const workers = new Set(observed.machines.filter(({ node }) => node?.role === "worker").map(({ name }) => name));
   const managers = runningManagers(context, givenUp, machinesIn(observed)).filter(({ name }) => !workers.has(name));
-  const words = await Promise.all(
+  const hasLeader = await Promise.all(
     managers.map(async (machine) => canLead((await reach(context, machine, signal)).engine, signal)),
   );
-  return managers.filter((_, index) => !words[index]).map(({ name }) => `${name} has not found a leader yet`);
+  return managers.filter((_, index) => !hasLeader[index]).map(({ name }) => `${name} has not found a leader yet`);
 }
 
 /** Shows what a command waits for, for as long as it does. */

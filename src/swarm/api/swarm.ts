@@ -42,12 +42,12 @@ export function swarmOf(calls: EngineCalls): EngineSwarm {
     },
     isActiveManager: async (signal) => (await calls.pingHeader("swarm", signal)) === "active/manager",
     inspect: sharedRead((signal) => calls.get("/swarm", swarmSchema, signal)),
-    setLabels: async (wanted, version, signal) => {
+    setLabels: async (desired, version, signal) => {
       const swarm = await readSpec(signal);
       // The engine also compares the version; this check prevents sending a spec that was read later with an older version.
       if (swarm.Version.Index !== version)
         throw new BeltError("engine.conflict", `${calls.name}: the swarm's cluster object was changed in the meantime`);
-      await calls.post(`/swarm/update?version=${version}`, { ...swarm.Spec, Labels: wanted }, signal);
+      await calls.post(`/swarm/update?version=${version}`, { ...swarm.Spec, Labels: desired }, signal);
     },
     configure: (change, signal) => update("", (spec) => withLive(spec, change), signal),
     rotateTokens: (signal) => update("&rotateWorkerToken=true&rotateManagerToken=true", (spec) => spec, signal),

@@ -13,11 +13,11 @@ export function tasksOf(calls: EngineCalls): EngineTasks {
   return {
     list: (nodeId, signal) => list(nodeId === undefined ? {} : { node: [nodeId] }, signal),
     countByNode: async (signal) => {
-      const tasks = await list(wanted, signal);
+      const tasks = await list(desired, signal);
       const nodes = Map.groupBy(tasks, ({ nodeId }) => nodeId);
       return new Map([...nodes].map(([nodeId, some]) => [nodeId, some.length]));
     },
-    countPending: async (signal) => (await list(wanted, signal)).filter(isPending).length,
+    countPending: async (signal) => (await list(desired, signal)).filter(isPending).length,
     failed: async (signal) => (await calls.list("/tasks", failedSchema, signal)).flat(),
     lastError: async (serviceId, signal) => {
       const query = encodeURIComponent(JSON.stringify({ service: [serviceId] }));
@@ -29,7 +29,7 @@ export function tasksOf(calls: EngineCalls): EngineTasks {
 }
 
 /** The tasks that should run. */
-const wanted = { "desired-state": ["running", "accepted"] };
+const desired = { "desired-state": ["running", "accepted"] };
 
 /** A task that has no node yet. */
 const isPending = ({ state, nodeId }: SwarmTask): boolean => state === "pending" && nodeId === "";

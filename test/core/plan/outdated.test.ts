@@ -28,8 +28,8 @@ const rebuilt = { machine: "mg3", mark: "2026-01-02T00:00:00.000Z", outdated: ne
 function stepsFor(managers: readonly ManagerProbe[], ...lost: readonly string[]): readonly string[] {
   const givenUp = new Set(lost);
   const marked = withOutdated(managers, { rebuilt }, givenUp);
-  const wanted = managers.map(({ name }) => name);
-  const { situation, steps } = recoverQuorum({ managers: marked, givenUp, wanted, goesBack: givenUp.has("mg3") });
+  const desired = managers.map(({ name }) => name);
+  const { situation, steps } = recoverQuorum({ managers: marked, givenUp, desired, goesBack: givenUp.has("mg3") });
   return [situation, ...steps.map(({ action, name }) => `${action} ${name}`)];
 }
 

@@ -24,7 +24,7 @@ const host = (name: string, change: Partial<ManagerProbe> = {}): ManagerProbe =>
   sight(name, { hasPower: false, ...change });
 
 function recoveryOf(managers: readonly ManagerProbe[], ...givenUp: readonly string[]): Recovery {
-  return recoverQuorum({ managers, givenUp: new Set(givenUp), wanted: managers.map(({ name }) => name) });
+  return recoverQuorum({ managers, givenUp: new Set(givenUp), desired: managers.map(({ name }) => name) });
 }
 
 const stepsOf = ({ situation, steps }: Recovery): readonly string[] => [
