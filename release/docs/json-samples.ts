@@ -1,6 +1,6 @@
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
-import type { Library } from "../../src/cli/library.ts";
+import type { Library } from "../../src/cli/context.ts";
 import type { HostReport } from "../../src/core/hosts/adopt/probe-hosts.ts";
 import type { ImageInfo } from "../../src/providers/image-info.ts";
 import { newIdentity, sealFor } from "../../src/state/seal.ts";

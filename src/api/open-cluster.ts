@@ -21,6 +21,7 @@ import { UnlockKeys } from "../state/keys/unlock-keys.ts";
 import { Vault } from "../state/keys/vault.ts";
 import { HeldLock } from "../state/lock/cluster-lock.ts";
 import { fromStored } from "../state/stored-spec.ts";
+import { once } from "../util/async/concurrency.ts";
 import { BeltError, isBeltError, messageOf } from "../util/errors.ts";
 import { randomHex } from "../util/random.ts";
 import { clusterOn } from "./cluster.ts";
@@ -201,18 +202,6 @@ async function operatorsKeys(
 ): Promise<readonly string[]> {
   const from = source.kind === "file" ? path.dirname(source.path) : folder.path;
   return await readPublicKeys(spec.ssh.authorizedKeys, { homeFolder: deps.homeFolder, folder: from });
-}
-
-/** A value created at first use, and again if that failed. */
-function once<T>(make: () => Promise<T>): () => Promise<T> {
-  let made: Promise<T> | undefined;
-  return () => {
-    made ??= make().catch((error: unknown) => {
-      made = undefined;
-      throw error;
-    });
-    return made;
-  };
 }
 
 /** The journal of an existing cluster is empty or missing, and with it the place of its file. */

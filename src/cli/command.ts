@@ -22,8 +22,8 @@ export interface CliCommand {
    * change a cluster.
    */
   readonly changes?: (call: Call) => boolean;
-  /** Runs it; resolves with the exit code. */
-  run(call: Call, context: CliContext): Promise<number>;
+  /** Runs it; resolves with the exit code, or with nothing for 0. */
+  run(call: Call, context: CliContext): Promise<number | undefined> | Promise<void>;
 }
 
 /** Whether a command leaves a log of what it did. */

@@ -1,9 +1,11 @@
-import type { Readable } from "node:stream";
+import type { Duplex, Readable } from "node:stream";
+import type { ClusterOpener, Workspace } from "../api/workspace.ts";
+import type { Prompts } from "../api/workspace-on.ts";
 import type { TerminalStreams } from "../ssh/connection.ts";
 import type { Clock } from "../util/async/clock.ts";
 import type { LogBounds, LogFile } from "../util/fs/log-folder.ts";
+import type { ServedSocket } from "../util/net/unix-socket.ts";
 import type { Held } from "./host/interrupts.ts";
-import type { Library } from "./library.ts";
 import type { Level } from "./log/levels.ts";
 import type { Paint } from "./render/paint.ts";
 
@@ -67,7 +69,7 @@ export interface Host {
     signal: AbortSignal,
   ): Promise<number>;
   /** Listens on a unix socket in a new folder that only this user can enter; removed when disposed, and at exit. */
-  serveSocket(onConnection: (socket: import("node:stream").Duplex) => void): Promise<ServedSocket>;
+  serveSocket(onConnection: (socket: Duplex) => void): Promise<ServedSocket>;
   /** Whether a TCP connection to an address can be made from here; decided within seconds. */
   answersAt(address: string, port: number, signal: AbortSignal): Promise<boolean>;
   /** `mode` is 0644 unless given. */
@@ -82,11 +84,6 @@ export interface Host {
   exists(path: string): Promise<boolean>;
 }
 
-/** A unix socket that is being listened on. */
-export interface ServedSocket extends AsyncDisposable {
-  readonly path: string;
-}
-
 /** The options that every command takes. */
 export interface Globals {
   readonly cluster: string | undefined;
@@ -99,6 +96,8 @@ export interface Globals {
   readonly json: boolean;
   readonly yes: boolean;
   readonly debug: boolean;
+  /** The file of `--trace`, for the commands that have it. */
+  readonly traceFile: string | undefined;
   /** With `--log-level` or `--log-format`: standard error gets the lines of the log from this level up, and nothing else. */
   readonly log: Level | undefined;
 }
@@ -117,4 +116,10 @@ export interface CliContext {
   readonly endHeartbeat?: () => void;
   /** Styles for standard output and standard error; plain where color is off. */
   readonly paint: { readonly stdout: Paint; readonly stderr: Paint };
+}
+
+/** The library as the commands get it. */
+export interface Library extends Workspace, ClusterOpener {
+  /** The same library, able to ask the user. */
+  trusting(prompts: Prompts): Library;
 }

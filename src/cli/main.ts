@@ -17,7 +17,8 @@ export async function main(argv: readonly string[], io: Io): Promise<number> {
   try {
     return await dispatch(argv, io, failing);
   } catch (error) {
-    const cause = causeOf(error, io);
+    // Whatever an interrupted command throws, the cause is the interruption.
+    const cause: unknown = io.interrupted.aborted ? io.interrupted.reason : error;
     if (isOwnArgument("--json", argv) && !failing.end.isPrinted) await printFailure(io, failing.json, cause);
     const debug = wantsDebug(argv, io);
     const paint = painter(colorWanted(io.terminal.stderr, io.env, argv));
@@ -75,20 +76,42 @@ async function runCommand(
 ): Promise<number> {
   const verb = await entry.load();
   failing.json = verb.json;
-  const { parseCall, helpOf } = await import("./arguments/parse.ts");
+  const { parseCall } = await import("./arguments/parse.ts");
   // Docker gets all words after it, except a lone --help: its own help is `belt docker help`.
   const [first = "", ...more] = leading.words;
   const ownHelp = verb.rest === "everything" && more.length === 0 && ["--help", "-h"].includes(first);
-  if (ownHelp) return print(io, helpOf(entry, verb, io.columns));
   const { options, hosts, words } = leading;
-  const parsed = parseCall({ entry, verb, leading: options, hosts, words, width: io.columns });
+  const parsed = parseCall({
+    entry,
+    verb,
+    leading: ownHelp ? ["--help"] : options,
+    hosts: ownHelp ? [] : hosts,
+    words,
+    width: io.columns,
+  });
   if (parsed.kind === "help") return print(io, parsed.text);
   for (const warning of parsed.warnings) io.stderr.write(`${warning}\n`);
-  const asks = entry !== completion;
-  const context = contextOf(io, parsed.globals, { argv, asks, typed: parsed.typed, jsonEnd: failing.end });
+  const trusting = io.library.trusting({
+    trust: async (provider) => (await import("./prompts/trust.ts")).agreedToProvider(context, provider),
+    trustFolder: async (home) => (await import("./prompts/trust.ts")).agreedToFolder(context, home),
+    askPassphrase: async (cluster) => (await import("./prompts/passphrase.ts")).passphraseOfKeys(context, cluster),
+    typed: parsed.typed,
+  });
+  const context: CliContext = {
+    io,
+    globals: { ...parsed.globals, debug: wantsDebug(argv, io) },
+    library: entry === completion ? io.library : trusting,
+    signal: io.interrupted,
+    jsonEnd: failing.end,
+    paint: {
+      stdout: painter(colorWanted(io.terminal.stdout, io.env, argv)),
+      stderr: painter(colorWanted(io.terminal.stderr, io.env, argv)),
+    },
+  };
   const changes = verb.changes?.(parsed.call);
   const { withHeartbeat } = await import("./render/progress/heartbeat.ts");
-  const run = (outer: CliContext) => withHeartbeat(outer, (inner) => verb.run(parsed.call, inner));
+  const run = (outer: CliContext) =>
+    withHeartbeat(outer, async (inner) => (await verb.run(parsed.call, inner)) ?? exitCodes.done);
   if (!leavesLog(verb) || changes === false) return await run(context);
   failing.isLogged = parsed.globals.log !== undefined;
   const { logged } = await import("./log/logged.ts");
@@ -107,56 +130,12 @@ async function printFailure(io: Io, json: CliCommand["json"], error: unknown): P
   await jsonLines(write, io.clock).close({ kind: "threw", error });
 }
 
-/** Whatever an interrupted command throws, the cause is the interruption. */
-function causeOf(error: unknown, io: Io): unknown {
-  return io.interrupted.aborted ? io.interrupted.reason : error;
-}
-
-function contextOf(
-  io: Io,
-  globals: CliContext["globals"],
-  {
-    argv,
-    asks,
-    typed,
-    jsonEnd,
-  }: Pick<CliContext, "jsonEnd"> & {
-    readonly argv: readonly string[];
-    readonly asks: boolean;
-    readonly typed: string | undefined;
-  },
-): CliContext {
-  const trusting = io.library.trusting({
-    trust: async (provider) => (await import("./prompts/trust.ts")).agreedToProvider(context, provider),
-    trustFolder: async (home) => (await import("./prompts/trust-folder.ts")).agreedToFolder(context, home),
-    askPassphrase: async (cluster) => (await import("./prompts/passphrase.ts")).passphraseOfKeys(context, cluster),
-    typed,
-  });
-  const context: CliContext = {
-    io,
-    globals: { ...globals, debug: wantsDebug(argv, io) },
-    library: asks ? trusting : io.library,
-    signal: io.interrupted,
-    jsonEnd,
-    paint: {
-      stdout: painter(colorWanted(io.terminal.stdout, io.env, argv)),
-      stderr: painter(colorWanted(io.terminal.stderr, io.env, argv)),
-    },
-  };
-  return context;
-}
-
 function familyAlone(family: string, leading: Leading, rest: readonly string[], io: Io): number {
   if (leading.wantsHelp || rest[0] === "--help" || rest[0] === "-h") return print(io, familyHelp(family, io.columns));
-  throw new BeltError(
-    "usage.invalid",
-    `belt ${family} needs one of: ${membersOf(family)
-      .map((e) => e.name.split(" ")[1])
-      .join(", ")}`,
-    {
-      hint: `belt ${family} --help`,
-    },
-  );
+  const members = membersOf(family).map(({ name }) => name.split(" ")[1]);
+  throw new BeltError("usage.invalid", `belt ${family} needs one of: ${members.join(", ")}`, {
+    hint: `belt ${family} --help`,
+  });
 }
 
 /** What docker does with a service; people look for it here, too. */

@@ -1,29 +1,23 @@
 import type { Cluster } from "../api/types.ts";
-import type { MachineView } from "../core/observe/observed.ts";
 import type { JudgedChange } from "../core/plan/guards.ts";
 import type { GuardReport } from "../core/plan/planned.ts";
 import type { Leniency } from "../core/run/overrides.ts";
-import type { Outcome } from "../state/result.ts";
-import { selectMachines } from "./arguments/select-machines.ts";
+import { selectNames } from "./arguments/select-machines.ts";
 import { count } from "./arguments/units.ts";
-import { type Announcement, announcement } from "./commands/machines/announcement.ts";
+import type { Announcement } from "./commands/machines/announcement.ts";
 import type { CliContext } from "./context.ts";
-import { followManager } from "./docker/context.ts";
 import { exitCodes } from "./exit-code.ts";
-import { clusterName } from "./open-cluster.ts";
 import { say } from "./output.ts";
-import { perform } from "./perform.ts";
+import { type Performed, perform } from "./perform.ts";
 import { confirm } from "./prompts/prompt.ts";
 import { guardLines } from "./render/guard.ts";
 import { shortageLines } from "./render/shortages.ts";
-import type { SummaryTexts } from "./render/summary.ts";
 
 /** Work on existing machines that the user named. */
 export interface NamedWork {
   readonly ranges: readonly string[];
   /** The machines that are meant if the user names none. */
   unnamed?(cluster: Cluster): readonly string[];
-  readonly traceFile?: string | undefined;
   /** Announced with the expanded list: "Draining". */
   readonly doing: string;
   /** What the quorum guard checks beforehand: the user decides on changes after which no manager may fail. */
@@ -34,13 +28,7 @@ export interface NamedWork {
   readonly movesTasks?: boolean;
   /** More lines to announce. */
   foresee?(cluster: Cluster, names: readonly string[]): Promise<readonly string[]>;
-  /** The words of the summary, once the machines are known. */
-  words(names: readonly string[]): SummaryTexts;
-  run(
-    cluster: Cluster,
-    names: readonly string[],
-    seen: { readonly views: readonly MachineView[]; readonly accepted: Accepted },
-  ): Promise<Outcome>;
+  run(cluster: Cluster, names: readonly string[], accepted: Accepted): Promise<Performed>;
 }
 
 /** What the user accepted when the guard asked, and no more. */
@@ -48,33 +36,22 @@ export type Accepted = Pick<Leniency, "acceptNoSpare">;
 
 /** Finds the machines, announces the work with their count and expanded list, asks if needed, and does it. */
 export async function workOnNamed(context: CliContext, work: NamedWork): Promise<number> {
-  const name = await clusterName(context);
-  return await perform(context, {
-    traceFile: work.traceFile,
-    run: async (emit) => {
-      const intro = announcement(context, emit);
-      await using cluster = await context.library.open(name, intro.emit);
-      const ranges = work.ranges.length > 0 ? work.ranges : (work.unnamed?.(cluster) ?? []);
-      const views = await selectMachines(cluster, ranges, context.signal);
-      const names = views.map((view) => view.name);
-      intro.add(`${work.doing} ${count(names.length, "machine")} of cluster ${name}: ${names.join(" ")}`);
-      intro.add(...((await work.foresee?.(cluster, names)) ?? []));
-      if (work.movesTasks) intro.add(...(await shortageLines(context, cluster, { names, emit })));
-      const agreed = work.agree === undefined || (await work.agree(cluster, names, intro));
-      const accepted = agreed && (await settleGuard(context, cluster, { guard: work.guard, names, intro }));
-      if (!accepted) return exitCodes.declined;
-      const outcome = await work.run(cluster, names, { views, accepted });
-      intro.tell();
-      await followManager(context, cluster);
-      return { outcome, words: work.words(names) };
-    },
+  return await perform(context, async (cluster, intro) => {
+    const ranges = work.ranges.length > 0 ? work.ranges : (work.unnamed?.(cluster) ?? []);
+    const names = await selectNames(cluster, ranges, context.signal);
+    intro.add(`${work.doing} ${count(names.length, "machine")} of cluster ${cluster.name}: ${names.join(" ")}`);
+    intro.add(...((await work.foresee?.(cluster, names)) ?? []));
+    if (work.movesTasks) intro.add(...(await shortageLines(context, cluster, { names, emit: intro.emit })));
+    const agreed = work.agree === undefined || (await work.agree(cluster, names, intro));
+    const accepted = agreed && (await settleGuard(context, cluster, names, work.guard, intro));
+    return accepted ? await work.run(cluster, names, accepted) : exitCodes.declined;
   });
 }
 
 /** Asks about machines by name or count. */
 export async function confirmNamed(context: CliContext, ask: string, names: readonly string[]): Promise<boolean> {
   const text = `${ask} ${names.length === 1 ? names[0] : `these ${count(names.length, "machine")}`}?`;
-  return await confirm(context, { text, what: `"${text}"`, flag: "--yes" });
+  return await confirm(context, { text, what: `"${text}"` });
 }
 
 /**
@@ -84,11 +61,9 @@ export async function confirmNamed(context: CliContext, ask: string, names: read
 export async function settleGuard(
   context: CliContext,
   cluster: Cluster,
-  {
-    guard,
-    names,
-    intro,
-  }: { readonly guard: JudgedChange | undefined; readonly names: readonly string[]; readonly intro: Announcement },
+  names: readonly string[],
+  guard: JudgedChange | undefined,
+  intro: Announcement,
 ): Promise<Accepted | undefined> {
   if (guard === undefined) return { acceptNoSpare: false };
   const report = await cluster.nodes.judge(names, guard, context.signal);
@@ -113,10 +88,10 @@ export async function acceptNoSpare(context: CliContext, { verdict, isOutage }: 
   if (verdict !== "ask") return true;
   if (isOutage) return await acceptOutage(context);
   const text = "After this, no manager may fail. Continue?";
-  return await confirm(context, { text, what: "leaving no manager that may fail", flag: "--yes" });
+  return await confirm(context, { text, what: "leaving no manager that may fail" });
 }
 
 /** Asks if all services may stop. */
 export async function acceptOutage(context: CliContext): Promise<boolean> {
-  return await confirm(context, { text: "Stop all services?", what: "stopping all services", flag: "--yes" });
+  return await confirm(context, { text: "Stop all services?", what: "stopping all services" });
 }

@@ -1,32 +1,49 @@
-import type { Emit } from "../state/events.ts";
+import type { Cluster } from "../api/types.ts";
+import type { Description } from "../api/workspace.ts";
 import type { Outcome } from "../state/result.ts";
+import { type Announcement, announcement } from "./commands/machines/announcement.ts";
 import type { CliContext } from "./context.ts";
+import { followManager } from "./docker/context.ts";
 import { exitCodeOfOutcome, exitCodes } from "./exit-code.ts";
 import { forCluster } from "./for-cluster.ts";
+import { clusterName } from "./open-cluster.ts";
 import { openProgress } from "./render/progress/progress.ts";
 import type { Ending } from "./render/progress/renderer.ts";
 import { renderFailures, renderSummary, type SummaryTexts } from "./render/summary.ts";
 
-/** The work of a command that changes something. */
-export interface Work {
-  /** A file for a trace of everything that happens. */
-  readonly traceFile?: string | undefined;
-  /** Does the work; resolves with its result, or with an exit code if it ended before any work. */
-  run(emit: Emit): Promise<Performed | number>;
-}
-
-/** The result of work, and the words for its summary. */
-export interface Performed {
+/** The result of work, and the texts of its summary. */
+export interface Performed extends SummaryTexts {
   readonly outcome: Outcome;
-  readonly words: SummaryTexts;
+  /** Whether the cluster is gone, so that no docker context can follow its managers. */
+  readonly isGone?: boolean;
 }
 
-/** Runs work under progress on standard error (or JSON lines on standard output), then prints the summary. Resolves with the exit code. */
-export async function perform(context: CliContext, work: Work): Promise<number> {
-  const progress = openProgress(context, work.traceFile);
+/**
+ * Opens a cluster and changes it, under progress on standard error (or JSON lines on standard output), then prints the summary.
+ * Resolves with the exit code.
+ *
+ * @param work resolves with an exit code if it ended before any change.
+ * @param on the cluster's name or description; by default, the one that the command acts on.
+ */
+export async function perform(
+  context: CliContext,
+  work: (cluster: Cluster, intro: Announcement) => Promise<Performed | number>,
+  on?: string | Description,
+): Promise<number> {
+  const { library } = context;
+  const target = on ?? (await clusterName(context));
+  const progress = openProgress(context, context.globals.traceFile);
+  const intro = announcement(context, progress.emit);
   let result: Performed | number;
   try {
-    result = await work.run(progress.emit);
+    await using cluster = await (typeof target === "string"
+      ? library.open(target, intro.emit)
+      : library.openDescribed(target, intro.emit));
+    result = await work(cluster, intro);
+    if (typeof result !== "number") {
+      intro.tell();
+      if (!result.isGone) await followManager(context, cluster);
+    }
   } catch (error) {
     await progress.close({ kind: "threw", error: context.signal.aborted ? context.signal.reason : error });
     throw error;
@@ -34,16 +51,8 @@ export async function perform(context: CliContext, work: Work): Promise<number> 
   await progress.close(endingOf(result));
   if (typeof result === "number") return result;
   const { json, debug, cluster, log } = context.globals;
-  const waitedMs = context.io.waitedMs();
-  if (!json)
-    context.io.stdout.write(
-      renderSummary(
-        result.outcome,
-        { ...result.words, waitedMs, width: context.io.columns },
-        context.paint.stdout,
-        cluster,
-      ),
-    );
+  const texts = { ...result, waitedMs: context.io.waitedMs(), width: context.io.columns };
+  if (!json) context.io.stdout.write(renderSummary(result.outcome, texts, context.paint.stdout, cluster));
   const width = context.io.screen?.drawn.columns;
   const failures = renderFailures(result.outcome, { paint: context.paint.stderr, debug, cluster, width });
   const more = `${context.paint.stderr("cyan", "more:")} ${forCluster("belt report", cluster)}\n`;

@@ -2,7 +2,7 @@ import path from "node:path";
 import type { Cluster } from "../api/types.ts";
 import { addressFromHere, jumpTo } from "../core/machine-address.ts";
 import type { MachineView } from "../core/observe/observed.ts";
-import type { SshConfigFiles, SshConfigHost } from "../ssh/config.ts";
+import { type SshConfigFiles, type SshConfigHost, sshConfigText } from "../ssh/config.ts";
 import { BeltError } from "../util/errors.ts";
 import type { CliContext } from "./context.ts";
 
@@ -29,4 +29,14 @@ export async function plainFiles(context: CliContext, cluster: Cluster): Promise
   await refuseLocked(cluster, "OpenSSH", "belt ssh");
   const folder = path.resolve(context.io.cwd, cluster.folder);
   return { identity: path.join(folder, "keys", "ssh"), knownHosts: path.join(folder, "known_hosts") };
+}
+
+/** The ssh_config(5) for these machines. @throws BeltError `state.locked` if the key is encrypted. */
+export async function plainConfig(
+  context: CliContext,
+  cluster: Cluster,
+  views: readonly MachineView[],
+): Promise<string> {
+  const hosts = views.flatMap((view) => plainHost(cluster, view));
+  return sshConfigText(hosts, await plainFiles(context, cluster));
 }

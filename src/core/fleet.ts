@@ -1,7 +1,7 @@
 import type { Machine, Provider, ProviderCluster, ProviderContext, ProviderPlugin } from "../providers/provider.ts";
 import type { ProviderRegistry } from "../state/dependencies.ts";
 import type { Emit } from "../state/events.ts";
-import { Gathering } from "../util/async/batching.ts";
+import { Gathering } from "../util/async/concurrency.ts";
 import { BeltError } from "../util/errors.ts";
 
 /** An open provider, and its plugin. */

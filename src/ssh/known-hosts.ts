@@ -1,4 +1,4 @@
-import { Gathering } from "../util/async/batching.ts";
+import { Gathering } from "../util/async/concurrency.ts";
 import { BeltError } from "../util/errors.ts";
 import { readTextIfThere, writeFileAtomic } from "../util/fs/files.ts";
 import { parsePublicKey, publicKeyLine } from "./public-key.ts";

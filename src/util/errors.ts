@@ -362,6 +362,11 @@ export function isBeltError(error: unknown, ...codes: readonly ErrorCode[]): err
   return error instanceof BeltError && (codes.length === 0 || codes.includes(error.code));
 }
 
+/** Whether an error of a system call has one of these names of errno(3). */
+export function hasErrno(error: unknown, ...names: readonly string[]): boolean {
+  return error instanceof Error && "code" in error && names.includes(String(error.code));
+}
+
 /** The message of anything thrown. */
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);

@@ -1,8 +1,7 @@
 import { duplexPair, Readable, Writable } from "node:stream";
 import type { Cluster } from "../../src/api/types.ts";
-import type { Host, Io } from "../../src/cli/context.ts";
+import type { Host, Io, Library } from "../../src/cli/context.ts";
 import { createInterrupts, type Interrupts } from "../../src/cli/host/interrupts.ts";
-import type { Library } from "../../src/cli/library.ts";
 import { main } from "../../src/cli/main.ts";
 import type { MachineView, Observed } from "../../src/core/observe/observed.ts";
 import type { Disturbances, Plan } from "../../src/core/plan/planned.ts";

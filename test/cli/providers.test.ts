@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { ListedProvider } from "../../src/api/list-providers.ts";
-import type { Library } from "../../src/cli/library.ts";
+import type { Library } from "../../src/cli/context.ts";
 import type { UntrustedProvider } from "../../src/state/offered-provider.ts";
 import { BeltError } from "../../src/util/errors.ts";
 import { belt, fakeLibrary } from "./fakes.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { Library } from "../../src/cli/library.ts";
+import type { Library } from "../../src/cli/context.ts";
 import { belt, fakeLibrary } from "./fakes.ts";
 
 /** What the library is told that the user typed. */

@@ -55,15 +55,19 @@ export interface Leading {
   readonly wantsVersion: boolean;
 }
 
-const plain = ["--yes", "-y", "--json", "--no-color", "--debug", "--trust-folder"];
-/** The options before the verb that take a value. */
-export const optionsWithValue: readonly string[] = [
-  "--cluster",
-  "--host",
-  "--trust-provider",
-  "--log-format",
-  "--log-level",
+/** Every option that may come before the command. */
+export const leadingOptions: readonly OptionSpec[] = [
+  ...globalOptions,
+  trustOption,
+  trustFolderOption,
+  ...logOptions,
+  hostOption,
 ];
+
+const namesOf = ({ flags }: OptionSpec): readonly string[] => flags.match(/-[\w-]+/g) ?? [];
+const plain = leadingOptions.filter(({ flags }) => !flags.includes("<")).flatMap(namesOf);
+/** The options before the verb that take a value. */
+export const optionsWithValue = leadingOptions.filter(({ flags }) => flags.includes("<")).flatMap(namesOf);
 const help = ["--help", "-h"];
 const version = ["--version", "-V", "-v"];
 
@@ -105,7 +109,7 @@ function required(name: string, value: string | undefined): string {
 }
 
 function unknownOption(name: string): BeltError {
-  const near = nearest(name, [...plain, ...optionsWithValue, ...help, ...version]);
+  const near = nearest(name, [...plain, ...optionsWithValue, ...version]);
   return new BeltError("usage.invalid", `unknown option ${name}${near ? ` (did you mean ${near}?)` : ""}`, {
     hint: "Options of a command come after it; `belt --help` lists the commands.",
   });

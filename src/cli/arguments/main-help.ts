@@ -1,6 +1,6 @@
 import { type Entry, families, headings, membersOf, program, topCommands } from "../program.ts";
 import { explainedTerm, helpWidth, wrapText } from "../render/wrap.ts";
-import { globalOptions, hostOption, logOptions, trustFolderOption, trustOption } from "./globals.ts";
+import { leadingOptions } from "./globals.ts";
 
 /**
  * The help of belt itself, built from tables only, so that no command has to be loaded.
@@ -16,7 +16,7 @@ export function mainHelp(columns: number | undefined): string {
       .map(({ name, summary }) => [name, summary] as const);
     return `${heading}:\n${listed(rows, width)}`;
   });
-  const options = [...globalOptions, trustOption, trustFolderOption, ...logOptions, hostOption];
+
   const start = [
     ["belt up", "One manager and two workers on this host, or ./cluster.yml"],
     ["belt up ha --dry-run", "The plan for a cluster of three managers and five workers"],
@@ -32,7 +32,7 @@ export function mainHelp(columns: number | undefined): string {
     "",
     ...sections.flatMap((section) => [section, ""]),
     `Options:\n${listed(
-      options.map(({ flags, summary }) => [flags, summary]),
+      leadingOptions.map(({ flags, summary }) => [flags, summary]),
       width,
     )}`,
     "",

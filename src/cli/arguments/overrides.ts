@@ -68,3 +68,16 @@ export async function refuseLeavingData(call: Call, { bound, dataRefusals }: Dat
   const { refuseDataLoss } = await import("../../ops/drain/data-guard.ts");
   refuseDataLoss(dataRefusals ?? bound.map((message) => ({ kind: "left", message })));
 }
+
+/** The option for a trace of everything that a command does. */
+export const trace = {
+  flags: "--trace <file>",
+  summary: "Write a timing trace for chrome://tracing or ui.perfetto.dev",
+};
+
+/** The option with values for the cluster file. */
+export const setValue = {
+  flags: "--set <key=value>",
+  summary: "Set a variable or a key of the file (repeatable)",
+  repeatable: true,
+};

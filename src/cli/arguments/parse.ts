@@ -4,7 +4,7 @@ import { BeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { type Call, type CliCommand, leavesLog, type OptionSpec } from "../command.ts";
 import type { Globals } from "../context.ts";
-import { isLevel, type Level } from "../log/levels.ts";
+import type { Level } from "../log/levels.ts";
 import type { Entry } from "../program.ts";
 import { explainedTerm, helpWidth, joinWords } from "../render/wrap.ts";
 import { globalOptions, logOptions, optionsWithValue, trustFolderOption, trustOption } from "./globals.ts";
@@ -57,23 +57,12 @@ export function parseCall(typed: Typed): Parsed {
     if (error instanceof CommanderError && error.exitCode === 0) return { kind: "help", text: help };
     throw wrongArguments(error, typed);
   }
-  const values = new Map(Object.entries(command.opts<Record<string, unknown>>()));
-  const globals = readGlobals(values, typed.hosts);
+  const globals = globalsOf(command, typed.hosts);
   refuseMisplaced(typed, globals);
   const warnings = checkContradictions(command, typed.verb);
-  const call = callOf(command, values, rest);
+  const call = callOf(command, rest);
   const line = typedLine(command, { name: typed.entry.name, verb: typed.verb }, call);
   return { kind: "call", call, globals, warnings, typed: line };
-}
-
-/** The help of one command. */
-export function helpOf(entry: Entry, verb: CliCommand, width?: number | undefined): string {
-  let text = "";
-  const writeOut = (part: string): void => {
-    text += part;
-  };
-  buildCommand(entry, verb, width).configureOutput({ writeOut }).outputHelp();
-  return text;
 }
 
 function takeRest(
@@ -101,7 +90,9 @@ const globalGroup = "Global options:";
 
 function buildCommand(entry: Entry, verb: CliCommand, columns: number | undefined): Command {
   const width = helpWidth(columns);
-  const command = new Command(`belt ${entry.name}`).description(describe(entry, verb));
+  const command = new Command(`belt ${entry.name}`).description(
+    `${entry.summary}.${verb.details ? `\n\n${verb.details}` : ""}`,
+  );
   const usage = `${verb.options.length > 0 || verb.rest !== "everything" ? "[options] " : ""}${verb.usage}`.trim();
   command.configureHelp({
     helpWidth: width,
@@ -121,10 +112,6 @@ function buildCommand(entry: Entry, verb: CliCommand, columns: number | undefine
   for (const spec of [trustOption, trustFolderOption, ...logOptions]) command.addOption(optionOf(spec).hideHelp());
   command.addHelpText("after", `\nExamples:\n${listed(verb.examples, columns)}`);
   return command.action(() => {});
-}
-
-function describe(entry: Entry, verb: CliCommand): string {
-  return verb.details === undefined ? `${entry.summary}.` : `${entry.summary}.\n\n${verb.details}`;
 }
 
 function optionOf(spec: OptionSpec): Option {
@@ -157,25 +144,13 @@ function unnamed({ name }: Entry, { forAll, examples }: CliCommand): BeltError {
   });
 }
 
-function readGlobals(values: ReadonlyMap<string, unknown>, hosts: readonly string[]): Globals {
-  const cluster = values.get("cluster");
-  const trust = values.get("trustProvider");
-  return {
-    cluster: typeof cluster === "string" ? cluster : undefined,
-    hosts,
-    trust: Array.isArray(trust) ? trust.filter((name) => typeof name === "string") : [],
-    trustFolder: values.get("trustFolder") === true,
-    json: values.get("json") === true,
-    yes: values.get("yes") === true,
-    debug: values.get("debug") === true,
-    log: levelIn(values),
-  };
-}
-
-/** Either option asks for the lines. */
-function levelIn(values: ReadonlyMap<string, unknown>): Level | undefined {
-  const level = values.get("logLevel") ?? (values.has("logFormat") ? "info" : undefined);
-  return typeof level === "string" && isLevel(level) ? level : undefined;
+function globalsOf(command: Command, hosts: readonly string[]): Globals {
+  const options = command.opts<
+    Partial<Globals> & { trustProvider?: string[]; logLevel?: Level; logFormat?: string; trace?: string }
+  >();
+  const { cluster, trustProvider: trust = [], trustFolder = false, json = false, yes = false, debug = false } = options;
+  const log = options.logLevel ?? (options.logFormat === undefined ? undefined : "info");
+  return { cluster, hosts, trust, trustFolder, json, yes, debug, log, traceFile: options.trace };
 }
 
 function refuseMisplaced(typed: Typed, globals: Globals): void {
@@ -196,25 +171,19 @@ function refuseMisplaced(typed: Typed, globals: Globals): void {
   }
 }
 
-function callOf(command: Command, values: ReadonlyMap<string, unknown>, rest: readonly string[] | undefined): Call {
-  const optionValue = (name: string): unknown => {
+function callOf(command: Command, rest: readonly string[] | undefined): Call {
+  const optionValue = (name: string) => {
     const option = command.options.find((one) => one.long === name);
     if (!option) throw new BeltError("internal", `${command.name()} declares no option ${name}`);
-    return values.get(option.attributeName());
+    return command.getOptionValue(option.attributeName());
   };
   return {
     words: command.args,
     rest,
     // Commander stores --no-… under its positive name: true by default, false if given.
     flag: (name) => optionValue(name) === !name.startsWith("--no-"),
-    text: (name) => {
-      const value = optionValue(name);
-      return typeof value === "string" ? value : undefined;
-    },
-    list: (name) => {
-      const value = optionValue(name);
-      return Array.isArray(value) ? value.filter((one) => typeof one === "string") : [];
-    },
+    text: optionValue,
+    list: (name) => optionValue(name) ?? [],
   };
 }
 
@@ -276,11 +245,11 @@ function givenOptions(command: Command, verb: CliCommand): readonly Given[] {
   });
 }
 
-function isTyped(command: Command, option: Command["options"][number]): boolean {
-  return command.getOptionValueSource(option.attributeName()) === "cli";
-}
-
 function mayBeSecret(word: string): boolean {
   const equals = word.indexOf("=");
   return looksLikeCredential(word) || (equals > 0 && saysCredential(word.slice(0, equals)));
+}
+
+function isTyped(command: Command, option: Option): boolean {
+  return command.getOptionValueSource(option.attributeName()) === "cli";
 }

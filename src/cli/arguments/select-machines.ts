@@ -20,6 +20,15 @@ export async function selectMachines(
   return pickMachines(cluster.name, machines, names);
 }
 
+/** The names of the machines that {@link selectMachines} finds. */
+export async function selectNames(
+  cluster: Cluster,
+  ranges: readonly string[],
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  return (await selectMachines(cluster, ranges, signal)).map(({ name }) => name);
+}
+
 /** Picks views by name. @throws BeltError `usage.no-such-machine` naming all that do not exist. */
 export function pickMachines(
   cluster: string,

@@ -1,12 +1,5 @@
 import type { KnownNames } from "../../api/clusters.ts";
-import {
-  globalOptions,
-  hostOption,
-  logOptions,
-  optionsWithValue,
-  trustFolderOption,
-  trustOption,
-} from "../arguments/globals.ts";
+import { globalOptions, hostOption, leadingOptions, logOptions, optionsWithValue } from "../arguments/globals.ts";
 import { type CliCommand, leavesLog, type OptionSpec } from "../command.ts";
 import type { CliContext } from "../context.ts";
 import { logsOf } from "../log/logs-of.ts";
@@ -35,8 +28,6 @@ async function allCandidates(context: CliContext, before: readonly string[], pla
   if (match.kind === "unknown") return [];
   return await commandCandidates(context, match.entry, { ...place, rest: match.rest });
 }
-
-const leadingOptions = [...globalOptions, trustOption, trustFolderOption, ...logOptions, hostOption];
 
 function topCandidates(typed: string): readonly string[] {
   return typed.startsWith("-") ? flagsOf([...globalOptions, hostOption]) : topCommands();

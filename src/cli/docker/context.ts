@@ -3,6 +3,7 @@ import path from "node:path";
 import { z } from "zod";
 import type { Cluster } from "../../api/types.ts";
 import { engineTlsPort } from "../../swarm/ports.ts";
+import { parseJson } from "../../util/text/json.ts";
 import type { CliContext } from "../context.ts";
 import { exitCodes } from "../exit-code.ts";
 import { say } from "../output.ts";
@@ -23,13 +24,11 @@ export async function followManager(context: CliContext, cluster: Cluster): Prom
   const { io, signal } = context;
   const stored = await storedContext(context, cluster.name);
   if (stored === undefined || (await io.host.answersAt(stored.address, engineTlsPort, signal))) return;
-  const docker = await io.host.findProgram("docker");
-  if (docker === undefined) return;
+  if ((await io.host.findProgram("docker")) === undefined) return;
   try {
     const endpoint = await tlsEndpoint(context, cluster, undefined);
-    const argv = [docker, "context", "update", ...contextArguments(cluster.name, endpoint)];
-    const output = { onStdout: () => {}, onStderr: () => {} };
-    if ((await io.host.runStreaming(argv, io.env, output, signal)) !== exitCodes.done) return;
+    if ((await runDockerContext(context, ["update", ...contextArguments(cluster.name, endpoint)])) !== exitCodes.done)
+      return;
     say(context, `docker --context ${cluster.name} talks to ${endpoint.name} now: ${stored.name} did not answer.`);
   } catch {
     signal.throwIfAborted(); // nothing better to point it at
@@ -53,21 +52,24 @@ async function storedContext(
   const digest = createHash("sha256").update(cluster).digest("hex");
   const text = await io.host.readText(path.join(folder, "contexts", "meta", digest, "meta.json"));
   if (text === undefined) return undefined;
-  const { data } = storedSchema.safeParse(parsedJson(text));
+  const { data } = storedSchema.safeParse(parseJson(text));
   if (!data?.Metadata.Description.endsWith(ofCluster(cluster))) return undefined;
   const address = new URL(data.Endpoints.docker.Host).hostname.replace(/^\[|\]$/g, "");
   return { name: data.Metadata.Description.slice(0, -ofCluster(cluster).length), address };
 }
 
-function parsedJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
-}
-
 /** docker reads the endpoint as a line of CSV (RFC 4180). */
 function csvField(text: string): string {
   return /[",]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
+}
+
+/** Runs a `docker context` command without its output, unless `onStderr` takes the errors; `undefined` without a docker command. */
+export async function runDockerContext(
+  { io, signal }: CliContext,
+  args: readonly string[],
+  onStderr: (chunk: Buffer) => void = () => {},
+): Promise<number | undefined> {
+  const docker = await io.host.findProgram("docker");
+  if (docker === undefined) return undefined;
+  return await io.host.runStreaming([docker, "context", ...args], io.env, { onStdout: () => {}, onStderr }, signal);
 }

@@ -2,7 +2,7 @@ import type { Cluster } from "../../api/types.ts";
 import type { MachineView } from "../../core/observe/observed.ts";
 import type { Engine, JoinRequest } from "../../swarm/engine.ts";
 import { hostAndPort, managementPort } from "../../swarm/ports.ts";
-import { withDeadline } from "../../util/async/deadline.ts";
+import { waitFor } from "../../util/async/wait.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { pickMachines } from "../arguments/select-machines.ts";
 import type { CliContext } from "../context.ts";
@@ -28,11 +28,8 @@ export async function joinThroughApi(
     const prefix = (text: string): string =>
       names.length > 1 ? prefixLines(view.name, text.trimEnd().split("\n"), width) : text;
     try {
-      const role = await joinOne(
-        context,
-        await cluster.machines.engine(view.name, context.signal),
-        requestFor(cluster, view, join),
-      );
+      const engine = await cluster.machines.engine(view.name, context.signal);
+      const role = await joinOne(context, engine, requestFor(cluster, view, join));
       context.io.stdout.write(prefix(`This node joined a swarm as a ${role}.\n`));
     } catch (error) {
       context.signal.throwIfAborted();
@@ -75,23 +72,21 @@ async function joinOne(context: CliContext, engine: Engine, request: JoinRequest
 }
 
 async function watchUntilActive(context: CliContext, engine: Engine): Promise<void> {
-  const { clock } = context.io;
   const deadline = {
     ms: watchMs,
+    everyMs: watchPauseMs,
     what: `${engine.name} did not join`,
     code: "swarm.join",
     hint: `belt ssh ${engine.name} -- journalctl -u docker`,
   } as const;
-  await withDeadline(deadline, clock, context.signal, async (signal) => {
-    for (;;) {
-      const { swarm } = await engine.info(signal);
-      if (swarm.state === "active") return;
-      if (swarm.state === "error" || swarm.state === "inactive") {
-        throw new BeltError("swarm.join", `${engine.name} did not join: ${swarm.error || swarm.state}`, {
-          hint: "Check the manager's address and the token.",
-        });
-      }
-      await clock.sleep(watchPauseMs, signal);
+  await waitFor(context.io, deadline, context.signal, async (signal) => {
+    const { swarm } = await engine.info(signal);
+
+    if (swarm.state === "error" || swarm.state === "inactive") {
+      throw new BeltError("swarm.join", `${engine.name} did not join: ${swarm.error || swarm.state}`, {
+        hint: "Check the manager's address and the token.",
+      });
     }
+    return swarm.state === "active";
   });
 }

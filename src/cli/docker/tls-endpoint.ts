@@ -32,18 +32,15 @@ export async function tlsEndpoint(
 ): Promise<TlsEndpoint> {
   refuseClosed(cluster);
   await refuseLocked(cluster, "the docker command", "belt docker");
-  const wanted = named ?? (await cluster.nodes.active(context.signal));
-  const views = await selectMachines(cluster, [wanted], context.signal);
-  const name = exactlyOne(
-    views.map((view) => view.name),
-    "the command",
-  );
+  const preferred = named ?? (await cluster.nodes.active(context.signal));
+  const views = await selectMachines(cluster, [preferred], context.signal);
+  const { name } = exactlyOne(views, "the command");
   const others = named === undefined ? await otherManagers(cluster, name, context.signal) : [];
-  const doors = [...views, ...others].flatMap((view) => doorsOf(cluster, view));
-  const [first] = doors;
+  const endpoints = [...views, ...others].flatMap((view) => endpointsOf(cluster, view));
+  const [first] = endpoints;
   if (first?.name !== name)
     throw new BeltError("machine.missing", `${name} has no address`, { hint: `belt start ${name}` });
-  const open = await firstOpen(context, doors);
+  const open = await firstOpen(context, endpoints);
   if (!open) throw noRoute(cluster, first);
   if (open.name !== name) say(context, `${name} does not answer from here; ${open.name} does.`);
   const { folder, replaced } = await cluster.access.clientCertificates();
@@ -59,7 +56,7 @@ interface Endpoint {
 }
 
 /** The best first: engines that are open to operators are reached from outside, all others only from the machines' network. */
-function doorsOf({ spec }: Cluster, { name, machine }: MachineView): readonly Endpoint[] {
+function endpointsOf({ spec }: Cluster, { name, machine }: MachineView): readonly Endpoint[] {
   const { privateAddress, publicAddress } = machine ?? {};
   const addresses =
     spec.engine.api === "operators" && spec.ssh.reach !== "private"
@@ -74,9 +71,9 @@ async function otherManagers(cluster: Cluster, name: string, signal: AbortSignal
 }
 
 /** All are tried at once, so that a silent one costs no more than its own deadline. */
-async function firstOpen({ io, signal }: CliContext, doors: readonly Endpoint[]): Promise<Endpoint | undefined> {
-  const tried = doors.map(({ address }) => io.host.answersAt(address, engineTlsPort, signal));
-  for (const [index, door] of doors.entries()) if (await tried[index]) return door;
+async function firstOpen({ io, signal }: CliContext, endpoints: readonly Endpoint[]): Promise<Endpoint | undefined> {
+  const tried = endpoints.map(({ address }) => io.host.answersAt(address, engineTlsPort, signal));
+  for (const [index, endpoint] of endpoints.entries()) if (await tried[index]) return endpoint;
   signal.throwIfAborted();
   return undefined;
 }

@@ -1,10 +1,9 @@
-import { homedir, hostname, userInfo } from "node:os";
 import path from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { isatty } from "node:tty";
-import type { Surroundings } from "../../api/workspace-on.ts";
 import type { TerminalStreams } from "../../ssh/connection.ts";
 import { systemClock } from "../../util/async/clock.ts";
+import { surroundings } from "../../util/process/surroundings.ts";
 import type { Host, Io } from "../context.ts";
 import { exitCodes } from "../exit-code.ts";
 import { createInterrupts, type Interrupts } from "./interrupts.ts";
@@ -17,6 +16,8 @@ import { realLibrary, realParts } from "./real-library.ts";
  */
 export function realIo(umask = process.umask()): Io {
   const { stdout, stderr, env } = process;
+  const own = surroundings();
+  const ownCommand = [process.execPath, process.argv[1] ?? ""];
   const interrupts = listenForSignals();
   const terminal = { stdin: isatty(0), stdout: isatty(1), stderr: isatty(2) };
   let stdinUsed = false;
@@ -45,7 +46,7 @@ export function realIo(umask = process.umask()): Io {
       terminal.stderr && stderr.columns > 0 && env["TERM"] !== "dumb" ? { drawn: stderr, other: stdout } : undefined,
     columns: terminal.stdout && stdout.columns > 0 ? stdout.columns : undefined,
     env,
-    cwd: process.cwd(),
+    cwd: own.cwd,
     clock: systemClock,
     sleepAside: (ms, signal) => delay(ms, undefined, { signal, ref: false }),
     waitedMs: () => systemClock.elapsed() - answeringMs, // Node counts from the start of the process
@@ -56,16 +57,18 @@ export function realIo(umask = process.umask()): Io {
     outputClosed: watchOutputs(),
     holdInterrupts: () => interrupts.hold(),
     ask: async (question, signal) => {
-      const { askLine } = await import("../../util/process/ask-line.ts");
+      const { askLine } = await import("../../util/process/ask.ts");
       return await timed(askLine({ input: stdin(), output: stderr }, question, signal));
     },
     askHidden: async (question, signal) => {
-      const { askHidden } = await import("../../util/process/ask-hidden.ts");
+      const { askHidden } = await import("../../util/process/ask.ts");
       const setRawMode = (raw: boolean): void => void stdin().setRawMode(raw);
       return await timed(askHidden({ input: stdin(), output: stderr, setRawMode }, question, signal));
     },
-    host: realHost({ ...platformFacts(), searchPath: env["PATH"] ?? "", umask }),
-    library: realLibrary(surroundings(), () => realParts({ clock: systemClock, env })),
+    host: realHost({ ...own, nodeVersion: process.version, ownCommand, searchPath: env["PATH"] ?? "", umask }),
+    library: realLibrary({ ...own, clock: systemClock, random: Math.random }, () =>
+      realParts({ clock: systemClock, env }),
+    ),
     close: () => {
       if (!stdinUsed) return;
       process.stdin.pause();
@@ -73,40 +76,6 @@ export function realIo(umask = process.umask()): Io {
       if ("unref" in process.stdin) process.stdin.unref();
     },
   };
-}
-
-function platformFacts() {
-  const ownCommand = [process.execPath, process.argv[1] ?? ""];
-  const { pid, platform, version: nodeVersion } = process;
-  return { uid: uid(), pid, hostname: hostname(), platform, nodeVersion, ownCommand };
-}
-
-function surroundings(): Surroundings {
-  return {
-    clock: systemClock,
-    random: Math.random,
-    env: process.env,
-    uid: uid(),
-    platform: process.platform,
-    pid: process.pid,
-    hostname: hostname(),
-    username: username(),
-    cwd: process.cwd(),
-    homeFolder: homedir(),
-  };
-}
-
-function uid(): number {
-  return process.getuid?.() ?? -1;
-}
-
-/** The user's name, or the id if the user database has no entry for it. */
-function username(): string {
-  try {
-    return userInfo().username;
-  } catch {
-    return String(uid());
-  }
 }
 
 function listenForSignals(): Interrupts {
@@ -184,9 +153,9 @@ export function realHost({ searchPath, umask, ...facts }: HostFacts): Host {
       return await findProgram(name, folders);
     },
     runAttached: async (argv, env) =>
-      (await import("../../util/process/attached-processes.ts")).runAttached({ argv, env, umask }),
+      (await import("../../util/process/child-processes.ts")).runAttached({ argv, env, umask }),
     runStreaming: async (argv, env, output, signal) =>
-      (await import("../../util/process/attached-processes.ts")).runStreaming({ argv, env, umask }, output, signal),
+      (await import("../../util/process/child-processes.ts")).runStreaming({ argv, env, umask }, output, signal),
     serveSocket: async (onConnection) => (await import("../../util/net/unix-socket.ts")).serveUnixSocket(onConnection),
     answersAt: async (address, port, signal) =>
       (await import("../../util/net/answering.ts")).answersAt(address, port, signal),
@@ -195,7 +164,7 @@ export function realHost({ searchPath, umask, ...facts }: HostFacts): Host {
     makeFolder: async (folder) => (await import("../../util/fs/files.ts")).makeFolder(folder),
     openLog: async (...words) => (await import("../../util/fs/log-folder.ts")).openLog(...words),
     logsIn: async (folder) => (await import("../../util/fs/log-folder.ts")).logsIn(folder),
-    readText: async (file) => (await import("../../util/process/host-facts.ts")).readTextIfReadable(file),
+    readText: async (file) => (await import("../../util/process/this-host.ts")).readTextIfReadable(file),
     exists: async (file) => (await import("../../util/fs/host-files.ts")).pathExists(file),
   };
 }

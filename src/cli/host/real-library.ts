@@ -1,7 +1,7 @@
 import { type Parts, type Prompts, type Surroundings, workspaceOn } from "../../api/workspace-on.ts";
 import type { Dependencies } from "../../state/dependencies.ts";
 import { fetchThroughProxy } from "../../util/net/own-proxy.ts";
-import type { Library } from "../library.ts";
+import type { Library } from "../context.ts";
 
 /** The parts of the library with outside effects, loaded at first use. */
 export async function realParts({ clock, env }: Pick<Dependencies, "clock" | "env">): Promise<Parts> {

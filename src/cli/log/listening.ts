@@ -1,5 +1,5 @@
 import type { Emit } from "../../state/events.ts";
-import type { Library } from "../library.ts";
+import type { Library } from "../context.ts";
 
 /** The same library, whose events are also heard by `hear`. `named` is told which cluster is meant, before it is opened if possible. */
 export function listening(library: Library, hear: Emit, named: (cluster: string) => void = () => {}): Library {

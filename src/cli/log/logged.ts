@@ -1,5 +1,5 @@
 import type { BeltEvent, Emit } from "../../state/events.ts";
-import { Gathering } from "../../util/async/batching.ts";
+import { Gathering } from "../../util/async/concurrency.ts";
 import { credentialsIn, hidingCredentials } from "../../util/credentials.ts";
 import { messageOf } from "../../util/errors.ts";
 import { isMissing } from "../../util/fs/files.ts";

@@ -2,6 +2,8 @@ import { BeltError } from "../../util/errors.ts";
 import { Secret } from "../../util/secret.ts";
 import type { Call } from "../command.ts";
 import type { CliContext } from "../context.ts";
+import { readNamedFile } from "../render/plurals.ts";
+import { canAsk } from "./prompt.ts";
 
 /** The option that names a file with the passphrase. */
 export const passphraseFile = {
@@ -39,16 +41,12 @@ export async function passphraseOfKeys({ io, signal }: CliContext, cluster: stri
 }
 
 async function fromFile(context: CliContext, file: string): Promise<string> {
-  const text = await context.io.host.readText(file);
-  if (text !== undefined) return text.replace(/\r?\n$/, "");
-  throw new BeltError("usage.invalid", `there is no file ${file}`, {
-    hint: "Give a file that contains only the passphrase.",
-  });
+  const text = await readNamedFile(context, file, "Give a file that contains only the passphrase.");
+  return text.replace(/\r?\n$/, "");
 }
 
 async function typed(context: CliContext, isNew: boolean): Promise<string> {
-  const { terminal } = context.io;
-  if (!terminal.stdin || !terminal.stderr)
+  if (!canAsk(context))
     throw new BeltError("usage.confirmation-needed", "a passphrase is needed, and there is no terminal to ask on", {
       hint: "Give it with --passphrase-file FILE or in BELT_PASSPHRASE.",
     });

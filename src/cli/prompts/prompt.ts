@@ -8,8 +8,8 @@ export interface Question {
   readonly text: string;
   /** What is refused without a terminal to ask on: "removing 3 machines". */
   readonly what: string;
-  /** The flag that answers it. */
-  readonly flag: string;
+  /** The flag that answers it; `--yes` by default. */
+  readonly flag?: string;
   /** Whether only its own flag answers it, and `--yes` does not. */
   readonly isOwn?: boolean;
 }
@@ -22,8 +22,7 @@ export interface Question {
 export async function confirm(context: CliContext, question: Question): Promise<boolean> {
   if (context.globals.yes && !question.isOwn) return true;
   demandTerminal(context, question);
-  const answer = await context.io.ask(`${question.text} [y/N] `, context.signal);
-  const agreed = answer !== undefined && /^y(es)?$/i.test(answer.trim());
+  const agreed = await askYesOrNo(context, question.text);
   if (!agreed) say(context, "Nothing was done.");
   return agreed;
 }
@@ -52,7 +51,12 @@ function demandTerminal(context: CliContext, question: Question): void {
     "usage.confirmation-needed",
     `${question.what} needs confirmation, and there is no terminal to ask on`,
     {
-      hint: `Run the same command with ${question.flag}`,
+      hint: `Run the same command with ${question.flag ?? "--yes"}`,
     },
   );
+}
+
+/** Asks at the terminal; anything but a yes is a no. */
+export async function askYesOrNo({ io, signal }: CliContext, text: string): Promise<boolean> {
+  return /^y(es)?$/i.test((await io.ask(`${text} [y/N] `, signal))?.trim() ?? "");
 }

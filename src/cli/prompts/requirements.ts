@@ -5,8 +5,6 @@ import type { CliContext } from "../context.ts";
 import { say } from "../output.ts";
 import { confirm } from "./prompt.ts";
 
-type Fix = NonNullable<Problem["fix"]>;
-
 /** Something whose requirements can be checked: a cluster, or the images of a provider. */
 export interface Checked {
   check(signal: AbortSignal): Promise<readonly Problem[]>;
@@ -32,10 +30,14 @@ export async function meetRequirements(context: CliContext, checked: Checked): P
   const agreed = await confirm(context, {
     text: fixes.length === 1 ? "Do this now?" : "Do all of this now?",
     what: `preparing this host (${fixes.map((fix) => fix.title).join("; ")})`,
-    flag: "--yes",
   });
-  if (agreed) await applyAll(context, fixes);
-  return agreed;
+  if (!agreed) return false;
+  for (const fix of fixes) {
+    context.signal.throwIfAborted();
+    say(context, `${fix.title} ...`);
+    await fix.apply(context.signal);
+  }
+  return true;
 }
 
 function refuseUnfixable(problems: readonly Problem[]): void {
@@ -45,12 +47,4 @@ function refuseUnfixable(problems: readonly Problem[]): void {
   const others =
     unfixable.length === 1 ? "" : ` (and ${count(unfixable.length - 1, "more problem", "more problems")} above)`;
   throw new BeltError("provider.requirements", `${first.message}${others}`, { hint: first.hint });
-}
-
-async function applyAll(context: CliContext, fixes: readonly Fix[]): Promise<void> {
-  for (const fix of fixes) {
-    context.signal.throwIfAborted();
-    say(context, `${fix.title} ...`);
-    await fix.apply(context.signal);
-  }
 }

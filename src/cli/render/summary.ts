@@ -18,7 +18,7 @@ export interface SummaryTexts {
   /** When there was nothing to do: "Nothing changed: cluster shop matches its file". */
   readonly unchanged: string;
   /** Show the machines with their addresses and, after a long run with many machines, how long each phase took. */
-  readonly detailed: boolean;
+  readonly detailed?: boolean;
   /** The command to type next if all went well. */
   readonly next?: string;
 }

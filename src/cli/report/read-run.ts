@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { type BeltEvent, phases } from "../../state/events.ts";
 import { BeltError } from "../../util/errors.ts";
+import { parseJson } from "../../util/text/json.ts";
 import { readTrace } from "./read-trace.ts";
 import { type Run, type RunEnd, runOf } from "./run.ts";
 
@@ -43,7 +44,7 @@ const lastSchema = z.object({
  * @throws BeltError `usage.invalid` if the text is neither.
  */
 export function readRun(file: string, content: string): Run {
-  const run = readTrace(parsed(content)) ?? readLog(content);
+  const run = readTrace(parseJson(content)) ?? readLog(content);
   if (run) return run;
   throw new BeltError("usage.invalid", `${file} is neither a log nor a trace of belt`, {
     hint: "Logs are in .belt/NAME/log/; traces are written with --trace.",
@@ -51,7 +52,8 @@ export function readRun(file: string, content: string): Run {
 }
 
 function readLog(content: string): Run | undefined {
-  const lines = content.split("\n").flatMap((line) => lineSchema.safeParse(parsed(line)).data ?? []);
+  // A killed command may have left half a line.
+  const lines = content.split("\n").flatMap((line) => lineSchema.safeParse(parseJson(line)).data ?? []);
   const [first] = lines;
   const last = lines.at(-1);
   if (!first || !last) return undefined;
@@ -63,13 +65,4 @@ function readLog(content: string): Run | undefined {
 function endIn(last: unknown): RunEnd | undefined {
   const end = lastSchema.safeParse(last).data;
   return end && { exitCode: end.exitCode, error: end.err && { ...end.err, hint: end.err.hint } };
-}
-
-/** A killed command may have left half a line. */
-function parsed(line: string): unknown {
-  try {
-    return JSON.parse(line);
-  } catch {
-    return undefined;
-  }
 }

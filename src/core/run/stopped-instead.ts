@@ -1,4 +1,4 @@
-import { Gathering } from "../../util/async/batching.ts";
+import { Gathering } from "../../util/async/concurrency.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { BeltError, type ErrorCode } from "../../util/errors.ts";
 import { type ClusterContext, machinesByName } from "../context.ts";

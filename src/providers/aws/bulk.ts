@@ -1,6 +1,6 @@
 import { z } from "zod";
-import { Gathering } from "../../util/async/batching.ts";
 import type { Clock } from "../../util/async/clock.ts";
+import { Gathering } from "../../util/async/concurrency.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { Together } from "../cloud/together.ts";
 import type { Machine } from "../provider.ts";

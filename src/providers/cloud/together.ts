@@ -1,5 +1,5 @@
-import { Gathering } from "../../util/async/batching.ts";
 import type { Clock } from "../../util/async/clock.ts";
+import { Gathering } from "../../util/async/concurrency.ts";
 
 /** How long a call waits for others to join it. */
 const openMs = 50;

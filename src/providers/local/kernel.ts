@@ -1,7 +1,7 @@
 import { BeltError } from "../../util/errors.ts";
 import { pathExists } from "../../util/fs/host-files.ts";
-import { readTextIfReadable } from "../../util/process/host-facts.ts";
 import { type HostReader, type ModuleState, moduleStates } from "../../util/process/kernel-modules.ts";
+import { readTextIfReadable } from "../../util/process/this-host.ts";
 import type { Problem } from "../provider.ts";
 import type { Host } from "./host.ts";
 

@@ -1,5 +1,5 @@
 import type { Duplex } from "node:stream";
-import { startPiped } from "../../util/process/piped-processes.ts";
+import { startPiped } from "../../util/process/child-processes.ts";
 import { environmentOf, type OwnEnvironment, type OwnHost, sshArguments } from "./own-host.ts";
 import { ProcessStream } from "./process-stream.ts";
 import { loginRefused } from "./refusal.ts";

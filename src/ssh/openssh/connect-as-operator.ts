@@ -1,7 +1,7 @@
 import { type Duplex, Readable } from "node:stream";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { BeltError } from "../../util/errors.ts";
-import { type PipedProcess, startPiped } from "../../util/process/piped-processes.ts";
+import { type PipedProcess, startPiped } from "../../util/process/child-processes.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { BoundedBytes } from "../../util/text/bounded-bytes.ts";
 import { checkSudo } from "../check-sudo.ts";

@@ -2,7 +2,7 @@ import { connect } from "node:net";
 import type { Duplex } from "node:stream";
 import type { Clock } from "../../util/async/clock.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
-import { startPiped } from "../../util/process/piped-processes.ts";
+import { startPiped } from "../../util/process/child-processes.ts";
 import type { Master } from "./master.ts";
 
 /** How long an engine may take to answer the first question over a new way. */

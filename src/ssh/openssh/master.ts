@@ -3,7 +3,7 @@ import { withDeadline } from "../../util/async/deadline.ts";
 import { BeltError } from "../../util/errors.ts";
 import { pathExists } from "../../util/fs/host-files.ts";
 import { makePrivateFolder, type PrivateFolder } from "../../util/fs/private-folder.ts";
-import { type PipedProcess, startPiped } from "../../util/process/piped-processes.ts";
+import { type PipedProcess, startPiped } from "../../util/process/child-processes.ts";
 import { LineSplitter } from "../lines.ts";
 import { afterQuiet, type OnWaiting } from "../waiting.ts";
 import { environmentOf, type OwnEnvironment, type OwnHost, sshArguments } from "./own-host.ts";

@@ -1,5 +1,5 @@
 import { Duplex } from "node:stream";
-import type { PipedProcess } from "../../util/process/piped-processes.ts";
+import type { PipedProcess } from "../../util/process/child-processes.ts";
 
 /** Returns the error for a program's end, if any; `said` is the end of its standard error. */
 type Failure = (code: number, said: string) => Error | undefined;

@@ -1,6 +1,6 @@
 import type { Clock } from "../../util/async/clock.ts";
 import { Semaphore } from "../../util/async/semaphore.ts";
-import type { PipedProcess } from "../../util/process/piped-processes.ts";
+import type { PipedProcess } from "../../util/process/child-processes.ts";
 import { sessionRefused } from "../channels.ts";
 import { KeptStreams } from "../kept-streams.ts";
 import { Beginning } from "../login-shell.ts";

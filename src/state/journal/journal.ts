@@ -1,5 +1,5 @@
-import { Gathering } from "../../util/async/batching.ts";
 import type { Clock } from "../../util/async/clock.ts";
+import { Gathering } from "../../util/async/concurrency.ts";
 import { BeltError } from "../../util/errors.ts";
 import type { JournalLines } from "../store.ts";
 import { compact, recentRecords, type Views } from "./compact.ts";

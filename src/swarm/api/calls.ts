@@ -3,7 +3,7 @@ import type { Clock } from "../../util/async/clock.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { Semaphore } from "../../util/async/semaphore.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
-import { parseExactly } from "../../util/text/exact-json.ts";
+import { parseExactly } from "../../util/text/json.ts";
 import type { Dial } from "./dial.ts";
 import { BodyTooLarge, type HttpCall, HttpClient, type HttpReply } from "./http.ts";
 import { Misunderstood, readList, readObject } from "./read-answer.ts";

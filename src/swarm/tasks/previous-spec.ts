@@ -1,6 +1,6 @@
 import { createCipheriv, createDecipheriv, createHmac } from "node:crypto";
 import { deflateRawSync, inflateRawSync } from "node:zlib";
-import { parseExactly } from "../../util/text/exact-json.ts";
+import { parseExactly } from "../../util/text/json.ts";
 import type { RawObject } from "../engine.ts";
 
 /** The swarm copies a service's labels into each of its tasks, and no message of it may exceed 4 MiB. */

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { parseExactly } from "../../util/text/exact-json.ts";
+import { parseExactly } from "../../util/text/json.ts";
 import type { RawObject, ServiceSpecs } from "../engine.ts";
 import { isObject, isSameSpec, objectAt, openPrevious, present, sealPrevious } from "./previous-spec.ts";
 

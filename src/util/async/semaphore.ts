@@ -3,8 +3,8 @@ export class Semaphore {
   readonly #waiting: (() => void)[] = [];
   #free: number;
 
-  constructor(places: number) {
-    this.#free = places;
+  constructor(slots: number) {
+    this.#free = slots;
   }
 
   /** Runs `work` in a slot. Rejects with the signal's reason if it aborts before a slot is free. */

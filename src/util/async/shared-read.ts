@@ -10,12 +10,12 @@ const parallel = 2;
  * A caller that gives up does not affect the others.
  */
 export function sharedRead<T>(read: Read<T>): Read<T> {
-  const turns = new Semaphore(parallel);
+  const slots = new Semaphore(parallel);
   let begun = 0;
   let newest: { readonly number: number; readonly outcome: Promise<T> } | undefined;
   return async (signal) => {
     const begunBefore = begun;
-    return await turns.run(signal, async () => {
+    return await slots.run(signal, async () => {
       if (newest && newest.number > begunBefore) return await newest.outcome;
       begun += 1;
       const own = { number: begun, outcome: read(signal) };

@@ -23,11 +23,11 @@ export function diskFault(doing: DiskWork, file: string, error: unknown): unknow
   const name = error instanceof Error && !(error instanceof BeltError) && "code" in error ? String(error.code) : "";
   const fault = faults[name];
   if (!fault) return error;
-  const { code = "disk.refused", says, hint } = fault({ doing, file, folder: path.dirname(file) });
-  return new BeltError(code, says, { hint, cause: error });
+  const { code = "disk.refused", message, hint } = fault({ doing, file, folder: path.dirname(file) });
+  return new BeltError(code, message, { hint, cause: error });
 }
 
-interface Place {
+interface Access {
   readonly doing: DiskWork;
   readonly file: string;
   readonly folder: string;
@@ -35,48 +35,48 @@ interface Place {
 
 interface Fault {
   readonly code?: ErrorCode;
-  readonly says: string;
+  readonly message: string;
   readonly hint: string;
 }
 
 const again = "then run the same command again.";
 
 /** By the names of errno(3). */
-const faults: Readonly<Record<string, (place: Place) => Fault>> = {
+const faults: Readonly<Record<string, (access: Access) => Fault>> = {
   ENOSPC: ({ file, folder }) => ({
     code: "disk.full",
-    says: `cannot write ${file}: no space left on the disk`,
+    message: `cannot write ${file}: no space left on the disk`,
     hint: `Free some space (df -h ${folder}; df -i ${folder}), ${again}`,
   }),
   EDQUOT: ({ file }) => ({
     code: "disk.full",
-    says: `cannot write ${file}: the disk quota is used up`,
+    message: `cannot write ${file}: the disk quota is used up`,
     hint: `Free some space, or ask for a higher quota, ${again}`,
   }),
   EROFS: ({ file, folder }) => ({
-    says: `cannot write ${file}: its file system is read-only`,
+    message: `cannot write ${file}: its file system is read-only`,
     hint: `Remount it writable (findmnt -T ${folder} shows it), ${again}`,
   }),
   EACCES: notAllowed,
   EPERM: notAllowed,
   EISDIR: ({ file }) => ({
-    says: `${file} is a folder, not a file`,
+    message: `${file} is a folder, not a file`,
     hint: "Use the path of a file, or move the folder away.",
   }),
   ENOTDIR: ({ file }) => ({
-    says: `cannot write ${file}: one of its parent folders is a file`,
+    message: `cannot write ${file}: one of its parent folders is a file`,
     hint: "Use another path, or move that file away.",
   }),
   ENAMETOOLONG: ({ file }) => ({
-    says: `the path is too long for the file system: ${file}`,
+    message: `the path is too long for the file system: ${file}`,
     hint: "Use a shorter path.",
   }),
   EIO: ({ doing, file }) => ({
-    says: `the disk failed to ${doing} ${file}`,
+    message: `the disk failed to ${doing} ${file}`,
     hint: "Check dmesg, and back up this disk.",
   }),
 };
 
-function notAllowed({ doing, file, folder }: Place): Fault {
-  return { says: `no permission to ${doing} ${file}`, hint: `Check its owner and mode: ls -ld ${folder} ${file}` };
+function notAllowed({ doing, file, folder }: Access): Fault {
+  return { message: `no permission to ${doing} ${file}`, hint: `Check its owner and mode: ls -ld ${folder} ${file}` };
 }

@@ -2,8 +2,8 @@ import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { lstat, readdir, realpath, stat } from "node:fs/promises";
 import path from "node:path";
-import { BeltError } from "../errors.ts";
-import { isMissing } from "./files.ts";
+import { BeltError, hasErrno } from "../errors.ts";
+import { isMissing, unlessMissing } from "./files.ts";
 
 /**
  * The type of a path, following links; `undefined` if nothing is there, or a circular link, a device or a pipe, which may have no
@@ -14,14 +14,9 @@ export async function kindOf(file: string): Promise<"file" | "folder" | undefine
     const found = await stat(file);
     return found.isDirectory() ? "folder" : found.isFile() ? "file" : undefined;
   } catch (error) {
-    if (isMissing(error) || isNoPath(error)) return undefined;
+    if (isMissing(error) || hasErrno(error, "ELOOP", "ENAMETOOLONG")) return undefined;
     throw error;
   }
-}
-
-/** A circular link, or a name that is too long for a file. */
-function isNoPath(error: unknown): boolean {
-  return error instanceof Error && "code" in error && (error.code === "ELOOP" || error.code === "ENAMETOOLONG");
 }
 
 /** The real location of a path: absolute, without links. */
@@ -31,13 +26,8 @@ export async function realPath(file: string): Promise<string> {
 
 /** Identifies this file or folder among others with the same name: its device and inode; `undefined` if it does not exist. */
 export async function inodeOf(file: string): Promise<string | undefined> {
-  try {
-    const { dev, ino } = await stat(file, { bigint: true });
-    return `${dev}:${ino}`;
-  } catch (error) {
-    if (isMissing(error)) return undefined;
-    throw error;
-  }
+  const found = await unlessMissing(stat(file, { bigint: true }));
+  return found && `${found.dev}:${found.ino}`;
 }
 
 /**
@@ -45,13 +35,8 @@ export async function inodeOf(file: string): Promise<string | undefined> {
  * can set it. If the file system does not store it, the inode; `undefined` if the path does not exist.
  */
 export async function birthOf(file: string): Promise<string | undefined> {
-  try {
-    const { ino, birthtimeNs } = await stat(file, { bigint: true });
-    return birthtimeNs > 0n ? `at ${birthtimeNs}` : `as ${ino}`;
-  } catch (error) {
-    if (isMissing(error)) return undefined;
-    throw error;
-  }
+  const found = await unlessMissing(stat(file, { bigint: true }));
+  return found && (found.birthtimeNs > 0n ? `at ${found.birthtimeNs}` : `as ${found.ino}`);
 }
 
 /** When a file or folder was created, in nanoseconds; `undefined` for a link, and if that cannot be read or is not stored. */

@@ -56,10 +56,10 @@ export async function lockFile(
     if (child.pid !== undefined) sendSignal(-child.pid, "SIGKILL"); // its whole group: the shell may be waiting for flock
   };
   signal.addEventListener("abort", onAbort, { once: true });
-  const telling = setInterval(async () => {
+  const reporting = setInterval(async () => {
     const other = await holderOf(file);
     if (other === undefined) return;
-    clearInterval(telling);
+    clearInterval(reporting);
     onWait(other);
   }, quietMs);
   try {
@@ -71,13 +71,13 @@ export async function lockFile(
     signal.throwIfAborted();
     throw new BeltError("internal", `cannot lock ${file}`, { cause });
   } finally {
-    clearInterval(telling);
+    clearInterval(reporting);
     signal.removeEventListener("abort", onAbort);
   }
 }
 
 /**
- * The process that wrote its id to the lock file, unless it is this one; only the verb of its command line is shown. Source: proc(5),
+ * The process that wrote its id to the lock file, unless it is this one; only the command of its command line is shown. Source: proc(5),
  * cmdline.
  */
 async function holderOf(file: string): Promise<string | undefined> {
@@ -89,10 +89,10 @@ async function holderOf(file: string): Promise<string | undefined> {
   const pid = await read(file);
   if (pid === String(process.pid)) return undefined;
   if (!/^\d+$/.test(pid)) return "another process";
-  const words = (await read(`/proc/${pid}/cmdline`)).split("\0");
-  const program = words.findIndex((word) => /(?:^|\/)(?:bin\.[jt]s|belt)$/.test(word));
-  const verb = program < 0 ? undefined : words.slice(program + 1).find((word) => /^[a-z][a-z-]*$/.test(word));
-  return verb === undefined ? `process ${pid}` : `belt ${verb} (process ${pid})`;
+  const argv = (await read(`/proc/${pid}/cmdline`)).split("\0");
+  const program = argv.findIndex((word) => /(?:^|\/)(?:bin\.[jt]s|belt)$/.test(word));
+  const command = program < 0 ? undefined : argv.slice(program + 1).find((word) => /^[a-z][a-z-]*$/.test(word));
+  return command === undefined ? `process ${pid}` : `belt ${command} (process ${pid})`;
 }
 
 async function release(stdin: NodeJS.WritableStream, ended: Promise<unknown>): Promise<void> {

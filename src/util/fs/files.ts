@@ -1,6 +1,7 @@
 import { chmod, link, mkdir, open, readdir, rename, rm, stat, truncate } from "node:fs/promises";
 import path from "node:path";
-import { diskFault, onDisk } from "./disk-faults.ts";
+import { hasErrno } from "../errors.ts";
+import { onDisk } from "./disk-faults.ts";
 import { readText } from "./read-text.ts";
 
 /**
@@ -19,21 +20,17 @@ export async function writeFileAtomic(file: string, content: string | Uint8Array
  * @throws BeltError `disk.full`, `disk.refused`
  */
 export async function createFileOnce(file: string, content: string, mode = 0o644): Promise<boolean> {
-  let made = false;
-  await withTemporary(file, { content, mode }, async (temporary) => {
-    made = await nameOnce(temporary, file);
-  });
-  return made;
+  return await withTemporary(file, { content, mode }, (temporary) => nameOnce(temporary, file));
 }
 
-/** Writes a complete temporary file next to the target, syncs it, and passes it to `place`. */
-async function withTemporary(
+/** Writes a complete temporary file next to the target, syncs it, and passes it to `use`. */
+async function withTemporary<T>(
   file: string,
   { content, mode }: { readonly content: string | Uint8Array; readonly mode: number },
-  place: (temporary: string) => Promise<void>,
-): Promise<void> {
-  const temporary = `${file}.${process.pid}.${Math.random().toString(36).slice(2, 8)}.tmp`;
-  await onDisk("write", file, async () => {
+  use: (temporary: string) => Promise<T>,
+): Promise<T> {
+  const temporary = temporaryName(file);
+  return await onDisk("write", file, async () => {
     await makeWithParents(path.dirname(file), 0o777);
     try {
       const handle = await open(temporary, "wx", mode);
@@ -44,7 +41,7 @@ async function withTemporary(
       } finally {
         await handle.close();
       }
-      await place(temporary);
+      return await use(temporary);
     } finally {
       await rm(temporary, { force: true });
     }
@@ -53,12 +50,7 @@ async function withTemporary(
 
 /** When a file was last changed, in milliseconds since the epoch; `undefined` if it does not exist. */
 export async function changedAt(file: string): Promise<number | undefined> {
-  try {
-    return (await stat(file)).mtimeMs;
-  } catch (error) {
-    if (isMissing(error)) return undefined;
-    throw error;
-  }
+  return (await unlessMissing(stat(file)))?.mtimeMs;
 }
 
 /**
@@ -66,23 +58,16 @@ export async function changedAt(file: string): Promise<number | undefined> {
  * host's. It writes a temporary file to read that clock. `undefined` if the file does not exist.
  */
 export async function untouchedFor(file: string): Promise<number | undefined> {
-  let ms: number | undefined;
-  await withTemporary(file, { content: "", mode: 0o600 }, async (temporary) => {
+  return await withTemporary(file, { content: "", mode: 0o600 }, async (temporary) => {
     const [now, then] = await Promise.all([stat(temporary), stat(file).catch(() => undefined)]);
-    ms = then && now.ctimeMs - then.ctimeMs;
+    return then && now.ctimeMs - then.ctimeMs;
   });
-  return ms;
 }
 
 /** Identifies a file regardless of its name: a new file with its name differs. `undefined` if it does not exist. */
 export async function fileIdentity(file: string): Promise<string | undefined> {
-  try {
-    const { dev, ino, birthtimeNs } = await stat(file, { bigint: true });
-    return [dev, ino, birthtimeNs].join("-");
-  } catch (error) {
-    if (isMissing(error)) return undefined;
-    throw error;
-  }
+  const found = await unlessMissing(stat(file, { bigint: true }));
+  return found && [found.dev, found.ino, found.birthtimeNs].join("-");
 }
 
 /** Gives a file a second name, unless that is taken; returns whether it did. */
@@ -91,20 +76,14 @@ export async function nameOnce(from: string, to: string): Promise<boolean> {
     await link(from, to);
     return true;
   } catch (error) {
-    if (error instanceof Error && "code" in error && error.code === "EEXIST") return false;
+    if (hasErrno(error, "EEXIST")) return false;
     throw error;
   }
 }
 
 /** Moves a file or folder in one step; `false` if it does not exist. */
 export async function movePath(from: string, to: string): Promise<boolean> {
-  try {
-    await rename(from, to);
-    return true;
-  } catch (error) {
-    if (isMissing(error)) return false;
-    throw error;
-  }
+  return (await unlessMissing(rename(from, to).then(() => true))) ?? false;
 }
 
 /**
@@ -148,9 +127,7 @@ export async function replaceDurably(file: string, content: string, confirm?: ()
 /** Removes the temporary files of all processes that are about to replace a file, or were killed at it. */
 export async function revokeReplacements(file: string): Promise<void> {
   const folder = path.dirname(file);
-  const names = await onDisk("write", file, () =>
-    readdir(folder).catch((error) => (isMissing(error) ? [] : Promise.reject(error))),
-  );
+  const names = (await onDisk("write", file, () => unlessMissing(readdir(folder)))) ?? [];
   for (const name of names)
     if (name.startsWith(`${path.basename(file)}.`) && /\.\d+\.\w+\.tmp$/.test(name))
       await removePath(path.join(folder, name));
@@ -158,12 +135,7 @@ export async function revokeReplacements(file: string): Promise<void> {
 
 /** The size of a file in bytes; `undefined` if it does not exist. */
 export async function sizeOf(file: string): Promise<number | undefined> {
-  try {
-    return (await stat(file)).size;
-  } catch (error) {
-    if (isMissing(error)) return undefined;
-    throw error;
-  }
+  return (await unlessMissing(stat(file)))?.size;
 }
 
 /** Creates a folder and its parents, and sets this mode on the last one. */
@@ -183,15 +155,8 @@ async function makeWithParents(folder: string, mode: number): Promise<void> {
     if (isMissing(error) && above !== folder && (await ownerOf(above)) === undefined) {
       await makeWithParents(above, mode);
       await mkdir(folder, { recursive: true, mode }); // another process may have created it
-    } else if (!(await isFolder(folder))) throw error;
+    } else if (!(await stat(folder).catch(() => undefined))?.isDirectory()) throw error;
   }
-}
-
-async function isFolder(file: string): Promise<boolean> {
-  return await stat(file).then(
-    (found) => found.isDirectory(),
-    () => false,
-  );
 }
 
 /**
@@ -199,36 +164,18 @@ async function isFolder(file: string): Promise<boolean> {
  * of {@link readText}.
  */
 export async function readTextIfThere(file: string, mostBytes?: number): Promise<string | undefined> {
-  try {
-    return await readText(file, mostBytes);
-  } catch (error) {
-    if (isMissing(error)) return undefined;
-    throw diskFault("read", file, error);
-  }
+  return await onDisk("read", file, () => unlessMissing(readText(file, mostBytes)));
 }
 
 /** The names of the folders in a folder, sorted; none if it does not exist. */
 export async function foldersIn(folder: string): Promise<readonly string[]> {
-  try {
-    const entries = await readdir(folder, { withFileTypes: true });
-    return entries
-      .filter((entry) => entry.isDirectory())
-      .map((entry) => entry.name)
-      .sort();
-  } catch (error) {
-    if (isMissing(error)) return [];
-    throw diskFault("read", folder, error);
-  }
+  const entries = await onDisk("read", folder, () => unlessMissing(readdir(folder, { withFileTypes: true })));
+  return (entries ?? []).flatMap((entry) => (entry.isDirectory() ? [entry.name] : [])).sort();
 }
 
 /** The numeric user id that owns a file or folder, or `undefined` if it does not exist. */
 export async function ownerOf(file: string): Promise<number | undefined> {
-  try {
-    return (await stat(file)).uid;
-  } catch (error) {
-    if (isMissing(error)) return undefined;
-    throw error;
-  }
+  return (await unlessMissing(stat(file)))?.uid;
 }
 
 /** Removes a file, or a folder with all its contents, if it exists. */
@@ -238,5 +185,15 @@ export async function removePath(file: string): Promise<void> {
 
 /** Whether a file system error means that the file or folder does not exist. */
 export function isMissing(error: unknown): boolean {
-  return error instanceof Error && "code" in error && (error.code === "ENOENT" || error.code === "ENOTDIR");
+  return hasErrno(error, "ENOENT", "ENOTDIR");
+}
+
+/** The result of work on a path; `undefined` if the path does not exist. */
+export function unlessMissing<T>(work: Promise<T>): Promise<T | undefined> {
+  return work.catch((error: unknown) => (isMissing(error) ? undefined : Promise.reject(error)));
+}
+
+/** An unused name beside a file, which {@link revokeReplacements} recognizes. */
+export function temporaryName(file: string): string {
+  return `${file}.${process.pid}.${Math.random().toString(36).slice(2, 8)}.tmp`;
 }

@@ -1,7 +1,8 @@
 import { link, mkdir, open, rm, stat } from "node:fs/promises";
 import path from "node:path";
+import { hasErrno } from "../errors.ts";
 import { diskFault, onDisk } from "./disk-faults.ts";
-import { isMissing } from "./files.ts";
+import { temporaryName, unlessMissing } from "./files.ts";
 
 /** A file that this process created and keeps open, identified by the file itself, not by its name. */
 export interface HeldFile {
@@ -17,7 +18,7 @@ export interface HeldFile {
  * BeltError `disk.full`, `disk.refused`
  */
 export async function holdNewFile(file: string, content: string, atMs: number): Promise<HeldFile | undefined> {
-  const temporary = `${file}.${process.pid}.${Math.random().toString(36).slice(2, 8)}.tmp`;
+  const temporary = temporaryName(file);
   const handle = await onDisk("write", file, async () => {
     await mkdir(path.dirname(file), { recursive: true });
     return await open(temporary, "wx", 0o600);
@@ -29,7 +30,7 @@ export async function holdNewFile(file: string, content: string, atMs: number): 
     await link(temporary, file);
   } catch (error) {
     await handle.close();
-    if (error instanceof Error && "code" in error && error.code === "EEXIST") return undefined;
+    if (hasErrno(error, "EEXIST")) return undefined;
     throw diskFault("write", file, error);
   } finally {
     await rm(temporary, { force: true });
@@ -37,14 +38,9 @@ export async function holdNewFile(file: string, content: string, atMs: number): 
   return {
     touch: (ms) => handle.utimes(ms / 1000, ms / 1000),
     isInPlace: async () => {
-      const [own, there] = await Promise.all([handle.stat(), stat(file).catch(absent)]);
+      const [own, there] = await Promise.all([handle.stat(), unlessMissing(stat(file))]);
       return there !== undefined && own.ino === there.ino && own.dev === there.dev;
     },
     close: () => handle.close(),
   };
-}
-
-function absent(error: unknown): undefined {
-  if (isMissing(error)) return undefined;
-  throw error;
 }

@@ -1,50 +1,32 @@
 import { constants } from "node:fs";
-import { access, appendFile, lstat, open, readdir, rmdir, stat, symlink, writeFile } from "node:fs/promises";
+import { access, lstat, open, readdir, rmdir, stat, symlink, writeFile } from "node:fs/promises";
 import path from "node:path";
-import { isMissing } from "./files.ts";
+import { hasErrno } from "../errors.ts";
+import { isMissing, unlessMissing } from "./files.ts";
 
 /** Whether a path exists, of any type; a symbolic link counts as its target. */
 export async function pathExists(file: string): Promise<boolean> {
-  try {
-    await stat(file);
-    return true;
-  } catch (error) {
-    if (isMissing(error)) return false;
-    throw error;
-  }
+  return (await unlessMissing(stat(file))) !== undefined;
 }
 
 /** Whether a path itself is a folder, not a symbolic link to one. */
 export async function isRealFolder(file: string): Promise<boolean> {
-  try {
-    return (await lstat(file)).isDirectory();
-  } catch (error) {
-    if (isMissing(error)) return false;
-    throw error;
-  }
+  return (await unlessMissing(lstat(file)))?.isDirectory() ?? false;
 }
 
 /** The names of everything in a folder, sorted; none if it does not exist. */
 export async function namesIn(folder: string): Promise<readonly string[]> {
-  try {
-    return (await readdir(folder)).sort();
-  } catch (error) {
-    if (isMissing(error)) return [];
-    throw error;
-  }
+  return (await unlessMissing(readdir(folder)))?.sort() ?? [];
 }
 
 /** The path of an executable with this name, from the first of these folders that has one. */
 export async function findProgram(name: string, folders: readonly string[]): Promise<string | undefined> {
   for (const folder of folders) {
     const file = path.join(folder, name);
-    if (
-      await access(file, constants.X_OK).then(
-        () => true,
-        () => false,
-      )
-    )
+    try {
+      await access(file, constants.X_OK);
       return file;
+    } catch {} // not there, or not executable
   }
   return undefined;
 }
@@ -52,11 +34,6 @@ export async function findProgram(name: string, folders: readonly string[]): Pro
 /** Writes a value to an existing file in a single call, without a temporary file, as files under /proc and /sys require. */
 export async function writeValue(file: string, value: string): Promise<void> {
   await writeFile(file, value, { flag: constants.O_WRONLY | constants.O_TRUNC });
-}
-
-/** Appends a line to a file, without syncing it. */
-export async function appendLine(file: string, line: string): Promise<void> {
-  await appendFile(file, `${line}\n`);
 }
 
 /** Whether a path itself is a symbolic link. */
@@ -69,7 +46,7 @@ export async function linkOnce(target: string, file: string): Promise<void> {
   try {
     await symlink(target, file);
   } catch (error) {
-    if (!(error instanceof Error && "code" in error && error.code === "EEXIST")) throw error;
+    if (!hasErrno(error, "EEXIST")) throw error;
   }
 }
 
@@ -78,8 +55,7 @@ export async function removeEmptyFolder(folder: string): Promise<void> {
   try {
     await rmdir(folder);
   } catch (error) {
-    const isInUse = error instanceof Error && "code" in error && error.code === "ENOTEMPTY";
-    if (!isInUse && !isMissing(error)) throw error;
+    if (!hasErrno(error, "ENOTEMPTY") && !isMissing(error)) throw error;
   }
 }
 
@@ -89,18 +65,11 @@ export async function readBytes(
   offset: number,
   limit: number,
 ): Promise<{ readonly bytes: Uint8Array; readonly end: number; readonly size: number }> {
-  const handle = await open(file, "r").catch((error: unknown) => {
-    if (isMissing(error)) return undefined;
-    throw error;
-  });
+  await using handle = await unlessMissing(open(file, "r"));
   if (!handle) return { bytes: new Uint8Array(), end: 0, size: 0 };
-  try {
-    const { size } = await handle.stat();
-    const start = offset < 0 ? Math.max(0, size + offset) : offset;
-    const buffer = new Uint8Array(Math.max(0, Math.min(limit, size - start)));
-    const { bytesRead } = await handle.read(buffer, 0, buffer.length, start);
-    return { bytes: buffer.subarray(0, bytesRead), end: start + bytesRead, size };
-  } finally {
-    await handle.close();
-  }
+  const { size } = await handle.stat();
+  const start = offset < 0 ? Math.max(0, size + offset) : offset;
+  const buffer = new Uint8Array(Math.max(0, Math.min(limit, size - start)));
+  const { bytesRead } = await handle.read(buffer, 0, buffer.length, start);
+  return { bytes: buffer.subarray(0, bytesRead), end: start + bytesRead, size };
 }

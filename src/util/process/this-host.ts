@@ -1,10 +1,12 @@
+import { statfs } from "node:fs/promises";
 import { totalmem } from "node:os";
 import path from "node:path";
+import { isBeltError } from "../errors.ts";
 import { findProgram, pathExists } from "../fs/host-files.ts";
-import { freeBytes, readTextIfReadable } from "./host-facts.ts";
+import { readText } from "../fs/read-text.ts";
 import type { HostReader } from "./kernel-modules.ts";
 
-/** A look at the host that beltkit runs on. It only reads. */
+/** A view of the host that beltkit runs on. It only reads. */
 export interface HostView extends HostReader {
   /** The numeric user id; -1 if the system has none. */
   readonly uid: number;
@@ -31,4 +33,29 @@ export function thisHost(): HostView {
     readText: readTextIfReadable,
     freeBytes,
   };
+}
+
+/**
+ * The text of a file, or `undefined` if it does not exist or may not be read; for inspecting a host, where neither is an error.
+ * @throws BeltError `disk.refused` for an endless file.
+ */
+export async function readTextIfReadable(file: string): Promise<string | undefined> {
+  try {
+    return await readText(file);
+  } catch (error) {
+    if (isBeltError(error)) throw error;
+    return undefined;
+  }
+}
+
+/** The free bytes for us on the file system of a folder, or of its nearest existing parent; `undefined` if unknown. */
+export async function freeBytes(folder: string): Promise<number | undefined> {
+  let there = path.resolve(folder);
+  while (!(await pathExists(there)) && path.dirname(there) !== there) there = path.dirname(there);
+  try {
+    const { bavail, bsize } = await statfs(there);
+    return bavail * bsize;
+  } catch {
+    return undefined;
+  }
 }

@@ -1,7 +1,7 @@
 import { BeltError } from "../errors.ts";
 
 /** Where a range is invalid, and what to write instead. */
-export interface FaultPlace {
+export interface FaultLocation {
   /** The range as given. */
   readonly text: string;
   /** The offset of the problem in `text`, in UTF-16 units from 0. */
@@ -15,10 +15,10 @@ export class RangeFault extends BeltError {
   /** The problem, without the text and the caret. */
   readonly says: string;
 
-  constructor(says: string, place: FaultPlace) {
-    const details = place.hint === undefined ? {} : { hint: place.hint };
-    super("usage.invalid", `${says}\n${pointAt(place.text, place.at)}`, details);
-    this.at = place.at;
+  constructor(says: string, location: FaultLocation) {
+    const details = location.hint === undefined ? {} : { hint: location.hint };
+    super("usage.invalid", `${says}\n${pointAt(location.text, location.at)}`, details);
+    this.at = location.at;
     this.says = says;
   }
 }

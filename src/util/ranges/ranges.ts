@@ -1,7 +1,6 @@
 import { RangeFault } from "./fault.ts";
-import { type Item, type Part, readItems } from "./grammar.ts";
+import { type Item, type NumberRun, type Part, readItems } from "./grammar.ts";
 import { naturalCompare } from "./natural-compare.ts";
-import type { NumberRun } from "./numbers.ts";
 
 /** The maximum number of names per call; larger ranges are rejected before anything is allocated. */
 export const MAX_NAMES = 10_000;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { Gathering } from "../../../src/util/async/batching.ts";
+import { Gathering } from "../../../src/util/async/concurrency.ts";
 
 /** A gathering whose goes last until they are let go. */
 function scene() {

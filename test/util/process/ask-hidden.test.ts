@@ -1,6 +1,6 @@
 import { PassThrough } from "node:stream";
 import { describe, expect, it } from "vitest";
-import { askHidden } from "../../../src/util/process/ask-hidden.ts";
+import { askHidden } from "../../../src/util/process/ask.ts";
 
 const never = new AbortController().signal;
 

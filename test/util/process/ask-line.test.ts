@@ -1,6 +1,6 @@
 import { PassThrough } from "node:stream";
 import { expect, test } from "vitest";
-import { askLine } from "../../../src/util/process/ask-line.ts";
+import { askLine } from "../../../src/util/process/ask.ts";
 
 const never = new AbortController().signal;
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { runAttached, runStreaming } from "../../../src/util/process/attached-processes.ts";
+import { runAttached, runStreaming } from "../../../src/util/process/child-processes.ts";
 
 const never = new AbortController().signal;
 const env = process.env;

@@ -3,12 +3,11 @@ import type { Operator } from "../../../ops/access/operators.ts";
 import { BeltError } from "../../../util/errors.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
-import { exitCodes } from "../../exit-code.ts";
 import { clusterName, openCluster } from "../../open-cluster.ts";
 import { printJson, printTable, printText, say } from "../../output.ts";
 import { perform } from "../../perform.ts";
 import { passphraseFile, readPassphrase } from "../../prompts/passphrase.ts";
-import { firstWord } from "../../render/plurals.ts";
+import { firstWord, readNamedFile } from "../../render/plurals.ts";
 import { refuseOverwriting } from "./export.ts";
 
 /** Gives an operator their own access. */
@@ -35,16 +34,13 @@ export const accessAdd: CliCommand = {
     const file = call.words[1] ?? `${cluster}-${name}.age`;
     await refuseOverwriting(context, call, file);
     const passphrase = await readPassphrase(context, call, true);
-    return await perform(context, {
-      run: async (emit) => {
-        await using open = await context.library.open(cluster, emit);
-        const { outcome, sealed } = await open.access.give({ name, days, publicKey }, passphrase, context.signal);
-        await context.io.host.writeFile(file, sealed, 0o600);
-        const key = publicKey === undefined ? "" : " --key FILE";
-        say(context, `Send ${file} to ${name}, who runs: belt import ${file}${key}. Send the passphrase another way.`);
-        const done = `${name} has access to ${cluster} for ${days} days`;
-        return { outcome, words: { done, unchanged: done, detailed: false, next: "belt access ls" } };
-      },
+    return await perform(context, async (open) => {
+      const { outcome, sealed } = await open.access.give({ name, days, publicKey }, passphrase, context.signal);
+      await context.io.host.writeFile(file, sealed, 0o600);
+      const key = publicKey === undefined ? "" : " --key FILE";
+      say(context, `Send ${file} to ${name}, who runs: belt import ${file}${key}. Send the passphrase another way.`);
+      const done = `${name} has access to ${cluster} for ${days} days`;
+      return { outcome, done, unchanged: done, next: "belt access ls" };
     });
   },
 };
@@ -65,7 +61,6 @@ export const accessLs: CliCommand = {
       printJson(context, { cluster: cluster.name, operators: operators.map(({ ended: _, ...operator }) => operator) });
     else if (rows.length > 0) printTable(context, ["NAME", "SINCE", "UNTIL", "KEY"], rows);
     else printText(context, `No operator has their own access to ${cluster.name}.\n`);
-    return exitCodes.done;
   },
 };
 
@@ -80,17 +75,13 @@ export const accessRm: CliCommand = {
   completes: "operators",
   run: async (call, context) => {
     const name = firstWord(call);
-    const cluster = await clusterName(context);
     let left: string | undefined;
-    const code = await perform(context, {
-      run: async (emit) => {
-        await using open = await context.library.open(cluster, emit);
-        const operator = (await open.access.list()).find((one) => one.name === name);
-        const outcome = await open.access.end(name, context.signal);
-        left = operator && certificateLeft(open, operator);
-        const done = `The key of ${name} was removed from all machines of ${cluster}`;
-        return { outcome, words: { done, unchanged: done, detailed: false } };
-      },
+    const code = await perform(context, async (open) => {
+      const operator = (await open.access.list()).find((one) => one.name === name);
+      const outcome = await open.access.end(name, context.signal);
+      left = operator && certificateLeft(open, operator);
+      const done = `The key of ${name} was removed from all machines of ${open.name}`;
+      return { outcome, done, unchanged: done };
     });
     if (left !== undefined) say(context, left);
     return code;
@@ -113,12 +104,8 @@ function daysIn(call: Call): number {
   });
 }
 
-async function keyIn({ io }: CliContext, call: Call): Promise<string | undefined> {
+async function keyIn(context: CliContext, call: Call): Promise<string | undefined> {
   const file = call.text("--key");
   if (file === undefined) return undefined;
-  const text = await io.host.readText(file);
-  if (text !== undefined) return text.trim();
-  throw new BeltError("usage.invalid", `there is no file ${file}`, {
-    hint: "Give a file with a public key, such as id_ed25519.pub.",
-  });
+  return (await readNamedFile(context, file, "Give a file with a public key, such as id_ed25519.pub.")).trim();
 }

@@ -1,7 +1,6 @@
 import { BeltError } from "../../../util/errors.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
-import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { say } from "../../output.ts";
 import { passphraseFile, readPassphrase } from "../../prompts/passphrase.ts";
@@ -47,6 +46,5 @@ export const exportCommand: CliCommand = {
         context,
         "The copy lacks the certificate authority's key: it cannot create machines or issue certificates, so it is not a full backup. To include the key: --with-ca",
       );
-    return exitCodes.done;
   },
 };

@@ -1,9 +1,7 @@
-import { BeltError } from "../../../util/errors.ts";
 import type { CliCommand } from "../../command.ts";
-import { exitCodes } from "../../exit-code.ts";
 import { printText } from "../../output.ts";
 import { passphraseFile, readPassphrase } from "../../prompts/passphrase.ts";
-import { firstWord } from "../../render/plurals.ts";
+import { firstWord, readNamedFile } from "../../render/plurals.ts";
 
 /** Imports an exported cluster. */
 export const importCommand: CliCommand = {
@@ -24,13 +22,9 @@ export const importCommand: CliCommand = {
   json: "none",
   changes: () => true,
   run: async (call, context) => {
-    const file = firstWord(call);
-    const sealed = await context.io.host.readText(file);
-    if (sealed === undefined)
-      throw new BeltError("usage.invalid", `there is no file ${file}`, { hint: "Create one with: belt export FILE" });
+    const sealed = await readNamedFile(context, firstWord(call), "Create one with: belt export FILE");
     const passphrase = await readPassphrase(context, call, false);
     const { name, file: own } = await context.library.importCluster(sealed, passphrase, call.text("--key"));
     printText(context, `Imported cluster ${name}; its file is ${own}\nNext: belt status --cluster ${name}\n`);
-    return exitCodes.done;
   },
 };

@@ -27,7 +27,6 @@ export const keysEncrypt: CliCommand = {
         context,
         `The docker context ${cluster.name} still has a key of its own. To remove it: belt context --remove`,
       );
-    return exitCodes.done;
   },
 };
 
@@ -43,7 +42,6 @@ export const keysDecrypt: CliCommand = {
     const wasLocked = await cluster.keys.isLocked();
     await cluster.keys.decrypt();
     say(context, `The keys of ${cluster.name} are ${wasLocked ? "no longer encrypted" : "not encrypted"}.`);
-    return exitCodes.done;
   },
 };
 

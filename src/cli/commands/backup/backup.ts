@@ -89,5 +89,5 @@ async function readersFor(context: CliContext, call: Call, { spec }: Cluster): P
 async function agreeToPause(context: CliContext, name: string, reasons: readonly string[]): Promise<boolean> {
   for (const reason of reasons) say(context, reason);
   const text = `Pause the engine of ${name} for about a second?`;
-  return await confirm(context, { text, what: `pausing the engine of ${name}`, flag: "--yes" });
+  return await confirm(context, { text, what: `pausing the engine of ${name}` });
 }

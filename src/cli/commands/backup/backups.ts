@@ -35,13 +35,13 @@ export const backupLs: CliCommand = {
   ],
   json: "document",
   run: async (call, context) => {
-    const { place, backups } = await find(context, call.words[0]);
+    const { store, backups } = await find(context, call.words[0]);
+    const place = store.name;
     const rows = backups.map((one) => [one.cluster, time(one), bytesText(one.size), one.name]);
     if (context.globals.json)
       printJson(context, { place, backups: backups.map((one) => ({ ...one, at: new Date(one.at).toISOString() })) });
     else if (rows.length > 0) printTable(context, ["CLUSTER", "MADE (UTC)", "SIZE", "FILE"], rows);
     else printText(context, `There are no backups in ${place}.\n`);
-    return exitCodes.done;
   },
 };
 
@@ -76,7 +76,6 @@ export const backupVerify: CliCommand = {
         `${file} is whole: cluster ${name} with ${count(made.length, "machine")}, copied from ${machine} (engine ${engineVersion}) at ${at}\n${more}`,
       );
     }
-    return exitCodes.done;
   },
 };
 
@@ -107,10 +106,10 @@ export const backupPrune: CliCommand = {
     const going = [...clusters.values()].flatMap((backups) => superfluous(backups, rules));
     const text = `Remove ${count(going.length, "backup")} of ${found.backups.length}?`;
     if (!context.globals.json) printText(context, going.map(({ name }) => `${name}\n`).join(""));
-    const what = { text, what: `removing ${count(going.length, "backup")}`, flag: "--yes" };
+    const what = { text, what: `removing ${count(going.length, "backup")}` };
     if (going.length > 0 && !(await confirm(context, what))) return exitCodes.declined;
-    for (const { name } of going) await found.remove(name);
-    if (context.globals.json) printJson(context, { place: found.place, removed: going.map(({ name }) => name) });
+    for (const { name } of going) await found.store.remove(name, context.signal);
+    if (context.globals.json) printJson(context, { place: found.store.name, removed: going.map(({ name }) => name) });
     else printText(context, `Removed ${count(going.length, "backup")}, kept ${found.backups.length - going.length}.\n`);
     return exitCodes.done;
   },
@@ -137,32 +136,24 @@ export async function fileToOpen(
     const { place, file } = storeNamed(word, context.io);
     if (file !== undefined) return { place, file };
   }
-  const { opened, place, backups } = await find(context, word);
+  const { store, backups } = await find(context, word);
   const [newest] = backups;
-  if (newest) return { place: opened, file: newest.name };
-  throw new BeltError("usage.invalid", `there are no backups in ${place}`, { hint: "Make one: belt backup" });
+  if (newest) return { place: store, file: newest.name };
+  throw new BeltError("usage.invalid", `there are no backups in ${store.name}`, { hint: "Make one: belt backup" });
 }
 
 interface Found {
-  readonly opened: NamedStore["place"];
-  readonly place: string;
+  readonly store: NamedStore["place"];
   readonly keep?: string | undefined;
   readonly backups: readonly StoredBackup[];
-  readonly remove: (name: string) => Promise<void>;
 }
 
 /** The backups in a place, or those of the cluster where its file keeps them. */
 async function find(context: CliContext, word: string | undefined): Promise<Found> {
   const { io, signal } = context;
-  if (word !== undefined) return await look(storeNamed(word, io).place, undefined, signal);
-  await using cluster = await openCluster(context);
-  const { place } = placeOf(cluster, io);
-  return { ...(await look(place, cluster.name, signal)), keep: cluster.spec.backup?.keep };
-}
-
-async function look(place: NamedStore["place"], cluster: string | undefined, signal: AbortSignal): Promise<Found> {
-  const backups = await backupsIn(place, cluster, signal);
-  return { opened: place, place: place.name, backups, remove: (name) => place.remove(name, signal) };
+  await using cluster = word === undefined ? await openCluster(context) : undefined;
+  const { place: store } = cluster ? placeOf(cluster, io) : storeNamed(word ?? "", io);
+  return { store, backups: await backupsIn(store, cluster?.name, signal), keep: cluster?.spec.backup?.keep };
 }
 
 function time({ at }: StoredBackup): string {

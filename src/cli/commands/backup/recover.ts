@@ -2,16 +2,16 @@ import { isIP } from "node:net";
 import type { Cluster } from "../../../api/types.ts";
 import type { Recovery } from "../../../ops/recovery/plan.ts";
 import { compressNames, parseRanges } from "../../../util/ranges/ranges.ts";
-import { allowBadEngine } from "../../arguments/overrides.ts";
+import { allowBadEngine, trace } from "../../arguments/overrides.ts";
 import type { CliCommand } from "../../command.ts";
-import { followManager } from "../../docker/context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { clusterName, clusterNamed, notesTo } from "../../open-cluster.ts";
 import { printJson, printText, say } from "../../output.ts";
-import { perform } from "../../perform.ts";
+import { type Performed, perform } from "../../perform.ts";
 import { confirm } from "../../prompts/prompt.ts";
 import type { SummaryTexts } from "../../render/summary.ts";
 import { table } from "../../render/table.ts";
+import type { Announcement } from "../machines/announcement.ts";
 import { watchingOf, watchingOptions } from "./watching.ts";
 
 /** Brings a lost swarm back. */
@@ -29,7 +29,7 @@ export const recover: CliCommand = {
     ...watchingOptions,
     allowBadEngine,
     { flags: "--rebalance", summary: "Afterwards, spread the tasks evenly over the nodes, as belt rebalance does" },
-    { flags: "--trace <file>", summary: "Write a timing trace for chrome://tracing or ui.perfetto.dev" },
+    trace,
   ],
   examples: [
     ["belt recover", "The cluster in use"],
@@ -48,32 +48,28 @@ export const recover: CliCommand = {
       else printText(context, recoveryText(name, recovery));
       return exitCodes.done;
     }
-    return await perform(context, {
-      traceFile: call.text("--trace"),
-      run: async (emit) => {
-        await using cluster = await context.library.open(name, emit);
-        const recovery = await cluster.planRecovery(givenUp, context.signal);
-        say(context, recoveryText(name, recovery).trimEnd());
-        const question = { text: "Recover the swarm in these steps?", what: `recovering ${name}`, flag: "--yes" };
-        if (recovery.steps.length > 0 && !(await confirm(context, question))) return exitCodes.declined;
-        const outcome = await cluster.recover(
-          {
-            givenUp,
-            actions: recovery.steps.map(({ action, name, id = name }) => ({ action, name, id })),
-            ...watchingOf(call, context, emit),
-            allowBadEngine: call.flag("--allow-bad-engine"),
-          },
-          context.signal,
-        );
-        await followManager(context, cluster);
-        const rebalances = call.flag("--rebalance");
-        const isUneven = outcome.kind === "done" && (await couldSpread(cluster, rebalances, context.signal));
-        const words = wordsFor(name, recovery, isUneven ? "belt rebalance" : "belt status");
-        if (!isUneven || !rebalances) return { outcome, words };
-        const balanced = await cluster.nodes.rebalance({ services: [], atOnce: 1 }, context.signal);
-        return { outcome: balanced, words: { ...words, next: "belt status" } };
-      },
-    });
+    const work = async (cluster: Cluster, intro: Announcement): Promise<Performed | number> => {
+      const recovery = await cluster.planRecovery(givenUp, context.signal);
+      say(context, recoveryText(name, recovery).trimEnd());
+      const question = { text: "Recover the swarm in these steps?", what: `recovering ${name}` };
+      if (recovery.steps.length > 0 && !(await confirm(context, question))) return exitCodes.declined;
+      const outcome = await cluster.recover(
+        {
+          givenUp,
+          actions: recovery.steps.map(({ action, name, id = name }) => ({ action, name, id })),
+          ...watchingOf(call, context, intro.emit),
+          allowBadEngine: call.flag("--allow-bad-engine"),
+        },
+        context.signal,
+      );
+      const rebalances = call.flag("--rebalance");
+      const isUneven = outcome.kind === "done" && (await couldSpread(cluster, rebalances, context.signal));
+      const texts = wordsFor(name, recovery, isUneven ? "belt rebalance" : "belt status");
+      if (!isUneven || !rebalances) return { outcome, ...texts };
+      const balanced = await cluster.nodes.rebalance({ services: [], atOnce: 1 }, context.signal);
+      return { outcome: balanced, ...texts, next: "belt status" };
+    };
+    return await perform(context, work, name);
   },
 };
 

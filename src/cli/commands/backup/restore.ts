@@ -1,4 +1,5 @@
 import path from "node:path";
+import type { Cluster } from "../../../api/types.ts";
 import { openBackup } from "../../../ops/backup/open-backup.ts";
 import { removePath } from "../../../util/fs/files.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
@@ -9,10 +10,11 @@ import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { notesTo, quiet } from "../../open-cluster.ts";
 import { say } from "../../output.ts";
-import { perform } from "../../perform.ts";
+import { type Performed, perform } from "../../perform.ts";
 import { passphraseFile } from "../../prompts/passphrase.ts";
 import { confirm } from "../../prompts/prompt.ts";
 import { firstWord } from "../../render/plurals.ts";
+import type { Announcement } from "../machines/announcement.ts";
 import { backupKey, fileToOpen, identityFile } from "./backups.ts";
 import { watchingOf, watchingOptions } from "./watching.ts";
 
@@ -53,30 +55,28 @@ export const restore: CliCommand = {
     const copy = await copyFor(context, call);
     const name = copy.as ?? backup.name;
     say(context, `${file}: cluster ${backup.name}, copied from ${backup.swarm.machine} at ${backup.swarm.at}`);
-    const question = { text: `Restore it as ${name}?`, what: `restoring ${name}`, flag: "--yes" };
+    const question = { text: `Restore it as ${name}?`, what: `restoring ${name}` };
     if (!(await confirm(context, question))) return exitCodes.declined;
     const isNewCopy = copy.as !== undefined && !(await context.library.clusterNames()).includes(name);
     await context.library.clusterOfBackup({ backup, ...copy });
     const { target = { kind: "cluster", name } as const } = copy;
+    const work = async (cluster: Cluster, intro: Announcement): Promise<Performed> => {
+      const without = lost.length > 0 ? ["--lost", compressNames(lost)] : [];
+      const again = quoteCommand(["belt", "restore", `${place.name}/${file}`, ...copy.words, ...without]);
+      const options = {
+        ...watchingOf(call, context, intro.emit),
+        allowBadEngine: call.flag("--allow-bad-engine"),
+        again,
+        lost,
+      };
+      const { failing = [], ...outcome } = await cluster.backups.restore(backup, options, context.signal);
+      const but = failing.length > 0 ? `, but the tasks of ${failing.join(", ")} keep failing` : "";
+      const done = `Cluster ${name} is restored${but}`;
+      return { outcome, done, unchanged: done, detailed: true, next: `belt status --cluster ${name}` };
+    };
     let code: number | undefined;
     try {
-      code = await perform(context, {
-        run: async (emit) => {
-          await using cluster = await context.library.openDescribed({ target, sets: [], unset: [] }, emit);
-          const without = lost.length > 0 ? ["--lost", compressNames(lost)] : [];
-          const again = quoteCommand(["belt", "restore", `${place.name}/${file}`, ...copy.words, ...without]);
-          const options = {
-            ...watchingOf(call, context, emit),
-            allowBadEngine: call.flag("--allow-bad-engine"),
-            again,
-            lost,
-          };
-          const { failing = [], ...outcome } = await cluster.backups.restore(backup, options, context.signal);
-          const but = failing.length > 0 ? `, but the tasks of ${failing.join(", ")} keep failing` : "";
-          const done = `Cluster ${name} is restored${but}`;
-          return { outcome, words: { done, unchanged: done, detailed: true, next: `belt status --cluster ${name}` } };
-        },
-      });
+      code = await perform(context, work, { target, sets: [], unset: [] });
       return code;
     } finally {
       // It stays if that fails: the restore's own error matters more.

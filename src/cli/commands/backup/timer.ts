@@ -2,7 +2,6 @@ import path from "node:path";
 import { BeltError } from "../../../util/errors.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
 import type { CliCommand } from "../../command.ts";
-import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printText } from "../../output.ts";
 
@@ -40,7 +39,6 @@ export const backupTimer: CliCommand = {
       context,
       script({ name, home: path.dirname(folder), uid, everyMs, commands, needsPassphrase: key.length > 0 }),
     );
-    return exitCodes.done;
   },
 };
 

@@ -101,7 +101,7 @@ async function agreesToKeys(context: CliContext, looked: readonly InspectedHost[
   if (unknown.length === 0) return false;
   for (const { message } of unknown) say(context, message);
   const text = unknown.length === 1 ? "Is this the host's key?" : `Are these the ${unknown.length} hosts' keys?`;
-  return await confirm(context, { text, what: "saving host keys", flag: "--yes" });
+  return await confirm(context, { text, what: "saving host keys" });
 }
 
 function conclude(context: CliContext, looked: readonly InspectedHost[]): number {

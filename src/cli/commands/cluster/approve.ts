@@ -38,7 +38,7 @@ export async function approveRemovals(context: CliContext, { changes, disturbs }
   if (going.length === 0) return await askGuard(context, disturbs.guard);
   say(context, changesText(going).trimEnd());
   const machines = count(going.length, "machine");
-  const question = { text: `Remove or replace ${machines}?`, what: `removing ${machines}`, flag: "--yes" };
+  const question = { text: `Remove or replace ${machines}?`, what: `removing ${machines}` };
   return (await confirm(context, question)) && (await askGuard(context, disturbs.guard));
 }
 
@@ -58,7 +58,7 @@ export async function approveRestarts(
   for (const line of [...reasons, ...upTimeLines(cluster.state.journal(), planned)]) say(context, line);
   const engines = count(names.length, "engine");
   const text = names.length === 1 ? `Restart the engine of ${names[0]}?` : `Restart ${engines} in turn?`;
-  return await confirm(context, { text, what: `restarting ${engines}`, flag: "--yes" });
+  return await confirm(context, { text, what: `restarting ${engines}` });
 }
 
 /** Asks about new machines and hosts. */
@@ -72,5 +72,5 @@ export async function approveCreations(context: CliContext, changes: readonly Ch
       ...(hosts > 0 ? [`${adopt} ${count(hosts, "host")}`] : []),
     ].join(" and ");
   const text = `${both("Create", machines > 0 ? "adopt" : "Adopt")}?`;
-  return made.length === 0 || (await confirm(context, { text, what: both("creating", "adopting"), flag: "--yes" }));
+  return made.length === 0 || (await confirm(context, { text, what: both("creating", "adopting") }));
 }

@@ -1,5 +1,4 @@
 import type { CliCommand } from "../../command.ts";
-import { exitCodes } from "../../exit-code.ts";
 import { clusterName } from "../../open-cluster.ts";
 import { printText, say } from "../../output.ts";
 
@@ -13,6 +12,5 @@ export const clusterConfig: CliCommand = {
     const { path, text } = await context.library.clusterFile(await clusterName(context));
     say(context, `# ${path}`);
     printText(context, text);
-    return exitCodes.done;
   },
 };

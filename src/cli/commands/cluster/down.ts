@@ -5,13 +5,14 @@ import type { MachineView } from "../../../core/observe/observed.ts";
 import { refuseProtected } from "../../../ops/apply/protection.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
+import { trace } from "../../arguments/overrides.ts";
 import { count } from "../../arguments/units.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { clusterName, clusterNamed } from "../../open-cluster.ts";
 import { say } from "../../output.ts";
-import { perform } from "../../perform.ts";
+import { type Performed, perform } from "../../perform.ts";
 import { confirmByTyping } from "../../prompts/prompt.ts";
 import type { SummaryTexts } from "../../render/summary.ts";
 
@@ -20,10 +21,7 @@ export const down: CliCommand = {
   usage: "[cluster]",
   details:
     "Shows what will be removed, with the data in volumes and bind mounts there, and asks you to type the cluster's name. --yes skips that only if the cluster is named on the command line.",
-  options: [
-    { flags: "--forget", summary: "Forget a cluster whose machines were deleted without belt" },
-    { flags: "--trace <file>", summary: "Write a timing trace for chrome://tracing or ui.perfetto.dev" },
-  ],
+  options: [{ flags: "--forget", summary: "Forget a cluster whose machines were deleted without belt" }, trace],
   examples: [
     ["belt down", "The cluster in use, after you type its name"],
     ["belt down quickstart --yes", "This cluster, without prompts"],
@@ -33,22 +31,17 @@ export const down: CliCommand = {
   run: async (call, context) => {
     const named = clusterNamed(call, context);
     const name = named ?? (await clusterName(context));
-    return await perform(context, {
-      traceFile: call.text("--trace"),
-      run: async (emit) => {
-        await using cluster = await context.library.open(name, emit);
-        refuseProtected(cluster.spec);
-        const { machines } = await cluster.observe({ swarm: false }, context.signal);
-        const present = machines.filter((view) => view.machine !== undefined);
-        const agreed =
-          present.length === 0 || (await confirmDown(context, cluster, { present, named: named !== undefined }));
-        if (!agreed) return exitCodes.declined;
-        return {
-          outcome: await cluster.down({ shown: idsOf(present), forget: call.flag("--forget") }, context.signal),
-          words: wordsFor(name, present),
-        };
-      },
-    });
+    const remove = async (cluster: Cluster): Promise<Performed | number> => {
+      refuseProtected(cluster.spec);
+      const { machines } = await cluster.observe({ swarm: false }, context.signal);
+      const present = machines.filter((view) => view.machine !== undefined);
+      const agreed =
+        present.length === 0 || (await confirmDown(context, cluster, { present, named: named !== undefined }));
+      if (!agreed) return exitCodes.declined;
+      const outcome = await cluster.down({ shown: idsOf(present), forget: call.flag("--forget") }, context.signal);
+      return { outcome, ...wordsFor(name, present), isGone: true };
+    };
+    return await perform(context, remove, name);
   },
 };
 
@@ -60,7 +53,6 @@ function wordsFor(name: string, present: readonly MachineView[]): SummaryTexts {
   return {
     done: present.length === 0 ? gone : `Cluster ${name} is down; ${what}`,
     unchanged: gone,
-    detailed: false,
     next: "belt cluster ls",
   };
 }

@@ -6,7 +6,6 @@ import { readTextIfThere } from "../../../util/fs/files.ts";
 import { parseRange } from "../../../util/ranges/ranges.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
-import { exitCodes } from "../../exit-code.ts";
 import { printText, say } from "../../output.ts";
 
 /** Prints a cluster file for existing hosts. */
@@ -40,7 +39,6 @@ export const init: CliCommand = {
     });
     printText(context, text);
     for (const line of understood) say(context, line);
-    return exitCodes.done;
   },
 };
 

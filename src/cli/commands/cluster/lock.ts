@@ -19,17 +19,9 @@ export const lockShow: CliCommand = {
   run: async (_call, context) => {
     await using cluster = await openCluster(context);
     const state = await cluster.state.lock(context.signal);
-    const { folder, swarm, swarmError } = state;
-    if (context.globals.json) {
-      const document = {
-        cluster: cluster.name,
-        folder: folder ?? null,
-        swarm: swarm ?? null,
-        swarmError: swarmError ?? null,
-      };
-      printJson(context, document);
-    } else show(context, cluster.name, state);
-    return exitCodes.done;
+    const { folder = null, swarm = null, swarmError = null } = state;
+    if (context.globals.json) printJson(context, { cluster: cluster.name, folder, swarm, swarmError });
+    else show(context, cluster.name, state);
   },
 };
 
@@ -49,7 +41,7 @@ export const lockBreak: CliCommand = {
     if (!state.folder && !state.swarm) return exitCodes.done;
     const isAlive = state.folder?.owner === "alive" || (state.swarm !== undefined && !state.swarm.expired);
     if (isAlive && !call.flag("--force")) throw atWork(cluster.name);
-    const question = { text: "Break the lock?", what: "breaking the lock", flag: "--yes" };
+    const question = { text: "Break the lock?", what: "breaking the lock" };
     if (!(await confirm(context, question))) return exitCodes.declined;
     await cluster.state.breakLock(context.signal);
     say(context, "The lock is free.");
@@ -58,41 +50,22 @@ export const lockBreak: CliCommand = {
 };
 
 function show(context: CliContext, name: string, { folder, swarm, swarmError }: LockState): void {
-  const rows = [
-    ...(folder
-      ? [
-          [
-            "folder",
-            folder.command,
-            `${folder.user} on ${folder.host}`,
-            String(folder.pid),
-            folder.since,
-            beat(folder.beatMs),
-            folder.owner,
-          ],
-        ]
-      : []),
-    ...(swarm
-      ? [
-          [
-            "swarm",
-            swarm.command,
-            `${swarm.user} on ${swarm.host}`,
-            String(swarm.pid),
-            swarm.since,
-            beat(swarm.beatMs),
-            swarm.expired ? "silent" : "alive",
-          ],
-        ]
-      : []),
+  const holders = [
+    ...(folder ? [{ ...folder, where: "folder" }] : []),
+    ...(swarm ? [{ ...swarm, where: "swarm", owner: swarm.expired ? "silent" : "alive" }] : []),
   ];
+  const rows = holders.map(({ where, command, user, host, pid, since, beatMs, owner }) => [
+    where,
+    command,
+    `${user} on ${host}`,
+    String(pid),
+    since,
+    new Date(beatMs).toISOString(),
+    owner,
+  ]);
   const held = table(["WHERE", "COMMAND", "WHO", "PROCESS", "SINCE", "LAST HEARD", "OWNER"], rows, context.io.columns);
   printText(context, rows.length > 0 ? held : `Nobody is changing the cluster ${name}.\n`);
   if (swarmError !== undefined) say(context, `No answer from the swarm: ${swarmError}`);
-}
-
-function beat(ms: number): string {
-  return new Date(ms).toISOString();
 }
 
 function atWork(name: string): BeltError {

@@ -1,7 +1,6 @@
 import { BeltError } from "../../../util/errors.ts";
 import { nearest } from "../../../util/text/nearest.ts";
 import type { CliCommand } from "../../command.ts";
-import { exitCodes } from "../../exit-code.ts";
 import { printText, say } from "../../output.ts";
 import { firstWord, parseSettings } from "../../render/plurals.ts";
 
@@ -34,7 +33,6 @@ export const clusterNew: CliCommand = {
       context,
       `Cluster ${name} on ${provider} is in use; its file is ${file}.\nNext: belt create 512mb 'node[1:3]'\n`,
     );
-    return exitCodes.done;
   },
 };
 

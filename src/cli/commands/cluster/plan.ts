@@ -1,5 +1,6 @@
 import { planJson } from "../../../api/plan-document.ts";
 import type { Plan } from "../../../core/plan/planned.ts";
+import { setValue } from "../../arguments/overrides.ts";
 import { resolveTargetAt } from "../../arguments/target.ts";
 import type { CliCommand } from "../../command.ts";
 import { exitCodes } from "../../exit-code.ts";
@@ -17,11 +18,7 @@ export const plan: CliCommand = {
   details:
     "What does not match is listed below the changes, with one way to fix it. DRIFTED: differs from the file. HELD: drained or paused by hand. UNNAMED: a machine that is not in the file. ORPHAN: a machine that is not in the swarm. GHOST: a node whose machine is gone. STRANGER: a node that belt did not create. COPY: runs with the state of another machine. EXPOSED: its ports are open to anyone. NAMESAKE: another cluster of the same name. REQUIREMENT and PROBLEM stop belt up; ADVICE and WARNING do not.",
   options: [
-    {
-      flags: "--set <key=value>",
-      summary: "Set a variable or a key of the file (repeatable)",
-      repeatable: true,
-    },
+    setValue,
     { flags: "--detailed-exit-code", summary: "Exit with code 10 if up would change something" },
     { flags: "--out <file>", summary: "Also write the plan to this file, for belt up --plan" },
   ],

@@ -5,7 +5,6 @@ import { resolveTargetAt } from "../../arguments/target.ts";
 import { count } from "../../arguments/units.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
-import { exitCodes } from "../../exit-code.ts";
 import { notesTo } from "../../open-cluster.ts";
 import { printJson, printText, say } from "../../output.ts";
 import { findingsText } from "../../render/plan.ts";
@@ -32,7 +31,6 @@ export const refresh: CliCommand = {
     say(context, describeCluster(cluster, why));
     const { kind } = await cluster.state.refresh(context.signal);
     await show(context, cluster, kind === "unchanged");
-    return exitCodes.done;
   },
 };
 

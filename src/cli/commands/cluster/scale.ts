@@ -9,13 +9,13 @@ import {
   moveLocalVolumes,
   noFile,
   refuseLeavingData,
+  trace,
 } from "../../arguments/overrides.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
-import { followManager } from "../../docker/context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { acceptedBy, acceptNoSpare, confirmNamed } from "../../named-work.ts";
-import { clusterName, openCluster } from "../../open-cluster.ts";
+import { openCluster } from "../../open-cluster.ts";
 import { printJson, say } from "../../output.ts";
 import { type Performed, perform } from "../../perform.ts";
 import { confirm } from "../../prompts/prompt.ts";
@@ -35,7 +35,7 @@ export const scale: CliCommand = {
     moveLocalVolumes,
     force,
     allowBadEngine,
-    { flags: "--trace <file>", summary: "Write a timing trace for chrome://tracing or ui.perfetto.dev" },
+    trace,
   ],
   examples: [
     ["belt scale workers=30", "Thirty workers, however many there are now"],
@@ -49,27 +49,15 @@ export const scale: CliCommand = {
     const targets = readTargets(call.words);
     if (call.flag("--dry-run")) {
       await using cluster = await openCluster(context);
-      return await dryRun(context, cluster, { call, targets });
+      return await dryRun(context, call, cluster.name, await planTo(context, cluster, targets));
     }
-    const name = await clusterName(context);
-    return await perform(context, {
-      traceFile: call.text("--trace"),
-      run: async (emit) => {
-        await using cluster = await context.library.open(name, emit);
-        return await act(context, cluster, { call, targets });
-      },
-    });
+    return await perform(context, async (cluster) =>
+      act(context, call, cluster, await planTo(context, cluster, targets)),
+    );
   },
 };
 
-interface Order {
-  readonly call: Call;
-  readonly targets: readonly ScaleTarget[];
-}
-
-async function act(context: CliContext, cluster: Cluster, order: Order): Promise<Performed | number> {
-  const { call, targets } = order;
-  const plan = await planTo(context, cluster, targets);
+async function act(context: CliContext, call: Call, cluster: Cluster, plan: ScalePlan): Promise<Performed | number> {
   await refuse(call, plan);
   show(context, call, plan);
   if (!(await agreedToReplace(context, call, plan))) return exitCodes.declined;
@@ -84,15 +72,14 @@ async function act(context: CliContext, cluster: Cluster, order: Order): Promise
     writesFile: !call.flag("--no-file"),
     replaceAll: plan.replaced.length > 0,
   };
-  const words = {
+  const outcome = await cluster.scale(plan, overrides, context.signal);
+  return {
+    outcome,
     done: `Cluster ${cluster.name} has its new size`,
     unchanged: "Nothing changed: the groups already have this size",
     detailed: true,
     next: "belt status",
   };
-  const outcome = await cluster.scale(plan, overrides, context.signal);
-  await followManager(context, cluster);
-  return { outcome, words };
 }
 
 /** @throws BeltError `usage.invalid` for a word in place of a number, such as `workers=many`, unless a machine has that name. */
@@ -117,12 +104,11 @@ async function agreedToReplace(context: CliContext, call: Call, { replaced }: Sc
 }
 
 /** Shows what would change. If a guard refuses, it fails as it would without the flag. */
-async function dryRun(context: CliContext, cluster: Cluster, order: Order): Promise<number> {
-  const plan = await planTo(context, cluster, order.targets);
-  show(context, order.call, plan);
-  if (context.globals.json) printJson(context, scaleJson(cluster.name, plan));
+async function dryRun(context: CliContext, call: Call, cluster: string, plan: ScalePlan): Promise<number> {
+  show(context, call, plan);
+  if (context.globals.json) printJson(context, scaleJson(cluster, plan));
   else if (plan.coming.length + plan.going.length === 0) say(context, "No machines to add or remove.");
-  await refuse(order.call, plan);
+  await refuse(call, plan);
   return exitCodes.done;
 }
 

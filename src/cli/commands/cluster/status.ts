@@ -4,6 +4,7 @@ import { closingThem, type Exposure, exposuresOf } from "../../../core/plan/expo
 import { healthLine, isHealthy, swarmHealth } from "../../../core/plan/swarm-health.ts";
 import { isEnding } from "../../../core/run/interrupted.ts";
 import type { Leftovers } from "../../../ops/apply/leftovers.ts";
+import { poll } from "../../../util/async/wait.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
 import { parseDuration } from "../../arguments/units.ts";
@@ -58,7 +59,7 @@ export const status: CliCommand = {
     const takenDownBy = await cluster.state.takenDownBy(); // asked first: the lock may be gone before all has answered
     const observed =
       goals.length > 0
-        ? await waitFor(context, cluster, { goals, timeoutMs })
+        ? await waitForGoals(context, cluster, goals, timeoutMs)
         : await observeSoon(context, cluster, takenDownBy !== undefined);
     const [counts, exposed] = [countAll(observed), exposedIn(cluster, observed)];
     const [interrupted, rollout] = await Promise.all([
@@ -187,21 +188,21 @@ function unheardManagers({ machines }: Observed, heard: readonly string[]): read
     .map(({ name }) => name);
 }
 
-async function waitFor(
-  context: CliContext,
+async function waitForGoals(
+  { io, signal }: CliContext,
   cluster: Cluster,
-  wait: { readonly goals: readonly Goal[]; readonly timeoutMs: number },
+  goals: readonly Goal[],
+  ms: number,
 ): Promise<Observed> {
-  const { clock } = context.io;
-  const end = clock.elapsed() + wait.timeoutMs;
-  for (;;) {
-    const observed = await cluster.observe({ swarm: asksSwarm(wait.goals) }, context.signal);
-    const counts = countAll(observed);
-    const unmet = wait.goals.filter((goal) => found(counts, goal) < goal.count);
-    if (unmet.length === 0) return observed;
-    if (clock.elapsed() >= end) throw timedOut(counts, unmet, wait.timeoutMs);
-    await clock.sleep(pollMs, context.signal);
-  }
+  let counts: readonly StatusCount[] = [];
+  const unmet = () => goals.filter((goal) => found(counts, goal) < goal.count);
+  const observed = await poll(io, { ms, everyMs: pollMs, what: "the counts are not reached" }, signal, async () => {
+    const now = await cluster.observe({ swarm: asksSwarm(goals) }, signal);
+    counts = countAll(now);
+    return unmet().length === 0 && now;
+  });
+  if (observed) return observed;
+  throw timedOut(counts, unmet(), ms);
 }
 
 function found(counts: readonly StatusCount[], goal: Goal): number {

@@ -11,11 +11,12 @@ import {
   allowSameName,
   moveLocalVolumes,
   now,
+  setValue,
+  trace,
 } from "../../arguments/overrides.ts";
 import { resolveTargetAt } from "../../arguments/target.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
-import { followManager } from "../../docker/context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { notesTo } from "../../open-cluster.ts";
 import { printJson, printText, say } from "../../output.ts";
@@ -38,11 +39,7 @@ export const up: CliCommand = {
     moveLocalVolumes,
     allowBadEngine,
     now,
-    {
-      flags: "--set <key=value>",
-      summary: "Set a variable or a key of the file (repeatable)",
-      repeatable: true,
-    },
+    setValue,
     {
       flags: "--unset <key>",
       summary: "Forget the value that an earlier belt up got for this key (repeatable)",
@@ -54,7 +51,7 @@ export const up: CliCommand = {
       excludes: ["--dry-run", "--allow-remove"],
     },
     { flags: "--accept-new", summary: "Accept host keys missing from known_hosts" },
-    { flags: "--trace <file>", summary: "Write a timing trace for chrome://tracing or ui.perfetto.dev" },
+    trace,
   ],
   examples: [
     ["belt up", "./cluster.yml, or the cluster in use, or one manager and two workers on this host"],
@@ -73,24 +70,15 @@ export const up: CliCommand = {
       await using cluster = await context.library.openDescribed(description, notesTo(context));
       return await dryRun(context, cluster, call, why);
     }
-    return await perform(context, {
-      traceFile: call.text("--trace"),
-      run: async (emit) => {
-        await using cluster = await context.library.openDescribed(description, emit);
-        return await bringUp(context, cluster, { call, description, why });
-      },
-    });
+    return await perform(context, (cluster) => bringUp(context, cluster, call, { description, why }), description);
   },
 };
 
 async function bringUp(
   context: CliContext,
   cluster: Cluster,
-  {
-    call,
-    description,
-    why,
-  }: { readonly call: Call; readonly description: Description; readonly why: string | undefined },
+  call: Call,
+  { description, why }: { readonly description: Description; readonly why: string | undefined },
 ): Promise<Performed | number> {
   say(context, describeCluster(cluster, why));
   if (!(await meetRequirements(context, cluster))) return exitCodes.declined;
@@ -110,17 +98,18 @@ async function bringUp(
   const agreement = saved ?? (await ask(context, cluster, plan));
   if (!agreement) return exitCodes.declined;
   if (call.flag("--accept-new")) await acceptNewKeys(context, cluster, description, plan);
-  const words = {
-    done: `Cluster ${cluster.name} is up`,
-    unchanged: `Nothing changed: cluster ${cluster.name} matches its file${left.length === 0 ? "" : `, except for ${compressNames(left.map(({ name }) => name))}`}`,
-    detailed: true,
-    next: cluster.spec.machines.some(({ role }) => role === "manager") ? "belt docker node ls" : "belt ls",
-  };
+
   const followsPlan = plan.changes.length === 0 && (plan.swarmError === undefined || plan.swarm.kind === "none");
   const options = { ...agreed(call), allowBadEngine: overrides.allowBadEngine, outsideWindow: call.flag("--now") };
   const outcome = await cluster.up({ ...options, agreed: agreement, allowSameName: true, followsPlan }, context.signal);
-  await followManager(context, cluster);
-  return { outcome, words };
+  const except = left.length === 0 ? "" : `, except for ${compressNames(left.map(({ name }) => name))}`;
+  return {
+    outcome,
+    done: `Cluster ${cluster.name} is up`,
+    unchanged: `Nothing changed: cluster ${cluster.name} matches its file${except}`,
+    detailed: true,
+    next: cluster.spec.machines.some(({ role }) => role === "manager") ? "belt docker node ls" : "belt ls",
+  };
 }
 
 /** What differs from the file and stays so: it was done by hand, or `up` cannot change it. */

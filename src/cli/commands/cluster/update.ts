@@ -5,7 +5,6 @@ import { agreed, allowBadEngine, allowRemove, moveLocalVolumes } from "../../arg
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
-import { clusterName } from "../../open-cluster.ts";
 import { printText, say } from "../../output.ts";
 import { type Performed, perform } from "../../perform.ts";
 import { confirm } from "../../prompts/prompt.ts";
@@ -37,28 +36,20 @@ export const clusterUpdate: CliCommand = {
   json: "lines",
   run: async (call, context) => {
     const settings = parseSettings(call.words, "belt cluster update");
-    const name = await clusterName(context);
-    return await perform(context, {
-      run: async (emit) => {
-        await using cluster = await context.library.open(name, emit);
-        const file = await cluster.file.edit({ kind: "set", settings });
-        const { path, before, after } = file.change;
-        if (before === after) {
-          say(context, `Nothing changed: ${path} already says so.`);
-          return exitCodes.done;
-        }
-        showFileChange(context, file.change);
-        return await act(context, cluster, { call, file });
-      },
+    return await perform(context, async (cluster) => {
+      const file = await cluster.file.edit({ kind: "set", settings });
+      const { path, before, after } = file.change;
+      if (before === after) {
+        say(context, `Nothing changed: ${path} already says so.`);
+        return exitCodes.done;
+      }
+      showFileChange(context, file.change);
+      return await act(context, call, cluster, file);
     });
   },
 };
 
-async function act(
-  context: CliContext,
-  cluster: Cluster,
-  { call, file }: { readonly call: Call; readonly file: EditedFile },
-): Promise<Performed | number> {
+async function act(context: CliContext, call: Call, cluster: Cluster, file: EditedFile): Promise<Performed | number> {
   const { machines } = await cluster.observe({ swarm: false }, context.signal);
   if (call.flag("--no-apply") || machines.every(({ machine }) => machine === undefined)) {
     await cluster.file.write(file, context.signal);
@@ -73,13 +64,13 @@ async function act(
   printText(context, planText({ ...plan, blockers: [] }, context.io.columns));
   refuseBlocked(plan);
   if (!(await approveRemovals(context, plan))) return exitCodes.declined;
-  const question = { text: "Save the file and apply the change?", what: "applying the new file", flag: "--yes" };
+  const question = { text: "Save the file and apply the change?", what: "applying the new file" };
   if (!(await confirm(context, question))) return exitCodes.declined;
-  const words = {
+  return {
+    outcome: await cluster.up({ ...overrides, agreed: agreementTo(plan), file }, context.signal),
     done: `Cluster ${cluster.name} matches its file`,
     unchanged: `The machines of ${cluster.name} already match the file`,
     detailed: true,
     next: "belt status",
   };
-  return { outcome: await cluster.up({ ...overrides, agreed: agreementTo(plan), file }, context.signal), words };
 }

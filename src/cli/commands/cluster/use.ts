@@ -1,5 +1,4 @@
 import type { CliCommand } from "../../command.ts";
-import { exitCodes } from "../../exit-code.ts";
 import { clusterName } from "../../open-cluster.ts";
 import { printText } from "../../output.ts";
 
@@ -17,6 +16,5 @@ export const use: CliCommand = {
     const [name] = call.words;
     if (name !== undefined) await context.library.useCluster(name);
     printText(context, `${name ?? (await clusterName(context))}\n`);
-    return exitCodes.done;
   },
 };

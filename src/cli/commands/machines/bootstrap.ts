@@ -1,3 +1,4 @@
+import { trace } from "../../arguments/overrides.ts";
 import { count } from "../../arguments/units.ts";
 import type { CliCommand } from "../../command.ts";
 import { workOnNamed } from "../../named-work.ts";
@@ -8,7 +9,7 @@ export const bootstrap: CliCommand = {
   usage: "<range...>",
   details:
     "Each step checks before it acts: a machine that already has everything is not changed. Changes that restart the engines of swarm nodes are shown and need confirmation.",
-  options: [{ flags: "--trace <file>", summary: "Write a timing trace for chrome://tracing or ui.perfetto.dev" }],
+  options: [trace],
   examples: [["belt bootstrap 'node[1:4]'", "Engine and certificates on four machines"]],
   json: "lines",
   completes: "machines",
@@ -16,14 +17,7 @@ export const bootstrap: CliCommand = {
   run: async (call, context) =>
     await workOnNamed(context, {
       ranges: call.words,
-      traceFile: call.text("--trace"),
       doing: "Bootstrapping",
-      words: (names) => ({
-        done: `Bootstrapped ${count(names.length, "machine")}`,
-        unchanged: "Nothing changed: engine and certificates are up to date",
-        detailed: true,
-        next: "belt status",
-      }),
       agree: async (cluster, names, intro) => {
         intro.tell();
         const plan = await cluster.plan({ patient: true }, context.signal);
@@ -31,6 +25,12 @@ export const bootstrap: CliCommand = {
         const changes = plan.changes.filter(({ machine, role }) => role !== undefined && names.includes(machine));
         return await approveRestarts(context, cluster, { ...plan, changes });
       },
-      run: async (cluster, names) => await cluster.machines.bootstrap(names, { acceptPause: true }, context.signal),
+      run: async (cluster, names) => ({
+        outcome: await cluster.machines.bootstrap(names, { acceptPause: true }, context.signal),
+        done: `Bootstrapped ${count(names.length, "machine")}`,
+        unchanged: "Nothing changed: engine and certificates are up to date",
+        detailed: true,
+        next: "belt status",
+      }),
     }),
 };

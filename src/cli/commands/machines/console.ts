@@ -20,12 +20,7 @@ export const consoleLog: CliCommand = {
   completes: "machines",
   run: async (call, context) => {
     await using cluster = await openCluster(context);
-    const views = await selectMachines(cluster, call.words, context.signal);
-    const name = exactlyOne(
-      views.map((view) => view.name),
-      "belt console",
-    );
-    const machine = views[0]?.machine;
+    const { name, machine } = exactlyOne(await selectMachines(cluster, call.words, context.signal), "belt console");
     const { console: log } = await cluster.provider();
     if (!log || !machine) {
       throw new BeltError("usage.invalid", `provider ${cluster.spec.provider} has no console log for ${name}`, {

@@ -2,19 +2,16 @@ import type { Cluster } from "../../../api/types.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
 import { parseNewArgument } from "../../../util/ranges/ranges.ts";
-import { noFile } from "../../arguments/overrides.ts";
+import { noFile, trace } from "../../arguments/overrides.ts";
 import { quotedNames } from "../../arguments/select-machines.ts";
 import { count } from "../../arguments/units.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
-import { clusterName } from "../../open-cluster.ts";
 import { perform } from "../../perform.ts";
 import { confirm } from "../../prompts/prompt.ts";
 import { meetRequirements } from "../../prompts/requirements.ts";
 import { fileChangeLines } from "../../render/file-change.ts";
-import type { SummaryTexts } from "../../render/summary.ts";
-import { announcement } from "./announcement.ts";
 
 /** More machines than this in one command need confirmation. */
 const manyMachines = 100;
@@ -28,7 +25,7 @@ export const create: CliCommand = {
     { flags: "--bare", summary: "Machines only: no engine, no certificates" },
     { flags: "--no-wait", summary: "With --bare: do not wait for SSH on them", needs: "--bare" },
     noFile,
-    { flags: "--trace <file>", summary: "Write a timing trace for chrome://tracing or ui.perfetto.dev" },
+    trace,
   ],
   examples: [
     ["belt create 8192MB 'mg[0:2]'", "Three machines: mg0, mg1 and mg2"],
@@ -40,40 +37,27 @@ export const create: CliCommand = {
     const names = [...new Set(ranges.flatMap(parseNewArgument))];
     if (size === undefined || looksLikeRange(size)) throw noSize(size ?? "", call.words);
     const options = { size, bare: call.flag("--bare"), noWait: call.flag("--no-wait") };
-    const cluster = await clusterName(context);
-    return await perform(context, {
-      traceFile: call.text("--trace"),
-      run: async (emit) => {
-        const intro = announcement(context, emit);
-        await using open = await context.library.open(cluster, intro.emit);
-        const file = call.flag("--no-file") ? undefined : await open.file.edit({ kind: "add", names, ...options });
-        const machines = `${count(names.length, "machine")} of ${size} (${quotedNames(names)})`;
-        intro.add(`Cluster ${cluster} on ${open.spec.provider}: ${machines}`);
-        intro.tellWhoIsAsked();
-        if (!(await agreedTo(context, open, names))) return exitCodes.declined;
-        if (file) intro.add(...fileChangeLines(file.change));
-        const outcome = await open.machines.create(names, { ...options, file }, context.signal);
-        intro.tell();
-        return { outcome, words: wordsFor(names) };
-      },
+
+    return await perform(context, async (cluster, intro) => {
+      const file = call.flag("--no-file") ? undefined : await cluster.file.edit({ kind: "add", names, ...options });
+      const machines = `${count(names.length, "machine")} of ${size} (${quotedNames(names)})`;
+      intro.add(`Cluster ${cluster.name} on ${cluster.spec.provider}: ${machines}`);
+      intro.tellWhoIsAsked();
+      if (!(await agreedTo(context, cluster, names))) return exitCodes.declined;
+      if (file) intro.add(...fileChangeLines(file.change));
+      const outcome = await cluster.machines.create(names, { ...options, file }, context.signal);
+      const done = `Created ${count(names.length, "machine")}`;
+      const unchanged = "Nothing changed: the machines already exist";
+      return { outcome, done, unchanged, detailed: true, next: "belt ls" };
     });
   },
 };
 
 async function agreedTo(context: CliContext, cluster: Cluster, names: readonly string[]): Promise<boolean> {
   const machines = count(names.length, "machine");
-  const question = { text: `Create ${machines}?`, what: `creating ${machines}`, flag: "--yes" };
+  const question = { text: `Create ${machines}?`, what: `creating ${machines}` };
   if (names.length > manyMachines && !(await confirm(context, question))) return false;
   return await meetRequirements(context, cluster);
-}
-
-function wordsFor(names: readonly string[]): SummaryTexts {
-  return {
-    done: `Created ${count(names.length, "machine")}`,
-    unchanged: "Nothing changed: the machines already exist",
-    detailed: true,
-    next: "belt ls",
-  };
 }
 
 /** `belt create 'node[1:3]' 512mb` is an easy mistake, and would create machines of a strange size. */

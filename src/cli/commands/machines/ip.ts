@@ -2,7 +2,6 @@ import type { MachineView } from "../../../core/observe/observed.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { selectMachines } from "../../arguments/select-machines.ts";
 import type { CliCommand } from "../../command.ts";
-import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printText } from "../../output.ts";
 
@@ -21,7 +20,6 @@ export const ip: CliCommand = {
     const views = await selectMachines(cluster, call.words, context.signal);
     const isPrivate = call.flag("--private");
     printText(context, views.map((view) => `${addressOf(view, isPrivate)}\n`).join(""));
-    return exitCodes.done;
   },
 };
 

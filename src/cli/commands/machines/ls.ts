@@ -2,7 +2,6 @@ import type { MachineView } from "../../../core/observe/observed.ts";
 import { parseRanges } from "../../../util/ranges/ranges.ts";
 import { pickMachines } from "../../arguments/select-machines.ts";
 import type { CliCommand } from "../../command.ts";
-import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printJson, printTable, printText } from "../../output.ts";
 import { machineJson, statusText } from "../../render/machine-json.ts";
@@ -30,7 +29,6 @@ export const ls: CliCommand = {
     if (json) printJson(context, { cluster: cluster.name, machines: shown.map(machineJson) });
     else if (call.flag("--names")) printText(context, shown.map((view) => `${view.name}\n`).join(""));
     else printTable(context, ["NAME", "IPv4", "MEMORY", "REGION", "IMAGE", "STATUS"], shown.map(row));
-    return exitCodes.done;
   },
 };
 

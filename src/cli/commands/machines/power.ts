@@ -64,16 +64,14 @@ function powerCommand({ action, doing, done, state, options = [], ...more }: Pow
         ranges: call.words,
         doing,
         ...(action === "start" ? {} : { guard: isAtOnce(call) ? "restart-at-once" : action }),
-        words: (names) => ({
-          done: `${done} ${count(names.length, "machine")}`,
-          unchanged: `Nothing changed: ${alreadyText(names, state)}`,
-          detailed: false,
-          next: "belt status",
-        }),
-        run: async ({ machines }, names, { accepted }) => {
+        run: async ({ machines }, names, accepted) => {
           const how = { ...(action === "start" ? {} : agreed(call)), ...accepted };
-          if (action !== "restart") return await machines.power(names, { ...how, action }, context.signal);
-          return await machines.restart(names, { ...how, atOnce: isAtOnce(call) }, context.signal);
+          const outcome =
+            action === "restart"
+              ? await machines.restart(names, { ...how, atOnce: isAtOnce(call) }, context.signal)
+              : await machines.power(names, { ...how, action }, context.signal);
+          const unchanged = `Nothing changed: ${alreadyText(names, state)}`;
+          return { outcome, done: `${done} ${count(names.length, "machine")}`, unchanged, next: "belt status" };
         },
       }),
   };

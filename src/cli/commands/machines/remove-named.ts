@@ -7,15 +7,12 @@ import { pickMachines } from "../../arguments/select-machines.ts";
 import { alreadyText, count } from "../../arguments/units.ts";
 import type { Call } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
-import { followManager } from "../../docker/context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { acceptedBy, acceptNoSpare, confirmNamed } from "../../named-work.ts";
-import { clusterName } from "../../open-cluster.ts";
 import { perform } from "../../perform.ts";
 import { fileChangeLines } from "../../render/file-change.ts";
 import { guardLines } from "../../render/guard.ts";
 import { shortageLines } from "../../render/shortages.ts";
-import { announcement } from "./announcement.ts";
 
 /** The words for a removal: machines are removed, hosts are released. */
 export interface RemovalTexts {
@@ -33,42 +30,33 @@ export const releasing: RemovalTexts = { doing: "Releasing", ask: "Release", don
 /** Removes machines by name, after asking and under the guards: from the file, from the swarm, then the machines themselves. */
 export async function removeByName(call: Call, context: CliContext, verb: RemovalTexts): Promise<number> {
   const named = parseRanges(call.words);
-  const name = await clusterName(context);
-  return await perform(context, {
-    run: async (emit) => {
-      const intro = announcement(context, emit);
-      await using cluster = await context.library.open(name, intro.emit);
-      const { machines } = await cluster.observe({ swarm: false }, context.signal);
-      const present = presentOf(cluster, machines, named);
-      verb.refuse?.(machines, present);
-      const isKept = ({ name, machine }: MachineView): boolean =>
-        !present.includes(name) || machine?.given !== undefined;
-      const { doing, ask, done, thing } = present.length > 0 && machines.every(isKept) ? releasing : verb;
-      const report = await cluster.nodes.judge(present, "remove", context.signal);
-      const { enforce } = await import("../../../core/plan/guards.ts");
-      enforce(report, true); // before any question; and if no valid file would be left, this says more than the file's error
-      const file = call.flag("--no-file") ? undefined : await cluster.file.edit({ kind: "remove", names: named });
-      if (file) intro.add(...fileChangeLines(file.change));
-      if (present.length > 0)
-        intro.add(`${doing} ${count(present.length, thing)} of cluster ${name}: ${present.join(" ")}`);
-      intro.add(...(await shortageLines(context, cluster, { names: present, emit })));
-      intro.tellWhoIsAsked();
-      if (present.length > 0 && !(await confirmNamed(context, ask, present))) return exitCodes.declined;
-      intro.add(...guardLines(report));
-      intro.tellWhoIsAsked();
-      if (!(await acceptNoSpare(context, report))) return exitCodes.declined;
-      const words = {
-        done: `${done} ${count(present.length, thing)}`,
-        unchanged: `Nothing changed: ${alreadyText(named, done.toLowerCase())}`,
-        detailed: false,
-        next: "belt ls",
-      };
-      const overrides = { ...agreedByForce(call), ...acceptedBy(report), shown: idsOf(machines) };
-      const outcome = await cluster.machines.remove(present, { ...overrides, file }, context.signal);
-      intro.tell();
-      await followManager(context, cluster);
-      return { outcome, words };
-    },
+  return await perform(context, async (cluster, intro) => {
+    const { machines } = await cluster.observe({ swarm: false }, context.signal);
+    const present = presentOf(cluster, machines, named);
+    verb.refuse?.(machines, present);
+    const isKept = ({ name, machine }: MachineView): boolean => !present.includes(name) || machine?.given !== undefined;
+    const { doing, ask, done, thing } = present.length > 0 && machines.every(isKept) ? releasing : verb;
+    const report = await cluster.nodes.judge(present, "remove", context.signal);
+    const { enforce } = await import("../../../core/plan/guards.ts");
+    enforce(report, true); // before any question; and if no valid file would be left, this says more than the file's error
+    const file = call.flag("--no-file") ? undefined : await cluster.file.edit({ kind: "remove", names: named });
+    if (file) intro.add(...fileChangeLines(file.change));
+    if (present.length > 0)
+      intro.add(`${doing} ${count(present.length, thing)} of cluster ${cluster.name}: ${present.join(" ")}`);
+    intro.add(...(await shortageLines(context, cluster, { names: present, emit: intro.emit })));
+    intro.tellWhoIsAsked();
+    if (present.length > 0 && !(await confirmNamed(context, ask, present))) return exitCodes.declined;
+    intro.add(...guardLines(report));
+    intro.tellWhoIsAsked();
+    if (!(await acceptNoSpare(context, report))) return exitCodes.declined;
+    const overrides = { ...agreedByForce(call), ...acceptedBy(report), shown: idsOf(machines) };
+    const outcome = await cluster.machines.remove(present, { ...overrides, file }, context.signal);
+    return {
+      outcome,
+      done: `${done} ${count(present.length, thing)}`,
+      unchanged: `Nothing changed: ${alreadyText(named, done.toLowerCase())}`,
+      next: "belt ls",
+    };
   });
 }
 

@@ -1,15 +1,13 @@
 import { BeltError } from "../../../util/errors.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
 import { agreed, moveLocalVolumes, noFile } from "../../arguments/overrides.ts";
-import { selectMachines } from "../../arguments/select-machines.ts";
+import { selectNames } from "../../arguments/select-machines.ts";
 import { alreadyText, count } from "../../arguments/units.ts";
 import type { CliCommand } from "../../command.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { settleGuard } from "../../named-work.ts";
-import { clusterName } from "../../open-cluster.ts";
 import { perform } from "../../perform.ts";
 import { fileChangeLines } from "../../render/file-change.ts";
-import { announcement } from "./announcement.ts";
 
 /** Changes the size of machines. */
 export const resize: CliCommand = {
@@ -26,29 +24,22 @@ export const resize: CliCommand = {
   run: async (call, context) => {
     const [range = "", size = ""] = call.words;
     if (/[[\]{}]|\.\./.test(size)) throw badOrder(range, size);
-    const name = await clusterName(context);
-    return await perform(context, {
-      run: async (emit) => {
-        const intro = announcement(context, emit);
-        await using cluster = await context.library.open(name, intro.emit);
-        const names = (await selectMachines(cluster, [range], context.signal)).map((view) => view.name);
-        const machines = count(names.length, "machine");
-        const file = call.flag("--no-file") ? undefined : await cluster.file.edit({ kind: "size", names, size });
-        if (file) intro.add(...fileChangeLines(file.change));
-        intro.add(`Resizing ${machines} of cluster ${name} to ${size}: ${names.join(" ")}`);
-        const accepted = await settleGuard(context, cluster, { guard: { kind: "resize", size }, names, intro });
-        if (!accepted) return exitCodes.declined;
-        const words = {
-          done: `Resized ${machines}`,
-          unchanged: `Nothing changed: ${alreadyText(names, size)}`,
-          detailed: false,
-          next: "belt ls",
-        };
-        const options = { ...agreed(call), ...accepted, size, file };
-        const outcome = await cluster.machines.resize(names, options, context.signal);
-        intro.tell();
-        return { outcome, words };
-      },
+    return await perform(context, async (cluster, intro) => {
+      const names = await selectNames(cluster, [range], context.signal);
+      const machines = count(names.length, "machine");
+      const file = call.flag("--no-file") ? undefined : await cluster.file.edit({ kind: "size", names, size });
+      if (file) intro.add(...fileChangeLines(file.change));
+      intro.add(`Resizing ${machines} of cluster ${cluster.name} to ${size}: ${names.join(" ")}`);
+      const accepted = await settleGuard(context, cluster, names, { kind: "resize", size }, intro);
+      if (!accepted) return exitCodes.declined;
+      const options = { ...agreed(call), ...accepted, size, file };
+      const outcome = await cluster.machines.resize(names, options, context.signal);
+      return {
+        outcome,
+        done: `Resized ${machines}`,
+        unchanged: `Nothing changed: ${alreadyText(names, size)}`,
+        next: "belt ls",
+      };
     });
   },
 };

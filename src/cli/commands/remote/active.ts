@@ -1,6 +1,5 @@
-import { selectMachines } from "../../arguments/select-machines.ts";
+import { selectNames } from "../../arguments/select-machines.ts";
 import type { CliCommand } from "../../command.ts";
-import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printText } from "../../output.ts";
 import { exactlyOne } from "../../render/plurals.ts";
@@ -18,16 +17,8 @@ export const active: CliCommand = {
   completes: "machines",
   run: async (call, context) => {
     await using cluster = await openCluster(context);
-    if (call.words.length > 0) {
-      const views = await selectMachines(cluster, call.words, context.signal);
-      await cluster.nodes.setActive(
-        exactlyOne(
-          views.map((view) => view.name),
-          "belt active",
-        ),
-      );
-    }
+    if (call.words.length > 0)
+      await cluster.nodes.setActive(exactlyOne(await selectNames(cluster, call.words, context.signal), "belt active"));
     printText(context, `${await cluster.nodes.active(context.signal)}\n`);
-    return exitCodes.done;
   },
 };

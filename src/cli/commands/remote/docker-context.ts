@@ -1,20 +1,15 @@
 import { BeltError } from "../../../util/errors.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
-import { contextArguments } from "../../docker/context.ts";
+import { contextArguments, runDockerContext } from "../../docker/context.ts";
 import { tlsEndpoint } from "../../docker/tls-endpoint.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { say } from "../../output.ts";
 
 /** Whether docker has a context with this name. */
-export async function hasDockerContext({ io, signal }: CliContext, name: string): Promise<boolean> {
-  const docker = await io.host.findProgram("docker");
-  const output = { onStdout: () => {}, onStderr: () => {} };
-  return (
-    docker !== undefined &&
-    (await io.host.runStreaming([docker, "context", "inspect", name], io.env, output, signal)) === exitCodes.done
-  );
+export async function hasDockerContext(context: CliContext, name: string): Promise<boolean> {
+  return (await runDockerContext(context, ["inspect", name])) === exitCodes.done;
 }
 
 /** Creates a docker context for the cluster. */
@@ -32,17 +27,15 @@ export const dockerContext: CliCommand = {
   completes: "machines",
   run: async (call, context) => {
     const { io } = context;
-    const docker = await io.host.findProgram("docker");
-    if (docker === undefined)
+    if ((await io.host.findProgram("docker")) === undefined)
       throw new BeltError("usage.invalid", "there is no docker command on this host", {
         hint: "Install docker's client, or use belt docker, which works without one.",
       });
-    const quietly = (args: readonly string[], onStderr: (chunk: Buffer) => void = () => {}): Promise<number> =>
-      io.host.runStreaming([docker, ...args], io.env, { onStdout: () => {}, onStderr }, context.signal);
+
     await using cluster = await openCluster(context);
     const isThere = await hasDockerContext(context, cluster.name);
     if (call.flag("--remove")) {
-      const code = isThere ? await quietly(["context", "rm", "--force", cluster.name]) : exitCodes.done;
+      const code = isThere ? await runDockerContext(context, ["rm", "--force", cluster.name]) : exitCodes.done;
       say(
         context,
         isThere ? `Removed the docker context ${cluster.name}.` : `There is no docker context ${cluster.name}.`,
@@ -51,8 +44,8 @@ export const dockerContext: CliCommand = {
     }
     const endpoint = await tlsEndpoint(context, cluster, call.words[0]);
     const { name } = endpoint;
-    const words = [isThere ? "update" : "create", ...contextArguments(cluster.name, endpoint)];
-    const code = await quietly(["context", ...words], (chunk) => void io.stderr.write(chunk));
+    const args = [isThere ? "update" : "create", ...contextArguments(cluster.name, endpoint)];
+    const code = await runDockerContext(context, args, (chunk) => void io.stderr.write(chunk));
     if (code === exitCodes.done) say(context, `docker --context ${cluster.name} talks to ${name}.`);
     return code;
   },

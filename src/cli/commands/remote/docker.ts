@@ -1,7 +1,7 @@
 import type { Cluster } from "../../../api/types.ts";
 import type { Connection } from "../../../ssh/connection.ts";
 import { parseRanges } from "../../../util/ranges/ranges.ts";
-import { selectMachines } from "../../arguments/select-machines.ts";
+import { selectNames } from "../../arguments/select-machines.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { findSwarmJoin } from "../../docker/arguments.ts";
@@ -10,7 +10,7 @@ import { dockerOnMany } from "../../docker/many.ts";
 import { openTunnel } from "../../docker/tunnel.ts";
 import { stoppable } from "../../host/stoppable.ts";
 import { openCluster } from "../../open-cluster.ts";
-import { writeAll } from "../../render/ordered-output.ts";
+import { execAttached } from "../../render/ordered-output.ts";
 
 /** Runs the docker command on an engine of the cluster. */
 export const docker: CliCommand = {
@@ -32,35 +32,34 @@ export const docker: CliCommand = {
     const { hosts } = context.globals;
     const names =
       hosts.length > 0
-        ? (await selectMachines(cluster, parseRanges(hosts), context.signal)).map((view) => view.name)
+        ? await selectNames(cluster, parseRanges(hosts), context.signal)
         : [await cluster.nodes.active(context.signal)];
     const join = findSwarmJoin(args);
     if (join) return await joinThroughApi(context, cluster, { names, join });
     const [only = ""] = names;
-    if (names.length === 1) return await dockerOnOne(context, cluster, { name: only, args });
+    if (names.length === 1) return await dockerOnOne(context, cluster, only, args);
     context.endHeartbeat?.();
     return await stoppable(context, async (inner) => await dockerOnMany(inner, cluster, { names, args }));
   },
 };
 
-/** One docker command on one machine's engine. */
-export interface DockerCall {
-  readonly name: string;
-  readonly args: readonly string[];
-}
-
 /** Runs docker on belt's own input and outputs; resolves with its exit code. */
-export async function dockerOnOne(context: CliContext, cluster: Cluster, call: DockerCall): Promise<number> {
+export async function dockerOnOne(
+  context: CliContext,
+  cluster: Cluster,
+  name: string,
+  args: readonly string[],
+): Promise<number> {
   const { io } = context;
-  const connection = await cluster.machines.connect(call.name, context.signal);
+  const connection = await cluster.machines.connect(name, context.signal);
   context.endHeartbeat?.();
   const program = await io.host.findProgram("docker");
   if (program === undefined)
-    return await stoppable(context, async (inner) => await dockerOverSsh(inner, connection, call.args));
+    return await stoppable(context, async (inner) => await dockerOverSsh(inner, connection, args));
   await using tunnel = await openTunnel(context, connection);
   // Docker handles Ctrl-C itself, for example to end `logs --follow`; belt exits when docker does.
   using _held = io.holdInterrupts();
-  return await io.host.runAttached([program, ...call.args], tunnel.env);
+  return await io.host.runAttached([program, ...args], tunnel.env);
 }
 
 /** Without a docker command here, runs the machine's own: files and builds are then the machine's. */
@@ -71,14 +70,5 @@ async function dockerOverSsh(context: CliContext, connection: Connection, args: 
     const asRoot = connection.user === "root" ? argv : ["sudo", "-n", "--", ...argv];
     return await connection.terminal(io.streams, asRoot, context.signal);
   }
-  const { code } = await connection.exec(argv, {
-    signal: context.signal,
-    deadlineMs: Number.POSITIVE_INFINITY,
-    sudo: true,
-    stdin: io.stdin,
-    collect: false,
-    onStdout: (chunk) => writeAll(io.stdout, chunk, context.signal),
-    onStderr: (chunk) => writeAll(io.stderr, chunk, context.signal),
-  });
-  return code;
+  return await execAttached(context, connection, { argv, sudo: true }, context.signal);
 }

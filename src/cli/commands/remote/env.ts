@@ -1,8 +1,8 @@
 import { quoteCommand } from "../../../util/process/shell.ts";
 import type { CliCommand } from "../../command.ts";
+import type { CliContext } from "../../context.ts";
 import { shellLines, shellOf, shellOption } from "../../docker/shell-env.ts";
 import { tlsEndpoint } from "../../docker/tls-endpoint.ts";
-import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printText } from "../../output.ts";
 
@@ -24,28 +24,15 @@ export const env: CliCommand = {
   run: async (call, context) => {
     const shell = shellOf(call.text("--shell"), context.io.env);
     const command = quoteCommand(["belt", "env", ...call.words, ...(call.flag("--unset") ? ["--unset"] : [])]);
-    if (call.flag("--unset")) {
-      printText(
-        context,
-        shellLines(
-          shell,
-          names.map((name) => ({ name, value: undefined })),
-          command,
-        ),
-      );
-      return exitCodes.done;
-    }
-    await using cluster = await openCluster(context);
-    const { host, certificates } = await tlsEndpoint(context, cluster, call.words[0]);
-    const values = [host, "1", certificates];
-    printText(
-      context,
-      shellLines(
-        shell,
-        names.map((variable, index) => ({ name: variable, value: values[index] })),
-        command,
-      ),
-    );
-    return exitCodes.done;
+    const values = call.flag("--unset") ? [] : await valuesFor(context, call.words[0]);
+    const variables = names.map((name, index) => ({ name, value: values[index] }));
+    printText(context, shellLines(shell, variables, command));
   },
 };
+
+/** The values of the variables, in their order. */
+async function valuesFor(context: CliContext, machine: string | undefined): Promise<readonly string[]> {
+  await using cluster = await openCluster(context);
+  const { host, certificates } = await tlsEndpoint(context, cluster, machine);
+  return [host, "1", certificates];
+}

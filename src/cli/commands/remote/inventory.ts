@@ -3,7 +3,6 @@ import type { MachineView } from "../../../core/observe/observed.ts";
 import { pathWord, type SshConfigFiles } from "../../../ssh/config.ts";
 import { quoteArgument } from "../../../util/process/shell.ts";
 import type { CliCommand } from "../../command.ts";
-import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printText } from "../../output.ts";
 import { plainFiles, plainHost } from "../../plain-ssh.ts";
@@ -28,7 +27,6 @@ export const inventory: CliCommand = {
     const groups = Map.groupBy(present, ({ group }) => group);
     const document = call.flag("--list") ? asProgram(groups, vars) : asFile(groups, vars);
     printText(context, `${JSON.stringify(document, undefined, 2)}\n`);
-    return exitCodes.done;
   },
 };
 

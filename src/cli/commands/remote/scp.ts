@@ -1,5 +1,4 @@
 import path from "node:path";
-import { sshConfigText } from "../../../ssh/config.ts";
 import { mapBounded } from "../../../util/async/concurrency.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { parseRange } from "../../../util/ranges/ranges.ts";
@@ -9,7 +8,7 @@ import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { stoppable } from "../../host/stoppable.ts";
 import { openCluster } from "../../open-cluster.ts";
-import { plainFiles, plainHost } from "../../plain-ssh.ts";
+import { plainConfig } from "../../plain-ssh.ts";
 import { prefixLines, widest } from "../../render/ordered-output.ts";
 
 /** How many copies run at a time. */
@@ -28,22 +27,19 @@ export const scp: CliCommand = {
   ],
   json: "none",
   run: async (call, context) => {
-    const from = call.words.slice(0, -1).map(readPlace);
-    const to = readPlace(call.words.at(-1) ?? "");
+    const from = call.words.slice(0, -1).map(readLocation);
+    const to = readLocation(call.words.at(-1) ?? "");
     const names = namesOf(from, to);
     await using cluster = await openCluster(context);
     const program = await context.io.host.findProgram("scp");
     if (program === undefined) throw noScp();
     const views = await selectMachines(cluster, names, context.signal);
     const config = path.join(path.resolve(context.io.cwd, cluster.folder), "ssh_config");
-    const text = sshConfigText(
-      views.flatMap((view) => plainHost(cluster, view)),
-      await plainFiles(context, cluster),
-    );
-    await context.io.host.writeFile(config, text, 0o600);
+    await context.io.host.writeFile(config, await plainConfig(context, cluster, views), 0o600);
     const options = ["-q", "-F", config, ...(call.flag("--recursive") ? ["-r"] : [])];
     const argvFor = (name: string): readonly string[] => {
-      const at = (place: Place): string => (place.names ? `${name}:${place.path}` : localPath(place.path));
+      const at = (location: Location): string =>
+        location.names ? `${name}:${location.path}` : localPath(location.path);
       const target = to.names || names.length === 1 ? at(to) : `${localPath(to.path).replace(/\/?$/, "/")}${name}/`;
       return [program, ...options, "--", ...from.map(at), target];
     };
@@ -52,19 +48,19 @@ export const scp: CliCommand = {
   },
 };
 
-/** A place on this host, or on machines. */
-interface Place {
+/** A location on this host, or on machines. */
+interface Location {
   readonly names: readonly string[] | undefined;
   readonly path: string;
 }
 
 /** `node[1:4]:/srv/` is on machines; a path without a colon, or with a slash before it, is local. A range may contain colons. */
-function readPlace(word: string): Place {
+function readLocation(word: string): Location {
   const match = /^((?:[^:/[\]]|\[[^\]]*\])+):(.*)$/s.exec(word);
   return match ? { names: parseRange(match[1] ?? ""), path: match[2] ?? "" } : { names: undefined, path: word };
 }
 
-function namesOf(from: readonly Place[], to: Place): readonly string[] {
+function namesOf(from: readonly Location[], to: Location): readonly string[] {
   if (from.length === 0) throw onlyOne();
   const remote = from.filter(({ names }) => names !== undefined);
   if (to.names && remote.length === 0) return to.names;
@@ -80,7 +76,7 @@ function onlyOne(): BeltError {
   return new BeltError("usage.invalid", "scp needs a source and a destination", { hint: "belt scp FILE node1:/srv/" });
 }
 
-/** A local file whose name has a colon would be taken for a place on another host. */
+/** A local file whose name has a colon would be taken for a location on another host. */
 function localPath(file: string): string {
   return /^[^/]*:/.test(file) ? `./${file}` : file;
 }

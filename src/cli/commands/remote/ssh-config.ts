@@ -1,10 +1,8 @@
-import { sshConfigText } from "../../../ssh/config.ts";
 import { selectMachines } from "../../arguments/select-machines.ts";
 import type { CliCommand } from "../../command.ts";
-import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printText } from "../../output.ts";
-import { plainFiles, plainHost } from "../../plain-ssh.ts";
+import { plainConfig } from "../../plain-ssh.ts";
 
 /** Prints what plain ssh, scp and rsync need to reach the machines. */
 export const sshConfig: CliCommand = {
@@ -22,13 +20,6 @@ export const sshConfig: CliCommand = {
       call.words.length > 0
         ? await selectMachines(cluster, call.words, context.signal)
         : (await cluster.observe({ swarm: false }, context.signal)).machines;
-    printText(
-      context,
-      sshConfigText(
-        views.flatMap((view) => plainHost(cluster, view)),
-        await plainFiles(context, cluster),
-      ),
-    );
-    return exitCodes.done;
+    printText(context, await plainConfig(context, cluster, views));
   },
 };

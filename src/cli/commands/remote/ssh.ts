@@ -1,4 +1,5 @@
 import type { Cluster } from "../../../api/types.ts";
+import type { MachineView } from "../../../core/observe/observed.ts";
 import { type FanOutOutcome, fanOut, fanOutExitCode, groupOutputs, type OutputGroup } from "../../../ssh/fan-out.ts";
 import { BeltError, isBeltError } from "../../../util/errors.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
@@ -11,8 +12,7 @@ import { exitCodes } from "../../exit-code.ts";
 import { stoppable } from "../../host/stoppable.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { renderError } from "../../render/error.ts";
-import { indentLines, prefixLines, widest, writeAll } from "../../render/ordered-output.ts";
-import { painter } from "../../render/paint.ts";
+import { execAttached, indentLines, prefixLines, reportOn, widest, writeAll } from "../../render/ordered-output.ts";
 
 /** Opens a shell on one machine, or runs a command on one or many. */
 export const ssh: CliCommand = {
@@ -39,10 +39,7 @@ export const ssh: CliCommand = {
   run: async (call, context) => {
     await using cluster = await openCluster(context);
     const { machines } = await cluster.observe({ swarm: false }, context.signal);
-    const { ranges, command } = splitArguments(
-      call,
-      machines.map(({ name }) => name),
-    );
+    const { ranges, command } = splitArguments(call, machines);
     const names = pickMachines(cluster.name, machines, parseRanges(ranges)).map((view) => view.name);
     const argv = command.length === 0 ? undefined : remoteArgv(command);
     const sudo = call.flag("--sudo");
@@ -71,9 +68,10 @@ function refuseWithoutCommand(call: Call, names: readonly string[]): void {
 /** Without dashes, the command begins at the first word that neither names a machine nor could be a mistyped name of one. */
 function splitArguments(
   { words, rest }: Call,
-  machines: readonly string[],
+  views: readonly MachineView[],
 ): { readonly ranges: readonly string[]; readonly command: readonly string[] } {
   if (rest !== undefined) return { ranges: words, command: rest };
+  const machines = views.map(({ name }) => name);
   const isMeant = (name: string): boolean => machines.includes(name) || nearest(name, machines) !== undefined;
   const begin = words.findIndex((word, index) => index > 0 && !namesIn(word).some(isMeant));
   return begin < 0 ? { ranges: words, command: [] } : { ranges: words.slice(0, begin), command: words.slice(begin) };
@@ -115,21 +113,11 @@ async function runOnOne(
   cluster: Cluster,
   what: { readonly name: string; readonly argv: readonly string[]; readonly sudo: boolean },
 ): Promise<number> {
-  const { io } = context;
-  const signal = AbortSignal.any([context.signal, io.outputClosed]);
+  const signal = AbortSignal.any([context.signal, context.io.outputClosed]);
   return await asConnection(context, async () => {
     const connection = await cluster.machines.connect(what.name, signal);
     context.endHeartbeat?.();
-    const { code } = await connection.exec(what.argv, {
-      signal,
-      deadlineMs: Number.POSITIVE_INFINITY,
-      sudo: what.sudo,
-      stdin: io.stdin,
-      collect: false,
-      onStdout: (chunk) => writeAll(io.stdout, chunk, signal),
-      onStderr: (chunk) => writeAll(io.stderr, chunk, signal),
-    });
-    return code;
+    return await execAttached(context, connection, what, signal);
   });
 }
 
@@ -185,8 +173,7 @@ async function printGroup(context: CliContext, { names, outcome }: OutputGroup):
 
 function reportFailure(context: CliContext, outcome: FanOutOutcome): void {
   if (outcome.kind !== "failed" || context.signal.aborted || context.io.outputClosed.aborted) return;
-  const text = renderError(outcome.error, { paint: painter(false), debug: context.globals.debug }); // a prefix shows styles as codes
-  context.io.stderr.write(prefixLines(outcome.name, text.trimEnd().split("\n"), outcome.name.length));
+  reportOn(context, outcome.name, outcome.error);
 }
 
 /** A failed connection exits with 255, as with ssh; other errors keep their own code. */

@@ -10,12 +10,11 @@ import { now } from "../../arguments/overrides.ts";
 import { count } from "../../arguments/units.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
-import { followManager } from "../../docker/context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { forCluster } from "../../for-cluster.ts";
 import { logsOf } from "../../log/logs-of.ts";
 import { acceptedBy, askGuard } from "../../named-work.ts";
-import { clusterName, notesTo, openCluster } from "../../open-cluster.ts";
+import { notesTo, openCluster } from "../../open-cluster.ts";
 import { printJson, printText, say } from "../../output.ts";
 import { perform } from "../../perform.ts";
 import { confirm } from "../../prompts/prompt.ts";
@@ -44,7 +43,6 @@ export const rolloutStatus: CliCommand = {
       printJson(context, { cluster: cluster.name, rollout: rollout ? json(rollout, failures) : null });
     else if (rollout) printText(context, forCluster(rolloutText(rollout, failures), context.globals.cluster));
     else say(context, `There was no rollout of ${cluster.name} yet.`);
-    return exitCodes.done;
   },
 };
 
@@ -61,7 +59,6 @@ export const rolloutPause: CliCommand = {
     await using cluster = await openCluster(context);
     const { command, user, host } = await cluster.state.pauseRollout(context.signal);
     say(context, `\`${command}\` of ${user} on ${host} pauses after its current machine.`);
-    return exitCodes.done;
   },
 };
 
@@ -118,27 +115,19 @@ export const rolloutResume: CliCommand = {
   json: "lines",
   run: async (call, context) => {
     if (call.flag("--wait")) await untilWindow(context, []);
-    const name = await clusterName(context);
     const { requireResumable } = await import("../../../ops/rollout/status.ts");
-    return await perform(context, {
-      run: async (emit) => {
-        await using cluster = await context.library.open(name, emit);
-        const status = await cluster.state.rollout(context.signal);
-        const rollout = requireResumable(name, status);
-        say(context, quoteCommand(["belt", ...(status?.next ?? [])]));
-        const accepted = await showRest(context, cluster, rollout);
-        const machines = count(rollout.targets.length, "machine");
-        const question = { text: `Resume it on ${machines}?`, what: "resuming the rollout", flag: "--yes" };
-        if (!accepted || !(await confirm(context, question))) return exitCodes.declined;
-        const options = { acceptNoSpare: true, acceptPause: true, outsideWindow: call.flag("--now"), ...accepted };
-        const outcome = await cluster.resumeRollout(options, context.signal);
-        await followManager(context, cluster);
-        const unchanged = "Nothing was left to change";
-        return {
-          outcome,
-          words: { done: "Finished the rollout", unchanged, detailed: false, next: "belt status" },
-        };
-      },
+    return await perform(context, async (cluster) => {
+      const status = await cluster.state.rollout(context.signal);
+      const rollout = requireResumable(cluster.name, status);
+      say(context, quoteCommand(["belt", ...(status?.next ?? [])]));
+      const accepted = await showRest(context, cluster, rollout);
+      const machines = count(rollout.targets.length, "machine");
+      const question = { text: `Resume it on ${machines}?`, what: "resuming the rollout" };
+      if (!accepted || !(await confirm(context, question))) return exitCodes.declined;
+      const options = { acceptNoSpare: true, acceptPause: true, outsideWindow: call.flag("--now"), ...accepted };
+      const outcome = await cluster.resumeRollout(options, context.signal);
+      const unchanged = "Nothing was left to change";
+      return { outcome, done: "Finished the rollout", unchanged, next: "belt status" };
     });
   },
 };

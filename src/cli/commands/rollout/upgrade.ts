@@ -11,7 +11,7 @@ import { count, parseDuration } from "../../arguments/units.ts";
 import type { Call, CliCommand, OptionSpec } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
-import { clusterName, openCluster } from "../../open-cluster.ts";
+import { openCluster } from "../../open-cluster.ts";
 import { printJson, say } from "../../output.ts";
 import { perform } from "../../perform.ts";
 import { confirm } from "../../prompts/prompt.ts";
@@ -103,25 +103,21 @@ export async function upgrade(context: CliContext, call: Call, target: Target): 
     return exitCodes.done;
   }
   if (call.flag("--wait")) await untilWindow(context, call.words);
-  const name = await clusterName(context);
-  return await perform(context, {
-    run: async (emit) => {
-      await using cluster = await context.library.open(name, emit);
-      const { views, off } = await targetsFor(context, cluster, call.words);
-      const names = views.map(({ name }) => name);
-      const { upgrades, current } = await shownPlan(context, cluster, { names, target });
-      const what = count(upgrades.length, noun);
-      const text = `${ask} ${what}${upgrades.length === 1 ? "" : " in turn"}?`;
-      if (upgrades.length > 0 && !(await confirm(context, { text, what: `${asking} ${what}`, flag: "--yes" })))
-        return exitCodes.declined;
-      const shown = views.filter((view) => upgrades.some((one) => one.name === view.name));
-      const approval = { ...agreed(call), outsideWindow: call.flag("--now"), actions: actionsOn("upgrade", shown) };
-      const options = { ...approval, ...target, holdMs };
-      const outcome = await cluster.machines.upgrade(names, options, context.signal);
-      const summary = { done: `${done} ${what}`, unchanged: `${unchanged}${currentText(current)}`, detailed: false };
-      const next = upgrades.length > 0 ? "belt rebalance" : "belt status";
-      return { outcome, words: { ...summary, next: off.length > 0 ? laterFor(off, target) : next } };
-    },
+  return await perform(context, async (cluster) => {
+    const { views, off } = await targetsFor(context, cluster, call.words);
+    const names = views.map(({ name }) => name);
+    const { upgrades, current } = await shownPlan(context, cluster, { names, target });
+    const what = count(upgrades.length, noun);
+    const text = `${ask} ${what}${upgrades.length === 1 ? "" : " in turn"}?`;
+    if (upgrades.length > 0 && !(await confirm(context, { text, what: `${asking} ${what}` })))
+      return exitCodes.declined;
+    const shown = views.filter((view) => upgrades.some((one) => one.name === view.name));
+    const approval = { ...agreed(call), outsideWindow: call.flag("--now"), actions: actionsOn("upgrade", shown) };
+    const options = { ...approval, ...target, holdMs };
+    const outcome = await cluster.machines.upgrade(names, options, context.signal);
+    const summary = { done: `${done} ${what}`, unchanged: `${unchanged}${currentText(current)}` };
+    const next = upgrades.length > 0 ? "belt rebalance" : "belt status";
+    return { outcome, ...summary, next: off.length > 0 ? laterFor(off, target) : next };
   });
 }
 

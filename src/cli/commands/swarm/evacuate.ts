@@ -1,7 +1,7 @@
 import { quoteCommand } from "../../../util/process/shell.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
 import { moveLocalVolumes, refuseLeavingData } from "../../arguments/overrides.ts";
-import { selectMachines } from "../../arguments/select-machines.ts";
+import { selectNames } from "../../arguments/select-machines.ts";
 import { count, parseDuration } from "../../arguments/units.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
@@ -42,13 +42,12 @@ export const evacuate: CliCommand = {
       ranges: call.words,
       doing: "Evacuating",
       ...emptying(context),
-      words: (names) => ({
+      run: async (cluster, names) => ({
+        outcome: await cluster.nodes.evacuate(names, options, context.signal),
         done: `Evacuated ${count(names.length, "node")}`,
         unchanged: "Nothing changed: nothing runs there",
-        detailed: false,
         next: quoteCommand(["belt", "swarm", "activate", compressNames(names)]),
       }),
-      run: async (cluster, names) => await cluster.nodes.evacuate(names, options, context.signal),
     });
   },
 };
@@ -56,7 +55,7 @@ export const evacuate: CliCommand = {
 /** Shows what would happen. If a guard refuses, it fails as it would without the flag. */
 async function dryRun(context: CliContext, call: Call): Promise<number> {
   await using cluster = await openCluster(context);
-  const names = (await selectMachines(cluster, call.words, context.signal)).map(({ name }) => name);
+  const names = await selectNames(cluster, call.words, context.signal);
   const plan = await cluster.nodes.planEvacuation(names, context.signal);
   const { moves, bound } = plan;
   for (const line of moveLines(moves)) say(context, line);

@@ -13,12 +13,11 @@ export const swarmInit: CliCommand = {
     await workOnNamed(context, {
       ranges: call.words,
       doing: "Creating a swarm on",
-      words: ([name = "NAME"]) => ({
-        done: `${name} leads a new swarm`,
-        unchanged: `Nothing changed: ${name} already leads its swarm`,
-        detailed: false,
-        next: `belt swarm join ${name} RANGE`,
-      }),
-      run: async (cluster, names) => await cluster.nodes.init(exactlyOne(names, "belt swarm init"), context.signal),
+      run: async (cluster, names) => {
+        const name = exactlyOne(names, "belt swarm init");
+        const outcome = await cluster.nodes.init(name, context.signal);
+        const unchanged = `Nothing changed: ${name} already leads its swarm`;
+        return { outcome, done: `${name} leads a new swarm`, unchanged, next: `belt swarm join ${name} RANGE` };
+      },
     }),
 };

@@ -24,21 +24,16 @@ export const swarmJoin: CliCommand = {
       throw new BeltError("usage.invalid", `${leader} cannot join itself`, { hint: `belt swarm join ${leader} RANGE` });
     }
     const role = call.flag("--manager") ? "manager" : "worker";
+    const options = { leader, role, allowBadEngine: call.flag("--allow-bad-engine") } as const;
     return await workOnNamed(context, {
       ranges: joining,
       doing: `Joining to the swarm of ${leader}:`,
-      words: (names) => ({
+      run: async (cluster, names) => ({
+        outcome: await cluster.nodes.join(names, options, context.signal),
         done: `Joined ${count(names.length, role)} to the swarm of ${leader}`,
         unchanged: `Nothing changed: they are already in the swarm of ${leader}`,
-        detailed: false,
         next: "belt swarm status",
       }),
-      run: async (cluster, names) =>
-        await cluster.nodes.join(
-          names,
-          { leader, role, allowBadEngine: call.flag("--allow-bad-engine") },
-          context.signal,
-        ),
     });
   },
 };

@@ -1,6 +1,7 @@
 import type { Cluster } from "../../../api/types.ts";
 import type { JudgedChange } from "../../../core/plan/guards.ts";
 import type { NodeChange } from "../../../core/plan/planned.ts";
+import type { Outcome } from "../../../state/result.ts";
 import type { Move } from "../../../swarm/tasks/moves.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
@@ -8,6 +9,7 @@ import { agreed, allowBadEngine, moveLocalVolumes } from "../../arguments/overri
 import { alreadyText, count } from "../../arguments/units.ts";
 import type { CliCommand } from "../../command.ts";
 import { workOnNamed } from "../../named-work.ts";
+import type { Performed } from "../../perform.ts";
 import { emptying } from "./emptying.ts";
 
 /** Promotes workers to managers. */
@@ -77,11 +79,10 @@ export const swarmLabel: CliCommand = {
     return await workOnNamed(context, {
       ranges: call.words.filter((word) => !isLabel(word)),
       doing: "Labeling",
-      words: wordsOf(
-        "Labeled",
-        (names) => `${compressNames(names)} already ${names.length === 1 ? "has" : "have"} these labels`,
-      ),
-      run: async (cluster, names) => await cluster.nodes.change(names, { change }, context.signal),
+      run: async (cluster, names) => {
+        const already = `${compressNames(names)} already ${names.length === 1 ? "has" : "have"} these labels`;
+        return summary(await cluster.nodes.change(names, { change }, context.signal), "Labeled", names, already);
+      },
     });
   },
 };
@@ -113,18 +114,16 @@ function nodeCommand({ kind, details, doing, done, already, guard, moves = false
         movesTasks: moves,
         ...(kind === "drain" ? emptying(context, movesAsDrained) : {}),
         ...(guard === undefined ? {} : { guard }),
-        words: wordsOf(done, (names) => alreadyText(names, ...already)),
-        run: async (cluster, names, { accepted }) =>
-          await cluster.nodes.change(
+        run: async (cluster, names, accepted) => {
+          const engine = kind === "promote" && { allowBadEngine: call.flag("--allow-bad-engine") };
+          const options = { ...(moves && agreed(call)), ...engine, ...accepted, change: { kind } };
+          return summary(
+            await cluster.nodes.change(names, options, context.signal),
+            done,
             names,
-            {
-              ...(moves ? agreed(call) : {}),
-              ...(kind === "promote" && { allowBadEngine: call.flag("--allow-bad-engine") }),
-              ...accepted,
-              change: { kind },
-            },
-            context.signal,
-          ),
+            alreadyText(names, ...already),
+          );
+        },
       }),
   };
 }
@@ -135,13 +134,9 @@ function movesAsDrained(moves: readonly Move[], { spec }: Cluster): readonly Mov
   return moves.map((move) => (move.how === "starts-first" ? { ...move, how: "stops-first" } : move));
 }
 
-function wordsOf(done: string, unchanged: (names: readonly string[]) => string) {
-  return (names: readonly string[]) => ({
-    done: `${done} ${count(names.length, "node")}`,
-    unchanged: `Nothing changed: ${unchanged(names)}`,
-    detailed: false,
-    next: "belt swarm status",
-  });
+function summary(outcome: Outcome, done: string, names: readonly string[], already: string): Performed {
+  const unchanged = `Nothing changed: ${already}`;
+  return { outcome, done: `${done} ${count(names.length, "node")}`, unchanged, next: "belt swarm status" };
 }
 
 function labelChange(words: readonly string[]): NodeChange {

@@ -5,7 +5,7 @@ import { count } from "../../arguments/units.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
-import { clusterName, openCluster } from "../../open-cluster.ts";
+import { openCluster } from "../../open-cluster.ts";
 import { printJson, say } from "../../output.ts";
 import { perform } from "../../perform.ts";
 
@@ -34,20 +34,15 @@ export const rebalance: CliCommand = {
       else if (shifts.length === 0) say(context, `Nothing to move: ${even}`);
       return exitCodes.done;
     }
-    const name = await clusterName(context);
-    return await perform(context, {
-      run: async (emit) => {
-        await using cluster = await context.library.open(name, emit);
-        const shifts = await reportMoves(context, cluster, call.words);
-        const outcome = await cluster.nodes.rebalance({ services: call.words, atOnce }, context.signal);
-        const words = {
-          done: `Moved ${count(shifts.length, "task")}`,
-          unchanged: `Nothing changed: ${even}`,
-          detailed: false,
-          next: "belt docker service ls",
-        };
-        return { outcome, words };
-      },
+    return await perform(context, async (cluster) => {
+      const shifts = await reportMoves(context, cluster, call.words);
+      const outcome = await cluster.nodes.rebalance({ services: call.words, atOnce }, context.signal);
+      return {
+        outcome,
+        done: `Moved ${count(shifts.length, "task")}`,
+        unchanged: `Nothing changed: ${even}`,
+        next: "belt docker service ls",
+      };
     });
   },
 };

@@ -1,7 +1,7 @@
 import { parseDuration } from "../../arguments/units.ts";
 import type { CliCommand } from "../../command.ts";
-import { clusterName } from "../../open-cluster.ts";
 import { perform } from "../../perform.ts";
+import { firstWord } from "../../render/plurals.ts";
 
 const defaultTimeout = "5m";
 
@@ -14,19 +14,13 @@ export const rollback: CliCommand = {
   examples: [["belt rollback web", "Undo the last update of the service web"]],
   json: "lines",
   run: async (call, context) => {
-    const [service = ""] = call.words;
+    const service = firstWord(call);
     const timeoutMs = parseDuration(call.text("--timeout") ?? defaultTimeout, "--timeout");
-    const name = await clusterName(context);
-    return await perform(context, {
-      run: async (emit) => {
-        await using cluster = await context.library.open(name, emit);
-        const outcome = await cluster.nodes.rollback(service, { timeoutMs }, context.signal);
-        const next = `belt docker service ps ${service}`;
-        return {
-          outcome,
-          words: { done: `Rolled back ${service}`, unchanged: "Nothing changed", detailed: false, next },
-        };
-      },
-    });
+    return await perform(context, async ({ nodes }) => ({
+      outcome: await nodes.rollback(service, { timeoutMs }, context.signal),
+      done: `Rolled back ${service}`,
+      unchanged: "Nothing changed",
+      next: `belt docker service ps ${service}`,
+    }));
   },
 };

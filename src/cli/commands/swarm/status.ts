@@ -1,6 +1,5 @@
 import { naturalCompare } from "../../../util/ranges/natural-compare.ts";
 import type { CliCommand } from "../../command.ts";
-import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printJson, printTable } from "../../output.ts";
 import { heldText, managerStatus, nodeJson } from "../../render/machine-json.ts";
@@ -25,7 +24,6 @@ export const swarmStatus: CliCommand = {
         ["NAME", ...(hasOthers ? ["HOSTNAME"] : []), "ROLE", "STATUS", "AVAILABILITY", "MANAGER", "ENGINE", "ID"],
         nodes.map(({ name, hostname, cells }) => [name, ...(hasOthers ? [hostname] : []), ...cells]),
       );
-    return exitCodes.done;
   },
 };
 

@@ -1,8 +1,8 @@
-import { BeltError } from "../../../util/errors.ts";
 import type { CliCommand } from "../../command.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printText, say } from "../../output.ts";
+import { rotates } from "../../render/plurals.ts";
 import { viewSwarm } from "./swarm-manager.ts";
 
 /** Prints the swarm's join tokens, read from a running manager, or replaces them. */
@@ -18,16 +18,11 @@ export const swarmTokens: CliCommand = {
   json: "none",
   changes: ({ words }) => words[0] === "rotate",
   run: async (call, context) => {
-    const [action] = call.words;
-    if (action !== undefined && action !== "rotate") {
-      throw new BeltError("usage.invalid", `unknown argument "${action}" for belt swarm tokens`, {
-        hint: "belt swarm tokens rotate",
-      });
-    }
+    const rotate = rotates(call, "belt swarm tokens");
     await using cluster = await openCluster(context);
     const { manager } = await viewSwarm(cluster, context.signal);
     const engine = await cluster.machines.engine(manager, context.signal);
-    if (action === "rotate") {
+    if (rotate) {
       await engine.swarm.rotateTokens(context.signal);
       say(context, "The old tokens no longer work; nodes that have joined stay. See the new ones: belt swarm tokens");
       return exitCodes.done;

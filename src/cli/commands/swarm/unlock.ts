@@ -1,10 +1,10 @@
 import { BeltError } from "../../../util/errors.ts";
 import { count } from "../../arguments/units.ts";
 import type { CliCommand } from "../../command.ts";
-import { exitCodes } from "../../exit-code.ts";
 import { workOnNamed } from "../../named-work.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printText, say } from "../../output.ts";
+import { rotates } from "../../render/plurals.ts";
 
 /** Unlocks managers that were restarted in a swarm with autolock. */
 export const swarmUnlock: CliCommand = {
@@ -23,13 +23,12 @@ export const swarmUnlock: CliCommand = {
       ranges: call.words,
       unnamed: ({ spec }) => spec.machines.filter(({ role }) => role === "manager").map(({ name }) => name),
       doing: "Unlocking",
-      words: (names) => ({
+      run: async (cluster, names) => ({
+        outcome: await cluster.nodes.unlock(names, context.signal),
         done: `Unlocked ${count(names.length, "manager")}`,
         unchanged: "Nothing changed: no manager was locked",
-        detailed: false,
         next: "belt swarm status",
       }),
-      run: async (cluster, names) => await cluster.nodes.unlock(names, context.signal),
     }),
 };
 
@@ -45,19 +44,14 @@ export const swarmUnlockKey: CliCommand = {
   json: "none",
   changes: ({ words }) => words[0] === "rotate",
   run: async (call, context) => {
-    const [action] = call.words;
-    if (action !== undefined && action !== "rotate")
-      throw new BeltError("usage.invalid", `unknown argument "${action}" for belt swarm unlock-key`, {
-        hint: "belt swarm unlock-key rotate",
-      });
+    const rotate = rotates(call, "belt swarm unlock-key");
     await using cluster = await openCluster(context);
-    const key = await cluster.nodes.unlockKey({ rotate: action === "rotate" }, context.signal);
+    const key = await cluster.nodes.unlockKey({ rotate }, context.signal);
     if (!key)
       throw new BeltError("usage.invalid", `the swarm of ${cluster.name} has no autolock, and no unlock key`, {
         hint: "Set swarm.autolock to true in the cluster file, then run belt up.",
       });
-    if (action === "rotate") say(context, "The unlock key was replaced. See the new one: belt swarm unlock-key");
+    if (rotate) say(context, "The unlock key was replaced. See the new one: belt swarm unlock-key");
     else printText(context, `${key.reveal()}\n`);
-    return exitCodes.done;
   },
 };

@@ -1,6 +1,5 @@
 import type { CliCommand } from "../../command.ts";
 import { candidates } from "../../completion/candidates.ts";
-import { exitCodes } from "../../exit-code.ts";
 import { printText } from "../../output.ts";
 
 /** Called by the completion scripts: prints one candidate per line. It only reads files, connects to nothing and never fails. */
@@ -17,6 +16,5 @@ export const complete: CliCommand = {
     } catch {
       // The shell would show errors in the middle of the typed line: offering nothing is better.
     }
-    return exitCodes.done;
   },
 };

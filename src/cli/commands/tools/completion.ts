@@ -1,7 +1,6 @@
 import { BeltError } from "../../../util/errors.ts";
 import type { CliCommand } from "../../command.ts";
 import { completionScripts, completionShells } from "../../completion/scripts.ts";
-import { exitCodes } from "../../exit-code.ts";
 import { printText } from "../../output.ts";
 import { firstWord } from "../../render/plurals.ts";
 
@@ -27,6 +26,5 @@ export const completion: CliCommand = {
       });
     }
     printText(context, completionScripts[shell]);
-    return exitCodes.done;
   },
 };

@@ -98,7 +98,7 @@ export const imageRm: CliCommand = {
     await using opened = await context.library.openImages(imageDriver(call), quiet);
     const images = count(call.words.length, "image");
     say(context, `Removing ${images}: ${call.words.join(" ")}`);
-    const agreed = await confirm(context, { text: `Remove ${images}?`, what: `removing ${images}`, flag: "--yes" });
+    const agreed = await confirm(context, { text: `Remove ${images}?`, what: `removing ${images}` });
     if (!agreed) return exitCodes.declined;
     for (const image of call.words) await opened.store.remove(image, context.signal);
     say(context, `Removed ${images}.`);

@@ -1,11 +1,10 @@
-import path from "node:path";
 import type { ListedProvider } from "../../../api/list-providers.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { resolveTargetAt } from "../../arguments/target.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
-import { exitCodes } from "../../exit-code.ts";
 import { printJson, printTable, printText, say } from "../../output.ts";
+import { pluginLocation } from "../../prompts/trust.ts";
 import { firstWord } from "../../render/plurals.ts";
 
 /** Lists the providers that a cluster file can name, including third-party ones. */
@@ -25,7 +24,6 @@ export const providerLs: CliCommand = {
     const providers = await context.library.listProviders(target);
     if (context.globals.json) printJson(context, { providers: providers.map(document) });
     else printRows(context, providers);
-    return exitCodes.done;
   },
 };
 
@@ -42,16 +40,14 @@ function document({ name, title, kind, path: where, version, standing, problem }
 }
 
 function printRows(context: CliContext, providers: readonly ListedProvider[]): void {
-  const rows = providers.map((one) => [one.name, fromWhere(context, one), trustText(one), one.title ?? "-"]);
+  const rows = providers.map((one) => [
+    one.name,
+    one.path === undefined ? one.kind : pluginLocation(context, one.path, one.version),
+    trustText(one),
+    one.title ?? "-",
+  ]);
   printTable(context, ["PROVIDER", "FROM", "TRUSTED", "MAKES"], rows);
   for (const { name, problem } of providers) if (problem !== undefined) say(context, `${name}: ${problem}`);
-}
-
-function fromWhere({ io }: CliContext, { kind, path: where, version }: ListedProvider): string {
-  if (where === undefined) return kind;
-  const shown = path.relative(io.cwd, where);
-  const place = shown.startsWith("..") ? where : shown;
-  return version === undefined ? place : `${place} ${version}`;
 }
 
 function trustText({ kind, standing }: ListedProvider): string {
@@ -75,6 +71,5 @@ export const policy: CliCommand = {
       });
     if (context.globals.json) printJson(context, { provider, policy: text });
     else printText(context, text);
-    return exitCodes.done;
   },
 };

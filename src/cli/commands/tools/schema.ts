@@ -1,5 +1,4 @@
 import type { CliCommand } from "../../command.ts";
-import { exitCodes } from "../../exit-code.ts";
 import { printText } from "../../output.ts";
 
 /** Prints the JSON Schema of the cluster file, for editors. It is JSON with or without `--json`. */
@@ -10,6 +9,5 @@ export const schema: CliCommand = {
   json: "document",
   run: async (_call, context) => {
     printText(context, JSON.stringify(await context.library.schema(), undefined, 2));
-    return exitCodes.done;
   },
 };

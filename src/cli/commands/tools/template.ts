@@ -1,5 +1,4 @@
 import type { CliCommand } from "../../command.ts";
-import { exitCodes } from "../../exit-code.ts";
 import { printJson, printTable, printText } from "../../output.ts";
 import { firstWord } from "../../render/plurals.ts";
 
@@ -18,7 +17,6 @@ export const templateLs: CliCommand = {
         ["TEMPLATE", "MAKES"],
         templates.map(({ name, summary }) => [name, summary]),
       );
-    return exitCodes.done;
   },
 };
 
@@ -31,6 +29,5 @@ export const templateShow: CliCommand = {
   completes: "templates",
   run: async (call, context) => {
     printText(context, await context.library.templateText(firstWord(call)));
-    return exitCodes.done;
   },
 };

@@ -1,5 +1,4 @@
 import type { CliCommand } from "../../command.ts";
-import { exitCodes } from "../../exit-code.ts";
 import { printJson, printText } from "../../output.ts";
 
 /** Prints the version of belt, and with `--json` what it runs on. */
@@ -18,6 +17,5 @@ export const version: CliCommand = {
     if (context.globals.json)
       printJson(context, { belt, node: host.nodeVersion, platform: host.platform, licenses: inside });
     else printText(context, inside ?? `belt ${belt}\n`);
-    return exitCodes.done;
   },
 };
