@@ -12,6 +12,7 @@ export async function resumeRollout(
     change,
     options: stored,
     targets: names,
+    only,
   } = requireResumable(cluster.name, await cluster.state.rollout(signal));
   const { holdMs, moveLocalVolumes = false, force = false, allowBadEngine = false } = stored;
   const options = { acceptNoSpare: false, ...accepted, moveLocalVolumes, force, allowBadEngine };
@@ -21,7 +22,7 @@ export async function resumeRollout(
       const removes = agreed?.actions.some(({ action }) => action === "destroy" || action === "replace");
       const allowRemove = change.replaces;
       return await cluster.up(
-        { ...options, allowRemove, agreed: removes && !allowRemove ? undefined : agreed },
+        { ...options, ...(only && { only }), allowRemove, agreed: removes && !allowRemove ? undefined : agreed },
         signal,
       );
     }

@@ -79,7 +79,7 @@ export interface Cluster extends AsyncDisposable {
       readonly inspect?: boolean;
       readonly only?: readonly ChangeSelector[];
       readonly overrides?: Partial<
-        Pick<UpOptions, "allowBadEngine" | "allowRemove" | "allowSameName" | "moveLocalVolumes">
+        Pick<UpOptions, "allowBadEngine" | "allowRemove" | "allowSameName" | "moveLocalVolumes" | "outsideWindow">
       >;
     },
     signal: AbortSignal,

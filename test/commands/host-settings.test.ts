@@ -80,10 +80,18 @@ it("tries all changes on one worker first, and changes no other until that is he
   expect(others).toEqual([`beforeJoin ${first}`]);
 
   await world.describe(described(""));
+  const blocked = await world.up();
+  expect(touched()).toEqual([`healthy ${first}`]);
+  expect(blocked.failures.map(({ error }) => error.code)).toEqual(Array(4).fill("guard.unhealthy"));
+  setStubborn(false);
+  expect((await world.up()).kind).toBe("done");
+  setStubborn(true);
+  await world.describe(described("").replace("hello", "hello again"));
+  world.news();
   const { failures } = await world.up();
   const unhealthy = failures[0]?.machine;
   expect(touched()).toEqual([`write ${unhealthy}`, `healthy ${unhealthy}`]);
-  expect(failures.slice(1).map(({ error }) => error.code)).toEqual(Array(3).fill("engine.unreachable"));
+  expect(failures.slice(1).map(({ error }) => error.code)).toEqual(Array(4).fill("engine.unreachable"));
   const readySince = (index: number): readonly string[] =>
     world.events.slice(index).flatMap((event) => (event.event === "machine-ready" ? event.machine : []));
   const told = world.events.length;
@@ -91,7 +99,7 @@ it("tries all changes on one worker first, and changes no other until that is he
   expect(readySince(told)).not.toContain(unhealthy);
   expect(touched()).toEqual([`healthy ${unhealthy}`]);
   expect(again.failures.map(({ error }) => error.message)).toEqual(
-    Array(3).fill(
+    Array(4).fill(
       expect.stringMatching(`^${unhealthy} has not been healthy since it was changed: .* does not answer$`),
     ),
   );
@@ -99,7 +107,7 @@ it("tries all changes on one worker first, and changes no other until that is he
   const since = world.events.length;
   expect((await world.up()).kind).toBe("done");
   expect(readySince(since).toSorted()).toEqual(names);
-  expect(touched().filter((entry) => entry.startsWith("write "))).toHaveLength(3);
+  expect(touched().filter((entry) => entry.startsWith("write "))).toHaveLength(4);
 });
 
 it.each([

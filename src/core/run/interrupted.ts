@@ -31,8 +31,10 @@ export function interruptedIn(
   const rollout = lastRollout(records);
   const isRolling = rollout?.command === command && rolloutState(rollout, lock) !== "done";
   const flags = isRolling ? rollout.flags.map((flag) => ` ${flag}`) : [];
+  // `belt up` would do more than the changes that were selected.
+  const isSelection = isRolling && rollout.change.kind === "apply" && rollout.change.only !== undefined;
   const ways: Readonly<Record<string, string>> = {
-    ...(found === lock && !hasBegun(records, lock.number) ? {} : { "belt up": up + flags.join("") }),
+    ...(isSelection || (found === lock && !hasBegun(records, lock.number)) ? {} : { "belt up": up + flags.join("") }),
     "belt down": quoteCommand(["belt", "down", name]),
   };
   const whole = open.find((one) => isRestore(one) || isRebuild(one));

@@ -5,6 +5,7 @@ import { obtainMachines } from "../../core/machines/obtain.ts";
 import type { Task } from "../../core/machines/task.ts";
 import type { Leader } from "../../core/observe/leader.ts";
 import { leaderAmong } from "../../core/observe/leader.ts";
+import type { Selection } from "../../core/plan/proposal.ts";
 import { type Approval, isInScope } from "../../core/run/approval.ts";
 import type { RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
@@ -31,7 +32,7 @@ export interface Found extends Pick<RestartOptions, "replaced" | "waiting"> {
 /** Where failures go, and what the user accepted. */
 export interface Work {
   readonly results: RunResults;
-  readonly overrides: Approval;
+  readonly overrides: Approval & Pick<Selection, "only">;
 }
 
 /** Creates or finds these machines of the file and joins them to the swarm in their roles, verified by a manager. */
@@ -55,8 +56,8 @@ export async function bringAbout(
       },
     }),
   );
-  const { acceptPause, outsideWindow, allowBadEngine, moveLocalVolumes } = overrides;
-  const options = { ...rest, acceptPause, outsideWindow, allowBadEngine, moveLocalVolumes };
+  const { acceptPause, outsideWindow, allowBadEngine, moveLocalVolumes, only } = overrides;
+  const options = { ...rest, acceptPause, outsideWindow, allowBadEngine, moveLocalVolumes, only };
   const result = await bringUp({ context, results, through, ...options }, tasks, signal);
   if (result.members.length === 0) return result.machines;
   const machines = new Map([...existing, ...result.machines.map((machine) => [machine.name, machine] as const)]);

@@ -173,8 +173,11 @@ async function runPipeline(shared: Shared, task: Task, signal: AbortSignal): Pro
     if (!(await faultSinceChange(context, machine, signal))) await results.ready(task.name);
     return { machine, membership };
   } catch (error) {
-    formation.failed(task.name);
-    shared.restarts.passed(task.name);
+    // What fails between two phases, such as a manager that stays locked, is the machine's failure, too.
+    if (!signal.aborted && !results.failures.some(({ machine }) => machine === task.name))
+      await results.phase(task.name, "join", () => Promise.reject(error)).catch(() => {});
+    formation.failed(task.name, error);
+    shared.restarts.passed(task.name, error);
     task.failed?.(error);
     throw error;
   }
@@ -228,6 +231,7 @@ async function bootstrap(
   const { machine } = session;
   const wall = walls.around(machine);
   let wasActive: boolean | undefined;
+  let isPostponed = false;
   const host: HostAtWork = {
     session,
     operation: "bootstrap",
@@ -242,8 +246,16 @@ async function bootstrap(
       if (wasActive) restarts.requireApproved(machine); // one that this command has started ran nothing before
     },
     inTurn: (work) => restarts.restart(machine, work),
-    inPlace: (work) => restarts.inPlace(machine, work),
-    through: (step, work) => results.phase(machine.name, step.phase, work),
+    inPlace: async (work) => {
+      await restarts.inPlace(machine, work);
+      isPostponed = !restarts.isInStep(machine.name);
+    },
+    through: (step, work) =>
+      results.phase(machine.name, step.phase, async () => {
+        isPostponed = false;
+        const result = await work();
+        return isPostponed ? { effect: "unchanged", detail: "left as it is: the rollout is paused" } : result;
+      }),
     learned: (facts) => {
       wasActive ??= facts.engineActive;
       requirePoolsBeside(context, machine.name, facts);
@@ -254,9 +266,9 @@ async function bootstrap(
   const engine = (await restarts.keepsVersion(machine)) ? { ...spec.engine, version: undefined } : spec.engine;
   const steps = wall ? stepsWithFirewall : bootstrapSteps;
   const { facts } = await runSteps({ ...context, spec: { ...spec, engine } }, host, steps, signal);
-  if (restarts.isCanary(machine.name))
+  if (restarts.isInStep(machine.name))
     await results.phase(machine.name, "host", async () => {
-      await restarts.prove(machine);
+      await restarts.finish(machine.name);
       return { effect: "unchanged", detail: "all services run as before" };
     });
   const copy = copies.note(machine.name, facts.machineId);

@@ -9,9 +9,9 @@ import { machinesIn } from "../../core/observe/observed.ts";
 import { closingThem, exposuresOf } from "../../core/plan/exposure.ts";
 import { wasCordoned } from "../../core/plan/owned-labels.ts";
 import { isPresent } from "../../core/plan/pick.ts";
-import { destructive, newManagers } from "../../core/plan/plan.ts";
+import { destructive, newManagers, plan } from "../../core/plan/plan.ts";
 import type { ChangeAction } from "../../core/plan/planned.ts";
-import { namesWith, type Proposal } from "../../core/plan/proposal.ts";
+import { namesWith, type Proposal, type Selection } from "../../core/plan/proposal.ts";
 import { surgesFor } from "../../core/plan/surge.ts";
 import { type Approval, isApproved, isInScope } from "../../core/run/approval.ts";
 import type { RunResults } from "../../core/run/results.ts";
@@ -22,16 +22,17 @@ import { guardNewManagers } from "../membership/engine-guard.ts";
 import { allCurrent } from "../membership/mark-rebuilt.ts";
 import { powerAll } from "../membership/power.ts";
 import { removeStaleNodes } from "../membership/reconcile-roles.ts";
+import { removeObserved } from "../membership/remove.ts";
 import { standDown } from "../membership/stand-down.ts";
 import { keepSwarmSettings } from "../membership/swarm-settings.ts";
 import { closedWindow } from "../rollout/order.ts";
 import { closeRollout } from "../rollout/runner.ts";
 import { upgradeIn } from "../rollout/upgrade.ts";
-import { bringAbout } from "./bring-about.ts";
-import { removeSeen, replaceRolling } from "./replace.ts";
+import { bringAbout, type Work } from "./bring-about.ts";
+import { replaceRolling } from "./replace.ts";
 
 /** What the executor needs beside the proposal. */
-export interface Execution extends Saving {
+export interface Execution extends Saving, Pick<Selection, "only"> {
   readonly approval: Approval;
   readonly results: RunResults;
   /** What was read from hosts a moment ago, by machine id: it is not read again. */
@@ -48,7 +49,7 @@ interface Executed {
 
 interface Run extends Proposal, Executed, Pick<Execution, "readings" | "results"> {
   readonly context: ClusterContext;
-  readonly overrides: Approval;
+  readonly overrides: Work["overrides"];
   /** The manager to join, if the run covers only some machines. */
   readonly through: Leader | undefined;
 }
@@ -76,7 +77,7 @@ const steps: readonly ((run: Run, signal: AbortSignal) => Promise<void>)[] = [
 export async function execute(
   context: ClusterContext,
   proposal: Proposal,
-  { approval, results, readings, save }: Execution,
+  { approval, results, readings, only, save }: Execution,
   signal: AbortSignal,
 ): Promise<Executed> {
   const { observed, machines, scope } = proposal;
@@ -86,7 +87,7 @@ export async function execute(
   const run: Run = {
     ...proposal,
     context,
-    overrides: { ...approval, scope },
+    overrides: { ...approval, scope, only },
     results,
     readings,
     through,
@@ -195,7 +196,7 @@ async function removeMachines(run: Run, signal: AbortSignal): Promise<void> {
   // Surge machines that an interrupted command left resume their work, and are removed with it.
   const surges = new Set(surgesFor(context.spec, changes).map(({ name }) => name));
   const leaving = machinesTo("destroy", run).filter(({ name }) => !surges.has(name));
-  if (leaving.length > 0) run.removed = await removeSeen(context, leaving, { results, overrides }, signal);
+  if (leaving.length > 0) run.removed = await removeObserved(context, leaving, { results, overrides }, signal);
 }
 
 async function replaceMachines(run: Run, signal: AbortSignal): Promise<void> {
@@ -216,10 +217,15 @@ async function rebalance({ context, observed, changes, results }: Run, signal: A
 }
 
 /** Closes what earlier commands left open, as far as this run has completed it. */
-async function finish({ context, scope, machines, changes }: Run, signal: AbortSignal): Promise<void> {
+async function finish(run: Run, signal: AbortSignal): Promise<void> {
+  const { context, scope, machines, changes, observed, outdated, overrides } = run;
   if (scope) {
     const complete = namesWith(changes, "destroy", "replace").union(new Set(machines.map(({ name }) => name)));
     await context.journal.closeOpen(({ on }) => complete.has(on));
+    const pending = new Set(plan(context.spec, observed).map(({ machine }) => machine));
+    const isOver = (name: string): boolean => !outdated.has(name) && (complete.has(name) || !pending.has(name));
+    const selected = new Set(overrides.only?.map(({ machine }) => machine));
+    await closeRollout(context, "belt up", signal, (name) => selected.has(name) && isOver(name));
     return;
   }
   await releaseAddresses(context, signal); // a command may have been killed between a machine's end and that of its address

@@ -1,3 +1,4 @@
+import { rolloutOf } from "../../config/types.ts";
 import { type ClusterContext, requireFresh } from "../../core/context.ts";
 import { namesakes, secondOfName } from "../../core/machines/name-conflicts.ts";
 import { guardPrice } from "../../core/machines/price.ts";
@@ -8,6 +9,7 @@ import { enforce, guardCount, judgeChange } from "../../core/plan/guards.ts";
 import { refuseBadPin } from "../../core/plan/known-bad.ts";
 import { refuseUnseen } from "../../core/plan/missing-machines.ts";
 import { strandedManagers } from "../../core/plan/moved-managers.ts";
+import { isPresent, type PresentView } from "../../core/plan/pick.ts";
 import { destructive, newManagers } from "../../core/plan/plan.ts";
 import type { Blocker, Finding } from "../../core/plan/planned.ts";
 import { disruptionsIn, namesWith, type Proposal } from "../../core/plan/proposal.ts";
@@ -23,6 +25,9 @@ import { guardVolumes } from "../drain/data-guard.ts";
 import { guardNewManagers } from "../membership/engine-guard.ts";
 import { secondSwarm } from "../membership/mark-rebuilt.ts";
 import { takenPools } from "../membership/swarm-pools.ts";
+import { refuseUnhealthy } from "../rollout/health.ts";
+import { closedWindow, requireWindow, rollOrder, withinLimit } from "../rollout/order.ts";
+import { rolloutStatus, unprovenElsewhere } from "../rollout/status.ts";
 
 /** What the checks judge: the desired state, the observed one with the changes between them, and the guards that were lifted. */
 export interface Subject extends Proposal {
@@ -58,6 +63,9 @@ const preflight: readonly Check[] = [
   ({ context, observed }) => refuse(strandedManagers(context.spec, observed)),
   async ({ context, observed }, signal) => refuse(await secondSwarm(context, observed, signal)),
   newManagersAreSafe,
+  earlierChangesAreHealthy,
+  enoughStayAvailable,
+  windowIsOpen,
 ];
 
 /** Runs the checks one after another. @throws BeltError the first refusal. */
@@ -215,4 +223,44 @@ async function newManagersAreSafe(subject: Subject, signal: AbortSignal): Promis
   const { context, observed, changes, machines, onlyAdds, approval } = subject;
   if (onlyAdds || machines.some(({ name }) => observed.settings?.get(name)?.includes("version"))) return;
   await guardNewManagers(context, { names: newManagers(changes), swarm: observed.nodes ?? [] }, approval, signal);
+}
+
+/**
+ * The nodes that the run would roll, in their order. None if it also brings nodes into service, or starts their engines: that may be
+ * the repair, so the rollout decides at its first step.
+ */
+function rolled(subject: Subject): readonly PresentView[] {
+  const { changes, machines } = subject;
+  const pipelines = viewsOf(subject, new Set(machines.map(({ name }) => name)));
+  const repairs =
+    namesWith(changes, "create", "start", "join", "availability").size > 0 ||
+    pipelines.some(({ node }) => node && node.status !== "ready");
+  const views = repairs ? [] : viewsOf(subject, namesWith(changes, "tune", "restart-engine", "replace"));
+  return rollOrder(views.filter(isPresent).filter(({ node }) => node));
+}
+
+/** A machine that is changed again may need just that. One in the middle of another command's step is not to be probed. */
+async function earlierChangesAreHealthy(subject: Subject, signal: AbortSignal): Promise<void> {
+  const { context, changes } = subject;
+  if (rolled(subject).length === 0) return;
+  const unproven = await unprovenElsewhere(context, signal);
+  const suspects = [...context.journal.state.lacking.keys(), ...unproven];
+  if (suspects.length === 0 || changes.some(({ machine }) => suspects.includes(machine))) return;
+  if ((await rolloutStatus(context, signal))?.state !== "under way") await refuseUnhealthy(context, unproven, signal);
+}
+
+function enoughStayAvailable(subject: Subject): void {
+  const [first] = rolled(subject);
+  if (first) withinLimit([first], subject.observed.machines, rolloutOf(subject.context.spec, first.group));
+}
+
+/** Restarts pause until their window opens, and other changes are made before a replacement is refused. */
+function windowIsOpen(subject: Subject): void {
+  const {
+    context: { deps, spec },
+    changes,
+    approval,
+  } = subject;
+  const [first] = changes.every(({ action }) => action === "replace") ? rolled(subject) : [];
+  if (first) requireWindow(first.name, closedWindow(first.group, { spec, atMs: deps.clock.now() }, approval));
 }

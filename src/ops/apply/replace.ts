@@ -2,16 +2,14 @@ import { isNodeSpec, type MachineSpec, type NodeSpec } from "../../config/types.
 import { type ClusterContext, machinesByName } from "../../core/context.ts";
 import { leaderAmong, leaderToJoin } from "../../core/observe/leader.ts";
 import { observe } from "../../core/observe/observe.ts";
-import { machinesIn } from "../../core/observe/observed.ts";
 import { formerMake } from "../../core/plan/drift.ts";
-import { areAll, type PresentView, pickAgain } from "../../core/plan/pick.ts";
+import { type PresentView, pickAgain } from "../../core/plan/pick.ts";
 import { surgeFor } from "../../core/plan/surge.ts";
 import type { Machine } from "../../providers/provider.ts";
 import { isManager } from "../../swarm/members.ts";
 import { isBeltError } from "../../util/errors.ts";
-import { guardVolumes } from "../drain/data-guard.ts";
 import { reconcileRoles } from "../membership/reconcile-roles.ts";
-import { removeViews } from "../membership/remove.ts";
+import { removeObserved } from "../membership/remove.ts";
 import { rollOrder } from "../rollout/order.ts";
 import { type RolloutKind, Runner } from "../rollout/runner.ts";
 import { bringAbout, type Work } from "./bring-about.ts";
@@ -62,20 +60,6 @@ export async function replaceRolling(
   if (work.results.failures.length === 0) await dismiss();
 }
 
-/** Removes machines from the swarm and from their providers. Failures go to the results. @throws BeltError `guard.data` */
-export async function removeSeen(
-  context: ClusterContext,
-  machines: readonly Pick<Machine, "id">[],
-  work: Work,
-  signal: AbortSignal,
-): Promise<readonly Machine[]> {
-  const observed = await observe(context, true, signal); // after everything that was brought up
-  const targets = pickAgain(machines, observed.machines);
-  const whole = context.spec.machines.length === 0 && areAll(targets, observed); // the swarm outlives a replacement of all its machines
-  await guardVolumes(context, { observed, targets, removed: true }, work.overrides, signal); // the first check may be long ago
-  return await removeViews(context, { targets, whole, among: machinesIn(observed) }, work, signal);
-}
-
 async function replaceOne(
   context: ClusterContext,
   view: PresentView,
@@ -89,7 +73,7 @@ async function replaceOne(
     await bring(beside, surge, work, signal);
     if (node && isManager(node)) await handOver(beside, { from: name, to: surge.name }, work, signal);
   }
-  await removeSeen(beside, [view.machine], work, signal);
+  await removeObserved(beside, [view.machine], work, signal);
   refuseFailed(work);
   if (desired) await bring(beside, desired, work, signal); // a surge machine that leads is demoted once this one does
 }
@@ -129,7 +113,7 @@ async function removeSurges(
 ): Promise<void> {
   const machines = await machinesByName(context, signal);
   const there = surges.filter(({ group }) => group !== except).flatMap(({ name }) => machines.get(name) ?? []);
-  if (there.length > 0) await removeSeen(context, there, work, signal);
+  if (there.length > 0) await removeObserved(context, there, work, signal);
 }
 
 function withMachine(context: ClusterContext, machine: MachineSpec): ClusterContext {

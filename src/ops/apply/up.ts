@@ -39,9 +39,11 @@ interface Applying extends Approval, Selection, Saving {
  */
 export async function up(context: ClusterContext, options: Applying, signal: AbortSignal): Promise<Outcome> {
   const results = new RunResults(context, stoppedInstead(context, signal));
-  const resumeCommand = `${upCommand(context)}${options.allowRemove && !options.only ? " --allow-remove" : ""}`;
   const earlier = context.journal.records.length;
-  const outcome = conclude(context, results, await applyFile(context, options, results, signal), resumeCommand);
+  const machines = await applyFile(context, options, results, signal);
+  const isRolling = context.journal.records.slice(earlier).some(({ kind }) => kind === "rollout");
+  const whole = `${upCommand(context)}${options.allowRemove && !options.only ? " --allow-remove" : ""}`;
+  const outcome = conclude(context, results, machines, options.only && isRolling ? "belt rollout resume" : whole);
   return { ...outcome, back: wayBackAfter(outcome.failures, context.journal.records, earlier) };
 }
 
@@ -56,7 +58,7 @@ export async function applyFile(
   const { actions, guard } = disruptionsIn(context.spec, proposal);
   requireApproved(approval, actions, guard);
   await enforcePreflight({ ...proposal, context, approval }, signal);
-  return (await execute(context, proposal, { approval, results, readings, save }, signal)).running;
+  return (await execute(context, proposal, { approval, results, readings, only, save }, signal)).running;
 }
 
 interface Planning extends Selection, Pick<Applying, "recent"> {

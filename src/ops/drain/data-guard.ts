@@ -6,7 +6,7 @@ import type { Leniency } from "../../core/run/overrides.ts";
 import { sawMade } from "../../state/attach-machine.ts";
 import type { Engine, SwarmNode } from "../../swarm/engine.ts";
 import { election } from "../../swarm/managers.ts";
-import { dataLabel, movingOf, type SwarmWork, type TaskData } from "../../swarm/tasks/moving.ts";
+import { dataLabel, movingOf, type SwarmWork, type TaskData, withData } from "../../swarm/tasks/moving.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { retry } from "../../util/async/retry.ts";
 import { BeltError } from "../../util/errors.ts";
@@ -162,6 +162,15 @@ export async function dataOfTasks(
   signal: AbortSignal,
 ): Promise<TaskData> {
   return taskDataOf(await risksOn(context, { work, nodes, measures: false }, signal));
+}
+
+/** The swarm's work with the data that these nodes' machines report. Only for one that cannot be asked do its tasks' specs count. */
+export async function withDataOn(
+  context: LiveCluster,
+  question: { readonly work: SwarmWork; readonly nodes: readonly SwarmNode[] },
+  signal: AbortSignal,
+): Promise<SwarmWork> {
+  return withData(question.work, await dataOfTasks(context, question, signal));
 }
 
 /** Refuses to destroy machines that have got data since they were asked: tasks often write as they stop. @throws BeltError `guard.data` */

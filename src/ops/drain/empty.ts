@@ -27,7 +27,7 @@ export async function emptyNodes(
   const data = await guardMove(context, { manager, nodes, returns }, { moveLocalVolumes }, signal);
   const drain = () => changeEach(context, { manager, nodes }, drained, signal);
   if (context.spec.drain.how === "at-once") await drain();
-  else await evacuate(context, { manager, nodes, force, data, drain }, signal);
+  else await evacuate(context, { manager, nodes, force, returns, data, drain }, signal);
 }
 
 /** Drains a node for good. This counts as requested by the file: a machine that is added to it again becomes active again. */

@@ -11,13 +11,13 @@ import { flagsOf, type Leniency } from "../../core/run/overrides.ts";
 import { RunResults } from "../../core/run/results.ts";
 import type { Outcome } from "../../state/result.ts";
 import { type Move, movesOf } from "../../swarm/tasks/moves.ts";
-import { type SwarmWork, withData } from "../../swarm/tasks/moving.ts";
+import type { SwarmWork } from "../../swarm/tasks/moving.ts";
 import { isOpen } from "../../swarm/tasks/placement.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { BeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
-import { type DataForecast, dataOfTasks, forecastData, guardMove } from "./data-guard.ts";
+import { type DataForecast, forecastData, guardMove, withDataOn } from "./data-guard.ts";
 import { untilIdle } from "./drain.ts";
 import { drainedByHand } from "./empty.ts";
 import { changeEach, evacuate, readWorkload } from "./move-tasks.ts";
@@ -90,11 +90,11 @@ export async function planEvacuation(
   const targets = pickViews(names, observed.machines);
   const nodes = targets.map(nodeOf);
   const work = await workOf(context, observed, signal);
-  const [forecast, data] = await Promise.all([
+  const [forecast, known] = await Promise.all([
     forecastData(context, { observed, targets }, signal),
-    dataOfTasks(context, { work, nodes }, signal),
+    withDataOn(context, { work, nodes }, signal),
   ]);
-  return { ...movesFrom(withData(work, data), new Set(nodes.map(({ id }) => id))), ...forecast };
+  return { ...movesFrom(known, new Set(nodes.map(({ id }) => id))), ...forecast };
 }
 
 /** The guard's verdict on machines that leave the swarm, or are out of it already. Changes nothing. */

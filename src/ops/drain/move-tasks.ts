@@ -27,6 +27,8 @@ export interface Evacuation {
   readonly nodes: readonly SwarmNode[];
   /** Whether to drain the nodes even if new tasks do not start elsewhere. */
   readonly force: boolean;
+  /** Whether the nodes get tasks again after the change. */
+  readonly returns?: boolean | undefined;
   /** How long new tasks may take to start, in milliseconds; 5 minutes by default. */
   readonly deadlineMs?: number;
   /** Moves only so many tasks of one service; all that can start elsewhere first by default. */
@@ -57,7 +59,8 @@ export async function evacuate(context: Recorder, wanted: Evacuation, signal: Ab
       await reopen(context, { manager, nodes }, signal).catch(() => signal.throwIfAborted());
       throw error;
     }
-    emit(context, { event: "note", message: `${error.message}; continuing anyway` });
+    const consequence = wanted.returns ? "they stop until their machine is back" : "continuing anyway";
+    emit(context, { event: "note", message: `${error.message}; ${consequence}` });
     await drain();
     await restoreSpecs(context, { manager }, signal);
     return;

@@ -3,9 +3,8 @@ import type { LiveCluster } from "../../core/context.ts";
 import { machinesIn } from "../../core/observe/observed.ts";
 import { querySwarm } from "../../core/observe/query-swarm.ts";
 import { type Shortage, shortagesOf } from "../../swarm/tasks/moves.ts";
-import { withData } from "../../swarm/tasks/moving.ts";
 import type { PlacementNode } from "../../swarm/tasks/placement.ts";
-import { dataOfTasks, type Leaving } from "./data-guard.ts";
+import { type Leaving, withDataOn } from "./data-guard.ts";
 
 /** Machines that are about to lose their tasks, and those that join first. */
 export interface LeavingAndComing extends Leaving {
@@ -26,8 +25,8 @@ export async function serviceShortages(
   const [services, tasks] = await Promise.all([engine.services.list(signal), engine.tasks.list(undefined, signal)]);
   const nodes = [...answer.nodes, ...joining.flatMap(comingNode)];
   const work = { services, tasks, nodes };
-  const data = await dataOfTasks(context, { work, nodes: targets.flatMap(({ node }) => node ?? []) }, signal);
-  return shortagesOf(withData(work, data), leaving, context.spec.drain.how);
+  const known = await withDataOn(context, { work, nodes: targets.flatMap(({ node }) => node ?? []) }, signal);
+  return shortagesOf(known, leaving, context.spec.drain.how);
 }
 
 /** The future node of a machine of the file. */

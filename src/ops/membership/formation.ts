@@ -1,5 +1,5 @@
 import type { Leader } from "../../core/observe/leader.ts";
-import { BeltError } from "../../util/errors.ts";
+import { BeltError, isBeltError } from "../../util/errors.ts";
 
 /** What a manager outside a swarm does: start a swarm, or join this leader's. */
 export type Decision = { readonly kind: "found" } | { readonly kind: "join"; readonly leader: Leader };
@@ -7,7 +7,7 @@ export type Decision = { readonly kind: "found" } | { readonly kind: "join"; rea
 /** Why there is no manager to join, and what to type next. */
 export interface Why {
   readonly why: string;
-  readonly hint?: string;
+  readonly hint?: string | undefined;
 }
 
 interface FormationOptions {
@@ -35,7 +35,7 @@ export class Formation {
   readonly #options: FormationOptions;
   readonly #leader = Promise.withResolvers<Leader>();
   readonly #idle = new Map<string, PromiseWithResolvers<Decision>>();
-  readonly #failed = new Set<string>();
+  readonly #failed = new Map<string, unknown>();
   #settled = false;
   #asked = false;
   #founder: string | undefined;
@@ -70,8 +70,8 @@ export class Formation {
   }
 
   /** Called when a manager's pipeline failed: it will not report. */
-  failed(name: string): void {
-    this.#failed.add(name);
+  failed(name: string, error?: unknown): void {
+    this.#failed.set(name, error);
     this.#idle.delete(name);
     this.#evaluate();
   }
@@ -109,6 +109,8 @@ export class Formation {
   }
 
   #whyNone(lost: readonly string[]): Why {
+    const locked = lost.map((name) => this.#failed.get(name)).find((error) => isBeltError(error, "swarm.locked"));
+    if (locked) return { why: locked.message, hint: locked.hint };
     if (lost.length > 0)
       return {
         why: `${lost.join(", ")} may be in the swarm, but failed`,

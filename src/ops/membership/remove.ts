@@ -5,11 +5,11 @@ import { managerNow } from "../../core/observe/manager-client.ts";
 import { observe } from "../../core/observe/observe.ts";
 import { machinesIn, type Observed } from "../../core/observe/observed.ts";
 import { enforce, judgeChange } from "../../core/plan/guards.ts";
-import { areAll, isPresent, type PresentView, pickViews } from "../../core/plan/pick.ts";
+import { areAll, isPresent, type PresentView, pickAgain, pickViews } from "../../core/plan/pick.ts";
 import { type Approval, actionsOn, requireApproved } from "../../core/run/approval.ts";
 import type { EditedFile } from "../../core/run/file-edit.ts";
 import { conclude } from "../../core/run/outcome.ts";
-import { flagsOf, type Leniency } from "../../core/run/overrides.ts";
+import { flagsOf, type Overrides } from "../../core/run/overrides.ts";
 import { RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { Outcome, Saving } from "../../state/result.ts";
@@ -17,7 +17,7 @@ import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { guardDrained, guardVolumes } from "../drain/data-guard.ts";
 import { removeMachines } from "./destroy.ts";
-import { type Leaving, leaveAll, leaveInOrder } from "./leave.ts";
+import { leaveAll, leaveInOrder } from "./leave.ts";
 import { abandoned } from "./release.ts";
 
 /**
@@ -34,16 +34,10 @@ export async function removeNamed(
   const targets = pickViews(names, observed.machines);
   requireApproved(overrides, actionsOn("destroy", targets));
   enforce(judgeChange("remove", targets, observed), overrides.acceptNoSpare);
-  await guardVolumes(context, { observed, targets, removed: true }, overrides, signal);
-  await save();
   const results = new RunResults(context);
   if (file && file.change.before !== file.change.after) results.changed = true;
-  const removed = await removeViews(
-    context,
-    { targets, whole: areAll(targets, observed), among: machinesIn(observed) },
-    { overrides, results },
-    signal,
-  );
+  const removal = { observed, targets, whole: areAll(targets, observed), save };
+  const removed = await remove(context, removal, { overrides, results }, signal);
   if (results.failures.length === 0) await closeRemovals(context, names, observed);
   const failed = new Set(results.failures.map(({ machine }) => machine));
   const gone = new Set(removed.map(({ name }) => name).filter((name) => !failed.has(name)));
@@ -62,20 +56,46 @@ async function closeRemovals(
   await journal.closeOpen(({ operation, on }) => names.includes(on) || (operation === "remove" && !there.has(on)));
 }
 
+/** What the user accepted, and where failures go. */
+interface Work {
+  readonly overrides: Overrides;
+  readonly results: RunResults;
+}
+
+/** Removes machines as a step of another command, by their state at this moment. @throws BeltError `guard.data` */
+export async function removeObserved(
+  context: LiveCluster & Pick<ClusterContext, "keys">,
+  machines: readonly Pick<Machine, "id">[],
+  work: Work,
+  signal: AbortSignal,
+): Promise<readonly Machine[]> {
+  const observed = await observe(context, true, signal);
+  const targets = pickAgain(machines, observed.machines);
+  const whole = context.spec.machines.length === 0 && areAll(targets, observed); // the swarm outlives a replacement of all its machines
+  return await remove(context, { observed, targets, whole }, work, signal);
+}
+
 /** Machines to remove. */
-interface Removal extends Pick<Leaving, "among"> {
+interface Removal extends Partial<Saving> {
+  readonly observed: Observed;
   readonly targets: readonly PresentView[];
   /** Whether the swarm ends with them. */
   readonly whole: boolean;
 }
 
-/** The removal itself; failures go to the results. Returns the machines that had left the swarm, or all if the whole swarm ends. */
-export async function removeViews(
+/**
+ * The one removal, from the data guard to the firewalls; failures go to the results. Returns the machines that had left the swarm, or
+ * all if the whole swarm ends.
+ */
+async function remove(
   context: LiveCluster & Pick<ClusterContext, "keys">,
-  { targets, whole, among }: Removal,
-  { overrides, results }: { readonly overrides: Leniency; readonly results: RunResults },
+  { observed, targets, whole, save }: Removal,
+  { overrides, results }: Work,
   signal: AbortSignal,
 ): Promise<readonly Machine[]> {
+  await guardVolumes(context, { observed, targets, removed: true }, overrides, signal);
+  await save?.();
+  const among = machinesIn(observed);
   const left = whole
     ? targets
     : await leaveInOrder(context, targets, { overrides: { ...overrides, among, removes: true }, results }, signal);

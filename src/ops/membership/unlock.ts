@@ -26,7 +26,7 @@ export async function unlocked(context: KeyHolder, engine: Engine, signal: Abort
     } catch (error) {
       if (!isBeltError(error, "swarm.locked")) throw error; // it needs the key before this one
     }
-  throw new BeltError("swarm.locked", `${engine.name} waits for an unlock key that is not known here`, {
+  throw new BeltError("swarm.locked", `${engine.name} is locked, and waits for an unlock key that is not known here`, {
     hint: `Type the key yourself: belt ssh ${engine.name} -- docker swarm unlock`,
   });
 }

@@ -53,10 +53,15 @@ export async function faultSinceChange(
   signal: AbortSignal,
 ): Promise<BeltError | undefined> {
   if (!context.journal.state.lacking.get(machine.name)?.unhealthy) return undefined;
-  return await faultOf(async () => {
+  const fault = await faultOn(context, machine, signal);
+  if (!fault) await markUnhealthy(context, machine.name, false);
+  return fault;
+}
+
+function faultOn(context: LiveCluster, machine: Machine, signal: AbortSignal): Promise<BeltError | undefined> {
+  return faultOf(async () => {
     for (const [check] of checks) await check(context, machine, signal);
     await checkFailing(context, machine, signal);
-    await markUnhealthy(context, machine.name, false);
   }, signal);
 }
 
@@ -237,19 +242,33 @@ export async function requireHealthy(
   signal: AbortSignal,
 ): Promise<void> {
   const { lacking } = context.journal.state;
-  const suspects = [...lacking.keys()];
-  if (suspects.length === 0 || names.some((name) => lacking.has(name))) return;
+  if (lacking.size === 0 || names.some((name) => lacking.has(name))) return;
+  await refuseUnhealthy(context, [], signal);
+  for (const machine of [...lacking.keys()]) await context.journal.record({ kind: "lacking", machine, tasks: {} });
+}
+
+/**
+ * The checks of {@link requireHealthy}, which record nothing.
+ *
+ * @param unproven more machines to check than the journal names.
+ */
+export async function refuseUnhealthy(
+  context: LiveCluster,
+  unproven: readonly string[],
+  signal: AbortSignal,
+): Promise<void> {
+  const { lacking } = context.journal.state;
+  const suspects = [...new Set([...lacking.keys(), ...unproven])];
   const machines = await machinesByName(context, signal);
-  for (const name of suspects) {
+  for (const name of suspects.filter((one) => lacking.get(one)?.unhealthy || unproven.includes(one))) {
     const machine = machines.get(name);
-    if (machine?.state.kind !== "running") await markUnhealthy(context, name, false);
-    const fault = machine && (await faultSinceChange(context, machine, signal));
+    const fault = machine?.state.kind === "running" && (await faultOn(context, machine, signal));
     if (fault)
       throw new BeltError("guard.unhealthy", `${name} has not been healthy since it was changed: ${fault.message}`, {
         hint: "Repair it, or correct the cluster file, then run the same command again. To go back: belt rollout undo",
       });
   }
-  if (context.journal.state.lacking.size === 0) return;
+  if (lacking.values().every(({ tasks }) => Object.keys(tasks).length === 0)) return;
   const manager = await managerNow(context, signal);
   let lacks: readonly Lack[] = [];
   const runAgain = async (): Promise<boolean> => {
@@ -258,7 +277,7 @@ export async function requireHealthy(
     return lacks.length === 0;
   };
   const wait = { ms: startingMs, everyMs: 1_000, what: () => lackText(lacks) };
-  if (await poll(context.deps, wait, signal, runAgain)) return await forgetLost(context);
+  if (await poll(context.deps, wait, signal, runAgain)) return;
   throw new BeltError("guard.unhealthy", `${lackText(lacks)} since ${compressNames(suspects)} was changed`, {
     hint: `${wayToSee(lacks[0]?.name)}, then run the same command again. If fewer tasks are enough, scale the service.`,
   });

@@ -40,7 +40,8 @@ export function wayBackAfter(
   earlier: number,
 ): string | undefined {
   const series = failures.length > 0 ? readRollouts(records).series : undefined;
-  if (!series || (series.isOver && !records.slice(earlier).some(isStep))) return undefined;
+  const hasBegun = records.slice(earlier).some((record) => record.kind === "rollout" && !record.live);
+  if (!series || (series.isOver && !(hasBegun && records.slice(earlier).some(isStep)))) return undefined;
   const { changed } = series.undoable;
   return failures.some(({ machine }) => changed.includes(machine)) ? undoing : undefined;
 }
@@ -64,7 +65,7 @@ export function rolloutToUndo(
     );
   if (!series)
     throw new BeltError("usage.invalid", "there was no rollout here that could be undone", {
-      hint: records.some(({ kind }) => kind === "rollout")
+      hint: records.some((record) => record.kind === "rollout" && !record.live)
         ? "See what was done: belt rollout status"
         : "One that was started from another folder is undone from there. To take back settings of the engine, correct the cluster file, then run: belt up",
     });
@@ -114,17 +115,22 @@ function readRollouts(records: readonly JournalRecord[]): { readonly series?: Se
   let series: Series | undefined;
   let next: Series | undefined; // until its first step, there is nothing that it could have changed
   let wasHosts = false;
+  const live = new Set<string>(); // the machines whose next step changes no engine
   for (const record of records) {
     if (record.kind === "command") writer = record;
     if (!writer || isPowerChange(writer.command)) continue;
     const { command, fence } = writer;
     if (record.kind !== "rollout") {
-      if (next && isStep(record) && command !== hostsCommand && command !== undoing) {
+      const isLive = record.kind === "intent" && isStep(record) && live.has(record.on);
+      if (next && isStep(record) && !isLive && command !== hostsCommand && command !== undoing) {
         series = next;
         next = undefined;
       }
-      series?.add(record, command);
-    } else if (command !== undoing) {
+      series?.add(record, command, isLive);
+      continue;
+    }
+    for (const name of record.machines) live[record.live ? "add" : "delete"](name);
+    if (command !== undoing && !record.live) {
       wasHosts = command === hostsCommand;
       if (wasHosts) continue;
       if (series && (!series.isOver || series.fence === fence)) series.extend(record, writer);
@@ -187,11 +193,11 @@ class Series {
     for (const [name, make] of Object.entries(former)) if (!this.#former.has(name)) this.#former.set(name, make);
   }
 
-  add(record: JournalRecord, command: string): void {
+  add(record: JournalRecord, command: string, isLive: boolean): void {
     if (record.kind === "command") this.#open.clear(); // those of a command that was killed
     if (record.kind === "intent" && (record.operation === "remove" || (isStep(record) && command !== hostsCommand))) {
       this.#open.set(record.seq, record);
-      if (isStep(record) && command !== undoing && !this.#replacing.has(record.on)) {
+      if (isStep(record) && command !== undoing && !isLive && !this.#replacing.has(record.on)) {
         this.#begun.add(record.on);
         this.#back.delete(record.on);
       }
@@ -241,7 +247,7 @@ export function lastStepMs(records: readonly JournalRecord[], { command, replace
       steps = undefined;
     }
     if (record.kind === "rollout")
-      steps = writer === command && (record.former !== undefined) === replaces ? [] : undefined;
+      steps = writer === command && !record.live && (record.former !== undefined) === replaces ? [] : undefined;
     if (record.kind === "intent" && record.operation === "upgrade") begun.set(record.seq, Date.parse(record.at));
     const from = record.kind === "outcome" && record.ok ? begun.get(record.seq) : undefined;
     const ms = from === undefined ? 0 : Date.parse(record.at) - from;

@@ -1,15 +1,18 @@
 import { type HostKeeper, type LiveCluster, machinesByName } from "../../core/context.ts";
-import { managerNow } from "../../core/observe/manager-client.ts";
+import { type ManagerClient, managerNow } from "../../core/observe/manager-client.ts";
 import { guardElection } from "../../core/observe/manager-state.ts";
 import { observe } from "../../core/observe/observe.ts";
 import { enforce, judgeChange } from "../../core/plan/guards.ts";
-import { areAll, managersInOrder, pickViews } from "../../core/plan/pick.ts";
+import { areAll, managersInOrder, type PresentView, pickViews } from "../../core/plan/pick.ts";
 import { checkSwarmLock, keepLockBeyond } from "../../core/run/check-swarm-lock.ts";
 import { conclude } from "../../core/run/outcome.ts";
 import { cautious, type Overrides } from "../../core/run/overrides.ts";
 import { RunResults } from "../../core/run/results.ts";
 import { flagsFor } from "../../state/journal/rollouts.ts";
 import type { Outcome } from "../../state/result.ts";
+import { mayPass } from "../../swarm/managers.ts";
+import { poll } from "../../util/async/wait.ts";
+import { BeltError, isBeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { guardVolumes } from "../drain/data-guard.ts";
@@ -18,6 +21,9 @@ import { applyPower, requirePower } from "../membership/power.ts";
 import { type Certified, noteCertificates } from "../membership/reach-again.ts";
 import { rollOrder } from "./order.ts";
 import { namesOf, type RolloutKind, Runner } from "./runner.ts";
+
+/** How long nodes may take to report to the managers again. */
+const readyMs = 90_000;
 
 /** The machines to restart, and how. */
 export interface Restarting extends Pick<Overrides, "acceptNoSpare" | "moveLocalVolumes"> {
@@ -78,7 +84,20 @@ export async function restartMachines(
   // The connection that the lock in the swarm was taken over has ended: its release needs another.
   if (whole) await checkSwarmLock(context, await machinesByName(context, signal), signal);
   await noteCertificates(context, certified, signal);
-  const done = new Set(namesOf(runner.done));
+  const done = new Set(runner.done.keys());
+  const back = running.filter(({ name }) => done.has(name));
+  if (results.failures.length === 0)
+    for (const name of await notReady(context, back, signal)) {
+      done.delete(name);
+      const error = new BeltError(
+        "swarm.unverified",
+        `${name} was restarted, but the managers do not list it as ready`,
+        {
+          hint: `See the engine's log: belt ssh ${name} -- journalctl -u docker`,
+        },
+      );
+      await results.phase(name, "verify", () => Promise.reject(error)).catch(() => {});
+    }
   await context.journal.closeOpen(
     ({ operation, on }) => ["power", "update", "upgrade"].includes(operation) && done.has(on),
   );
@@ -86,4 +105,24 @@ export async function restartMachines(
   const resume = quoteCommand(["belt", "restart", left, ...flagsFor({ change: kind.change, options })]);
   const machines = targets.filter(({ name }) => done.has(name)).map(({ machine }) => machine);
   return conclude(context, results, machines, resume);
+}
+
+/** Waits until the managers list these nodes as ready, and returns the names of those that are not. Each must report to a new leader. */
+async function notReady(
+  context: LiveCluster,
+  views: readonly PresentView[],
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  let left = namesOf(views);
+  if (left.length === 0) return left;
+  let manager: ManagerClient | undefined;
+  const retryIf = (error: unknown): boolean => isBeltError(error, "swarm.no-leader") || mayPass(error);
+  const wait = { ms: readyMs, everyMs: 500, retryIf, what: () => `not ready yet: ${compressNames(left)}` };
+  await poll(context.deps, wait, signal, async () => {
+    manager ??= await managerNow(context, signal);
+    const ready = (await manager.nodes.list(signal)).filter(({ status }) => status === "ready");
+    left = namesOf(views.filter(({ node }) => !ready.some(({ id }) => id === node?.id)));
+    return left.length === 0;
+  });
+  return left;
 }

@@ -5,6 +5,7 @@ import { observeClear } from "../../core/observe/observe.ts";
 import type { Observed } from "../../core/observe/observed.ts";
 import { enforce, type GuardedChange, judgeManagers } from "../../core/plan/guards.ts";
 import { type PresentView, pickAgain } from "../../core/plan/pick.ts";
+import type { Selection } from "../../core/plan/proposal.ts";
 import type { Overrides } from "../../core/run/overrides.ts";
 import type { PhaseResult, RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
@@ -17,6 +18,7 @@ import { retry } from "../../util/async/retry.ts";
 import { poll } from "../../util/async/wait.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
+import { withDataOn } from "../drain/data-guard.ts";
 import { readWorkload } from "../drain/move-tasks.ts";
 import { withTasksStopped } from "../drain/stop-tasks.ts";
 import {
@@ -46,8 +48,9 @@ import { publishRollout, unprovenElsewhere } from "./status.ts";
  * - `alone`: with its tasks; then it is healthy.
  * - `together`: the same, at once with others and before all the rest.
  * - `direct`: the same without a check, because it keeps running or is not in service.
+ * - `live`: not at all: it keeps its engine and its tasks, so neither the window nor the quorum matters; then as `cordon`.
  */
-export type Method = "cordon" | "uncordon" | "move" | "replace" | "alone" | "together" | "direct";
+export type Method = "cordon" | "uncordon" | "move" | "replace" | "alone" | "together" | "direct" | "live";
 
 /** A kind of change: what it does to one machine. All the rest is the runner's. */
 export interface RolloutKind {
@@ -65,6 +68,8 @@ export interface RolloutKind {
   readonly method: (view: PresentView) => Method;
   /** Runs before the step of these machines; an error ends the rollout, and is no machine's failure. */
   readonly prepare?: (next: readonly PresentView[], observed: Observed) => Promise<void>;
+  /** Whether a machine that was just changed needs another step before it can be checked. */
+  readonly continues?: (view: PresentView) => boolean;
   /** Changes a machine, and resolves with its new state in a few words. */
   readonly apply: (view: PresentView) => Promise<string>;
 }
@@ -75,10 +80,34 @@ export interface RolloutOptions extends Overrides {
   readonly holdMs?: number | undefined;
 }
 
-/** The changes that a user asks for at this moment, or that repair: they never wait for the window. */
-const immediate: ReadonlySet<RolloutChange["kind"]> = new Set(["restart", "resize", "undo"] as const);
-/** The methods that take the work off a node that is in service. */
-const sparing: ReadonlySet<Method> = new Set(["cordon", "uncordon", "move", "replace"] as const);
+/** The same for the runner: a rollout of `up` is resumed with the changes that were selected. */
+export type RunnerOptions = RolloutOptions & Pick<Selection, "only">;
+
+/** The rules that differ between kinds of change. */
+interface Policy {
+  /** False for what a user asks for at this moment. */
+  readonly waitsForWindow: boolean;
+  /**
+   * Whether it is the way out of a failure. Then unhealthy machines, missing tasks and `maxUnavailable` do not hold it back, nor does
+   * a swarm without a manager, or tasks that start nowhere else: any of these may be what it repairs.
+   */
+  readonly repairs: boolean;
+}
+
+const scheduled: Policy = { waitsForWindow: true, repairs: false };
+const immediate: Policy = { waitsForWindow: false, repairs: false };
+const policies: Readonly<Record<RolloutChange["kind"], Policy>> = {
+  engine: scheduled,
+  hosts: scheduled,
+  apply: scheduled,
+  restart: immediate,
+  resize: immediate,
+  undo: { waitsForWindow: false, repairs: true },
+};
+
+/** The methods for a node that is in service, and whose services must not suffer. */
+const protective: ReadonlySet<Method> = new Set(["cordon", "uncordon", "move", "replace", "live"] as const);
+const batched: ReadonlySet<Method> = new Set(["cordon", "move", "live"] as const);
 const maxAtOnce = 16;
 /** How long the quorum may refuse a step: another manager may be on its way back. */
 const quorumMs = 60_000;
@@ -90,9 +119,13 @@ const quorumMs = 60_000;
 export class Runner {
   readonly #context: LiveCluster & HostKeeper;
   readonly #kind: RolloutKind;
-  readonly #options: RolloutOptions;
+  readonly #policy: Policy;
+  readonly #options: RunnerOptions;
   readonly #results: RunResults;
-  readonly done: PresentView[] = [];
+  /** The machines that are changed and checked, by name. */
+  readonly done = new Map<string, PresentView>();
+  /** The machines between two steps of one change, with the baseline from before the first. */
+  readonly #continuing = new Map<string, Baseline | undefined>();
   /** The errors of machines, by name. */
   readonly failed = new Map<string, unknown>();
   /** Whether a failure has ended it. */
@@ -100,10 +133,11 @@ export class Runner {
   #pause: { readonly by: string; readonly opensAtMs: number | undefined } | undefined;
   #imported: Promise<void> | undefined;
 
-  constructor(context: LiveCluster & HostKeeper, kind: RolloutKind, options: RolloutOptions, results: RunResults) {
+  constructor(context: LiveCluster & HostKeeper, kind: RolloutKind, options: RunnerOptions, results: RunResults) {
     this.#context = context;
     this.#kind = kind;
-    this.#options = { ...options, ...(immediate.has(kind.change.kind) && { outsideWindow: true }) };
+    this.#policy = policies[kind.change.kind];
+    this.#options = this.#policy.waitsForWindow ? options : { ...options, outsideWindow: true };
     this.#results = results;
   }
 
@@ -112,11 +146,16 @@ export class Runner {
     return this.#pause?.by;
   }
 
+  /** Whether a pause holds back steps of this method. */
+  isPausedFor(method: Method): boolean {
+    return this.#pause !== undefined && (method !== "live" || this.#pause.opensAtMs === undefined);
+  }
+
   /** Whether it may change the machines of a group now; if not, it is paused, and the journal says so. */
-  async mayStart(group: string, signal: AbortSignal): Promise<boolean> {
-    if (this.#pause) return false;
+  async mayStart(group: string, method: Method, signal: AbortSignal): Promise<boolean> {
+    if (this.isPausedFor(method)) return false;
     const { deps, journal, lock } = this.#context;
-    const closed = this.#closedWindow(group);
+    const closed = method === "live" ? undefined : this.#closedWindow(group);
     const asked = await retry(election, deps, signal, () => lock.pausedBy(signal));
     const by = asked ?? (closed && `the cluster file (window ${closed.window})`);
     if (by === undefined) return true;
@@ -128,7 +167,7 @@ export class Runner {
   /** The error that ends a command whose rollout was paused with these machines left. */
   pausedError(left: readonly string[]): BeltError {
     const { by, opensAtMs } = this.#pause ?? {};
-    const after = this.done.length === 0 ? "before the first machine" : `after ${compressNames(namesOf(this.done))}`;
+    const after = this.done.size === 0 ? "before the first machine" : `after ${compressNames([...this.done.keys()])}`;
     return new BeltError("partial", `paused ${after}, as ${by} asked; still to do: ${compressNames(left)}`, {
       hint:
         opensAtMs === undefined
@@ -137,14 +176,21 @@ export class Runner {
     });
   }
 
-  /** Stores the rollout for these machines in the journal, or adds them to it. */
-  async enlist(names: readonly string[], signal: AbortSignal): Promise<void> {
+  /**
+   * Stores the rollout for these machines in the journal, or adds them to it.
+   *
+   * @param live whether their engines stay as they are, so that there is nothing to undo.
+   */
+  async enlist(names: readonly string[], signal: AbortSignal, live?: true): Promise<void> {
     await this.#importUnproven(signal);
-    const { change, former } = this.#kind;
-    const { holdMs, moveLocalVolumes, force, allowBadEngine } = this.#options;
+    const { change: planned, former } = this.#kind;
+    const { holdMs, moveLocalVolumes, force, allowBadEngine, only } = this.#options;
+    const selected = only?.map(({ machine, action }) => ({ machine, action }));
+    const change = planned.kind === "apply" && selected ? { ...planned, only: selected } : planned;
     const options = { holdMs, moveLocalVolumes, force, allowBadEngine };
     const flags = [...flagsFor({ change, options })];
-    await this.#context.journal.record({ kind: "rollout", machines: [...names], change, options, flags, former });
+    for (const name of names) this.done.delete(name);
+    await this.#context.journal.record({ kind: "rollout", machines: [...names], change, options, flags, former, live });
   }
 
   /**
@@ -158,10 +204,10 @@ export class Runner {
     if (!first) return;
     requireWindow(first.name, this.#closedWindow(first.group));
     await this.#importUnproven(signal);
-    await recheck(this.#context, namesOf(targets.filter((view) => sparing.has(this.#kind.method(view)))), signal);
+    await recheck(this.#context, namesOf(targets.filter((view) => protective.has(this.#kind.method(view)))), signal);
     await this.#requireHealthy(targets, signal);
     await this.enlist(namesOf(targets), signal);
-    const isLeft = ({ name }: PresentView) => !this.failed.has(name) && !this.done.some((one) => one.name === name);
+    const isLeft = ({ name }: PresentView) => !this.failed.has(name) && !this.done.has(name);
     const together = targets.filter((view) => ["together", "direct"].includes(this.#kind.method(view)));
     try {
       if (together.length > 0) await this.#change(together, signal);
@@ -182,11 +228,12 @@ export class Runner {
     const views = pickAgain(left, observed.machines);
     const gone = left.filter(({ id }) => !views.some(({ machine }) => machine.id === id));
     for (const { name } of gone) await this.#report(name, async () => throwGone(name)).catch(this.#fail(name));
-    const suspect = views.find(({ name }) => context.journal.state.lacking.has(name)); // it gets healthy before the others
-    const due = suspect ? [suspect] : nextToRoll(views, this.done, context.spec);
+    // It gets healthy before the others.
+    const suspect = views.find(({ name }) => context.journal.state.lacking.has(name) && !this.#continuing.has(name));
+    const due = suspect ? [suspect] : nextToRoll(views, [...this.done.values()], context.spec);
     const [first] = due;
     this.isHalted ||= gone.length > 0 || (this.failed.size > 0 && !(await this.#maySkipFailed(due, signal)));
-    if (!first || this.isHalted || !(await this.mayStart(first.group, signal))) return;
+    if (!first || this.isHalted || !(await this.mayStart(first.group, this.#kind.method(first), signal))) return;
     await this.#requireHealthy(due, signal);
     const next = await this.#batchOf(due, observed, signal);
     await this.#guardQuorum(next, observed, signal);
@@ -207,9 +254,9 @@ export class Runner {
     return this.#imported;
   }
 
-  /** Undo is the way out, and a machine that is not in service has nothing to lose. */
+  /** A machine that is not in service has nothing to lose. */
   async #requireHealthy(views: readonly PresentView[], signal: AbortSignal): Promise<void> {
-    if (this.#kind.change.kind !== "undo" && views.some((view) => sparing.has(this.#kind.method(view))))
+    if (!this.#policy.repairs && views.some((view) => protective.has(this.#kind.method(view))))
       await requireHealthy(this.#context, namesOf(views), signal);
   }
 
@@ -222,20 +269,22 @@ export class Runner {
   /** As many of the machines that are due as the cluster file allows, and all services can spare. */
   async #batchOf(due: readonly PresentView[], { machines }: Observed, signal: AbortSignal) {
     const context = this.#context;
-    const methods = due.map(this.#kind.method);
-    const isBatch = methods.every((method) => method === methods[0] && (method === "cordon" || method === "move"));
-    const limits = rolloutOf(context.spec, due[0]?.group ?? "");
-    const some = isBatch ? due : due.slice(0, 1);
-    const next = this.#kind.change.kind === "undo" ? some : withinLimit(some, machines, limits);
-    if (next.filter(({ node }) => node).length < 2) return next;
+    const [method = "alone", ...others] = due.map(this.#kind.method);
+    const some = batched.has(method) && others.every((other) => other === method) ? due : due.slice(0, 1);
+    const next = this.#policy.repairs
+      ? some
+      : withinLimit(some, machines, rolloutOf(context.spec, due[0]?.group ?? ""));
+    const nodes = next.flatMap(({ node }) => node ?? []);
+    if (nodes.length < 2 || method === "live") return next;
     const work = await readWorkload(context, await managerNow(context, signal), signal);
-    return safeTogether(next, work, context.spec.drain.how);
+    return safeTogether(next, await withDataOn(context, { work, nodes }, signal), context.spec.drain.how);
   }
 
   async #guardQuorum(next: readonly PresentView[], observed: Observed, signal: AbortSignal): Promise<void> {
-    const { guard, change, method } = this.#kind;
+    const { guard, method } = this.#kind;
     const [view] = next;
-    if (!guard || !view || method(view) === "uncordon" || (change.kind === "undo" && !observed.nodes)) return;
+    if (!guard || !view || ["uncordon", "live"].includes(method(view))) return;
+    if (this.#policy.repairs && !observed.nodes) return;
     let report = judgeManagers(guard, next, observed);
     const isPossible = async (): Promise<boolean> => {
       const now = await observeClear(this.#context, signal);
@@ -252,10 +301,12 @@ export class Runner {
   /** Changes machines at the same time. The journal has each one's step. */
   async #change(next: readonly PresentView[], signal: AbortSignal): Promise<void> {
     const context = this.#context;
-    const { method, change } = this.#kind;
+    const { method } = this.#kind;
     await publishRollout(context, signal, namesOf(next));
-    const serving = next.filter((view) => view.node && sparing.has(method(view)));
-    const baseline = serving.length > 0 ? await readBaseline(context, change.kind === "undo", signal) : undefined;
+    const serving = next.filter((view) => view.node && protective.has(method(view)));
+    const earlier = this.#continuing.get(serving[0]?.name ?? "");
+    const baseline =
+      serving.length > 0 ? (earlier ?? (await readBaseline(context, this.#policy.repairs, signal))) : undefined;
     let vacated: Promise<void> | undefined;
     await mapBounded(next, Math.max(maxAtOnce, serving.length), async (view) => {
       const work = async (): Promise<PhaseResult> => {
@@ -269,7 +320,7 @@ export class Runner {
       };
       const step = () => context.journal.around("upgrade", view.name, work);
       const reported = method(view) === "replace" ? step() : this.#report(view.name, step);
-      await reported.then(() => this.done.push(view), this.#fail(view.name));
+      await reported.then(() => this.done.set(view.name, view), this.#fail(view.name));
     });
     signal.throwIfAborted();
     const stops = ({ name, group }: PresentView) =>
@@ -282,12 +333,10 @@ export class Runner {
     const context = this.#context;
     const nodes = views.flatMap(({ node }) => node ?? []);
     const method = views[0] && this.#kind.method(views[0]);
-    const { change, isDataGuarded } = this.#kind;
-    // Tasks that start nowhere may be what undo repairs.
     const overrides = {
       ...this.#options,
-      ...(isDataGuarded && { moveLocalVolumes: true }),
-      ...(change.kind === "undo" && { force: true }),
+      ...(this.#kind.isDataGuarded && { moveLocalVolumes: true }),
+      ...(this.#policy.repairs && { force: true }),
     };
     try {
       if (method === "move") await moveTasksOff(context, nodes, overrides, signal);
@@ -311,6 +360,7 @@ export class Runner {
     const context = this.#context;
     const { name, node } = view;
     const method = this.#kind.method(view);
+    this.#continuing.delete(name);
     let detail = "";
     const work = async (): Promise<void> => {
       if (method !== "direct") await markUnhealthy(context, name); // first, in case the command is killed
@@ -329,7 +379,8 @@ export class Runner {
       if (baseline && node) await untilConverged(context, { name, nodeId: node.id, baseline, holdMs }, signal);
       return { effect: "changed", detail };
     };
-    if (method === "direct") return { effect: "changed", detail };
+    if (this.#kind.continues?.(view)) this.#continuing.set(name, baseline);
+    if (method === "direct" || this.#continuing.has(name)) return { effect: "changed", detail };
     return await (method === "replace" ? this.#report(name, check) : check());
   }
 
@@ -337,7 +388,7 @@ export class Runner {
     const { spec } = this.#context;
     const { holdMs, canary } = rolloutOf(spec, group);
     const { holds } = this.#kind;
-    const isHeld = holds === undefined || (holds === "canaries" && this.done.length < canary);
+    const isHeld = holds === undefined || (holds === "canaries" && this.done.size < canary);
     return this.#options.holdMs ?? spec.groupRollouts?.[group]?.holdMs ?? spec.rollout?.holdMs ?? (isHeld ? holdMs : 0);
   }
 

@@ -1,19 +1,18 @@
-import { rolloutOf } from "../../config/types.ts";
-import { type HostKeeper, type LiveCluster, reach } from "../../core/context.ts";
+import type { HostKeeper, LiveCluster } from "../../core/context.ts";
 import { managerNow } from "../../core/observe/manager-client.ts";
+import type { Selection } from "../../core/plan/proposal.ts";
 import { cautious } from "../../core/run/overrides.ts";
 import type { RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
 import { Mutex } from "../../util/async/concurrency.ts";
 import { BeltError } from "../../util/errors.ts";
 import { endInterrupted } from "../drain/move-tasks.ts";
-import { type Baseline, markUnhealthy, readBaseline, requireHealthy, untilConverged, untilHealthy } from "./health.ts";
 import { keepBefore } from "./packages.ts";
-import { namesOf, type RolloutKind, Runner } from "./runner.ts";
+import { type RolloutKind, Runner } from "./runner.ts";
 import { publishRollout } from "./status.ts";
 
 /** What the user accepted about restarts. */
-export interface RestartOptions {
+export interface RestartOptions extends Pick<Selection, "only"> {
   /** Whether managers' engines may be restarted even if no other manager may fail meanwhile. */
   readonly acceptPause?: boolean | undefined;
   /** Whether tasks may leave their data; the rollout is resumed with it. */
@@ -30,9 +29,25 @@ export interface RestartOptions {
 
 type Work = () => Promise<void>;
 
+/** A machine's request for a step. */
+interface Request {
+  readonly machine: Machine;
+  readonly method: "live" | "move";
+  readonly work: Work;
+  /** Settled once the step is over, or will not come. */
+  readonly over: PromiseWithResolvers<void>;
+}
+
+/** A step in place that is under way. It lasts for the rest of the machine's bootstrap, or until its engine has to restart. */
+interface LiveStep {
+  readonly changes: PromiseWithResolvers<void>;
+  readonly over: Promise<void>;
+  needsRestart?: boolean;
+}
+
 /**
- * The rollout of settings and certificates. Only a machine's bootstrap finds out whether its engine must restart, so each one hands
- * its restart to the runner here, and waits for its step.
+ * The rollout of settings and certificates. Only a machine's bootstrap finds out what it lacks, so each one hands its changes to the
+ * runner here, and waits for its step.
  */
 export class SettingsRollout {
   readonly #context: LiveCluster & HostKeeper;
@@ -40,15 +55,16 @@ export class SettingsRollout {
   readonly #signal: AbortSignal;
   readonly #runner: Runner;
   readonly #steps = new Mutex();
-  /** The restarts that wait for their step, by name. */
-  readonly #due = new Map<string, { readonly machine: Machine; readonly work: Work }>();
-  /** Those that may still need a restart before all others: workers, and machines that an earlier change left unhealthy. */
+  /** These three are by the machine's name. */
+  readonly #due = new Map<string, Request>();
+  readonly #live = new Map<string, LiveStep>();
+  /** The machines that have had a step; each is resolved once its bootstrap has ended, or requests another. */
+  readonly #begun = new Map<string, PromiseWithResolvers<void>>();
+  /** Those that may still need a step before all others: workers, and machines that an earlier change left unhealthy. */
   readonly #early: Map<string, PromiseWithResolvers<void>>;
   readonly #unhealthy: ReadonlySet<string>;
-  /** The machines whose engines stay as they are, because the rollout was paused. */
+  /** The machines that lack changes, because the rollout was paused. */
   readonly left = new Set<string>();
-  #hasBegun = false;
-  #canary: Canary | undefined;
 
   constructor(
     context: LiveCluster & HostKeeper,
@@ -60,38 +76,49 @@ export class SettingsRollout {
     this.#signal = signal;
     this.#early = new Map(options.early.map((name) => [name, Promise.withResolvers<void>()]));
     this.#unhealthy = new Set(context.journal.state.lacking.keys());
+    const method = ({ name }: { readonly name: string }) => this.#due.get(name)?.method ?? "move";
+    let hasRestarts = false;
     const kind: RolloutKind = {
       change: { kind: "apply", replaces: false },
       guard: "restart-engine",
       holds: "canaries", // all get the same settings
       isDataGuarded: true,
-      method: () => "move",
-      prepare: async () => {
+      method,
+      prepare: async (next) => {
+        if (hasRestarts || !next.map(method).includes("move")) return;
         // A node that was interrupted may need no restart any more, and would stay without new tasks until the end.
-        if (!this.#hasBegun) await endInterrupted(context, { manager: await managerNow(context, signal) }, signal);
-        this.#hasBegun = true;
+        await endInterrupted(context, { manager: await managerNow(context, signal) }, signal);
+        hasRestarts = true;
       },
+      continues: (view) => method(view) === "live" && this.#live.get(view.name)?.needsRestart === true,
       apply: async (view) => {
-        await keepBefore(context, view, signal);
+        this.#begun.set(view.name, Promise.withResolvers());
+        if (method(view) === "move") await keepBefore(context, view, signal);
         await this.#due.get(view.name)?.work();
         return "";
       },
     };
-    const { acceptPause = false, outsideWindow = false, moveLocalVolumes = false, results } = options;
-    const overrides = { ...cautious, acceptNoSpare: acceptPause, outsideWindow, moveLocalVolumes };
+    const { acceptPause = false, outsideWindow = false, moveLocalVolumes = false, only, results } = options;
+    const overrides = { ...cautious, acceptNoSpare: acceptPause, outsideWindow, moveLocalVolumes, only };
     this.#runner = new Runner(context, kind, overrides, results);
   }
 
-  /** Reports that a machine's engine needs no further restart, or that its changes failed. */
-  passed(name: string): void {
+  /** Reports that a machine needs no further step: its bootstrap has ended, or has failed with this error. */
+  passed(name: string, error?: unknown): void {
+    this.#live.get(name)?.changes.reject(error); // too late after `finish`
     this.#early.get(name)?.resolve();
-    if (this.#canary?.name === name) this.#canary.proven.reject(skipped(name, name)); // too late once it is proven
+    this.#begun.get(name)?.resolve();
   }
 
   /** Ends the rollout once all bootstraps have. Resolves with the pause, if there was one. */
   async end(): Promise<Paused | undefined> {
-    if (this.#hasBegun || this.left.size > 0) await publishRollout(this.#context, this.#signal);
+    await this.#steps.run(async () => {}); // the step of a machine whose bootstrap has failed may still be ending
     const by = this.#runner.pausedBy;
+    // A step in place counts as done, and as the end of a pause, although restarts wait for their window.
+    const halfDone = [...this.left].filter((name) => this.#begun.has(name));
+    if (halfDone.length > 0) await this.#runner.enlist(halfDone, this.#signal);
+    if (by !== undefined && this.#begun.size > 0) await this.#context.journal.record({ kind: "paused", by });
+    if (this.#begun.size > 0 || this.left.size > 0) await publishRollout(this.#context, this.#signal);
     return by === undefined ? undefined : { by, left: this.left, error: this.#runner.pausedError([...this.left]) };
   }
 
@@ -100,8 +127,7 @@ export class SettingsRollout {
     if (this.#options.replaced?.has(name)) return true;
     if (!this.#options.waiting?.has(name)) return false;
     await this.#runner.enlist([name], this.#signal);
-    if (!(await this.#steps.run(() => this.#runner.mayStart(this.#groupOf(name), this.#signal)))) this.left.add(name);
-    return this.left.has(name);
+    return !(await this.#mayRestart(name));
   }
 
   /** Refuses a restart that the approved plan did not name. @throws BeltError `guard.changed` */
@@ -119,68 +145,94 @@ export class SettingsRollout {
    * @throws BeltError `guard.*` before anything is done; `engine.unreachable` after another one has failed.
    */
   async restart(machine: Machine, work: Work): Promise<void> {
-    const runner = this.#runner;
-    const { name } = machine;
-    await runner.enlist([name], this.#signal);
-    await this.#earlier(name);
-    this.#due.set(name, { machine, work });
-    const isOver = (one: string): boolean => runner.failed.has(one) || namesOf(runner.done).includes(one);
-    await this.#steps.run(async () => {
-      try {
-        while (!isOver(name) && !runner.isHalted && runner.pausedBy === undefined) {
-          const due = [...this.#due.values()].map((one) => one.machine).filter((one) => !isOver(one.name));
-          await runner.step(due, this.#signal);
-        }
-      } finally {
-        this.#due.delete(name);
-      }
-    });
-    if (runner.failed.has(name)) throw runner.failed.get(name);
-    if (isOver(name)) return;
-    if (runner.isHalted) throw skipped(name, [...runner.failed.keys()].join(", "));
-    this.left.add(name);
+    const live = this.#live.get(machine.name);
+    if (live) {
+      if (!(await this.#mayRestart(machine.name))) return;
+      live.needsRestart = true;
+      await this.finish(machine.name);
+    }
+    await this.#request(machine, "move", work);
   }
 
-  /**
-   * Runs work that changes a node while its engine runs: on a canary first, and on the others once {@link prove} has passed.
-   *
-   * @throws BeltError `guard.unhealthy` before anything is done, `engine.unreachable` if the canary failed.
-   */
-  async inPlace({ name }: Machine, work: Work): Promise<void> {
-    await this.#earlier(name);
-    if (!this.#canary) {
-      const proven = Promise.withResolvers<void>();
-      proven.promise.catch(() => {}); // there may be no others
-      const baseline = requireHealthy(this.#context, [name], this.#signal).then(() =>
-        readBaseline(this.#context, false, this.#signal),
-      );
-      this.#canary = { name, proven, baseline };
-    }
-    const { proven, baseline, name: canary } = this.#canary;
-    await baseline; // if it refuses, it does so for all
-    if (canary !== name)
-      await proven.promise.catch(() => {
-        this.#signal.throwIfAborted();
-        throw skipped(name, canary);
+  /** The same for work that changes a node while its engine runs. The machine is checked once it has all changes: see {@link finish}. */
+  async inPlace(machine: Machine, work: Work): Promise<void> {
+    if (!this.#live.has(machine.name)) {
+      const [begins, changes] = [Promise.withResolvers<boolean>(), Promise.withResolvers<void>()];
+      const over = this.#request(machine, "live", () => {
+        begins.resolve(true);
+        return changes.promise;
       });
+      if (!(await Promise.race([begins.promise, over]))) return;
+      this.#live.set(machine.name, { changes, over });
+    }
     await work();
   }
 
-  /** Whether the others wait for {@link prove} of this machine. */
-  isCanary(name: string): boolean {
-    return this.#canary?.name === name;
+  /** Whether a machine is in a step that {@link finish} has to end. */
+  isInStep(name: string): boolean {
+    return this.#live.has(name);
   }
 
-  /** Waits until the canary, which has all its changes, is healthy, and all services have run as before for the hold. */
-  async prove(machine: Machine): Promise<void> {
-    if (!this.#canary) return;
+  /** Ends a machine's changes in place, and waits for the runner's checks. */
+  async finish(name: string): Promise<void> {
+    const live = this.#live.get(name);
+    live?.changes.resolve();
+    await live?.over;
+    this.#live.delete(name);
+  }
+
+  async #mayRestart(name: string): Promise<boolean> {
+    const group = this.#context.spec.machines.find((one) => one.name === name)?.group ?? "";
+    const mayStart = await this.#runner.mayStart(group, "move", this.#signal);
+    if (!mayStart) this.left.add(name);
+    return mayStart;
+  }
+
+  async #request(machine: Machine, method: Request["method"], work: Work): Promise<void> {
     const { name } = machine;
-    const { holdMs } = rolloutOf(this.#context.spec, this.#groupOf(name));
-    await markUnhealthy(this.#context, name);
-    await untilHealthy(this.#context, machine, this.#signal);
-    const { nodeId } = (await (await reach(this.#context, machine, this.#signal)).engine.info(this.#signal)).swarm;
-    await untilConverged(this.#context, { name, nodeId, baseline: await this.#canary.baseline, holdMs }, this.#signal);
-    this.#canary.proven.resolve();
+    await this.#runner.enlist([name], this.#signal, method === "live" || undefined);
+    await this.#earlier(name);
+    const over = Promise.withResolvers<void>();
+    this.#due.set(name, { machine, method, work, over });
+    this.#begun.get(name)?.resolve();
+    void this.#steps.run(async () => {
+      while (this.#due.size > 0) await this.#step();
+    });
+    await over.promise;
+  }
+
+  /** Has the runner take its next step, and answers the requests that this decides. A machine gets all its changes before the next. */
+  async #step(): Promise<void> {
+    const runner = this.#runner;
+    await Promise.all(this.#begun.values().map(({ promise }) => promise));
+    const all = [...this.#due.values()];
+    const begun = all.filter(({ machine }) => this.#begun.has(machine.name));
+    const requests = begun.length > 0 ? begun : all;
+    let refusal: unknown;
+    try {
+      if (!runner.isHalted)
+        await runner.step(
+          requests.map(({ machine }) => machine),
+          this.#signal,
+        );
+    } catch (error) {
+      refusal = error;
+    }
+    for (const {
+      machine: { name },
+      method,
+      over,
+    } of requests) {
+      const error = runner.failed.get(name) ?? refusal;
+      if (error) over.reject(error);
+      else if (runner.done.has(name)) over.resolve();
+      else if (runner.isHalted) over.reject(skipped(name, [...runner.failed.keys()].join(", ")));
+      else if (runner.isPausedFor(method)) {
+        this.left.add(name);
+        over.resolve();
+      } else continue;
+      this.#due.delete(name);
+    }
   }
 
   /** Waits for the machines that are changed before this one: workers before managers, and first of all one that is not healthy. */
@@ -189,10 +241,6 @@ export class SettingsRollout {
     const names = this.#early.has(name) ? others : [...this.#early.keys()];
     await Promise.all(names.map((one) => this.#early.get(one)?.promise));
   }
-
-  #groupOf(name: string): string {
-    return this.#context.spec.machines.find((one) => one.name === name)?.group ?? "";
-  }
 }
 
 /** A pause: who asked for it, the machines that are left, and the error that ends the command. */
@@ -200,14 +248,6 @@ export interface Paused {
   readonly by: string;
   readonly left: ReadonlySet<string>;
   readonly error: BeltError;
-}
-
-/** The first machine that is changed in place. */
-interface Canary {
-  readonly name: string;
-  readonly baseline: Promise<Baseline>;
-  /** Settled once all others may follow, or must not. */
-  readonly proven: PromiseWithResolvers<void>;
 }
 
 function skipped(name: string, failed: string): BeltError {

@@ -1,7 +1,11 @@
 import { z } from "zod";
+import type { ClusterSpec } from "../../config/types.ts";
 import { type ClusterContext, emit, type LiveCluster, machinesByName } from "../../core/context.ts";
 import { querySwarm, readingDeadlineMs } from "../../core/observe/query-swarm.ts";
 import { wasCordoned } from "../../core/plan/owned-labels.ts";
+import { changeActions } from "../../core/plan/plan.ts";
+import type { ChangeSelector } from "../../core/plan/planned.ts";
+import { surgeFor } from "../../core/plan/surge.ts";
 import { type LockState, swarmHolder } from "../../core/run/lock-state.ts";
 import { sourceName } from "../../core/run/outcome.ts";
 import type { Machine } from "../../providers/provider.ts";
@@ -42,6 +46,8 @@ export interface RolloutStatus extends Omit<Rollout, "change" | "done" | "fence"
 /** A rollout as a value: its change and options, and the machines that are unfinished and still exist. */
 export interface StoredRollout extends RolloutValue {
   readonly targets: readonly string[];
+  /** The changes of the plan that resume it, if `up` was given only some. */
+  readonly only?: readonly ChangeSelector[];
 }
 
 /** The commands that are rollouts, or may have one. */
@@ -169,15 +175,41 @@ export async function rolloutStatus(context: ClusterContext, signal: AbortSignal
   const targets = unfinished(rollout).filter((name) => machines?.has(name) ?? true);
   const canResume = state !== "done" && state !== "under way" && targets.length > 0;
   const { storedAt: _, change, options, ...shown } = rollout;
+  const only = change.kind === "apply" && change.only && selectionNow(context.spec, change.only, machines ?? undefined);
   return {
     ...shown,
     state,
     stop: rollout.stop?.kind === state ? rollout.stop : undefined,
     pausing: state === "under way" ? holder?.pause : undefined,
     undo: undoIn(context),
-    resumable: canResume ? { change, targets, options } : undefined,
+    resumable: canResume ? { change, targets, options, ...(only && { only }) } : undefined,
     next: canResume ? argumentsFor(context, rollout, targets) : undefined,
   };
+}
+
+/** A stored selection, with what an interruption adds to it, and without the machines that it has removed. */
+function selectionNow(
+  spec: ClusterSpec,
+  stored: readonly { readonly machine: string; readonly action?: string | undefined }[],
+  machines: ReadonlyMap<string, Machine> | undefined,
+): readonly ChangeSelector[] {
+  const selectors = stored.flatMap(({ machine, action: text }): readonly ChangeSelector[] => {
+    const action = changeActions.find((one) => one === text);
+    const desired = spec.machines.find(({ name }) => name === machine);
+    if (!desired)
+      return machines?.has(machine) || machine === "swarm" || action === "configure" ? [{ machine, action }] : [];
+    // The node may have been left cordoned.
+    if (action === "restart-engine")
+      return [
+        { machine, action },
+        { machine, action: "availability" },
+      ];
+    if (action !== "replace" && action !== undefined) return [{ machine, action }];
+    // The machine may be gone, and a surge machine have its work.
+    const surge = surgeFor(spec, desired)?.name;
+    return surge !== undefined && machines?.has(surge) ? [{ machine }, { machine: surge }] : [{ machine }];
+  });
+  return [...new Map(selectors.map((one) => [`${one.action} ${one.machine}`, one])).values()];
 }
 
 function undoIn({ journal }: Pick<ClusterContext, "journal">): RolloutStatus["undo"] {
@@ -196,7 +228,7 @@ function isSame({ pid, startTime, host }: Holder, folder: LockState["folder"]): 
 
 /** `up` reads its cluster file again, also for any other command that restarts engines. */
 function argumentsFor(context: ClusterContext, { command, change, flags }: Rollout, targets: readonly string[]) {
-  if (change.kind === "apply") return ["up", sourceName(context), ...flags];
+  if (change.kind === "apply") return change.only ? ["rollout", "resume"] : ["up", sourceName(context), ...flags];
   const machines = change.kind === "undo" ? [] : [compressNames(targets)];
   return [...command.split(" ").slice(1), ...machines, ...(change.kind === "resize" ? [change.size] : []), ...flags];
 }

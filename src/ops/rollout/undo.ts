@@ -81,7 +81,7 @@ export async function restoreBroken(context: ClusterContext, request: Undoing, s
   await runner.enlist(names, signal);
   await runner.run(rollOrder(targets.filter(({ name }) => broken.has(name))), signal);
   if (results.failures.length > 0 || context.journal.state.swarmId === undefined) return results.failures.length === 0;
-  const hasManager = runner.done.some(({ role }) => role === "manager");
+  const hasManager = runner.done.values().some(({ role }) => role === "manager");
   const wait = { ms: hasManager ? managersMs : 0, everyMs: 250, what: "the engines run again, but no manager answers" };
   const isNoted = await poll(context.deps, wait, signal, async () => {
     const { nodes, machines } = await observe(context, true, signal);

@@ -20,7 +20,7 @@ import { type Move, movesOf } from "../../swarm/tasks/moves.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
-import { guardVolumes } from "../drain/data-guard.ts";
+import { guardVolumes, withDataOn } from "../drain/data-guard.ts";
 import { readWorkload } from "../drain/move-tasks.ts";
 import { overlayWarnings } from "../membership/engine-guard.ts";
 import { findUndoable, rolloutToUndo, wayBackAfter } from "./history.ts";
@@ -33,7 +33,7 @@ import {
   type UpgradeKind,
   type WhatToUpgrade,
 } from "./packages.ts";
-import { closeRollout, namesOf, type RolloutKind, type RolloutOptions, Runner } from "./runner.ts";
+import { closeRollout, namesOf, type RolloutKind, type RolloutOptions, Runner, type RunnerOptions } from "./runner.ts";
 import { engineReturns, restoreBroken } from "./undo.ts";
 
 /** How many machines look for newer packages at a time. */
@@ -84,9 +84,10 @@ export async function planUpgrade(
   const { names, what } = request;
   const kind = kindOf(context, request);
   const { observed, due, found } = await findDue(context, kind, request, signal);
-  const isSwarm = due.some(({ node }) => node);
-  const manager = isSwarm ? await managerAmong(context, machinesIn(observed), "", signal) : undefined;
-  const work = manager && (await readWorkload(context, manager, signal));
+  const nodes = due.flatMap(({ node }) => node ?? []);
+  const manager = nodes.length > 0 ? await managerAmong(context, machinesIn(observed), "", signal) : undefined;
+  const work =
+    manager && (await withDataOn(context, { work: await readWorkload(context, manager, signal), nodes }, signal));
   const upgrades = due.map(({ name, machine, node }) => {
     const role = node && (isMember(node) ? "manager" : "worker");
     return {
@@ -164,7 +165,7 @@ export async function upgradeMachines(
  */
 export async function upgradeIn(
   context: ClusterContext,
-  request: UpgradeTarget & RolloutOptions & { readonly results: RunResults; readonly change?: RolloutChange },
+  request: UpgradeTarget & RunnerOptions & { readonly results: RunResults; readonly change?: RolloutChange },
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   const { results, change = { kind: "apply", replaces: false } } = request;
@@ -185,7 +186,7 @@ export async function upgradeIn(
   };
   const runner = new Runner(context, kind, request, results);
   await runner.run(due, signal);
-  return namesOf(due).filter((name) => !namesOf(runner.done).includes(name));
+  return namesOf(due).filter((name) => !runner.done.has(name));
 }
 
 function changeOf(context: ClusterContext, target: UpgradeTarget): RolloutChange {

@@ -38,7 +38,11 @@ export const rolloutValueSchema = z.object({
   change: z.discriminatedUnion("kind", [
     z.object({ kind: z.literal("engine"), to: z.string().optional() }),
     z.object({ kind: z.literal("hosts") }),
-    z.object({ kind: z.literal("apply"), replaces: z.boolean() }),
+    z.object({
+      kind: z.literal("apply"),
+      replaces: z.boolean(),
+      only: z.array(z.object({ machine: z.string(), action: z.string().optional() })).optional(),
+    }),
     z.object({ kind: z.literal("restart"), atOnce: z.boolean() }),
     z.object({ kind: z.literal("resize"), size: z.string(), writesFile: z.boolean() }),
     z.object({ kind: z.literal("undo"), since: z.string().optional() }),
@@ -111,6 +115,8 @@ const recordSchema = z.discriminatedUnion("kind", [
     ...rolloutValueSchema.partial().shape,
     flags: z.array(z.string()),
     former: z.record(z.string(), z.string()).optional(),
+    /** Set if the next step of these machines leaves their engines as they are. */
+    live: z.boolean().optional(),
   }),
   z.object({
     kind: z.literal("former-node"),

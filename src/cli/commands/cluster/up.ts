@@ -136,6 +136,7 @@ function liftedBy(call: Call) {
     moveLocalVolumes: call.flag("--move-local-volumes"),
     allowBadEngine: call.flag("--allow-bad-engine"),
     allowSameName: call.flag("--allow-same-name"),
+    outsideWindow: call.flag("--now"),
     allowRemove: call.flag("--allow-remove") || call.text("--plan") !== undefined,
   };
 }

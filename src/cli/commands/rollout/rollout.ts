@@ -136,10 +136,13 @@ export const rolloutResume: CliCommand = {
 async function showRest(
   context: CliContext,
   cluster: Cluster,
-  { change, options, targets: names }: StoredRollout,
+  { change, options, targets: names, only }: StoredRollout,
 ): Promise<ResumeOptions | undefined> {
   if (change.kind === "apply") {
-    const plan = await cluster.plan({ checked: true, patient: true, inspect: true }, context.signal);
+    const plan = await cluster.plan(
+      { checked: true, patient: true, inspect: true, ...(only && { only }) },
+      context.signal,
+    );
     say(context, planText(plan, context.io.columns).trimEnd());
     return (await askGuard(context, plan.disturbs.guard)) ? { agreed: agreementTo(plan) } : undefined;
   }
