@@ -2,6 +2,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import { expect, it } from "vitest";
 import { folderStore } from "../../src/state/folder-store.ts";
 import { accepting, groupsOf, type InWorld, openInWorld } from "../support/in-world.ts";
+import { withSwarm } from "../support/swarm/state.ts";
 import { mustHave } from "../support/world/host.ts";
 
 const signal = new AbortController().signal;
@@ -152,9 +153,20 @@ it("a restart that repairs a machine leaves the rollout that it interrupts to be
 it("tasks that keep failing on a changed machine stop the rollout, even if others run in their place", async () => {
   await using world = await openUp("rollout: { hold: 30s }\n");
   world.watch(() => {
-    const { ledger, failedTasks = [] } = world.world();
-    if (ledger.includes("activate node1") && failedTasks.length < 3)
-      world.change(() => ({ failedTasks: [...failedTasks, { on: "node1", service: "web", error: "no cgroup" }] }));
+    const { ledger, swarms } = world.world();
+    const [[id, { tasks, nodes }]] = Object.entries(swarms);
+    const count = tasks.filter(({ state }) => state === "failed").length;
+    if (!ledger.includes("activate node1") || count >= 3) return;
+    const nodeId = nodes.find(({ hostname }) => hostname === "node1").id;
+    const failed = {
+      ...tasks[0],
+      id: `failed-${count}`,
+      nodeId,
+      desired: "shutdown",
+      state: "failed",
+      error: "no cgroup",
+    };
+    world.change((before) => withSwarm(before, id, { tasks: [...tasks, failed] }));
   });
   const { failures } = await restart(world);
   expect(failures).toMatchObject([

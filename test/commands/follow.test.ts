@@ -2,16 +2,16 @@ import { expect, it } from "vitest";
 import type { ClusterContext } from "../../src/core/context.ts";
 import { untilItFollows } from "../../src/ops/recovery/rebuild.ts";
 import type { Connection } from "../../src/ssh/connection.ts";
-import { FakeEngine, FakeSwarm } from "../support/fake-swarm.ts";
 import { JumpingClock } from "../support/jumping-clock.ts";
 import { ScriptedConnection } from "../support/scripted-connection.ts";
+import { SimulatedEngine, SimulatedSwarm } from "../support/swarm/direct.ts";
 import { aMachine } from "../support/world.ts";
 
 const signal = new AbortController().signal;
 
 it("leads a surviving manager that knows only lost ones to the new leader, and ends that", async () => {
-  const swarm = new FakeSwarm("s1");
-  const [leader, lost, survivor] = ["mg1", "mg2", "mg3"].map((name) => new FakeEngine(name));
+  const swarm = new SimulatedSwarm("s1");
+  const [leader, lost, survivor] = ["mg1", "mg2", "mg3"].map((name) => new SimulatedEngine(name));
   if (!leader || !lost || !survivor) throw new Error("there are three");
   leader.enter(swarm, "manager", "10.0.0.1:2377");
   lost.enter(swarm, "manager", "10.0.0.2:2377");
@@ -20,7 +20,7 @@ it("leads a surviving manager that knows only lost ones to the new leader, and e
     ["mg2-id", "10.0.0.2"],
   ] as const)
     swarm.touch(id, { address });
-  await leader.swarm.startAlone();
+  await leader.swarm.startAlone({}, signal);
   survivor.local = { ...survivor.local, state: "error", error: "rpc error: code = Unavailable" };
 
   const connection = new ScriptedConnection([{ command: "end the redirection", answer: {} }], { name: "mg3" });
@@ -34,7 +34,11 @@ it("leads a surviving manager that knows only lost ones to the new leader, and e
     return { code: 0, stdout: "", stderr: "" };
   };
   const sessions = {
-    open: async ({ name }: { readonly name: string }): Promise<{ connection: Connection; engine: FakeEngine }> => ({
+    open: async ({
+      name,
+    }: {
+      readonly name: string;
+    }): Promise<{ connection: Connection; engine: SimulatedEngine }> => ({
       connection,
       engine: name === "mg1" ? leader : survivor,
     }),

@@ -2,18 +2,18 @@ import { expect, test } from "vitest";
 import type { Restarting } from "../../src/ops/rollout/restart.ts";
 import type { Outcome } from "../../src/state/result.ts";
 import { accepting, groupsOf, type InWorld, openInWorld } from "../support/in-world.ts";
-import type { WorldTask } from "../support/world/state.ts";
+import type { Replica } from "../support/swarm/workload.ts";
 
 const signal = new AbortController().signal;
-const web: WorldTask = { on: "node1", service: "web" };
-const data: WorldTask = { on: "node1", service: "db", volumes: ["data"] };
-const bound: WorldTask = { ...data, constraints: ["node.hostname==node1"] };
+const web: Replica = { on: "node1", service: "web" };
+const data: Replica = { on: "node1", service: "db", volumes: ["data"] };
+const bound: Replica = { ...data, constraints: ["node.hostname==node1"] };
 
 const restart = (all: InWorld, names: readonly string[], how: Partial<Restarting> = {}): Promise<Outcome> =>
   all.with((cluster) => cluster.machines.restart(names, { ...accepting, moveLocalVolumes: false, ...how }, signal));
 
 /** A cluster that is up and runs these tasks. */
-async function openUp(managers: string, tasks: readonly WorldTask[], drain = ""): Promise<InWorld> {
+async function openUp(managers: string, tasks: readonly Replica[], drain = ""): Promise<InWorld> {
   const all = await openInWorld(`${groupsOf(managers, "node[1:3]")}${drain}`, { hasPower: true });
   await all.up();
   all.change(() => ({ tasks }));
@@ -36,11 +36,14 @@ test("belt restart starts tasks elsewhere first, on one machine after another, a
 test("belt restart lets tasks that run elsewhere by now finish their last requests", async () => {
   await using all = await openUp("mg1", [{ ...web, stopMs: 20_000 }]);
   let restartedMs = 0;
+  let stoppedMs = Number.POSITIVE_INFINITY;
   all.watch(() => {
+    const [old] = Object.values(all.world().swarms)[0].tasks;
+    if (old.state === "shutdown") stoppedMs = old.sinceMs;
     if (restartedMs === 0 && all.world().ledger.includes("restart node1")) restartedMs = all.world().nowMs;
   });
   expect(await restart(all, ["node1"])).toMatchObject({ kind: "done" });
-  expect(restartedMs).toBeGreaterThanOrEqual(all.world().stopping?.[0]?.untilMs ?? Number.POSITIVE_INFINITY);
+  expect(restartedMs).toBeGreaterThanOrEqual(stoppedMs);
 });
 
 test("belt restart does not wait forever for a task that does not stop", async () => {

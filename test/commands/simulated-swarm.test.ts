@@ -1,5 +1,6 @@
-import { swarmSituations } from "../contract/swarm.ts";
+import { missingImage, swarmSituations } from "../contract/swarm.ts";
 import { groupsOf, openInWorld } from "../support/in-world.ts";
+import { withSwarm } from "../support/swarm/state.ts";
 import { powerIn } from "../support/world/power.ts";
 
 swarmSituations(async () => {
@@ -7,8 +8,11 @@ swarmSituations(async () => {
   await all.up();
   return {
     ...all,
-    createService: async () =>
-      all.change(() => ({ tasks: [{ on: "node1", service: "web", constraints: ["node.hostname==node1"] }] })),
+    createService: async () => {
+      all.change(() => ({ tasks: [{ on: "node1", service: "web", constraints: ["node.hostname==node1"] }] }));
+      const behaviors = [{ image: missingImage, error: `No such image: ${missingImage}` }];
+      all.change((world) => withSwarm(world, "swarm-of-mg1", { behaviors }));
+    },
     kill: (name) => powerIn(all.folder).stop(all.world().machines[name].machine),
   };
 });

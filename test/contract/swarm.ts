@@ -13,6 +13,9 @@ export interface SwarmUnderTest extends AsyncDisposable {
   kill(name: string): Promise<void>;
 }
 
+/** An image that no machine has or can pull. */
+export const missingImage = "localhost:1/missing";
+
 const signal = new AbortController().signal;
 
 /** What belt relies on in a swarm. The simulated one and a real one pass the same steps, each from where the last one ended. */
@@ -42,6 +45,26 @@ export function swarmSituations(open: () => Promise<SwarmUnderTest>): void {
     return { names: running.map(({ nodeId }) => nodes.find(({ id }) => id === nodeId)?.hostname).join() };
   };
 
+  const web = async () => (await on("mg1", ({ services }) => services.list(signal)))[0];
+  const webSpecs = async () => {
+    const { id } = await web();
+    return await on("mg1", ({ services }) => services.specs(id, signal));
+  };
+  /** Waits for the last update first, whose end moves the service's version on. */
+  const changeWeb = async (change) => {
+    await eventually(web, { update: "none" });
+    const before = await webSpecs();
+    await on("mg1", ({ services }) => services.replaceSpec(before, change(before.spec), signal));
+    return before.spec;
+  };
+  const withTemplate = (spec, change) => ({ ...spec, TaskTemplate: { ...spec.TaskTemplate, ...change } });
+  const withMissingImage = (spec, FailureAction: string) => ({
+    ...withTemplate(spec, { ContainerSpec: { ...spec.TaskTemplate.ContainerSpec, Image: missingImage } }),
+    UpdateConfig: { Parallelism: 1, Order: "start-first", FailureAction },
+  });
+  const pending = async () =>
+    (await on("mg1", ({ tasks }) => tasks.list(undefined, signal))).find(({ state }) => state === "pending");
+
   /** Reads again and again, for up to two minutes of the swarm's time, until the value matches. */
   async function eventually(read: () => Promise<unknown>, expected: object): Promise<void> {
     for (let left = 240; ; left--) {
@@ -68,7 +91,26 @@ export function swarmSituations(open: () => Promise<SwarmUnderTest>): void {
     expect((await specs()).previous.TaskTemplate.Placement).toEqual(before.spec.TaskTemplate.Placement);
   });
 
+  it("update: one whose task fails rolls back if the service asks for that", async () => {
+    const before = await changeWeb((spec) => withMissingImage(spec, "rollback"));
+    await eventually(web, { update: "none", isRollback: true, running: 1 });
+    expect(await webSpecs()).toMatchObject({ spec: before, previous: undefined });
+    expect(await runningOn()).toEqual({ names: "node2" });
+    expect(await on("mg1", ({ tasks }) => tasks.failed(signal))).not.toEqual([]);
+  });
+
+  it("update: otherwise it pauses, and the old task runs on if the new one was to start first", async () => {
+    const before = await changeWeb((spec) => withMissingImage(spec, "pause"));
+    await eventually(web, { update: "paused", running: 1 });
+    const paused = await webSpecs();
+    await on("mg1", ({ services }) => services.replaceSpec(paused, "previous", signal));
+    await eventually(web, { update: "none", isRollback: true });
+    expect((await webSpecs()).spec).toEqual(before);
+    await eventually(runningOn, { names: "node2" });
+  });
+
   it("drain: a paused node keeps its task, a drained one loses it, and an old version is refused", async () => {
+    await update("mg1", { availability: "drain" });
     const stale = await nodeOf("node2");
     await update("node2", { availability: "pause" });
     await expect(on("mg1", ({ nodes }) => nodes.update(stale, {}, signal))).rejects.toMatchObject({
@@ -78,6 +120,25 @@ export function swarmSituations(open: () => Promise<SwarmUnderTest>): void {
     expect(await runningOn()).toEqual({ names: "node2" });
     await update("node2", { availability: "drain" });
     await eventually(runningOn, { names: "" });
+  });
+
+  it("drain: a replacement is pending with the scheduler's reason, and starts once a node fits", async () => {
+    const error =
+      "no suitable node (2 nodes not available for new tasks; scheduling constraints not satisfied on 1 node)";
+    await eventually(pending, { nodeId: "", error });
+    await update("node2", { availability: "active" });
+    await eventually(runningOn, { names: "node2" });
+  });
+
+  it("drain: the replacement starts on another node, and stays there", async () => {
+    await changeWeb((spec) => withTemplate(spec, { Placement: {} }));
+    await swarm.wait(2000);
+    expect(await runningOn()).toEqual({ names: "node2" });
+    await update("node2", { availability: "drain" });
+    await eventually(runningOn, { names: "node1" });
+    await update("node2", { availability: "active" });
+    await swarm.wait(2000);
+    expect(await runningOn()).toEqual({ names: "node1" });
   });
 
   it("leave: a ready node is not removed; one that left stays listed, and is down only later", async () => {
@@ -120,10 +181,22 @@ export function swarmSituations(open: () => Promise<SwarmUnderTest>): void {
     await expect(update("mg1", { role: "worker" })).rejects.toThrow("loss of quorum");
   });
 
-  it("kill: a dead worker is listed as down, and one dead manager of two leaves no leader", async () => {
+  it("kill: a dead worker is listed as down, and its task is replaced while it still counts as running", async () => {
+    await update("node1", { availability: "drain" });
+    await eventually(runningOn, { names: "node2" });
+    await update("node1", { availability: "active" });
     const { id } = await nodeOf("node2");
     await swarm.kill("node2");
+    expect(await runningOn()).toEqual({ names: "node2" });
     await eventually(byId(id), { status: "down" });
+    await eventually(runningOn, { names: "node1" });
+    expect(await on("mg1", ({ tasks }) => tasks.list(id, signal))).toMatchObject([
+      { state: "running", isEnding: true },
+    ]);
+    expect(await web()).toMatchObject({ running: 2, desired: 1 });
+  });
+
+  it("kill: one dead manager of two leaves no leader", async () => {
     await update("node1", { role: "manager" });
     await eventually(() => nodeOf("node1"), { manager: { reachability: "reachable" } });
     await swarm.kill("node1");

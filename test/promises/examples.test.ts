@@ -58,7 +58,7 @@ describe.each(releases)("of %s,", (release) => {
     expect(up.code, up.output).toBe(0);
     changeWorld(folder.path, () => ({
       ledger: [],
-      tasks: script.includes("pending") ? [{ on: "", service: "web" }] : [],
+      tasks: script.includes("pending") ? [{ on: "", service: "web", constraints: ["node.labels.room==yes"] }] : [],
     }));
     const words = [path.join(project.path, release, script), ...(scripts[script]?.words ?? [])];
     const simulated = path.join(import.meta.dirname, "simulated.ts");

@@ -1,14 +1,13 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { JumpingClock } from "./jumping-clock.ts";
+import { advance } from "./swarm/advance.ts";
 import { temporaryFolder } from "./temporary.ts";
 import { mustHave } from "./world/host.ts";
 import { type InProcessRun, runInProcess } from "./world/in-process.ts";
 import { journalIn } from "./world/killed-run.ts";
-import { overtaken } from "./world/lateness.ts";
 import { powerIn } from "./world/power.ts";
 import type { WorldTraits } from "./world/provider.ts";
-import { servicesIn } from "./world/services.ts";
 import { restoreSnapshot, type Snapshot, takeSnapshot } from "./world/snapshot.ts";
 import { changeWorld, readWorld, type World } from "./world/state.ts";
 import { changeMachine } from "./world/swarm-copies.ts";
@@ -149,8 +148,7 @@ function harmIn({ swarms, machines }: World, lost: readonly string[]): readonly 
 /** How everything stands once all is seen by everybody: the same text for worlds that are alike. */
 async function endingOf(folder: string): Promise<string> {
   const now = readWorld(folder);
-  // Twice: an effect of the first look, such as another leader, takes its time as well.
-  const world = [1, 2].reduce((seen) => overtaken({ ...seen, nowMs: seen.nowMs + allSeenMs }), overtaken(now));
+  const world = advance(now, now.nowMs + 2 * allSeenMs);
   const nodes = Object.values(world.swarms).flatMap((swarm) => swarm.nodes.map((node) => nodeText(world, node)));
   const engines = Object.entries(world.machines).map(([name, { local, machine }]) => {
     const listed = Object.values(world.swarms).some((swarm) => swarm.nodes.some(({ id }) => id === local?.nodeId));
@@ -169,7 +167,7 @@ async function endingOf(folder: string): Promise<string> {
     ...engines.sort(),
     ...open,
     ...made.sort(),
-    ...servicesIn(now).map(({ Spec, PreviousSpec = Spec }) => JSON.stringify([Spec, PreviousSpec])),
+    ...Object.values(now.services).map(({ spec, previous = spec }) => JSON.stringify([spec, previous])),
     `${now.tasks.length} tasks`,
     `${Object.keys(world.swarms).length} swarm`,
   ].join("\n");

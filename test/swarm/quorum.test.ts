@@ -8,7 +8,7 @@ import {
   type ManagerState,
   removalOrder,
 } from "../../src/swarm/quorum.ts";
-import { readyNode } from "../support/fake-swarm.ts";
+import { readyNode } from "../support/swarm/api.ts";
 
 /** Names are for people: nothing here is decided by them. */
 const idOf = (name: string): string => `id of ${name}`;

@@ -1,27 +1,28 @@
 import { beforeEach, describe, expect, it } from "vitest";
 import { readJoinToken } from "../../src/swarm/join/join.ts";
-import { FakeEngine, FakeSwarm } from "../support/fake-swarm.ts";
+import { SimulatedEngine, SimulatedSwarm } from "../support/swarm/direct.ts";
+import { tokensOf } from "../support/swarm/state.ts";
 
 const signal = new AbortController().signal;
 
-let swarm: FakeSwarm;
-let manager: FakeEngine;
+let swarm: SimulatedSwarm;
+let manager: SimulatedEngine;
 
 beforeEach(() => {
-  swarm = new FakeSwarm("s1");
-  manager = new FakeEngine("mg0");
+  swarm = new SimulatedSwarm("s1");
+  manager = new SimulatedEngine("mg0");
   manager.enter(swarm, "manager");
 });
 
 describe("join tokens", () => {
   it.each(["worker", "manager"] as const)("for a %s are read from the swarm and print as a secret", async (role) => {
     const token = await readJoinToken([manager], role, signal);
-    expect(token.reveal()).toBe(swarm.tokens[role]);
+    expect(token.reveal()).toBe(tokensOf(swarm.state)[role]);
     expect(`${token} ${JSON.stringify({ token })}`).toBe('[secret] {"token":"[secret]"}');
   });
 
   it("cannot be read when no manager answers, and each says why", async () => {
-    const other = new FakeEngine("mg1");
+    const other = new SimulatedEngine("mg1");
     for (const engine of [manager, other])
       engine.next.set("swarm.inspect", [engine.refuses("GET /swarm", "The swarm does not have a leader.", 500)]);
     await expect(readJoinToken([manager, other], "worker", signal)).rejects.toMatchObject({
@@ -35,7 +36,7 @@ describe("join tokens", () => {
   });
 
   it("are not asked of a second manager when the first one says no", async () => {
-    const worker = new FakeEngine("node1");
+    const worker = new SimulatedEngine("node1");
     worker.enter(swarm, "worker");
     await expect(readJoinToken([worker, manager], "worker", signal)).rejects.toMatchObject({ code: "engine.refused" });
     expect(manager.calls).toEqual([]);

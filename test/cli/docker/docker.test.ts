@@ -3,8 +3,8 @@ import { describe, expect, test } from "vitest";
 import type { Host } from "../../../src/cli/context.ts";
 import type { Connection } from "../../../src/ssh/connection.ts";
 import { BeltError } from "../../../src/util/errors.ts";
-import { FakeEngine, FakeSwarm } from "../../support/fake-swarm.ts";
 import { ScriptedConnection } from "../../support/scripted-connection.ts";
+import { SimulatedEngine, SimulatedSwarm } from "../../support/swarm/direct.ts";
 import { belt, fakeCluster, libraryOf, type Setting, socketPair } from "../fakes.ts";
 
 /** A connection whose engine answers every byte with itself in capitals. */
@@ -127,15 +127,16 @@ describe("belt docker", () => {
 });
 
 describe("belt docker swarm join", () => {
-  const network = new Map([["10.0.0.1:2377", new FakeSwarm("s1")]]);
   const join = ["docker", "swarm", "join", "--token", "SWMTKN-1-worker", "10.0.0.1:2377"];
 
   function joining(
-    change: (engine: FakeEngine) => void = () => {},
-  ): Setting & { readonly engines: Map<string, FakeEngine> } {
-    const engines = new Map<string, FakeEngine>();
+    change: (engine: SimulatedEngine) => void = () => {},
+  ): Setting & { readonly engines: Map<string, SimulatedEngine> } {
+    const swarm = new SimulatedSwarm("s1");
+    new SimulatedEngine("mg1").enter(swarm, "manager", "10.0.0.1:2377");
+    const engines = new Map<string, SimulatedEngine>();
     const engine = async (name: string) => {
-      const made = new FakeEngine(name, network);
+      const made = new SimulatedEngine(name, swarm);
       change(made);
       engines.set(name, made);
       return made;

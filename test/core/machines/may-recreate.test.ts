@@ -10,7 +10,7 @@ import type { Operation } from "../../../src/state/journal/records.ts";
 import type { SwarmNode } from "../../../src/swarm/engine.ts";
 import { systemClock } from "../../../src/util/async/clock.ts";
 import { BeltError } from "../../../src/util/errors.ts";
-import { FakeEngine, FakeSwarm } from "../../support/fake-swarm.ts";
+import { SimulatedEngine, SimulatedSwarm } from "../../support/swarm/direct.ts";
 import { temporaryFolder } from "../../support/temporary.ts";
 import { aMachine, aMachineSpec, aNode, aSpec } from "../../support/world.ts";
 
@@ -36,10 +36,10 @@ async function ask({ machine = aMachine("node1", failed), wanted, journal: prepa
   await using folder = await temporaryFolder();
   const journal = await openJournal(journalFile(path.join(folder.path, "journal")), systemClock);
   await prepare(journal);
-  const swarm = new FakeSwarm("s1");
-  const engine = new FakeEngine("mg1");
+  const swarm = new SimulatedSwarm("s1");
+  const engine = new SimulatedEngine("mg1");
   engine.enter(swarm, "manager");
-  for (const node of nodes ?? []) swarm.nodes.set(node.id, node);
+  for (const node of nodes ?? []) swarm.add(node);
   const asked: string[] = [];
   const context: Partial<ClusterContext> = {
     id: "c1",

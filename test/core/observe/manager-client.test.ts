@@ -4,20 +4,20 @@ import { managerAmong } from "../../../src/core/observe/manager-client.ts";
 import { election } from "../../../src/swarm/managers.ts";
 import { retry } from "../../../src/util/async/retry.ts";
 import { BeltError } from "../../../src/util/errors.ts";
-import { FakeEngine, FakeSwarm } from "../../support/fake-swarm.ts";
 import { JumpingClock } from "../../support/jumping-clock.ts";
+import { SimulatedEngine, SimulatedSwarm } from "../../support/swarm/direct.ts";
 import { aMachine, aMachineSpec, aSpec } from "../../support/world.ts";
 
 const signal = new AbortController().signal;
 
 /** Three managers of one swarm, and a way to cut the power of some. */
 function scene() {
-  const swarm = new FakeSwarm("s1");
-  const engines = new Map(["mg1", "mg2", "mg3"].map((name) => [name, new FakeEngine(name)]));
+  const swarm = new SimulatedSwarm("s1");
+  const engines = new Map(["mg1", "mg2", "mg3"].map((name) => [name, new SimulatedEngine(name)]));
   for (const engine of engines.values()) engine.enter(swarm, "manager");
   const off = new Set<string>();
   const met: string[] = [];
-  const engineOf = (name: string): FakeEngine => {
+  const engineOf = (name: string): SimulatedEngine => {
     const engine = engines.get(name);
     if (engine && !off.has(name)) return engine;
     throw new BeltError("ssh.closed", `${name}: the connection was lost`, { retryable: true });
@@ -26,7 +26,7 @@ function scene() {
   const context = {
     deps,
     journal: { state: {} },
-    lock: { meet: async ({ name }: FakeEngine) => void met.push(name) },
+    lock: { meet: async ({ name }: SimulatedEngine) => void met.push(name) },
     spec: aSpec([...engines.keys()].map((name) => aMachineSpec(name, { role: "manager" }))),
     sessions: { open: async (machine: { readonly name: string }) => ({ machine, engine: engineOf(machine.name) }) },
   } as unknown as SwarmChanger;

@@ -3,10 +3,12 @@ import type { SwarmSpec } from "../../../src/config/types.ts";
 import { findingsOf } from "../../../src/core/plan/findings.ts";
 import { plan } from "../../../src/core/plan/plan.ts";
 import type { SwarmSettings } from "../../../src/swarm/engine.ts";
-import { FakeSwarm } from "../../support/fake-swarm.ts";
+import { SimulatedEngine, SimulatedSwarm } from "../../support/swarm/direct.ts";
 import { aSpec } from "../../support/world.ts";
 
-const usual = new FakeSwarm("s1").settings;
+const manager = new SimulatedEngine("mg1");
+manager.enter(new SimulatedSwarm("s1"), "manager");
+const { settings: usual } = await manager.swarm.inspect(new AbortController().signal);
 const file: SwarmSpec = { advertise: "private", addressPools: [] };
 
 it.each<[string, Partial<SwarmSpec>, Partial<SwarmSettings>, readonly string[]]>([

@@ -4,7 +4,8 @@ import { clusterFolder } from "../../../src/state/home/home.ts";
 import { UnlockKeys } from "../../../src/state/keys/unlock-keys.ts";
 import { Vault } from "../../../src/state/keys/vault.ts";
 import { Secret } from "../../../src/util/secret.ts";
-import { FakeEngine, FakeSwarm } from "../../support/fake-swarm.ts";
+import { SimulatedEngine, SimulatedSwarm } from "../../support/swarm/direct.ts";
+import { unlockKeyOf } from "../../support/swarm/state.ts";
 import { temporaryFolder } from "../../support/temporary.ts";
 
 const signal = new AbortController().signal;
@@ -14,9 +15,9 @@ async function scene() {
   const space = await temporaryFolder();
   const folder = { ...clusterFolder({ path: space.path }, "shop"), keys: space.path };
   const unlockKeys = new UnlockKeys(folder, new Vault(folder, "shop", { env: {}, askPassphrase: undefined }));
-  const [swarm, engine] = [new FakeSwarm("s1"), new FakeEngine("mg1")];
+  const [swarm, engine] = [new SimulatedSwarm("s1"), new SimulatedEngine("mg1")];
   engine.enter(swarm, "manager");
-  swarm.settings = { ...swarm.settings, autolock: true };
+  await engine.swarm.configure({ autolock: true }, signal);
   const restart = (): void => {
     engine.local = { ...engine.local, state: "locked", isManager: false };
   };
@@ -29,11 +30,11 @@ it("unlocks a restarted manager, also one that was off while the key was replace
   await rememberUnlockKey(context, engine, signal);
   expect(await unlocked(context, engine, signal)).toMatchObject({ state: "active" });
   expect(engine.calls).not.toContain("swarm.unlock");
-  const former = swarm.unlockKey;
-  await engine.swarm.rotateUnlockKey();
+  const former = unlockKeyOf(swarm.state);
+  await engine.swarm.rotateUnlockKey(signal);
   await rememberUnlockKey(context, engine, signal);
-  for (const key of [swarm.unlockKey, former]) {
-    swarm.unlockKey = key;
+  for (const key of [unlockKeyOf(swarm.state), former]) {
+    swarm.change({ unlockKey: key });
     restart();
     expect(await unlocked(context, engine, signal)).toMatchObject({ state: "active", isManager: true });
   }

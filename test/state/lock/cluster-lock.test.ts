@@ -5,7 +5,7 @@ import { type ClusterLock, takeClusterLock } from "../../../src/state/lock/clust
 import { askToPause, readSwarmLock } from "../../../src/swarm/swarm-lock.ts";
 import { FakeClock } from "../../support/clock.ts";
 import { testDependencies } from "../../support/dependencies.ts";
-import { FakeEngine, FakeSwarm } from "../../support/fake-swarm.ts";
+import { SimulatedEngine, SimulatedSwarm } from "../../support/swarm/direct.ts";
 import { temporaryFolder } from "../../support/temporary.ts";
 
 const signal = new AbortController().signal;
@@ -14,9 +14,8 @@ const signal = new AbortController().signal;
 async function setting() {
   const space = await temporaryFolder();
   const clock = new FakeClock();
-  const swarm = new FakeSwarm("s1");
-  swarm.now = () => clock.now();
-  const [mg1, mg2] = [new FakeEngine("mg1"), new FakeEngine("mg2")];
+  const swarm = new SimulatedSwarm("s1", clock);
+  const [mg1, mg2] = [new SimulatedEngine("mg1"), new SimulatedEngine("mg2")];
   for (const engine of [mg1, mg2]) engine.enter(swarm, "manager");
   const take = (operator: string, command = "belt up", isStrict = false, aheadMs = 0): Promise<ClusterLock> => {
     const own = { now: () => clock.now() + aheadMs, elapsed: () => clock.elapsed(), sleep: clock.sleep.bind(clock) };
@@ -31,8 +30,8 @@ async function setting() {
   return { clock, swarm, mg1, mg2, take, [Symbol.asyncDispose]: () => space[Symbol.asyncDispose]() };
 }
 
-const label = (swarm: FakeSwarm): { user: string; fence: number } | undefined =>
-  swarm.labels["belt.lock"] === undefined ? undefined : JSON.parse(swarm.labels["belt.lock"]);
+const label = (swarm: SimulatedSwarm): { user: string; fence: number } | undefined =>
+  swarm.state.labels["belt.lock"] === undefined ? undefined : JSON.parse(swarm.state.labels["belt.lock"]);
 
 describe("the lock in the swarm", () => {
   it("is written with the first change and not before, and is gone at the end", async () => {
@@ -99,13 +98,13 @@ describe("the lock in the swarm", () => {
 
   it("writes its own labels only: those of others stay", async () => {
     await using all = await setting();
-    all.swarm.labels = { theirs: "x" };
+    all.swarm.change({ labels: { theirs: "x" } });
     const lock = await all.take("ann");
     await lock.meet(all.mg1, signal);
     await lock.assertHeld();
-    expect(all.swarm.labels).toMatchObject({ theirs: "x" });
+    expect(all.swarm.state.labels).toMatchObject({ theirs: "x" });
     await lock[Symbol.asyncDispose]();
-    expect(all.swarm.labels).toEqual({ theirs: "x" });
+    expect(all.swarm.state.labels).toEqual({ theirs: "x" });
   });
 
   it("tries again when something else changed the cluster object in between", async () => {
@@ -114,7 +113,7 @@ describe("the lock in the swarm", () => {
     await lock.meet(all.mg1, signal);
     all.mg1.next.set("swarm.setLabels", [
       () => {
-        all.swarm.version += 1;
+        all.swarm.change({ version: all.swarm.state.version + 1 });
       },
     ]);
     await lock.assertHeld();
@@ -196,8 +195,8 @@ describe("the lock in the swarm", () => {
     await using ann = await all.take("ann");
     await ann.meet(all.mg1, signal);
     await ann.assertHeld();
-    all.swarm.labels = {};
-    all.swarm.version += 1;
+    all.swarm.change({ labels: {} });
+    all.swarm.change({ version: all.swarm.state.version + 1 });
     await all.clock.advance(31_000);
     expect(ann.lost).toMatchObject({ aborted: true, reason: { code: "guard.lock" } });
     await expect(ann.assertHeld()).rejects.toMatchObject({ code: "guard.lock" });
@@ -329,7 +328,7 @@ describe.each([
 ])("with clocks that differ, where %s, the lock", (_, annMs, bobMs, swarmMs) => {
   it("is not taken from a command that renews it", async () => {
     await using all = await setting();
-    all.swarm.now = () => all.clock.now() + swarmMs;
+    all.swarm.clock = { now: () => all.clock.now() + swarmMs };
     await using ann = await held(all, "ann", "belt up", false, annMs);
     await all.clock.advance(130_000);
     await using bob = await all.take("bob", "belt up", false, bobMs);
@@ -341,7 +340,7 @@ describe.each([
 
   it("is taken without a wait a minute after its last renewal", async () => {
     await using all = await setting();
-    all.swarm.now = () => all.clock.now() + swarmMs;
+    all.swarm.clock = { now: () => all.clock.now() + swarmMs };
     await using _ann = await held(all, "ann", "belt up", false, annMs);
     cutOff(all.mg1);
     await all.clock.advance(61_000);
@@ -358,8 +357,12 @@ describe("the lock of a command that was killed", () => {
     const all = await setting();
     const process = { host: "desk", pid: 1, startTime: "1", boot: "b", user: "ann", command: "belt up" };
     const lease = { owner: "x", fence: 4, ...process, since: "then", beatMs: all.clock.now() };
-    await all.mg1.swarm.setLabels({ "belt.lock": JSON.stringify(lease) }, all.swarm.version);
-    return { ...all, lease, change: () => all.mg1.swarm.setLabels(all.swarm.labels, all.swarm.version) };
+    await all.mg1.swarm.setLabels({ "belt.lock": JSON.stringify(lease) }, all.swarm.state.version, signal);
+    return {
+      ...all,
+      lease,
+      change: () => all.mg1.swarm.setLabels(all.swarm.state.labels, all.swarm.state.version, signal),
+    };
   }
 
   it("expires no later for being asked for, and stays as the releases read it", async () => {

@@ -1,4 +1,3 @@
-import type { SwarmNode } from "../../../src/swarm/engine.ts";
 import { engines, readWorld, type World, type WorldMachine } from "./state.ts";
 
 /** The version of the engine's package on a machine; empty if it has none. Docker's own packages have an epoch. */
@@ -10,11 +9,6 @@ export function engineOn({ archives }: World, { engine }: WorldMachine): string 
 export function reportedBy(world: World, name: string): string | undefined {
   const host = world.machines[name];
   return world.archives && host && engineOn(world, host).replace(/^5:/, "");
-}
-
-/** A node with that version. */
-export function withEngine(world: World, node: SwarmNode): SwarmNode {
-  return { ...node, engineVersion: reportedBy(world, node.hostname) ?? node.engineVersion };
 }
 
 /** What a script reports, and the table of versions that it prints. */

@@ -1,6 +1,6 @@
 import type { Machine, PowerControl } from "../../../src/providers/provider.ts";
+import { returned } from "../swarm/raft.ts";
 import { mustHave } from "./host.ts";
-import { lateness } from "./lateness.ts";
 import { changeWorld, type World } from "./state.ts";
 
 /** Power as with clouds that give a machine another public address at each start, and none while it is off. */
@@ -9,8 +9,8 @@ export function powerIn(folder: string): PowerControl {
     changeWorld(folder, (world) => {
       const own = mustHave(world.machines, machine.name);
       const now = change(own.machine, world);
-      const back = now.state.kind === "running" ? returning(world, machine.name) : {};
-      const { machines } = { ...world, ...back };
+      const back = now.state.kind === "running" ? returned(world, machine.name) : world;
+      const { machines } = back;
       return {
         ...back,
         machines: {
@@ -30,18 +30,4 @@ export function powerIn(folder: string): PowerControl {
 /** A machine after its start, at an address that none had before. */
 export function started(machine: Machine, { ledger }: Pick<World, "ledger">): Machine {
   return { ...machine, state: { kind: "running" }, publicAddress: `10.9.1.${ledger.length}` };
-}
-
-/** A manager that lost its vote while it was off learns that from the others, and joins them again after a while. */
-function returning({ machines, swarms, nowMs }: World, name: string): Partial<World> {
-  const own = mustHave(machines, name);
-  const { local, swarmId = "" } = own;
-  const swarm = swarms[swarmId];
-  const node = swarm?.nodes.find(({ id }) => id === local?.nodeId);
-  if (!swarm || !local || node?.role !== "manager" || node.manager) return {};
-  const roles = { ...swarm.roles, [node.id]: { role: "manager" as const, at: nowMs + lateness.returnMs } };
-  return {
-    machines: { ...machines, [name]: { ...own, local: { ...local, isManager: false, swarmId: undefined } } },
-    swarms: { ...swarms, [swarmId]: { ...swarm, roles } },
-  };
 }

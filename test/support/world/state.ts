@@ -1,16 +1,15 @@
 import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import type { Machine } from "../../../src/providers/provider.ts";
-import type { LocalSwarm, SwarmNode } from "../../../src/swarm/engine.ts";
-import { overtaken } from "./lateness.ts";
+import { advance } from "../swarm/advance.ts";
+import { type Host, type Service, type Simulation, type Swarm, withSwarm } from "../swarm/state.ts";
+import { deployed, type Replica, replicasOf } from "../swarm/workload.ts";
 
 /** A machine of the world: what its provider keeps of it, and what happened on it. */
-export interface WorldMachine {
+export interface WorldMachine extends Host {
   readonly machine: Machine;
   /** Whether nobody gets through to it from where belt runs, until it is restarted. */
   readonly isSilent?: boolean;
-  /** Whether its engine is stopped, until somebody starts it. */
-  readonly isEngineOff?: boolean;
   /** What its engine logs whenever it is started, if that fails because of its swarm state. */
   readonly damage?: string | undefined;
   readonly authorizedKeys: readonly string[];
@@ -55,76 +54,26 @@ export interface WorldMachine {
   readonly volumes?: readonly object[];
   /** Its paths that exist. One without a size has no file; one of size `slow` is too large to measure. */
   readonly paths?: Readonly<Record<string, { readonly type?: string; readonly kiB?: number | "slow" }>>;
-  readonly local: LocalSwarm | undefined;
-  /** The swarm that its engine is in. */
-  readonly swarmId: string | undefined;
 }
 
 /** The versions of the engine's package that apt knows on all machines. */
 export const engines = ["26.1.5+dfsg1-9", "26.1.9+dfsg1-9"] as const;
 
-/** A swarm as its managers list it, and what they do not say of it: since when, in milliseconds of the world's time. */
-export interface WorldSwarm {
-  readonly labels: Readonly<Record<string, string>>;
-  readonly version: number;
-  readonly updatedMs?: number;
-  readonly nodes: readonly SwarmNode[];
-  /** Since when no engine is a node any more, by the node's id. */
-  readonly gone?: Readonly<Record<string, number>>;
-  /** The roles that were asked for, and when, by the node's id. */
-  readonly roles?: Readonly<Record<string, { readonly role: SwarmNode["role"]; readonly at: number }>>;
-  /** When there can be a leader again. */
-  readonly leaderlessFrom?: number | undefined;
-  /** When the leader became one, unless it founded the swarm. */
-  readonly ledFrom?: number;
-}
-
 /** A manager's state on its disk. Here it is the swarm as the world keeps it, in place of certificates and a Raft log. */
 export interface SwarmCopy {
   readonly nodeId: string;
   readonly swarmId: string;
-  readonly swarm: WorldSwarm;
-}
-
-/** A task of the scheduler. A node that is drained loses its tasks at once, but for those that do not stop. */
-export interface WorldTask {
-  /** The host name of its node. */
-  readonly on: string;
-  readonly service: string;
-  /** The volumes of its node that it mounts; each has 1 MiB. */
-  readonly volumes?: readonly string[];
-  readonly stops?: boolean;
-  /** How long its container takes to stop once it runs elsewhere; 0 by default. */
-  readonly stopMs?: number;
-  /** Whether its container ends again and again. */
-  readonly isBroken?: boolean;
-  /** Its service's, as the next one. */
-  readonly constraints?: readonly string[];
-  readonly maxPerNode?: number;
-  readonly labels?: Readonly<Record<string, string>>;
-}
-
-/** A service whose spec was changed; all others are as their tasks say. */
-export interface WorldService {
-  readonly version: number;
-  readonly spec: Readonly<Record<string, unknown>>;
-  readonly previous?: Readonly<Record<string, unknown>>;
+  readonly swarm: Swarm;
 }
 
 /** Everything outside of belt, as it stands on the disk: it outlives every belt that acts on it. */
-export interface World {
-  /** The time at which something happened last, in milliseconds since the epoch. */
-  readonly nowMs: number;
+export interface World extends Simulation {
   readonly machines: Readonly<Record<string, WorldMachine>>;
-  readonly swarms: Readonly<Record<string, WorldSwarm>>;
   readonly shared: readonly string[];
-  readonly tasks: readonly WorldTask[];
-  /** Tasks that run elsewhere by now, and when their old containers have stopped. */
-  readonly stopping?: readonly (WorldTask & { readonly untilMs: number })[];
-  /** Tasks that have failed, oldest first. */
-  readonly failedTasks?: readonly (WorldTask & { readonly error: string })[];
-  /** By id. */
-  readonly services: Readonly<Record<string, WorldService>>;
+  /** What the swarm runs, in short. A change that sets this or the next deploys it, in place of all that ran. */
+  readonly tasks: readonly Replica[];
+  /** The swarm's services, by id. */
+  readonly services: Readonly<Record<string, Service>>;
   /** Where engines come from, if not all images have the usual one. Versions are as Docker counts them. */
   readonly archives?: { readonly image?: string; readonly distro: string; readonly docker: readonly string[] };
   /** The size of the newest Raft snapshot on each manager. */
@@ -175,8 +124,24 @@ export function readWorld(folder: string): World {
 
 /** Changes the world at one stroke: a process that is killed has changed it wholly or not at all. */
 export function changeWorld(folder: string, change: (world: World) => Partial<World>): void {
-  const world = readWorld(folder);
-  putWorld(folder, overtaken({ ...world, ...change(world) }));
+  const before = readWorld(folder);
+  const { nowMs, ...changed } = { ...before, ...change(before) };
+  const world = advance(withWorkload({ ...changed, nowMs: before.nowMs }, before), nowMs);
+  const [, swarm] = newestSwarm(world) ?? [];
+  const isSame = swarm?.tasks === newestSwarm(before)?.[1].tasks;
+  const tasks = isSame && world.tasks === before.tasks ? world.tasks : swarm ? replicasOf(swarm) : [];
+  putWorld(folder, { ...world, tasks, services: swarm?.services ?? {} });
+}
+
+function withWorkload(world: World, before: World): World {
+  const { tasks, services, nowMs } = world;
+  const [id, swarm] = newestSwarm(world) ?? [];
+  if (!id || !swarm || (tasks === before.tasks && services === before.services)) return world;
+  return withSwarm(world, id, deployed(swarm, tasks, services, nowMs));
+}
+
+function newestSwarm({ swarms }: World): readonly [string, Swarm] | undefined {
+  return Object.entries(swarms).at(-1);
 }
 
 function putWorld(folder: string, world: World): void {

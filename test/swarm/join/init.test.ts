@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, it } from "vitest";
 import type { InitRequest } from "../../../src/swarm/engine.ts";
 import { initSwarm, type SwarmInit } from "../../../src/swarm/join/init.ts";
 import { FakeClock } from "../../support/clock.ts";
-import { FakeEngine, FakeSwarm } from "../../support/fake-swarm.ts";
+import { SimulatedEngine, SimulatedSwarm } from "../../support/swarm/direct.ts";
 
 const signal = new AbortController().signal;
 const request: InitRequest = {
@@ -16,12 +16,12 @@ const request: InitRequest = {
 };
 
 let clock: FakeClock;
-let engine: FakeEngine;
+let engine: SimulatedEngine;
 let init: SwarmInit;
 
 beforeEach(() => {
   clock = new FakeClock();
-  engine = new FakeEngine("mg0");
+  engine = new SimulatedEngine("mg0");
   init = { request, swarmId: undefined, clock };
 });
 
@@ -42,13 +42,13 @@ describe("init", () => {
   });
 
   it("changes nothing on a manager of the swarm that is known by its id", async () => {
-    engine.enter(new FakeSwarm("s1"), "manager");
+    engine.enter(new SimulatedSwarm("s1"), "manager");
     const result = await initSwarm(engine, { ...init, swarmId: "s1" }, signal);
     expect(result).toEqual({ nodeId: "mg0-id", swarmId: "s1", effect: "unchanged" });
   });
 
   it("refuses a manager of a swarm that is not ours, and leaves it alone", async () => {
-    engine.enter(new FakeSwarm("s2"), "manager");
+    engine.enter(new SimulatedSwarm("s2"), "manager");
     await expect(initSwarm(engine, { ...init, swarmId: "s1" }, signal)).rejects.toMatchObject({
       code: "swarm.foreign",
       message: expect.stringContaining("mg0 is not in this cluster's swarm: it is a manager of the swarm s2"),
@@ -57,7 +57,7 @@ describe("init", () => {
   });
 
   it("refuses a worker", async () => {
-    engine.enter(new FakeSwarm("s2"), "worker");
+    engine.enter(new SimulatedSwarm("s2"), "worker");
     await expect(initSwarm(engine, init, signal)).rejects.toMatchObject({ code: "swarm.foreign" });
   });
 
@@ -70,7 +70,7 @@ describe("init", () => {
   });
 
   it("waits for an engine that was just restarted", async () => {
-    const swarm = new FakeSwarm("s1");
+    const swarm = new SimulatedSwarm("s1");
     engine.enter(swarm, "manager");
     const active = engine.local;
     engine.local = { ...active, state: "pending" };

@@ -1,25 +1,25 @@
 import { beforeEach, describe, expect, it } from "vitest";
 import { joinSwarm, type SwarmJoin } from "../../../src/swarm/join/join.ts";
 import { FakeClock } from "../../support/clock.ts";
-import { FakeEngine, FakeSwarm } from "../../support/fake-swarm.ts";
+import { SimulatedEngine, SimulatedSwarm } from "../../support/swarm/direct.ts";
+import { tokensOf } from "../../support/swarm/state.ts";
 
 const signal = new AbortController().signal;
 const timedOut =
   "Timeout was reached before node joined. The attempt to join the swarm will continue in the background.";
 
 let clock: FakeClock;
-let swarm: FakeSwarm;
-let manager: FakeEngine;
-let engine: FakeEngine;
+let swarm: SimulatedSwarm;
+let manager: SimulatedEngine;
+let engine: SimulatedEngine;
 let join: SwarmJoin;
 
 beforeEach(() => {
   clock = new FakeClock();
-  const network = new Map<string, FakeSwarm>();
-  swarm = new FakeSwarm("s1");
-  manager = new FakeEngine("mg0", network);
+  swarm = new SimulatedSwarm("s1", clock);
+  manager = new SimulatedEngine("mg0");
   manager.enter(swarm, "manager");
-  engine = new FakeEngine("node1", network);
+  engine = new SimulatedEngine("node1", swarm);
   const addresses = { advertiseAddress: "10.0.0.2", dataPathAddress: "10.0.0.2", listenAddress: "10.0.0.2:2377" };
   const request = { ...addresses, managers: ["mg0:2377"] };
   join = { engine, managers: [manager], role: "worker", request, repair: true, clock };
@@ -39,8 +39,8 @@ describe("a machine in no swarm", () => {
   it.each(["worker", "manager"] as const)("joins as %s with that role's token", async (role) => {
     const result = await joinSwarm({ ...join, role }, signal);
     expect(result).toEqual({ nodeId: "node1-id", effect: "changed" });
-    expect(swarm.nodes.get("node1-id")?.role).toBe(role);
-    expect(engine.joins[0]?.token.reveal()).toBe(swarm.tokens[role]);
+    expect(swarm.node("node1-id")?.role).toBe(role);
+    expect(engine.joins[0]?.token.reveal()).toBe(tokensOf(swarm.state)[role]);
   });
 
   it("asks the manager for the token only", async () => {
@@ -50,7 +50,7 @@ describe("a machine in no swarm", () => {
   });
 
   it("gets the token from the next manager when the first does not answer", async () => {
-    const gone = new FakeEngine("mg1");
+    const gone = new SimulatedEngine("mg1");
     gone.next.set("swarm.inspect", [gone.refuses("GET /swarm", "The swarm does not have a leader.")]);
     expect((await joinSwarm({ ...join, managers: [gone, manager] }, signal)).effect).toBe("changed");
   });
@@ -73,7 +73,7 @@ describe("a machine in no swarm", () => {
     manager.next.set("swarm.inspect", [() => {}]);
     engine.next.set("swarm.join", [
       () => {
-        swarm.tokens = { worker: "SWMTKN-1-new", manager: "SWMTKN-1-newer" };
+        swarm.change({ tokens: { worker: "SWMTKN-1-new", manager: "SWMTKN-1-newer" } });
       },
     ]);
     await expect(joinSwarm(join, signal)).rejects.toMatchObject({ code: "swarm.token", retryable: true });
@@ -88,7 +88,7 @@ describe("a machine that is in already", () => {
   });
 
   it("is refused when it is in another swarm, also with leave to repair", async () => {
-    engine.enter(new FakeSwarm("s2"), "worker", "elsewhere:2377");
+    engine.enter(new SimulatedSwarm("s2"), "worker", "elsewhere:2377");
     engine.local = { ...engine.local, nodeId: "other-id" };
     await expect(joinSwarm(join, signal)).rejects.toMatchObject({ code: "swarm.foreign" });
     expect(engine.calls).toEqual(["info"]);
@@ -109,10 +109,10 @@ describe("a join that the engine gave up waiting for", () => {
     const joining = joinSwarm(join, signal);
     await clock.advance(1_000);
     engine.enter(swarm, "worker");
-    const node = swarm.nodes.get("node1-id");
-    swarm.nodes.delete("node1-id");
+    const node = swarm.node("node1-id");
+    swarm.remove("node1-id");
     await clock.advance(5_000);
-    if (node) swarm.nodes.set(node.id, node);
+    if (node) swarm.add(node);
     expect((await clock.runUntil(joining)).nodeId).toBe("node1-id");
     expect(clock.elapsed()).toBeGreaterThanOrEqual(6_000);
   });

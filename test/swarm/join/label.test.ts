@@ -1,18 +1,18 @@
 import { beforeEach, describe, expect, it } from "vitest";
 import { applyNodeSettings } from "../../../src/swarm/join/label.ts";
-import { FakeEngine, FakeSwarm } from "../../support/fake-swarm.ts";
+import { SimulatedEngine, SimulatedSwarm } from "../../support/swarm/direct.ts";
 
 const signal = new AbortController().signal;
 
-let swarm: FakeSwarm;
-let manager: FakeEngine;
+let swarm: SimulatedSwarm;
+let manager: SimulatedEngine;
 let nodeId: string;
 
 beforeEach(() => {
-  swarm = new FakeSwarm("s1");
-  manager = new FakeEngine("mg0");
+  swarm = new SimulatedSwarm("s1");
+  manager = new SimulatedEngine("mg0");
   manager.enter(swarm, "manager");
-  nodeId = new FakeEngine("node1").enter(swarm, "worker");
+  nodeId = new SimulatedEngine("node1").enter(swarm, "worker");
 });
 
 /** Somebody else changes the node just before our next update. */
@@ -22,7 +22,7 @@ describe("a node's settings", () => {
   it("are set with the label that links it to its machine", async () => {
     const settings = { machineId: "m1", labels: { disk: "ssd" }, availability: "drain" } as const;
     expect(await applyNodeSettings(manager, nodeId, settings, signal)).toBe("changed");
-    expect(swarm.nodes.get(nodeId)).toMatchObject({
+    expect(swarm.node(nodeId)).toMatchObject({
       labels: { disk: "ssd", "belt.machine": "m1" },
       availability: "drain",
       role: "worker",
@@ -40,7 +40,7 @@ describe("a node's settings", () => {
   it("leave labels alone that somebody else has set, and an availability that is not named", async () => {
     swarm.touch(nodeId, { labels: { theirs: "1", disk: "hdd" }, availability: "drain" });
     await applyNodeSettings(manager, nodeId, { machineId: "m1", labels: { disk: "ssd" } }, signal);
-    expect(swarm.nodes.get(nodeId)).toMatchObject({
+    expect(swarm.node(nodeId)).toMatchObject({
       labels: { theirs: "1", disk: "ssd", "belt.machine": "m1" },
       availability: "drain",
     });
@@ -50,13 +50,13 @@ describe("a node's settings", () => {
     swarm.touch(nodeId, { labels: { theirs: "1", disk: "ssd", zone: "a" } });
     const settings = { machineId: "m1", labels: { zone: "a" }, ownedLabelKeys: ["disk", "zone"] };
     await applyNodeSettings(manager, nodeId, settings, signal);
-    expect(swarm.nodes.get(nodeId)?.labels).toEqual({ theirs: "1", zone: "a", "belt.machine": "m1" });
+    expect(swarm.node(nodeId)?.labels).toEqual({ theirs: "1", zone: "a", "belt.machine": "m1" });
   });
 
   it("are tried again on the new version when the node changed meanwhile, and keep that change", async () => {
     manager.next.set("nodes.update", [meanwhile, meanwhile]);
     expect(await applyNodeSettings(manager, nodeId, { machineId: "m1", labels: {} }, signal)).toBe("changed");
-    expect(swarm.nodes.get(nodeId)).toMatchObject({ message: "heartbeat", labels: { "belt.machine": "m1" } });
+    expect(swarm.node(nodeId)).toMatchObject({ message: "heartbeat", labels: { "belt.machine": "m1" } });
   });
 
   it("are given up after some conflicts: retrying is bounded", async () => {

@@ -2,22 +2,23 @@ import { beforeEach, describe, expect, it } from "vitest";
 import type { SwarmNode } from "../../../src/swarm/engine.ts";
 import { type ExpectedNode, faultsOf, verifySwarm } from "../../../src/swarm/join/verify.ts";
 import { FakeClock } from "../../support/clock.ts";
-import { FakeEngine, FakeSwarm, readyNode } from "../../support/fake-swarm.ts";
+import { readyNode } from "../../support/swarm/api.ts";
+import { SimulatedEngine, SimulatedSwarm } from "../../support/swarm/direct.ts";
 
 const signal = new AbortController().signal;
 
 let clock: FakeClock;
-let swarm: FakeSwarm;
-let manager: FakeEngine;
+let swarm: SimulatedSwarm;
+let manager: SimulatedEngine;
 let expected: readonly ExpectedNode[];
 
 beforeEach(() => {
   clock = new FakeClock();
-  swarm = new FakeSwarm("s1");
-  manager = new FakeEngine("mg0");
+  swarm = new SimulatedSwarm("s1");
+  manager = new SimulatedEngine("mg0");
   expected = [
     { name: "mg0", nodeId: manager.enter(swarm, "manager"), role: "manager" },
-    { name: "node1", nodeId: new FakeEngine("node1").enter(swarm, "worker"), role: "worker" },
+    { name: "node1", nodeId: new SimulatedEngine("node1").enter(swarm, "worker"), role: "worker" },
   ];
 });
 
@@ -32,7 +33,7 @@ describe("a swarm that is as it should be", () => {
   });
 
   it("may have other nodes, which may be down", async () => {
-    swarm.nodes.set("x", readyNode("x", "stranger", "worker"));
+    swarm.add(readyNode("x", "stranger", "worker"));
     swarm.touch("x", { status: "down" });
     expect(await verify()).toHaveLength(3);
   });
@@ -52,7 +53,7 @@ describe("a swarm that is as it should be", () => {
 
 describe("a swarm that is not as it should be", () => {
   it("fails after the deadline, naming each node and what is wrong with it", async () => {
-    swarm.touch("mg0-id", { role: "worker", manager: undefined });
+    swarm.touch("mg0-id", { role: "worker" });
     swarm.touch("node1-id", { status: "down", message: "heartbeat failure" });
     await expect(verify()).rejects.toMatchObject({
       code: "swarm.unverified",

@@ -1,0 +1,332 @@
+import { isDeepStrictEqual } from "node:util";
+import type { RawObject, SwarmNode } from "../../../src/swarm/engine.ts";
+import { withSpec } from "./orchestrator.ts";
+import { isLed } from "./raft.ts";
+import {
+  outside,
+  type Service,
+  type Simulation,
+  type Swarm,
+  type Task,
+  tokensOf,
+  unlockKeyOf,
+  withHost,
+  withSwarm,
+} from "./state.ts";
+
+/** One call of the Engine API, without the version in its path. */
+export interface Call {
+  /** The machine whose engine gets it. */
+  readonly name: string;
+  readonly method: string;
+  readonly path: string;
+  readonly query: URLSearchParams;
+  readonly body?: unknown;
+  /** The id that the engine gets if this makes it a node. */
+  readonly nextId?: string;
+  /** The version of a machine's engine, where that is not {@link engineVersion}. */
+  readonly versionOf?: (name: string) => string | undefined;
+}
+
+/** What a call has done. */
+export interface Written<S> {
+  readonly state: S;
+  /** What took effect, such as `join node1`. */
+  readonly event?: string | undefined;
+  readonly body?: unknown;
+}
+
+/** An engine's refusal, with its HTTP status and its own message. */
+export class Refused extends Error {
+  readonly status: number;
+
+  constructor(status: number, message: string) {
+    super(message);
+    this.status = status;
+  }
+}
+
+const engineVersion = "26.1.5";
+
+const outOfSequence = (): Refused => new Refused(500, "rpc error: code = Unknown desc = update out of sequence");
+const failedPrecondition = (why: string): Refused =>
+  new Refused(400, `rpc error: code = FailedPrecondition desc = ${why}`);
+
+/** Refuses what a manager passes on to its leader while there is none. */
+export function mustBeLed({ machines, swarms }: Simulation, { name, path }: Call): void {
+  const { local, swarmId = "" } = machines[name] ?? {};
+  if (!local?.isManager || !/^\/(nodes|tasks|services|secrets|configs|swarm$|swarm\/update)/.test(path)) return;
+  if (swarms[swarmId] && isLed(swarms[swarmId])) return;
+  const more = "It's possible that too few managers are online. Make sure more than half of the managers are online.";
+  throw new Refused(503, `rpc error: code = Unknown desc = The swarm does not have a leader. ${more}`);
+}
+
+/** The reply to a `GET`. @throws Refused */
+export function read(state: Simulation, call: Call): unknown {
+  const { name, path, query, versionOf } = call;
+  const version = versionOf?.(name) ?? engineVersion;
+  if (path === "/version") return { Version: version, ApiVersion: "1.45", Os: "linux", Arch: "amd64" };
+  if (path === "/info") return { ID: name, Name: name, ServerVersion: version, Swarm: localBody(state, name) };
+  const { id, swarm } = managed(state, name);
+  const [, subject, key] = path.split("/");
+  switch (subject) {
+    case "swarm":
+      if (key !== "unlockkey") return swarmBody(id, swarm);
+      return { UnlockKey: Object(swarm.spec?.["EncryptionConfig"]).AutoLockManagers ? unlockKeyOf(swarm) : "" };
+    case "nodes":
+      return key ? nodeBody(nodeIn(swarm, key), call) : swarm.nodes.map((node) => nodeBody(node, call));
+    case "services":
+      return key ? serviceBody(key, serviceIn(swarm, key)) : servicesBody(swarm);
+    case "tasks": {
+      const { node, service, "desired-state": desired } = JSON.parse(query.get("filters") ?? "{}");
+      const matches = (task: Task): boolean =>
+        [node?.includes(task.nodeId), service?.includes(task.serviceId), desired?.includes(task.desired)].every(
+          (one) => one !== false,
+        );
+      return (swarm.tasks ?? []).filter(matches).map(taskBody);
+    }
+    default:
+      throw new Error(`the simulated swarm has no ${path}`);
+  }
+}
+
+/** Carries out a `POST` or a `DELETE`. What follows from it comes with the next `advance`. @throws Refused */
+export function write<S extends Simulation>(state: S, call: Call): Written<S> {
+  const { method, path } = call;
+  const [, subject, key = ""] = path.split("/");
+  if (subject === "nodes") return method === "DELETE" ? removeNode(state, call, key) : updateNode(state, call, key);
+  if (subject === "services") return updateService(state, call, key);
+  const action = subject === "swarm" && { init, join, leave, unlock, update: updateSwarm }[key];
+  if (!action) throw new Error(`the simulated swarm has no ${method} ${path}`);
+  return action(state, call);
+}
+
+/** Puts an engine into a swarm as a node that is ready. The first manager leads. */
+export function entered<S extends Simulation>(state: S, swarmId: string, node: SwarmNode): S {
+  const others = state.swarms[swarmId].nodes.filter(({ id }) => id !== node.id);
+  const manager = node.manager && { ...node.manager, leader: !others.some((one) => one.manager) };
+  const { resources } = state.machines[node.hostname] ?? {};
+  const nodes = [...others, { ...node, manager, ...(resources && { resources }) }];
+  const isManager = node.role === "manager";
+  const managers = nodes.flatMap((one) => one.manager?.address ?? []);
+  const own = { state: "active", nodeId: node.id, isManager, swarmId: isManager ? swarmId : undefined } as const;
+  const local = { ...outside, ...own, managers };
+  return withHost(withSwarm(state, swarmId, { nodes }), node.hostname, { local, swarmId });
+}
+
+/** A node as a manager lists it once all is well. */
+export function readyNode(id: string, hostname: string, role: SwarmNode["role"], address = "10.0.0.1:2377"): SwarmNode {
+  return {
+    id,
+    version: 5,
+    hostname,
+    role,
+    availability: "active",
+    labels: {},
+    status: "ready",
+    message: "",
+    address: address.replace(/:\d+$/, ""),
+    engineVersion,
+    manager: role === "manager" ? { leader: true, reachability: "reachable", address } : undefined,
+  };
+}
+
+function init<S extends Simulation>(state: S, call: Call): Written<S> {
+  const { name, body } = call;
+  const { ForceNewCluster, Spec, DataPathPort, DefaultAddrPool, SubnetSize } = Object(body);
+  if (ForceNewCluster) {
+    const { id, swarm } = managed(state, name);
+    const nodeId = state.machines[name]?.local?.nodeId;
+    const nodes = swarm.nodes.map((node) =>
+      node.manager && node.id !== nodeId ? { ...node, manager: undefined, version: node.version + 1 } : node,
+    );
+    return { state: withSwarm(state, id, { nodes }), event: `alone ${name}`, body: nodeId };
+  }
+  mustBeOutside(state, name);
+  const { Labels: labels = {}, ...spec } = Spec ?? {};
+  const id = `swarm-of-${name}`;
+  const swarm = { labels, spec, network: { DataPathPort, DefaultAddrPool, SubnetSize }, version: 10, nodes: [] };
+  const node = newNode(call, "manager");
+  const founded = { ...state, swarms: { ...state.swarms, [id]: swarm } };
+  return { state: entered(founded, id, node), event: `init ${name}`, body: node.id };
+}
+
+function join<S extends Simulation>(state: S, call: Call): Written<S> {
+  const { RemoteAddrs, JoinToken } = Object(call.body);
+  mustBeOutside(state, call.name);
+  // An engine tries only the first address.
+  const [id, swarm] =
+    Object.entries(state.swarms).find(([, { nodes, gone }]) =>
+      nodes.some((node) => node.manager?.address === RemoteAddrs[0] && gone?.[node.id] === undefined),
+    ) ?? [];
+  if (!id || !swarm) throw new Refused(503, "connect: connection refused");
+  const role = (["manager", "worker"] as const).find((one) => tokensOf(swarm)[one] === JoinToken);
+  if (!role) throw new Refused(400, "A valid join token is necessary to join this cluster");
+  return { state: entered(state, id, newNode(call, role)), event: `join ${call.name}` };
+}
+
+function newNode({ name, body, nextId = `${name}-id` }: Call, role: SwarmNode["role"]): SwarmNode {
+  const { ListenAddr, Availability = "active" } = Object(body);
+  return { ...readyNode(nextId, name, role, ListenAddr), availability: Availability };
+}
+
+function leave<S extends Simulation>(state: S, { name, query }: Call): Written<S> {
+  const { local = outside } = state.machines[name] ?? {};
+  if (local.state === "inactive") throw new Refused(503, "This node is not part of a swarm");
+  if (local.isManager && query.get("force") !== "true")
+    throw new Refused(503, "You are attempting to leave the swarm on a node that is participating as a manager.");
+  return { state: withHost(state, name, { local: outside, swarmId: undefined }), event: `out ${name}` };
+}
+
+function unlock<S extends Simulation>(state: S, { name, body }: Call): Written<S> {
+  const { local = outside, swarmId = "" } = state.machines[name] ?? {};
+  if (!state.swarms[swarmId] || Object(body).UnlockKey !== unlockKeyOf(state.swarms[swarmId]))
+    throw new Refused(500, "swarm could not be unlocked: invalid key provided");
+  return { state: withHost(state, name, { local: { ...local, state: "active", isManager: true } }) };
+}
+
+function updateSwarm<S extends Simulation>(state: S, { name, query, body }: Call): Written<S> {
+  const { id, swarm } = managed(state, name);
+  if (query.get("version") !== String(swarm.version)) throw outOfSequence();
+  const { Labels: labels = {}, ...spec } = Object(body);
+  const version = swarm.version + 1;
+  const tokens = {
+    worker: query.has("rotateWorkerToken") ? `SWMTKN-1-worker${version}` : tokensOf(swarm).worker,
+    manager: query.has("rotateManagerToken") ? `SWMTKN-1-manager${version}` : tokensOf(swarm).manager,
+  };
+  const unlockKey = query.has("rotateManagerUnlockKey") ? `SWMKEY-1-key${version}` : unlockKeyOf(swarm);
+  return {
+    state: withSwarm(state, id, { labels, spec, version, updatedMs: state.nowMs, tokens, unlockKey }),
+    event: isDeepStrictEqual(spec, swarm.spec ?? {}) ? undefined : "configure swarm",
+  };
+}
+
+/** Source of the refusals: swarmkit, manager/controlapi/node.go. */
+function updateNode<S extends Simulation>(state: S, { name, query, body }: Call, nodeId: string): Written<S> {
+  const { id, swarm } = managed(state, name);
+  const before = nodeIn(swarm, nodeId);
+  const { Labels: labels = {}, Availability: availability, Role: role } = Object(body);
+  if (before.role === "manager" && role === "worker") {
+    if (!before.manager) throw failedPrecondition("can't find manager in raft memberlist");
+    const others = swarm.nodes.filter((node) => node.manager && node !== before);
+    if (others.filter(({ manager }) => manager?.reachability === "reachable").length * 2 <= others.length)
+      throw failedPrecondition("can't remove member from the raft: this would result in a loss of quorum");
+  }
+  if (query.get("version") !== String(before.version)) throw outOfSequence();
+  const after = { ...before, labels, availability, role, version: before.version + 1 };
+  const nodes = swarm.nodes.map((node) => (node === before ? after : node));
+  const roles = role === before.role ? {} : { roles: { ...swarm.roles, [nodeId]: { role, at: state.nowMs } } };
+  return { state: withSwarm(state, id, { nodes, ...roles }), event: `${changeOf(before, after)} ${before.hostname}` };
+}
+
+function changeOf(before: SwarmNode, { role, availability }: SwarmNode): string {
+  if (before.role !== role) return role === "manager" ? "promote" : "demote";
+  if (before.availability === availability) return "update";
+  return availability === "active" ? "activate" : availability;
+}
+
+function removeNode<S extends Simulation>(state: S, { name, query }: Call, nodeId: string): Written<S> {
+  const { id, swarm } = managed(state, name);
+  const { manager, status, hostname } = nodeIn(swarm, nodeId);
+  const why = "is a cluster manager and is a member of the raft cluster. It must be demoted to worker before removal";
+  if (manager) throw failedPrecondition(`node ${nodeId} ${why}`);
+  if (status !== "down" && query.get("force") !== "true")
+    throw failedPrecondition(`node ${nodeId} is not down and can't be removed`);
+  const nodes = swarm.nodes.filter((node) => node.id !== nodeId);
+  return { state: withSwarm(state, id, { nodes }), event: `leave ${hostname}` };
+}
+
+function updateService<S extends Simulation>(state: S, { name, query, body }: Call, serviceId: string): Written<S> {
+  const { id, swarm } = managed(state, name);
+  const before = serviceIn(swarm, serviceId);
+  if (query.get("version") !== String(before.version)) throw outOfSequence();
+  const isRollback = query.get("rollback") === "previous";
+  if (isRollback && !before.previous) throw failedPrecondition(`service ${serviceId} does not have a previous spec`);
+  const services = { ...swarm.services, [serviceId]: withSpec(before, isRollback ? "previous" : Object(body)) };
+  return { state: withSwarm(state, id, { services }), event: `update service ${before.spec["Name"]}` };
+}
+
+function managed({ machines, swarms }: Simulation, name: string): { readonly id: string; readonly swarm: Swarm } {
+  const { local, swarmId: id = "" } = machines[name] ?? {};
+  if (!local?.isManager || !swarms[id]) throw new Refused(503, "This node is not a swarm manager.");
+  return { id, swarm: swarms[id] };
+}
+
+function mustBeOutside({ machines }: Simulation, name: string): void {
+  if ((machines[name]?.local ?? outside).state !== "inactive")
+    throw new Refused(503, "This node is already part of a swarm.");
+}
+
+function nodeIn({ nodes }: Swarm, id: string): SwarmNode {
+  const node = nodes.find((one) => one.id === id);
+  if (!node) throw new Refused(404, `node ${id} not found`);
+  return node;
+}
+
+function serviceIn({ services }: Swarm, id: string): Service {
+  if (!services?.[id]) throw new Refused(404, `service ${id} not found`);
+  return services[id];
+}
+
+function localBody({ machines, swarms }: Simulation, name: string): RawObject {
+  const { local = outside, swarmId = "" } = machines[name] ?? {};
+  const managers = swarms[swarmId]?.nodes.flatMap(({ manager }) => manager?.address ?? []) ?? local.managers;
+  return {
+    NodeID: local.nodeId,
+    NodeAddr: local.nodeAddress,
+    LocalNodeState: local.state,
+    ControlAvailable: local.isManager,
+    Error: local.error,
+    RemoteManagers: managers.map((Addr) => ({ Addr })),
+    Cluster: local.swarmId === undefined ? undefined : { ID: local.swarmId },
+  };
+}
+
+function swarmBody(id: string, swarm: Swarm): RawObject {
+  const { worker, manager } = tokensOf(swarm);
+  return {
+    ID: id,
+    Version: { Index: swarm.version },
+    UpdatedAt: new Date(swarm.updatedMs ?? 0).toISOString(),
+    Spec: { ...swarm.spec, Labels: swarm.labels },
+    JoinTokens: { Worker: worker, Manager: manager },
+    ...swarm.network,
+  };
+}
+
+function nodeBody({ manager, resources, ...node }: SwarmNode, { versionOf }: Call): RawObject {
+  return {
+    ID: node.id,
+    Version: { Index: node.version },
+    Spec: { Labels: node.labels, Role: node.role, Availability: node.availability },
+    Description: {
+      Hostname: node.hostname,
+      Engine: { EngineVersion: versionOf?.(node.hostname) ?? node.engineVersion },
+      Resources: resources && { NanoCPUs: resources.nanoCpus, MemoryBytes: resources.memoryBytes },
+    },
+    Status: { State: node.status, Message: node.message, Addr: node.address },
+    ManagerStatus: manager && { Leader: manager.leader, Reachability: manager.reachability, Addr: manager.address },
+  };
+}
+
+function serviceBody(id: string, { version, spec, previous, status }: Service): RawObject {
+  const UpdateStatus = status && { State: status };
+  return { ID: id, Version: { Index: version }, Spec: spec, PreviousSpec: previous, UpdateStatus };
+}
+
+/** A task counts as running until its node reports otherwise, which a dead one never does. */
+function servicesBody({ services = {}, tasks = [] }: Swarm): readonly RawObject[] {
+  const byService = Map.groupBy(tasks, ({ serviceId }) => serviceId);
+  return Object.entries(services).map(([id, service]) => {
+    const own = byService.get(id) ?? [];
+    const live = own.filter(({ desired, state }) => desired !== "shutdown" && state !== "complete");
+    const RunningTasks = own.filter(({ state }) => state === "running").length;
+    const DesiredTasks = Object(service.spec["Mode"]).Replicated?.Replicas ?? live.length;
+    return { ...serviceBody(id, service), ServiceStatus: { RunningTasks, DesiredTasks } };
+  });
+}
+
+function taskBody({ id, serviceId, slot, nodeId, template, desired, state, error, sinceMs }: Task): RawObject {
+  const Status = { State: state, Err: error, Timestamp: new Date(sinceMs).toISOString() };
+  return { ID: id, ServiceID: serviceId, Slot: slot, NodeID: nodeId, Spec: template, DesiredState: desired, Status };
+}
