@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { drainedByHand } from "../../../src/ops/drain/empty.ts";
 import { changeEach, type Evacuation, evacuate } from "../../../src/ops/drain/move-tasks.ts";
 import { openJournal } from "../../../src/state/journal/journal.ts";
-import { awaySpec } from "../../../src/swarm/tasks/temporary-spec.ts";
+import { awaySpec, ownersSpec } from "../../../src/swarm/tasks/temporary-spec.ts";
 import { testDependencies } from "../../support/dependencies.ts";
 import { JumpingClock } from "../../support/jumping-clock.ts";
 import { memoryStore } from "../../support/memory-store.ts";
@@ -15,7 +15,7 @@ const signal = new AbortController().signal;
 const update = { Parallelism: 1, Order: "stop-first" };
 
 /** Three workers; `one` runs on node1, `three` on all of them. */
-async function scene() {
+async function scene(settings = {}) {
   const clock = new JumpingClock(0);
   const swarm = new SimulatedSwarm("s1", clock);
   const manager = new SimulatedEngine("mg1");
@@ -23,13 +23,15 @@ async function scene() {
   swarm.touch("mg1-id", { availability: "drain" });
   const nodes = ["node1", "node2", "node3"].map((name) => aNode(name));
   for (const node of nodes) swarm.add(node);
-  swarm.run("one", ["node1"], { UpdateConfig: update });
+  swarm.run("one", ["node1"], { UpdateConfig: { ...update, ...settings } });
   swarm.run("three", ["node1", "node2", "node3"]);
   const deps = testDependencies("/nowhere", { clock, random: () => 0.5 });
   const journal = await openJournal(memoryStore().journal("journal"), clock);
   const go = async (names: readonly string[], force = false, only?: Evacuation["only"]): Promise<void> => {
     const wanted = nodes.map(({ id }) => swarm.node(id) ?? aNode("gone")).filter((one) => names.includes(one.hostname));
-    const drain = () => changeEach({ deps, journal }, { manager, nodes: wanted }, drainedByHand, signal);
+    const drain = async (): Promise<void> => {
+      if (!only) await changeEach({ deps, journal }, { manager, nodes: wanted }, drainedByHand, signal);
+    };
     await evacuate({ deps, journal }, { manager, nodes: wanted, force, drain, ...(only ? { only } : {}) }, signal);
   };
   const services = () => Object.values(swarm.state.services);
@@ -104,9 +106,7 @@ describe("evacuating nodes", () => {
   });
 
   it("stops no task while new ones fail again and again", async () => {
-    const { go, now, specs, swarm, write } = await scene();
-    write((spec) => ({ ...spec, UpdateConfig: { ...update, FailureAction: "continue" } }));
-    const before = specs();
+    const { go, now, before, specs, swarm } = await scene({ FailureAction: "continue" });
     swarm.behave({ serviceId: "id-one", error: "task: non-zero exit (1)" });
     await expect(go(["node1"])).rejects.toMatchObject({ code: "timeout" });
     expect(now()).toMatchObject({ nodes: ["active", "active", "active"], fewest: whole });
@@ -169,7 +169,7 @@ describe("evacuating nodes", () => {
     const { go, now, manager, specs, write, before } = await scene();
     manager.next.set("services.replaceSpec", [() => write((spec) => ({ ...spec, Labels: { theirs: "1" } }))]);
     await go(["node1"]);
-    expect(specs()[0]).toEqual({ ...before[0], Labels: { theirs: "1" } });
+    expect(ownersSpec(specs()[0])).toEqual({ ...before[0], Labels: { theirs: "1" } });
     expect(now()).toMatchObject({ nodes: ["drain", "active", "active"], fewest: whole });
   });
 

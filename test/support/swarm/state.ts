@@ -56,6 +56,8 @@ export interface Service {
   readonly version: number;
   readonly spec: RawObject;
   readonly previous?: RawObject | undefined;
+  /** Whether its spec only follows from a test's list of replicas. */
+  readonly isImplied?: boolean;
   /** The engine's `UpdateStatus.State`. */
   readonly status?: "updating" | "paused" | "completed" | `rollback_${"started" | "paused" | "completed"}` | undefined;
   /** `due` until the updater has seen a new spec. */

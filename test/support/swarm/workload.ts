@@ -13,7 +13,7 @@ export interface Replica {
   readonly stopMs?: number;
   /** Whether its container never gets healthy, so that its task stays `starting`. */
   readonly isBroken?: boolean;
-  /** The local volumes of its service; this and the rest apply only to a service that is new. */
+  /** The local volumes of its service; this and the rest describe a service whose spec nobody has written. */
   readonly volumes?: readonly string[];
   readonly constraints?: readonly string[];
   readonly maxPerNode?: number;
@@ -23,7 +23,7 @@ export interface Replica {
 const neverMs = 1e15;
 
 /**
- * A swarm in which these replicas run, and no others. A service keeps its spec if it is among `known`, with the number of its
+ * A swarm in which these replicas run, and no others. A service keeps a written spec that is among `known`, with the number of its
  * replicas; one that is left without any is removed, unless its spec asks for none.
  */
 export function deployed(
@@ -39,7 +39,8 @@ export function deployed(
   const behaviors: Behavior[] = [];
   let { taskCount = 0 } = swarm;
   for (const [serviceId, own] of Map.groupBy(replicas, ({ service }) => `id-${service}`)) {
-    const service = known[serviceId] ?? { version: 1, spec: specOf(own) };
+    const before = known[serviceId];
+    const service = before && !before.isImplied ? before : { version: 1, spec: specOf(own), isImplied: true };
     const { Replicated, Global, GlobalJob, ReplicatedJob } = Object(service.spec["Mode"]);
     const Mode = Replicated ? { Replicated: { Replicas: own.length } } : service.spec["Mode"];
     services[serviceId] = { ...service, spec: { ...service.spec, Mode } };
@@ -84,14 +85,17 @@ export function replicasOf({ nodes, services = {}, tasks = [], behaviors = [] }:
   const names = new Map(nodes.map(({ id, hostname }) => [id, hostname]));
   return [...Map.groupBy(live, (task) => `${task.serviceId} ${slotOf(task)}`).values()].map((own) => {
     const { nodeId, serviceId, slot } = own.find(({ state }) => state === "running") ?? own[0];
+    const { Name, Labels = {} } = Object(services[serviceId].spec);
     const { Placement, ContainerSpec } = Object(templateOf(services[serviceId]));
     const volumes = (ContainerSpec?.Mounts ?? []).flatMap(({ Source, Target }) => (Target === "/data" ? Source : []));
     const { stopMs, startMs } = behaviors.find((one) => one.serviceId === serviceId && one.slot === slot) ?? {};
     return {
       on: names.get(nodeId) ?? "",
-      service: String(services[serviceId].spec["Name"]),
+      service: Name,
       ...(volumes.length > 0 && { volumes }),
       ...(Placement?.Constraints?.length > 0 && { constraints: Placement.Constraints }),
+      ...(Placement?.MaxReplicas && { maxPerNode: Placement.MaxReplicas }),
+      ...(Object.keys(Labels).length > 0 && { labels: Labels }),
       ...(stopMs && { stopMs }),
       ...(startMs === neverMs && { isBroken: true }),
     };
