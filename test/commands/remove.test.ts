@@ -30,6 +30,7 @@ describe("removing machines", () => {
   });
 
   it("moves tasks only once when several workers leave, and at once where the file says so", async () => {
+    const staying = /^(mg1|node3)$/;
     for (const [how, first] of [
       [
         "evacuate",
@@ -43,7 +44,10 @@ describe("removing machines", () => {
       all.news();
       expect(await remove(all, "node1", "node2")).toMatchObject({ kind: "done" });
       expect(all.news().slice(0, first.length)).toEqual(first);
-      expect(all.world().tasks.length).toBe(how === "evacuate" ? 2 : 0);
+      expect(all.world().tasks.map(({ on }) => on)).toEqual([
+        expect.stringMatching(staying),
+        expect.stringMatching(staying),
+      ]);
     }
   });
 
