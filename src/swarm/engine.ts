@@ -39,6 +39,8 @@ export interface EngineInfo {
   readonly containerdNamespace?: string;
   /** Whether it runs with live-restore, which swarm mode does not support. */
   readonly liveRestore?: boolean;
+  /** The time on its host, in milliseconds since the epoch. */
+  readonly nowMs?: number;
 }
 
 /** Processors and memory; 0 for none. */
@@ -51,6 +53,8 @@ export interface Resources {
 export interface SwarmNode {
   readonly id: string;
   readonly version: number;
+  /** When it was last changed, by the leader's clock, in milliseconds since the epoch. */
+  readonly updatedMs?: number;
   /** The name in the node's spec, which an update must send back; rarely set, and not the hostname. */
   readonly specName?: string;
   readonly hostname: string;

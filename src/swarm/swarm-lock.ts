@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { despiteConflicts } from "./conflict.ts";
-import type { Engine, SwarmObject } from "./engine.ts";
+import type { Engine, SwarmNode, SwarmObject } from "./engine.ts";
 
 /** The label of the swarm's cluster object with the current lock holder. */
 const lockLabel = "belt.lock";
@@ -21,10 +21,12 @@ const schema = z.object({
   user: z.string(),
   command: z.string(),
   since: z.string(),
-  /** The last renewal, by the holder's clock. */
+  /** The last renewal, by the holder's clock: it tells renewals apart, and no other host compares it with a time. */
   beatMs: z.number(),
   /** The same by the swarm's clock. Others add it before their own write hides it; the holder's next renewal removes it. */
   swarmBeatMs: z.number().optional(),
+  /** The id of the leader whose clock that is, if it is known. */
+  swarmBeatBy: z.string().optional(),
   /** Who has asked the holder to pause its rollout. */
   pause: z.string().optional(),
 });
@@ -39,7 +41,7 @@ export interface SwarmLockState {
 }
 
 /** A manager, for its swarm's cluster object. */
-type ManagerClient = Pick<Engine, "swarm">;
+type ManagerClient = Pick<Engine, "nodes" | "swarm">;
 
 /** Reads the current lock holder from a manager. */
 export async function readSwarmLock(manager: ManagerClient, signal: AbortSignal): Promise<SwarmLockState> {
@@ -61,18 +63,42 @@ export async function writeSwarmLock(
   await manager.swarm.setLabels({ ...swarm.labels, [lockLabel]: JSON.stringify(holder) }, swarm.version, signal);
 }
 
-/** For how long a lease is known not to have been renewed, in milliseconds. Both times are the swarm's own. */
-export function provenAgeMs({ swarm: { updatedMs }, holder }: SwarmLockState): number {
-  return updatedMs === undefined ? 0 : updatedMs - (holder?.swarmBeatMs ?? updatedMs);
+/**
+ * When a lease was renewed at the latest, by this leader's clock. An earlier leader may have stamped it, with another clock. But a new
+ * leader rewrites its own node when it takes office, so the time since then is safe to count.
+ */
+function renewedMs({ swarm, holder }: SwarmLockState, leader: SwarmNode | undefined): number | undefined {
+  const stampMs = holder?.swarmBeatMs ?? swarm.updatedMs;
+  if (stampMs === undefined || holder?.swarmBeatBy === leader?.id) return stampMs;
+  return Math.max(stampMs, leader?.updatedMs ?? stampMs);
 }
 
 /**
- * Brings {@link provenAgeMs} up to date. The leader shows its clock only by stamping what is written, so the lease is written
- * again, with the time of its last renewal.
+ * For how long a lease is known not to have been renewed, in milliseconds.
+ *
+ * @param nowMs the leader's time; by default, that of the swarm's last change.
  */
-export async function measureLease(manager: ManagerClient, signal: AbortSignal): Promise<SwarmLockState> {
-  await amend(manager, signal, () => ({}));
-  return await readSwarmLock(manager, signal);
+export function leaseAgeMs(state: SwarmLockState, nodes: readonly SwarmNode[], nowMs = state.swarm.updatedMs): number {
+  return nowMs === undefined ? 0 : nowMs - (renewedMs(state, nodes.find(isLeader)) ?? nowMs);
+}
+
+function isLeader({ manager }: SwarmNode): boolean {
+  return manager?.leader === true;
+}
+
+/** The lease and its age. A leader stamps what is written, so unless the lease is known to have expired, it is written again. */
+export async function measureLease(
+  manager: ManagerClient,
+  seen: SwarmLockState,
+  signal: AbortSignal,
+): Promise<SwarmLockState & { readonly ageMs: number }> {
+  const nodes = await manager.nodes.list(signal);
+  const ageMs = leaseAgeMs(seen, nodes);
+  if (ageMs > swarmLockExpiryMs) return { ...seen, ageMs };
+  const leader = nodes.find(isLeader);
+  await amend(manager, signal, (state) => ({ swarmBeatMs: renewedMs(state, leader), swarmBeatBy: leader?.id }));
+  const state = await readSwarmLock(manager, signal);
+  return { ...state, ageMs: leaseAgeMs(state, await manager.nodes.list(signal)) }; // there may have been an election
 }
 
 /** Asks the lock's owner to pause its rollout; `by` is told to it. Nothing happens if it has released the lock meanwhile. */
@@ -81,18 +107,18 @@ export async function askToPause(
   { owner, by }: { readonly owner: string; readonly by: string },
   signal: AbortSignal,
 ): Promise<void> {
-  await amend(manager, signal, (holder) => (holder.owner === owner ? { pause: by } : undefined));
+  await amend(manager, signal, ({ holder }) => (holder?.owner === owner ? { pause: by } : undefined));
 }
 
 /** Changes another command's lease without renewing it. */
 async function amend(
   manager: ManagerClient,
   signal: AbortSignal,
-  changeOf: (holder: SwarmHolder) => Partial<SwarmHolder> | undefined,
+  changeOf: (state: SwarmLockState) => Partial<SwarmHolder> | undefined,
 ): Promise<void> {
   await despiteConflicts(async () => {
     const { swarm, holder } = await readSwarmLock(manager, signal);
-    const change = holder && changeOf(holder);
+    const change = holder && changeOf({ swarm, holder });
     if (change) await writeSwarmLock(manager, swarm, { swarmBeatMs: swarm.updatedMs, ...holder, ...change }, signal);
   });
 }

@@ -1,9 +1,16 @@
 import { hasEnded } from "../../state/lock/folder-lock.ts";
 import type { SeenLock } from "../../state/store.ts";
-import type { Engine } from "../../swarm/engine.ts";
-import { clearSwarmLock, readSwarmLock, type SwarmHolder, swarmLockExpiryMs } from "../../swarm/swarm-lock.ts";
-import { type LiveCluster, machinesByName } from "../context.ts";
-import { querySwarm } from "../observe/query-swarm.ts";
+import type { Engine, SwarmNode } from "../../swarm/engine.ts";
+import {
+  clearSwarmLock,
+  leaseAgeMs,
+  readSwarmLock,
+  type SwarmHolder,
+  swarmLockExpiryMs,
+} from "../../swarm/swarm-lock.ts";
+import { type LiveCluster, machinesByName, reach } from "../context.ts";
+import { nodesByMachine } from "../observe/identity.ts";
+import { querySwarm, readingDeadlineMs } from "../observe/query-swarm.ts";
 
 /** Who holds a cluster's lock, in its folder and in its swarm. */
 export interface LockState {
@@ -21,16 +28,35 @@ export async function lockState(context: LiveCluster, signal: AbortSignal): Prom
   return { folder: here, swarm: await swarmHolder(context, answer.by.engine, signal), swarmError: undefined };
 }
 
-/** Who holds the lock in the swarm, according to a manager. `expired` is an estimate by this host's clock, and permits no takeover. */
+/** Who holds the lock in the swarm, according to a manager. It writes nothing, and `expired` permits no takeover. */
 export async function swarmHolder(
-  { deps }: Pick<LiveCluster, "deps">,
+  context: LiveCluster,
   manager: Engine,
   signal: AbortSignal,
 ): Promise<LockState["swarm"]> {
-  const { holder } = await readSwarmLock(manager, signal);
+  const { deps } = context;
+  const state = await readSwarmLock(manager, signal);
+  const { holder } = state;
   if (!holder) return undefined;
-  const expired = deps.clock.now() - holder.beatMs > swarmLockExpiryMs || (await hasEnded(holder, deps));
-  return { ...holder, expired };
+  if (holder.host === deps.hostname) {
+    const expired = deps.clock.now() - holder.beatMs > swarmLockExpiryMs || (await hasEnded(holder, deps));
+    return { ...holder, expired };
+  }
+  const nodes = await manager.nodes.list(signal);
+  const nowMs = await leaderTime(context, nodes, signal).catch(() => void signal.throwIfAborted());
+  return { ...holder, expired: leaseAgeMs(state, nodes, nowMs) > swarmLockExpiryMs };
+}
+
+/** The time by the clock that stamps the swarm's changes; `undefined` if the leader is none of the cluster's machines. */
+async function leaderTime(
+  context: LiveCluster,
+  nodes: readonly SwarmNode[],
+  signal: AbortSignal,
+): Promise<number | undefined> {
+  const machines = [...(await machinesByName(context, signal)).values()];
+  const byMachine = nodesByMachine(machines, nodes, new Map());
+  const leader = machines.find(({ id }) => byMachine.get(id)?.manager?.leader);
+  return leader && (await (await reach(context, leader, signal, readingDeadlineMs)).engine.info(signal)).nowMs;
 }
 
 /** Breaks the lock, here and in the swarm: its holder can change nothing more. */

@@ -5,7 +5,6 @@ import {
   clearSwarmLock,
   lockIn,
   measureLease,
-  provenAgeMs,
   readSwarmLock,
   type SwarmHolder,
   type SwarmLockState,
@@ -278,22 +277,21 @@ export class ClusterLock implements Lock {
    */
   async #requireFree(manager: Engine, seen: SwarmLockState, signal: AbortSignal): Promise<SwarmLockState> {
     if (!seen.holder || seen.holder.owner === this.#own.owner || isSame(seen.holder, this.#expired)) return seen;
+    // Nobody could renew a lease in the state that this command has started the swarm from.
+    if (this.#hasStartedSwarm) return seen;
     if (unreleased.has(seen.holder.owner) || (await hasEnded(seen.holder, this.#requester))) return seen;
-    const unmeasured = (): SwarmLockState => ({ ...seen, swarm: { ...seen.swarm, updatedMs: undefined } });
-    const state = provenAgeMs(seen) > swarmLockExpiryMs ? seen : await measureLease(manager, signal).catch(unmeasured);
+    const { ageMs, ...state } = await measureLease(manager, seen, signal).catch(() => ({ ...seen, ageMs: 0 }));
     signal.throwIfAborted();
-    const { swarm, holder } = state;
-    const leftMs = swarmLockExpiryMs - provenAgeMs(state);
-    if (!holder || leftMs < 0) return state;
-    // Any change of the swarm's settings hides a lease's age. The holder's own timestamp only tells whether watching is worthwhile.
-    if ((swarm.updatedMs ?? this.#requester.clock.now()) - holder.beatMs <= swarmLockExpiryMs) throw heldBy(holder);
+    const { holder } = state;
+    if (!holder || ageMs > swarmLockExpiryMs) return state;
+    // Only a holder whose renewal is overdue is worth waiting for.
+    if (ageMs < swarmLockExpiryMs / 2) throw heldBy(holder);
     const what = `\`${holder.command}\` of ${holder.user} on ${holder.host} did not renew its lock in the swarm`;
-    const changed = this.#hasStartedSwarm
-      ? undefined
-      : await poll(this.#requester, { ms: leftMs, everyMs: 1000, what }, signal, async () => {
-          const now = await readSwarmLock(manager, signal);
-          return !isSame(holder, now.holder) && now;
-        });
+    const wait = { ms: swarmLockExpiryMs - ageMs, everyMs: 1000, what };
+    const changed = await poll(this.#requester, wait, signal, async () => {
+      const now = await readSwarmLock(manager, signal);
+      return !isSame(holder, now.holder) && now;
+    });
     if (changed?.holder) throw heldBy(changed.holder);
     this.#expired = holder;
     return changed ?? state;

@@ -12,6 +12,7 @@ import {
   untouchedFor,
 } from "../../util/fs/files.ts";
 import { type HeldFile, holdNewFile } from "../../util/fs/held-file.ts";
+import { pathExists } from "../../util/fs/host-files.ts";
 import { bootId, processStartTime } from "../../util/process/liveness.ts";
 import type { Claim, Holder, Lock, LockRequester, SeenLock } from "../store.ts";
 
@@ -61,25 +62,25 @@ export async function takeLock(file: string, claim: Claim, requester: LockReques
 }
 
 /**
- * In a folder that hosts share, the time of a renewal is from another host's clock, so the file system is asked when it happened. If
- * only that calls it recent, the file was just copied or the clocks differ: the next renewal tells which.
+ * Another host's lock that looks recent may be in a folder that was just copied, so it is watched until it is renewed or has expired.
  */
 async function isAlive(file: string, seen: SeenLock, requester: LockRequester): Promise<boolean> {
-  if (seen.host === requester.hostname) return seen.owner === "alive";
-  if (((await untouchedFor(file)) ?? Number.POSITIVE_INFINITY) > expiryMs) return false;
-  if (seen.owner === "alive") return true;
-  const wait = { ms: 2 * beatEveryMs, everyMs: 500, what: `${seen.host} did not renew the cluster's lock` };
-  const isRenewed = async (): Promise<boolean> => ((await changedAt(file)) ?? seen.beatMs) !== seen.beatMs;
-  return (await poll(requester, wait, new AbortController().signal, isRenewed)) ?? false;
+  if (seen.host === requester.hostname || seen.owner !== "alive") return seen.owner === "alive";
+  const ms = expiryMs - ((await untouchedFor(file)) ?? expiryMs);
+  const wait = { ms, everyMs: 500, what: `${seen.host} did not renew the cluster's lock` };
+  const hasChanged = async (): Promise<boolean> => (await changedAt(file)) !== seen.beatMs;
+  return (await poll(requester, wait, new AbortController().signal, hasChanged)) === true && (await pathExists(file));
 }
 
 /** The current lock; `undefined` if nobody holds it. */
 export async function readLock(file: string, requester: LockRequester): Promise<SeenLock | undefined> {
   const [holder, beatMs] = [parseHolder(await readTextIfThere(file)), await changedAt(file)];
   if (holder === undefined || beatMs === undefined) return undefined;
-  const silent = requester.clock.now() - beatMs > expiryMs;
   if (await hasEnded(holder, requester)) return { ...holder, beatMs, owner: "gone" };
-  return { ...holder, beatMs, owner: silent ? "silent" : "alive" };
+  // In a folder that hosts share, `beatMs` may be from another host's clock: the file system tells the age then, if it can be written.
+  const ageMs =
+    holder.host === requester.hostname ? requester.clock.now() - beatMs : await untouchedFor(file).catch(() => 0);
+  return { ...holder, beatMs, owner: (ageMs ?? 0) > expiryMs ? "silent" : "alive" };
 }
 
 /** Removes a lock, whoever holds it: its owner can change nothing more. */

@@ -63,6 +63,7 @@ export const infoSchema = z
     SecurityOptions: z.array(z.string()).nullish(),
     Containerd: z.object({ Namespaces: z.object({ Containers: text }).nullish() }).nullish(),
     LiveRestoreEnabled: z.boolean().nullish(),
+    SystemTime: z.string().nullish(),
     Swarm: localSwarmSchema,
   })
   .transform(
@@ -78,5 +79,6 @@ export const infoSchema = z
       ...(raw.SecurityOptions?.includes("name=userns") ? { remapsUsers: true } : {}),
       ...(raw.Containerd?.Namespaces?.Containers ? { containerdNamespace: raw.Containerd.Namespaces.Containers } : {}),
       ...(raw.LiveRestoreEnabled ? { liveRestore: true } : {}),
+      ...(raw.SystemTime ? { nowMs: Date.parse(raw.SystemTime) } : {}),
     }),
   );

@@ -57,6 +57,7 @@ const nodeSchema = z
   .object({
     ID: z.string(),
     Version: z.object({ Index: z.number() }),
+    UpdatedAt: z.string().nullish(),
     Spec: z.object({
       Name: text,
       Labels: labels,
@@ -82,6 +83,7 @@ const nodeSchema = z
     (raw): SwarmNode => ({
       id: raw.ID,
       version: raw.Version.Index,
+      ...(raw.UpdatedAt ? { updatedMs: Date.parse(raw.UpdatedAt) } : {}),
       ...(raw.Spec.Name === "" ? {} : { specName: raw.Spec.Name }),
       hostname: raw.Description?.Hostname ?? "",
       role: raw.Spec.Role,

@@ -1,5 +1,6 @@
 import path from "node:path";
 import { describe, expect, it } from "vitest";
+import { swarmHolder } from "../../../src/core/run/lock-state.ts";
 import { folderStore } from "../../../src/state/folder-store.ts";
 import { type ClusterLock, takeClusterLock } from "../../../src/state/lock/cluster-lock.ts";
 import { askToPause, readSwarmLock } from "../../../src/swarm/swarm-lock.ts";
@@ -349,6 +350,57 @@ describe.each([
     await bob.assertHeld();
     expect(label(all.swarm)).toMatchObject({ user: "bob", fence: 2 });
   });
+
+  it.each([
+    ["is watched for the rest of the minute once a renewal is overdue", false, 15_000],
+    ["does not hold up the command that has rebuilt the swarm", true, 0],
+  ])("%s", async (_name, hasRebuilt, waitMs) => {
+    await using all = await setting();
+    all.swarm.now = () => all.clock.now() + swarmMs;
+    await using _ann = await held(all, "ann", "belt up", false, annMs);
+    cutOff(all.mg1);
+    await all.clock.advance(45_000);
+    await using bob = await all.take("bob", "belt up", false, bobMs);
+    if (hasRebuilt) bob.intends({ operation: "init", on: "mg2" }, () => true);
+    const from = all.clock.elapsed();
+    await all.clock.runUntil(bob.meet(all.mg2, signal));
+    expect(all.clock.elapsed() - from).toBe(waitMs);
+  });
+
+  it("is shown as expired after a minute without a renewal, and not before", async () => {
+    await using all = await setting();
+    all.swarm.now = () => all.clock.now() + swarmMs;
+    await using _ann = await held(all, "ann", "belt up", false, annMs);
+    cutOff(all.mg1);
+    const [leader] = (await all.mg2.nodes.list()).filter(({ manager }) => manager?.leader);
+    const machine = { id: "m", name: leader.hostname };
+    const engine = { info: async () => ({ nowMs: all.swarm.now() }) };
+    const context = {
+      deps: { hostname: "bob-host", clock: { now: () => all.clock.now() + bobMs } },
+      spec: { provider: "fake", machines: [] },
+      fleet: { list: async () => [machine] },
+      sessions: { open: async () => ({ engine }) },
+    };
+    const { version } = all.swarm;
+    await all.clock.advance(59_000);
+    expect(await swarmHolder(context, all.mg2, signal)).toMatchObject({ user: "ann", expired: false });
+    await all.clock.advance(2000);
+    expect(await swarmHolder(context, all.mg2, signal)).toMatchObject({ user: "ann", expired: true });
+    expect(all.swarm.version).toBe(version);
+  });
+});
+
+it("a lease that is renewed is not taken after a manager whose clock is ahead has become the leader", async () => {
+  await using all = await setting();
+  await using ann = await held(all, "ann");
+  await all.clock.advance(5000);
+  all.swarm.now = () => all.clock.now() + 180_000;
+  const nodes = (await all.mg2.nodes.list()).map((node) => ({ ...node, updatedMs: all.swarm.now() }));
+  all.mg2.nodes.list = async () => nodes;
+  await using bob = await all.take("bob");
+  await expect(bob.meet(all.mg2, signal)).rejects.toMatchObject({ code: "guard.lock" });
+  await all.clock.advance(60_000);
+  await ann.assertHeld();
 });
 
 describe("the lock of a command that was killed", () => {
@@ -368,12 +420,12 @@ describe("the lock of a command that was killed", () => {
   it("expires no later for being asked for, and stays as the releases read it", async () => {
     await using all = await killed();
     for (const name of ["bob", "carl", "dora"]) {
-      await all.clock.advance(19_000);
+      await all.clock.advance(9000);
       await using early = await all.take(name);
       await expect(early.meet(all.mg2, signal)).rejects.toMatchObject({ code: "guard.lock" });
       expect(label(all.swarm)).toMatchObject(all.lease);
     }
-    await all.clock.advance(4000);
+    await all.clock.advance(34_000);
     await using _next = await held(all, "eve");
     expect(label(all.swarm)).toMatchObject({ user: "eve", fence: 5 });
   });

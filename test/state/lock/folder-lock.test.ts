@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { describe, expect, it } from "vitest";
-import { breakLock, takeLock } from "../../../src/state/lock/folder-lock.ts";
+import { breakLock, readLock, takeLock } from "../../../src/state/lock/folder-lock.ts";
 import type { Clock } from "../../../src/util/async/clock.ts";
 import { changedAt } from "../../../src/util/fs/files.ts";
 import { FakeClock } from "../../support/clock.ts";
@@ -65,15 +65,38 @@ describe("the cluster's lock", () => {
   it("is not taken from another host, whose processes cannot be looked at", async () => {
     await using folder = await temporaryFolder();
     const file = path.join(folder.path, "lock");
-    await using _former = await takeLock(
-      file,
-      claim("belt up"),
-      testDependencies(folder.path, { hostname: "elsewhere", pid: 999_999_999 }),
-    );
-    await expect(takeLock(file, claim("belt up"), testDependencies(folder.path))).rejects.toMatchObject({
+    const clock = { ...quickClock(50), now: Date.now };
+    const there = testDependencies(folder.path, { clock, hostname: "elsewhere", pid: 999_999_999 });
+    await using _former = await takeLock(file, claim("belt up"), there);
+    await expect(takeLock(file, claim("belt up"), testDependencies(folder.path, { clock }))).rejects.toMatchObject({
       code: "guard.lock",
     });
   });
+
+  it.each([-3_600_000, 3_600_000])(
+    "lasts its 30 s and no longer if another host's clock is off by %i ms",
+    async (offMs) => {
+      await using folder = await temporaryFolder();
+      const file = path.join(folder.path, "lock");
+      const clock = new FakeClock();
+      const off = { ...stopped(clock), now: () => clock.now() + offMs };
+      await using _asleep = await takeLock(
+        file,
+        claim("belt up"),
+        testDependencies(folder.path, { clock: off, hostname: "elsewhere" }),
+      );
+      let waitedMs = 0;
+      const sleep = async (ms, signal) => {
+        if (ms > 500) return await forever(ms, signal);
+        waitedMs += ms;
+      };
+      const here = testDependencies(folder.path, { clock: { now: () => clock.now(), elapsed: () => waitedMs, sleep } });
+      expect(await readLock(file, here)).toMatchObject({ owner: "alive" });
+      await using _mine = await takeLock(file, claim("belt down"), here);
+      expect(waitedMs).toBeGreaterThan(20_000);
+      expect(waitedMs).toBeLessThanOrEqual(30_000);
+    },
+  );
 
   it("is not taken from another host whose clock is behind, unless it is really not renewed", async () => {
     await using folder = await temporaryFolder();
@@ -129,7 +152,7 @@ describe("the cluster's lock", () => {
     await using folder = await temporaryFolder();
     const file = path.join(folder.path, "lock");
     const clock = new FakeClock();
-    const deps = testDependencies(folder.path, { clock, hostname: "elsewhere" });
+    const deps = testDependencies(folder.path, { clock });
     await using _held = await takeLock(file, claim("belt up"), deps);
     for (let passed = 0; passed < 24; passed += 1) {
       const from = clock.now();
