@@ -7,7 +7,7 @@ const unused: Readonly<Record<string, string>> = {
   "server.js": "module.exports = {};",
   "keygen.js": "module.exports = {};",
   "protocol/SFTP.js": `exports.SFTP = class { constructor() { throw new Error("built without SFTP"); } };`,
-  // WebAssembly that is compiled at every start, for a cipher that `src/ssh/dial.ts` does not offer.
+  // WebAssembly that is compiled at every start, for a cipher that `src/ssh/connect.ts` does not offer.
   "protocol/crypto/poly1305.js": `module.exports = async () => ({
     _malloc: () => 0,
     cwrap: () => () => { throw new Error("built without chacha20-poly1305"); },

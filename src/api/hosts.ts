@@ -22,7 +22,7 @@ export function hostsOn(
       const [{ parseHostArguments }, { readHosts }, { withNamedRoles }, { hostsFileText }] = await Promise.all([
         import("../core/hosts/adopt/host-arguments.ts"),
         import("../core/hosts/adopt/read-hosts.ts"),
-        import("../core/hosts/adopt/named-roles.ts"),
+        import("../core/hosts/adopt/host-names.ts"),
         import("../core/hosts/adopt/hosts-file.ts"),
       ]);
       const found =

@@ -6,7 +6,7 @@ import { type ClusterFor, Fleet } from "../core/fleet.ts";
 import { blockOf } from "../core/kept-defaults.ts";
 import { placeOf, registryFor } from "../core/plugins/registry-for.ts";
 import { operatorLogin, reachWith, reportWaiting, Sessions } from "../core/sessions.ts";
-import { nothingGiven, readGiven, type Wishes } from "../core/variables.ts";
+import { nothingGiven, readGiven, type VariableOptions } from "../core/variables.ts";
 import { findUndoable, lastStepMs } from "../ops/rollout/history.ts";
 import { readPublicKeys } from "../ssh/keys.ts";
 import { openKnownHosts } from "../ssh/known-hosts.ts";
@@ -67,7 +67,7 @@ export async function openNamed(
   home: Home,
   name: string,
   deps: Dependencies,
-  wishes: Wishes = { sets: [] },
+  wishes: VariableOptions = { sets: [] },
 ): Promise<Cluster> {
   return await openDescribed(home, await describeNamed(home, name, deps, wishes), deps);
 }
@@ -77,7 +77,7 @@ export async function describeNamed(
   home: Home,
   name: string,
   deps: Dependencies,
-  wishes: Wishes = { sets: [] },
+  wishes: VariableOptions = { sets: [] },
 ): Promise<Described> {
   const { journal, source } = await recallNamed(home, name, deps);
   const described = await readNamed(name, { home, journal, source, wishes }, deps);
@@ -88,7 +88,7 @@ export async function describeNamed(
 
 async function readNamed(
   name: string,
-  { home, journal: { state }, source, wishes }: Recalled & { readonly home: Home; readonly wishes: Wishes },
+  { home, journal: { state }, source, wishes }: Recalled & { readonly home: Home; readonly wishes: VariableOptions },
   deps: Dependencies,
 ): Promise<Described> {
   try {

@@ -1,6 +1,6 @@
 import path from "node:path";
 import { loadSpec, nameOf } from "../core/load-spec.ts";
-import { nothingGiven, readGiven, type Wishes } from "../core/variables.ts";
+import { nothingGiven, readGiven, type VariableOptions } from "../core/variables.ts";
 import type { Dependencies } from "../state/dependencies.ts";
 import { clusterFolder, clusterNames, type Home } from "../state/home/home.ts";
 import { BeltError } from "../util/errors.ts";
@@ -12,7 +12,7 @@ import type { Cluster } from "./types.ts";
 type FileTarget = Extract<Target, { kind: "file" }>;
 
 /** What to open, with the `key=value` words of `--set` and the names of `--unset`. */
-export interface Opening extends Wishes {
+export interface Opening extends VariableOptions {
   readonly target: Target;
 }
 
@@ -33,7 +33,7 @@ export async function openTarget(home: Home, { target, ...wishes }: Opening, dep
 
 async function openFile(
   home: Home,
-  { target, wishes }: { readonly target: FileTarget; readonly wishes: Wishes },
+  { target, wishes }: { readonly target: FileTarget; readonly wishes: VariableOptions },
   deps: Dependencies,
 ): Promise<Cluster> {
   const source = { kind: "file", path: target.path } as const;

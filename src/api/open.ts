@@ -1,6 +1,6 @@
 import path from "node:path";
 import type { Finding } from "../core/plan/planned.ts";
-import { withGiven } from "../core/plugins/given-plugins.ts";
+import { withGiven } from "../core/plugins/registry-for.ts";
 import type { Sealed } from "../ops/access/import-cluster.ts";
 import type { ProviderPlugin } from "../providers/provider.ts";
 import { providers } from "../providers/registry.ts";

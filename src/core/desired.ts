@@ -24,15 +24,15 @@ export interface DesiredMachine {
 export function providerSpec(
   context: Pick<ClusterContext, "id" | "spec" | "journal" | "authorizedKeys">,
   provider: string,
-  wanted: readonly DesiredMachine[],
+  desired: readonly DesiredMachine[],
 ): ProviderSpec {
   const { spec } = context;
   const ours = spec.machines.filter((machine) => machine.provider === provider);
   return {
     clusterId: context.id,
     clusterName: spec.name,
-    requests: wanted.map((machine) => plannedMachine(context, machine)),
-    groups: [...new Set([...ours, ...wanted].map(({ group }) => group))],
+    requests: desired.map((machine) => plannedMachine(context, machine)),
+    groups: [...new Set([...ours, ...desired].map(({ group }) => group))],
     authorizedKeys: context.authorizedKeys,
     firewall: spec.firewall,
     pools: spec.swarm.addressPools.map(({ base }) => base),

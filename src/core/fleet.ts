@@ -20,7 +20,7 @@ export type FleetContext = Omit<ProviderContext, "cluster" | "note"> & {
 export type ClusterFor = (provider: string) => ProviderCluster;
 
 /** A machine to look up in the provider's list. */
-interface Look {
+interface Lookup {
   readonly machine: Machine;
   readonly signal: AbortSignal;
   seen?: Machine;
@@ -31,7 +31,7 @@ export class Fleet implements AsyncDisposable {
   readonly #context: FleetContext;
   readonly #clusterFor: ClusterFor | undefined;
   readonly #open = new Map<string, Promise<OpenProvider>>();
-  readonly #looks = new Map<string, Gathering<Look>>();
+  readonly #lookups = new Map<string, Gathering<Lookup>>();
 
   /** Without `clusterFor`, the providers are opened without a cluster. */
   constructor(context: FleetContext, clusterFor?: ClusterFor) {
@@ -68,21 +68,21 @@ export class Fleet implements AsyncDisposable {
 
   /** A machine as its provider lists it now; `undefined` if it is not there. One list serves all who ask while another is under way. */
   async lookAt(machine: Machine, signal: AbortSignal): Promise<Machine | undefined> {
-    const look: Look = { machine, signal };
-    const looks = this.#looks.get(machine.provider) ?? new Gathering((some) => this.#see(some));
-    this.#looks.set(machine.provider, looks);
-    await looks.add([look]);
-    return look.seen;
+    const lookup: Lookup = { machine, signal };
+    const lookups = this.#lookups.get(machine.provider) ?? new Gathering((some) => this.#see(some));
+    this.#lookups.set(machine.provider, lookups);
+    await lookups.add([lookup]);
+    return lookup.seen;
   }
 
-  async #see(looks: readonly Look[]): Promise<void> {
-    const [first] = looks;
+  async #see(lookups: readonly Lookup[]): Promise<void> {
+    const [first] = lookups;
     if (!first) return;
     const { provider, clusterId } = first.machine;
     const listed = new Map((await this.list([provider], clusterId, first.signal)).map((one) => [one.id, one]));
-    for (const look of looks) {
-      const seen = listed.get(look.machine.id);
-      if (seen) look.seen = seen;
+    for (const lookup of lookups) {
+      const seen = listed.get(lookup.machine.id);
+      if (seen) lookup.seen = seen;
     }
   }
 

@@ -72,8 +72,8 @@ export async function readWith(
 
 /** The JSON Schema of a cluster file with the options of every provider, or of those in `names`. */
 export async function fullSchema(providers: ProviderRegistry, names?: readonly string[]): Promise<JsonSchema> {
-  const wanted = Object.entries(providers).filter(([name]) => names === undefined || names.includes(name));
-  const plugins = wanted.map(async ([name, load]) => [name, (await load()).options] as const);
+  const desired = Object.entries(providers).filter(([name]) => names === undefined || names.includes(name));
+  const plugins = desired.map(async ([name, load]) => [name, (await load()).options] as const);
   return clusterFileJsonSchema(Object.fromEntries(await Promise.all(plugins)));
 }
 

@@ -11,13 +11,13 @@ import { type Reading, readSpecText, readWith } from "./load-spec.ts";
 export const nothingGiven: Given = { sets: [], env: {}, hidden: [] };
 
 /** The `--set` and `--unset` options of one command. */
-export interface Wishes {
+export interface VariableOptions {
   readonly sets: readonly string[];
   readonly unset?: readonly string[];
 }
 
 /** A cluster file, and the values that it was read with. */
-export interface ReadGiven {
+export interface SpecWithVariables {
   readonly spec: ClusterSpec;
   readonly given: Given;
 }
@@ -30,21 +30,21 @@ export interface ReadGiven {
  */
 export async function readGiven(
   source: SpecSource,
-  { sets, unset = [] }: Wishes,
+  { sets, unset = [] }: VariableOptions,
   remembered: Given,
   deps: Reading,
-): Promise<ReadGiven> {
+): Promise<SpecWithVariables> {
   refuseUnknown(remembered, unset);
   const kept = without(remembered, [...unset, ...sets.map(keyOf)]);
   const own = paramsOf(kept, deps.env);
-  const words = [...own.sets, ...sets];
+  const args = [...own.sets, ...sets];
   const text = await readSpecText(source, deps);
-  const read = await readWith(text, words, { ...deps, env: own.env }).catch((error: unknown) => {
+  const read = await readWith(text, args, { ...deps, env: own.env }).catch((error: unknown) => {
     throw withWayToForget(error, sets.length > 0 ? [] : own.sets);
   });
   const differing = [...differences(kept, deps.env, read), ...lacking(kept)];
   for (const message of differing) deps.emit({ event: "note", at: deps.clock.now(), message });
-  return { spec: read.spec, given: givenOf([...kept.sets, ...sets], read, own.env) };
+  return { spec: read.spec, given: variablesOf([...kept.sets, ...sets], read, own.env) };
 }
 
 /** A value from an earlier command that no longer fits the file, such as one for a key that was removed, must be forgotten by name. */
@@ -64,14 +64,16 @@ export function paramsOf(
 ): { readonly sets: readonly string[]; readonly env: Reading["env"] } {
   const fixed = Object.entries(given.env).map(([name, value]) => [name, value ?? undefined] as const);
   // Not as --set words: a stored variable that the file no longer uses is not an error of this command.
-  const variables = given.sets.filter((set) => isVariable(keyOf(set))).map((set) => [keyOf(set), wordOf(set)] as const);
+  const variables = given.sets
+    .filter((set) => isVariable(keyOf(set)))
+    .map((set) => [keyOf(set), assignedValue(set)] as const);
   return {
     sets: given.sets.filter((set) => !isVariable(keyOf(set))),
     env: { ...env, ...Object.fromEntries(fixed), ...Object.fromEntries(variables) },
   };
 }
 
-function givenOf(sets: readonly string[], { asked, passwords }: ValidSpec, env: Reading["env"]): Given {
+function variablesOf(sets: readonly string[], { asked, passwords }: ValidSpec, env: Reading["env"]): Given {
   const isHidden = (name: string, value = ""): boolean => {
     // A value that only names a variable reveals nothing, and is needed to allow the file that variable's value.
     const [reference, fallback = ""] = /^\$\{\w+(?::-([^}]*))?\}$/.exec(value) ?? [];
@@ -81,12 +83,12 @@ function givenOf(sets: readonly string[], { asked, passwords }: ValidSpec, env: 
   const keys = new Set(sets.map(keyOf));
   const fromEnv = asked.filter((name) => !keys.has(name));
   return {
-    sets: sets.filter((set) => !isHidden(keyOf(set), wordOf(set))),
+    sets: sets.filter((set) => !isHidden(keyOf(set), assignedValue(set))),
     env: Object.fromEntries(
       fromEnv.filter((name) => !isHidden(name, env[name])).map((name) => [name, env[name] ?? null]),
     ),
     hidden: [
-      ...sets.filter((set) => isHidden(keyOf(set), wordOf(set))).map(keyOf),
+      ...sets.filter((set) => isHidden(keyOf(set), assignedValue(set))).map(keyOf),
       ...fromEnv.filter((name) => isHidden(name, env[name])),
     ],
   };
@@ -138,6 +140,6 @@ function keyOf(set: string): string {
   return set.split("=", 1)[0] ?? set;
 }
 
-function wordOf(set: string): string {
+function assignedValue(set: string): string {
   return set.slice(keyOf(set).length + 1);
 }

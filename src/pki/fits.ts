@@ -34,11 +34,6 @@ export function serverCertificateFits(pem: string, authority: X509Certificate, n
   );
 }
 
-/** The expiry date of a PEM certificate; `undefined` if it is not valid PEM. */
-export function endOfCertificate(pem: string): Date | undefined {
-  return readCertificate(pem)?.validToDate;
-}
-
 function countNames({ subjectAltName }: X509Certificate): number {
   return subjectAltName?.split(", ").length ?? 0;
 }
@@ -74,7 +69,8 @@ function day(date: Date): string {
   return date.toISOString().slice(0, 10);
 }
 
-function readCertificate(pem: string): X509Certificate | undefined {
+/** A PEM certificate; `undefined` if it is not valid. */
+export function readCertificate(pem: string): X509Certificate | undefined {
   try {
     return new X509Certificate(pem);
   } catch {

@@ -13,7 +13,7 @@ export type Opened =
   | { readonly kind: "refused"; readonly error: Error };
 
 /** The slot that a channel takes. It is released when the channel is closed, or by the caller if it is refused. */
-interface Place {
+interface Slot {
   readonly release: () => void;
   readonly signal: AbortSignal;
   /** What the machine has to do before the channel is open, and how long it may take, in milliseconds. */
@@ -22,17 +22,17 @@ interface Place {
 }
 
 /** Opens a channel. If the signal has aborted by then, the channel is closed at once. */
-export async function openChannel(link: Link, open: OpenChannel, place: Place): Promise<Opened> {
-  const until = link.clock.now() + place.ms;
+export async function openChannel(link: Link, open: OpenChannel, slot: Slot): Promise<Opened> {
+  const until = link.clock.now() + slot.ms;
   const { name } = link.target;
-  const stopWaiting = afterQuiet(link.clock, () => link.onWaiting({ machine: name, owes: place.owes, until }));
+  const stopWaiting = afterQuiet(link.clock, () => link.onWaiting({ machine: name, owes: slot.owes, until }));
   const opened = await started(open).finally(stopWaiting);
-  const gaveUp = place.signal.aborted || link.lost.aborted;
+  const gaveUp = slot.signal.aborted || link.lost.aborted;
   if (opened.kind === "open") {
-    link.adopt(opened.channel, place.release);
+    link.adopt(opened.channel, slot.release);
     if (gaveUp) abandon(opened.channel);
-  } else if (gaveUp) place.release();
-  place.signal.throwIfAborted();
+  } else if (gaveUp) slot.release();
+  slot.signal.throwIfAborted();
   link.lost.throwIfAborted();
   return opened;
 }

@@ -30,10 +30,10 @@ function block(host: SshConfigHost, files: SshConfigFiles): string {
     ["HostName", host.address.replaceAll("%", "%%")],
     ["Port", String(host.port)],
     ["User", host.user],
-    ["IdentityFile", pathWord(files.identity)],
+    ["IdentityFile", quotedPath(files.identity)],
     ["IdentitiesOnly", "yes"],
     ["HostKeyAlias", host.hostKeyAlias],
-    ["UserKnownHostsFile", pathWord(files.knownHosts)],
+    ["UserKnownHostsFile", quotedPath(files.knownHosts)],
     ["GlobalKnownHostsFile", "/dev/null"],
     ["StrictHostKeyChecking", "yes"],
     ["UpdateHostKeys", "no"],
@@ -45,6 +45,6 @@ function block(host: SshConfigHost, files: SshConfigFiles): string {
 }
 
 /** A path as a value in ssh_config(5): percent signs start tokens, and quotes keep a path with spaces together. */
-export function pathWord(path: string): string {
+export function quotedPath(path: string): string {
   return `"${path.replaceAll("\\", "\\\\").replaceAll('"', '\\"').replaceAll("%", "%%")}"`;
 }

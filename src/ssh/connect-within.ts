@@ -41,7 +41,7 @@ export async function connectWithin(
   const over = new AbortController();
   const done = new AbortController();
   const signal = AbortSignal.any([caller, over.signal]);
-  const afterRefusal = refusedPauses();
+  let refusals = 0;
   const progress = new Progress(target, wait);
   let last: unknown;
   wait.clock.sleep(wait.deadlineMs, AbortSignal.any([caller, done.signal])).then(
@@ -58,7 +58,10 @@ export async function connectWithin(
       }
       const rest = end - wait.clock.elapsed();
       if (rest <= 0) throw last;
-      const nextMs = isBeltError(last, "ssh.auth-refused", "ssh.closed") ? afterRefusal() : pauseMs;
+      const isRefused = isBeltError(last, "ssh.auth-refused", "ssh.closed");
+      const { first, longest, growth } = REFUSED_PAUSE_MS;
+      const nextMs = isRefused ? Math.min(longest, first * growth ** refusals) : pauseMs;
+      if (isRefused) refusals += 1;
       await wait.clock.sleep(Math.min(rest, nextMs * (0.75 + wait.random() / 2)), signal);
     }
   } finally {
@@ -72,7 +75,7 @@ class Progress {
   readonly #wait: WaitOptions;
   readonly #until: number;
   readonly #reported = new Set<string>();
-  #owes: string | undefined;
+  #waitingFor: string | undefined;
 
   constructor(target: Target, wait: WaitOptions) {
     this.#target = target;
@@ -82,11 +85,11 @@ class Progress {
 
   /** Runs one attempt. Later reports concern an open connection, which has its own deadline. */
   async run(connect: (hear: OnWaiting) => Promise<Connection>): Promise<Connection> {
-    this.#owes = undefined;
+    this.#waitingFor = undefined;
     let isOpen = false;
     const connection = await connect((waiting) => {
       if (isOpen) return this.#wait.onWaiting?.(waiting);
-      this.#owes = waiting.owes;
+      this.#waitingFor = waiting.owes;
       if (this.#reported.has(waiting.owes)) return;
       this.#reported.add(waiting.owes);
       this.#wait.onWaiting?.({ ...waiting, until: this.#until });
@@ -97,21 +100,13 @@ class Progress {
 
   /** The error for a machine that is still busy with the current attempt. */
   late(): BeltError | undefined {
-    if (this.#owes === undefined) return undefined;
-    const what = handshakeLate(this.#target, this.#owes);
+    if (this.#waitingFor === undefined) return undefined;
+    const what = handshakeLate(this.#target, this.#waitingFor);
     return new BeltError("ssh.unreachable", `${what} within ${this.#wait.deadlineMs / 1000} s`, {
       hint: `Check its console: belt console ${this.#target.name}`,
       retryable: true,
     });
   }
-}
-
-function refusedPauses(): () => number {
-  let pauseMs = REFUSED_PAUSE_MS.first / REFUSED_PAUSE_MS.growth;
-  return () => {
-    pauseMs = Math.min(REFUSED_PAUSE_MS.longest, pauseMs * REFUSED_PAUSE_MS.growth);
-    return pauseMs;
-  };
 }
 
 function passes(error: unknown, wait: WaitOptions): boolean {

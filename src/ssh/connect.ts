@@ -1,15 +1,32 @@
-import ssh2, { type ParsedKey } from "ssh2";
+import type { Socket } from "node:net";
+import { connect as connectTcp } from "node:net";
+import type { Duplex, Writable } from "node:stream";
+import ssh2, {
+  type Algorithms,
+  type Client,
+  type ParsedKey,
+  type PublicKeyAuthMethod,
+  type ServerHostKeyAlgorithm,
+} from "ssh2";
 import type { Clock } from "../util/async/clock.ts";
-import { BeltError, messageOf } from "../util/errors.ts";
+import { withDeadline } from "../util/async/deadline.ts";
+import { BeltError, isBeltError, messageOf } from "../util/errors.ts";
+import type { RunProcess } from "../util/process/processes.ts";
 import { runProcess } from "../util/process/processes.ts";
 import { checkSudo } from "./check-sudo.ts";
 import type { Connect, Connection, Target } from "./connection.ts";
-import { dial } from "./dial.ts";
 import { execute } from "./exec.ts";
-import type { Link } from "./link.ts";
+import { dialFailed, handshakeFailed, handshakeLate, hostKeyRefused, hostKeyUnknown } from "./failures.ts";
+import { Handshake } from "./handshake.ts";
+import { Link } from "./link.ts";
 import { socketOpener } from "./open-socket.ts";
+import { isDirect, openCarrier } from "./openssh/carrier.ts";
 import type { OwnEnvironment } from "./openssh/own-host.ts";
+import { readSshSettings } from "./openssh/settings.ts";
+import type { PublicKey } from "./public-key.ts";
+import { fingerprint, parsePublicKey, publicKeyLine } from "./public-key.ts";
 import { runTerminal } from "./terminal.ts";
+import type { OnWaiting } from "./waiting.ts";
 import { writeFile } from "./write-file.ts";
 
 /** What opening connections needs; times in milliseconds. */
@@ -84,4 +101,188 @@ function parsePrivateKey(text: string, target: Target): ParsedKey {
 
 function whyNot(key: ParsedKey | Error): string {
   return key instanceof Error ? messageOf(key) : "it is a public key";
+}
+
+/** What opening a connection needs besides the target; times in milliseconds. */
+export interface DialSettings {
+  readonly clock: Clock;
+  /** The private key of the target, parsed. */
+  readonly key: ParsedKey;
+  /** How long TCP may take to connect. */
+  readonly tcpMs: number;
+  /** How long SSH may then take until it is authenticated. */
+  readonly handshakeMs: number;
+  /** How often a silent peer is probed. After three unanswered probes the connection is given up. */
+  readonly keepaliveMs: number;
+  /** Called when a machine takes long. */
+  readonly onWaiting: OnWaiting;
+  /** For targets that are reached through the operator's own OpenSSH configuration. */
+  readonly run: RunProcess;
+  readonly env: OwnEnvironment;
+}
+
+/** The cheap key exchange and cipher first, then those of older servers; nothing with SHA-1. The build leaves out ChaCha20. */
+const ALGORITHMS: Algorithms = {
+  kex: [
+    "curve25519-sha256",
+    "curve25519-sha256@libssh.org",
+    "ecdh-sha2-nistp256",
+    "ecdh-sha2-nistp384",
+    "ecdh-sha2-nistp521",
+    "diffie-hellman-group14-sha256",
+    "diffie-hellman-group16-sha512",
+  ],
+  cipher: ["aes128-gcm@openssh.com", "aes256-gcm@openssh.com", "aes128-ctr", "aes256-ctr"],
+  hmac: ["hmac-sha2-256-etm@openssh.com", "hmac-sha2-512-etm@openssh.com", "hmac-sha2-256", "hmac-sha2-512"],
+  compress: ["none"],
+};
+
+const HOST_KEY_ALGORITHMS: readonly ServerHostKeyAlgorithm[] = [
+  "ssh-ed25519",
+  "ecdsa-sha2-nistp256",
+  "ecdsa-sha2-nistp384",
+  "ecdsa-sha2-nistp521",
+  "rsa-sha2-512",
+  "rsa-sha2-256",
+];
+
+/**
+ * Opens a TCP connection (or its replacement), verifies the host key against the pinned ones, and authenticates.
+ *
+ * @throws BeltError `ssh.unreachable`, `ssh.host-key`, `ssh.auth-refused`, `ssh.closed` if it ends during login, `ssh.too-much`.
+ */
+export async function dial(target: Target, settings: DialSettings, signal: AbortSignal): Promise<Link> {
+  const pinned = target.hostKeys.map(parsePublicKey).filter((key) => key !== undefined);
+  if (pinned.length === 0) throw hostKeyUnknown(target);
+  const socket = await openWire(target, settings, signal);
+  const { clock, handshakeMs: ms, onWaiting } = settings;
+  using handshake = new Handshake(socket, { target, clock, ms, onWaiting });
+  try {
+    const what = (): string => handshakeLate(target, handshake.owes);
+    const hint = `Check its console: belt console ${target.name}`;
+    return await withDeadline({ ms, what, hint, code: "ssh.unreachable" }, clock, signal, () =>
+      authenticated({ target, settings, socket, pinned, handshake }),
+    );
+  } catch (error) {
+    socket.destroy();
+    throw error;
+  }
+}
+
+/** The stream to sshd: TCP, or a proxy from the operator's own SSH configuration. */
+async function openWire(target: Target, settings: DialSettings, signal: AbortSignal): Promise<Duplex> {
+  if (target.way === undefined) return await openTcp(target, settings, signal);
+  const route = target.settings ?? (await readSshSettings(target.way, settings, signal));
+  if (isDirect(route)) return await openTcp({ ...target, address: route.hostname, port: route.port }, settings, signal);
+  return openCarrier(target.name, route, settings.env);
+}
+
+async function openTcp(target: Target, settings: DialSettings, signal: AbortSignal): Promise<Socket> {
+  const what = `${target.name} (${target.address} port ${target.port}) did not answer`;
+  const socket = connectTcp({ host: target.address, port: target.port, noDelay: true });
+  gatherWrites(socket);
+  try {
+    const tcp = { ms: settings.tcpMs, what, code: "ssh.unreachable" } as const;
+    await withDeadline(tcp, settings.clock, signal, () => connected(socket, target));
+    return socket;
+  } catch (error) {
+    socket.destroy();
+    throw error;
+  }
+}
+
+function connected(socket: Socket, target: Target): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const failed = (cause: unknown): void => reject(dialFailed(target, cause));
+    socket.on("error", failed); // stays: a socket without a listener would end the process
+    socket.once("connect", resolve);
+  });
+}
+
+interface Entry {
+  readonly target: Target;
+  readonly settings: DialSettings;
+  readonly socket: Duplex;
+  readonly pinned: readonly PublicKey[];
+  readonly handshake: Handshake;
+}
+
+async function authenticated({ target, settings, socket, pinned, handshake }: Entry): Promise<Link> {
+  const client = new ssh2.Client();
+  const { clock, onWaiting } = settings;
+  const link = new Link(target, clock, { client, socket, onWaiting }); // first, so that its listeners run before ssh2's
+  let unknownKey: string | undefined;
+  const verify = (presented: Buffer): boolean => {
+    const known = pinned.find((key) => key.blob.equals(presented));
+    if (known) {
+      link.hostKey = publicKeyLine(known);
+      return true;
+    }
+    unknownKey = fingerprint(presented);
+    return false;
+  };
+  try {
+    await ready(client, handshake, () =>
+      client.connect({ ...configOf(target, settings, pinned), sock: socket, hostVerifier: verify }),
+    );
+    return link;
+  } catch (cause) {
+    if (unknownKey !== undefined)
+      throw hostKeyRefused(
+        target,
+        pinned.map((key) => fingerprint(key.blob)),
+        unknownKey,
+      );
+    if (isBeltError(cause)) throw cause; // the proxy reports its own error
+    const { isLogin, isDismissed } = handshake;
+    const keyFingerprint = fingerprint(settings.key.getPublicSSH());
+    throw handshakeFailed(target, { keyFingerprint, isLogin, isDismissed }, cause);
+  }
+}
+
+function configOf(target: Target, settings: DialSettings, pinned: readonly PublicKey[]) {
+  const method: PublicKeyAuthMethod = { type: "publickey", username: target.user, key: settings.key };
+  return {
+    username: target.user,
+    authHandler: [method],
+    algorithms: { ...ALGORITHMS, serverHostKey: hostKeyAlgorithms(pinned) },
+    readyTimeout: 0, // we have our own deadline
+    keepaliveInterval: settings.keepaliveMs,
+    keepaliveCountMax: 3,
+    strictVendor: false, // other servers than OpenSSH forward sockets too
+  };
+}
+
+/** The algorithms of the pinned keys first, so that a server with several keys presents one that can be compared. */
+function hostKeyAlgorithms(pinned: readonly PublicKey[]): ServerHostKeyAlgorithm[] {
+  const types = new Set(pinned.map((key) => key.type));
+  const isPinned = (algorithm: string): boolean =>
+    types.has(algorithm) || (algorithm.startsWith("rsa-") && types.has("ssh-rsa"));
+  return HOST_KEY_ALGORITHMS.toSorted((a, b) => Number(isPinned(b)) - Number(isPinned(a)));
+}
+
+function ready(client: Client, handshake: Handshake, start: () => void): Promise<void> {
+  return new Promise((resolve, reject) => {
+    handshake.failed.addEventListener("abort", () => reject(handshake.failed.reason), { once: true });
+    client.once("handshake", () => handshake.beginLogin());
+    client.once("ready", resolve);
+    client.on("error", reject);
+    client.once("close", () => reject(new Error("the connection was closed")));
+    start();
+  });
+}
+
+/**
+ * Makes a stream send writes that directly follow each other as one. ssh2 writes the length, the content and the tag of a packet one
+ * by one, and without Nagle's algorithm each would be a system call and a TCP segment.
+ */
+export function gatherWrites(stream: Writable): void {
+  const { write } = stream;
+  stream.write = (...given: unknown[]): boolean => {
+    if (stream.writableCorked === 0) {
+      stream.cork();
+      queueMicrotask(() => stream.uncork());
+    }
+    return Reflect.apply(write, stream, given);
+  };
 }

@@ -10,7 +10,8 @@ import { connectionClosed } from "./failures.ts";
 import { abandon, bounded, type Link } from "./link.ts";
 import { Beginning, markedLine, neverBegan } from "./login-shell.ts";
 
-const DEFAULT_DEADLINE_MS = 60_000;
+/** How long a command may take by default. */
+export const DEFAULT_DEADLINE_MS = 60_000;
 /** How much of each output stream of a command is collected. */
 export const MAX_COLLECTED_BYTES = 8 * 1024 ** 2;
 /** How long to wait for the end of the output after a command has ended, while nothing more arrives. */
@@ -160,7 +161,7 @@ interface Tapped {
 }
 
 /** Passes on a command's output, and pauses the stream while the callback's promise is pending. */
-function tap(stream: Readable, { collect, onChunk, giveUp, overflow }: Tap): Tapped {
+export function tap(stream: Readable, { collect, onChunk, giveUp, overflow }: Tap): Tapped {
   const bytes = new BoundedBytes(MAX_COLLECTED_BYTES);
   const beginning = new Beginning();
   let busy: Promise<unknown> = Promise.resolve();

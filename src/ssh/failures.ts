@@ -32,7 +32,7 @@ function isHangUp(cause: unknown): boolean {
 
 /** `ssh.unreachable`: the machine hung up before the login; it may only be starting or busy. */
 function hungUp(target: Target, cause: unknown): BeltError {
-  return new BeltError("ssh.unreachable", `${placeOf(target)} ended the SSH handshake`, {
+  return new BeltError("ssh.unreachable", `${endpointOf(target)} ended the SSH handshake`, {
     hint: `Check the sshd log on ${target.name}`,
     retryable: true,
     cause,
@@ -44,7 +44,7 @@ export function dialFailed(target: Target, cause: unknown): BeltError {
   if (isHangUp(cause)) return hungUp(target, cause);
   const code = codeOf(cause);
   const reason = REASONS[code] ?? messageOf(cause);
-  return new BeltError("ssh.unreachable", `cannot reach ${placeOf(target)}: ${reason}`, {
+  return new BeltError("ssh.unreachable", `cannot reach ${endpointOf(target)}: ${reason}`, {
     hint: `Check that ${target.name} is up, and that port ${target.port} is open from here`,
     retryable: PASSING.has(code),
     cause,
@@ -78,14 +78,14 @@ export function handshakeFailed(target: Target, end: HandshakeEnd, cause: unknow
     : `Check the sshd log on ${target.name}`;
   if (end.isLogin && reason !== TOO_MANY_CONNECTIONS) {
     const why = typeof reason === "number" ? `: ${messageOf(cause)}` : "";
-    const what = `${placeOf(target)} ended the connection while logging in ${target.user}${why}`;
+    const what = `${endpointOf(target)} ended the connection while logging in ${target.user}${why}`;
     const isFinal = end.isDismissed || typeof reason === "number";
     return new BeltError(isFinal ? "ssh.auth-refused" : "ssh.closed", what, { hint, retryable: !isFinal, cause });
   }
   if (isHangUp(cause) || /closed|lost/i.test(messageOf(cause))) return hungUp(target, cause);
   const retryable = reason === TOO_MANY_CONNECTIONS; // an incompatible server stays incompatible
   const what = retryable ? "ended the SSH handshake" : "failed the SSH handshake";
-  return new BeltError("ssh.unreachable", `${placeOf(target)} ${what}: ${messageOf(cause)}`, {
+  return new BeltError("ssh.unreachable", `${endpointOf(target)} ${what}: ${messageOf(cause)}`, {
     hint,
     retryable,
     cause,
@@ -94,7 +94,7 @@ export function handshakeFailed(target: Target, end: HandshakeEnd, cause: unknow
 
 /** The start of the sentence for a handshake that took too long: `… within 15 s`. */
 export function handshakeLate(target: Target, owes: string): string {
-  return `${placeOf(target)} did not ${owes}`;
+  return `${endpointOf(target)} did not ${owes}`;
 }
 
 /** sshd's plain-text reply while it accepts no connections from here (MaxStartups, PerSourcePenalties in sshd_config(5)). */
@@ -103,12 +103,12 @@ const NOT_NOW = /^(Exceeded MaxStartups|Not allowed at this time)/;
 /** `ssh.unreachable`: another kind of server answers; the message quotes it. */
 export function notSsh(target: Target, said: string): BeltError {
   if (NOT_NOW.test(said))
-    return new BeltError("ssh.unreachable", `${placeOf(target)} accepts no connections right now: ${said}`, {
+    return new BeltError("ssh.unreachable", `${endpointOf(target)} accepts no connections right now: ${said}`, {
       hint: `Try again in a minute. The limits are MaxStartups and PerSourcePenalties of sshd on ${target.name}`,
       retryable: true,
     });
   const quoted = said.length > LONGEST_QUOTE ? `${said.slice(0, LONGEST_QUOTE)}…` : said;
-  return new BeltError("ssh.unreachable", `${placeOf(target)} does not speak SSH: it says "${quoted}"`, {
+  return new BeltError("ssh.unreachable", `${endpointOf(target)} does not speak SSH: it says "${quoted}"`, {
     hint: `Correct the address or the port of ${target.name}`,
   });
 }
@@ -117,16 +117,20 @@ const LONGEST_QUOTE = 60;
 
 /** `ssh.unreachable`: the server supports only SSH 1, which is insecure. */
 export function oldSsh(target: Target, version: string): BeltError {
-  return new BeltError("ssh.unreachable", `${placeOf(target)} speaks SSH ${version.slice(0, 10)}, not 2.0`, {
+  return new BeltError("ssh.unreachable", `${endpointOf(target)} speaks SSH ${version.slice(0, 10)}, not 2.0`, {
     hint: `Install a current OpenSSH server on ${target.name}`,
   });
 }
 
 /** `ssh.too-much`: the handshake does not end. */
 export function sentTooMuch(target: Target, bytes: number, owes: string): BeltError {
-  return new BeltError("ssh.too-much", `${placeOf(target)} sent more than ${bytes / 1024} KiB, but did not ${owes}`, {
-    hint: `Check what answers at ${target.address} port ${target.port}: it does not behave like an SSH server`,
-  });
+  return new BeltError(
+    "ssh.too-much",
+    `${endpointOf(target)} sent more than ${bytes / 1024} KiB, but did not ${owes}`,
+    {
+      hint: `Check what answers at ${target.address} port ${target.port}: it does not behave like an SSH server`,
+    },
+  );
 }
 
 /** `ssh.auth-refused`: it is the right machine, but it rejects our key. */
@@ -145,7 +149,7 @@ function authRefused(target: Target, keyFingerprint: string, cause: unknown): Be
 export function hostKeyRefused(target: Target, pinned: readonly string[], presented: string): BeltError {
   return new BeltError(
     "ssh.host-key",
-    `${placeOf(target)} showed the host key ${presented}, but ${pinned.join(" or ")} is pinned; nothing was sent`,
+    `${endpointOf(target)} showed the host key ${presented}, but ${pinned.join(" or ")} is pinned; nothing was sent`,
     {
       hint: `Another machine may be answering at this address. If ${target.name} was replaced from another folder, import a new export of the cluster. If it was reinstalled by hand, replace its key in the cluster's known_hosts`,
     },
@@ -176,7 +180,7 @@ export function doesNotWait(target: Target): BeltError {
   });
 }
 
-function placeOf(target: Target): string {
+function endpointOf(target: Target): string {
   return `${target.name} (${target.address} port ${target.port})`;
 }
 

@@ -11,7 +11,7 @@ type Step = "identification" | "key exchange" | "login";
 /** How much a machine may send before it identifies itself as SSH (a kilobyte is usual), and before the login is complete. */
 const MOST_BYTES = { identification: 64 * 1024, handshake: 1024 ** 2 } as const;
 
-const OWED = { identification: "identify itself as SSH", "key exchange": "finish the key exchange" } as const;
+const PENDING = { identification: "identify itself as SSH", "key exchange": "finish the key exchange" } as const;
 
 /** How a socket tells that the machine ended the connection: a reset is an error. */
 const endings = ["end", "error"] as const;
@@ -51,7 +51,7 @@ export class Handshake implements Disposable {
     socket.pause(); // until ssh2 reads too
     socket.on("data", this.#take);
     for (const ending of endings) socket.once(ending, this.#end);
-    this.#stopWaiting = afterQuiet(options.clock, this.#tell);
+    this.#stopWaiting = afterQuiet(options.clock, this.#report);
   }
 
   /** Aborts with the machine's error if continuing makes no sense. */
@@ -61,7 +61,7 @@ export class Handshake implements Disposable {
 
   /** The pending step: the end of a sentence that begins with "did not" or "has yet to". */
   get owes(): string {
-    return this.#step === "login" ? `authenticate ${this.#options.target.user}` : OWED[this.#step];
+    return this.#step === "login" ? `authenticate ${this.#options.target.user}` : PENDING[this.#step];
   }
 
   /** Whether the machine ended the connection during login with a message, so that another attempt would end the same way. */
@@ -88,10 +88,10 @@ export class Handshake implements Disposable {
   #enter(step: Step): void {
     this.#step = step;
     this.#stopWaiting();
-    this.#stopWaiting = afterQuiet(this.#options.clock, this.#tell);
+    this.#stopWaiting = afterQuiet(this.#options.clock, this.#report);
   }
 
-  readonly #tell = (): void => {
+  readonly #report = (): void => {
     const { target, onWaiting } = this.#options;
     if (this.#step === "identification" && this.#heard !== undefined) this.#fail(notSsh(target, this.#heard));
     else onWaiting({ machine: target.name, owes: this.owes, until: this.#until });

@@ -36,12 +36,12 @@ export function generateKeyPair(comment: string): KeyPair {
  */
 export async function readPublicKeys(
   sources: readonly string[],
-  places: { readonly homeFolder: string; readonly folder: string },
+  folders: { readonly homeFolder: string; readonly folder: string },
 ): Promise<readonly string[]> {
   const keys = new Map<string, string>();
   for (const source of sources) {
     const isLiteral = /^\S+\s+AAAA/.test(source.trim());
-    for (const line of isLiteral ? [source.trim()] : await linesOf(source, places)) {
+    for (const line of isLiteral ? [source.trim()] : await linesOf(source, folders)) {
       const key = parsePublicKey(line);
       if (!key) throw noKey(source);
       const plain = publicKeyLine(key);
@@ -53,11 +53,11 @@ export async function readPublicKeys(
 
 async function linesOf(
   source: string,
-  places: { readonly homeFolder: string; readonly folder: string },
+  folders: { readonly homeFolder: string; readonly folder: string },
 ): Promise<readonly string[]> {
   const file = /^~(?=\/|$)/.test(source)
-    ? path.join(places.homeFolder, source.slice(1))
-    : path.resolve(places.folder, source);
+    ? path.join(folders.homeFolder, source.slice(1))
+    : path.resolve(folders.folder, source);
   const text = (await kindOf(file)) === undefined ? undefined : await readTextIfThere(file); // a device may never end
   if (text === undefined)
     throw new BeltError("usage.invalid", `there is no public key file ${source}`, {

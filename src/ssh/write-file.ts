@@ -63,8 +63,8 @@ export function writeCommand(file: FileToWrite): { readonly argv: readonly strin
     throw new BeltError("internal", `${file.path} is not an absolute file path`);
   const stdin = Buffer.from(file.content);
   const mode = (file.mode & 0o7777).toString(8).padStart(4, "0");
-  const words = [file.path, mode, String(stdin.length), ...(file.isNew ? ["new"] : [])];
-  return { argv: ["sh", "-c", SCRIPT, "belt-write", ...words], stdin };
+  const args = [file.path, mode, String(stdin.length), ...(file.isNew ? ["new"] : [])];
+  return { argv: ["sh", "-c", SCRIPT, "belt-write", ...args], stdin };
 }
 
 /** `ssh.command-failed`: {@link writeCommand} failed on the machine of this name. */

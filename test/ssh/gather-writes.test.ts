@@ -1,7 +1,7 @@
 import { Writable } from "node:stream";
 import { setImmediate as tick } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { gatherWrites } from "../../src/ssh/dial.ts";
+import { gatherWrites } from "../../src/ssh/connect.ts";
 
 test("what is written in one tick goes out at once, also before the end of the stream", async () => {
   const sent: string[] = [];

@@ -31,16 +31,16 @@ export function swarmAddresses(
  */
 export function advertiseAddress(advertise: string, machine: Machine, facts: HostFacts): string {
   const own = facts.addresses;
-  const wanted =
+  const desired =
     advertise === "private"
       ? (machine.privateAddress ?? machine.publicAddress)
       : advertise === "public"
         ? machine.publicAddress
         : own.find((one) => one.interface === advertise)?.address;
-  if (wanted !== undefined && own.some(({ address }) => address === wanted)) return wanted;
+  if (desired !== undefined && own.some(({ address }) => address === desired)) return desired;
   const there = own.map((one) => `${one.interface} ${one.address}`).join(", ") || "none";
-  if (machine.given && advertise === "private" && wanted !== undefined)
-    throw new BeltError("host.unfit", `${machine.name} no longer has the address ${wanted} (found: ${there})`, {
+  if (machine.given && advertise === "private" && desired !== undefined)
+    throw new BeltError("host.unfit", `${machine.name} no longer has the address ${desired} (found: ${there})`, {
       hint: "Correct its privateAddress in the cluster file, then run belt up: it tells the swarm.",
     });
   throw new BeltError("host.unfit", `${machine.name} has no ${advertise} address to advertise (found: ${there})`, {

@@ -1,6 +1,3 @@
-import type { HostSpec } from "../../config/schema/host-settings.ts";
-import type { EngineSpec } from "../../config/types.ts";
-import type { Authority } from "../../pki/authority.ts";
 import type { Connection } from "../../ssh/connection.ts";
 import type { Dependencies } from "../../state/dependencies.ts";
 import { BeltError } from "../../util/errors.ts";
@@ -8,32 +5,16 @@ import type { Session } from "../sessions.ts";
 import type { HostFacts } from "./inspect/facts.ts";
 import { type HostReading, readingAhead, withExec } from "./read-ahead.ts";
 import type { Script } from "./steps/script.ts";
-import type { HostFirewallSpec, InspectContext, StepContext } from "./steps/step.ts";
+import type { InspectContext, StepContext } from "./steps/step.ts";
 
 /** Inputs to bootstrapping, in addition to a session. */
-export interface BootstrapOptions {
+export interface BootstrapOptions
+  extends Omit<StepContext, keyof Session | "clock" | "random" | "note" | "facts" | "factsBefore" | "isNew"> {
   readonly deps: Dependencies;
-  readonly engineSpec: EngineSpec;
-  readonly hostSpec?: HostSpec | undefined;
-  readonly authority: Authority;
-  /** Called before anything is changed on the machine. */
-  readonly beforeChange: () => Promise<void>;
   /** Called when a command on the machine has begun, before it gets its input; see `ExecOptions`. */
   readonly mayGoOn?: () => Promise<void>;
-  /** See {@link StepContext}; false unless given. */
+  /** See {@link StepContext}; false by default. */
   readonly isNew?: boolean;
-  readonly isNode?: boolean | undefined;
-  readonly canRecover?: boolean | undefined;
-  /** See {@link InspectContext}. */
-  readonly dataPathPort?: number | undefined;
-  readonly otherHosts?: InspectContext["otherHosts"];
-  readonly swarmAddresses?: InspectContext["swarmAddresses"];
-  readonly wall?: HostFirewallSpec | undefined;
-  /** See {@link StepContext}. */
-  readonly beforeRestart?: StepContext["beforeRestart"];
-  readonly engineChoice?: StepContext["engineChoice"];
-  readonly inTurn?: StepContext["inTurn"];
-  readonly inPlace?: StepContext["inPlace"];
   /** What the steps will read from the host: it is sent along with the first script. */
   readonly reads?: readonly Script[];
   /** What was read from the host a moment ago, when it was adopted. */
@@ -42,42 +23,20 @@ export interface BootstrapOptions {
 
 /** The context of one machine's bootstrap steps. */
 export function bootstrapContext(
-  {
-    deps,
-    engineSpec,
-    hostSpec,
-    authority,
-    beforeChange,
-    mayGoOn,
-    isNew = false,
-    isNode,
-    canRecover,
-    dataPathPort,
-    otherHosts,
-    swarmAddresses,
-    wall,
-    beforeRestart,
-    engineChoice,
-    inTurn,
-    inPlace,
-    reads = [],
-    before,
-  }: BootstrapOptions,
+  { deps, beforeChange, mayGoOn, isNew = false, reads = [], before, ...options }: BootstrapOptions,
   session: Session,
 ): StepContext {
   const { machine, engine } = session;
-  const own = mayGoOn ? askingFirst(session.connection, mayGoOn) : session.connection;
+  const own = mayGoOn ? fenced(session.connection, mayGoOn) : session.connection;
   const { connection, forget } = readingAhead(own, reads, before?.answers);
   const { clock, random, emit } = deps;
   const note: StepContext["note"] = (message, about) =>
     emit({ event: "note", at: clock.now(), machine: machine.name, message, ...(about === undefined ? {} : { about }) });
   return awaitingFacts({
+    ...options,
     machine,
     connection,
     engine,
-    engineSpec,
-    hostSpec,
-    authority,
     clock,
     random,
     beforeChange: async () => {
@@ -85,17 +44,7 @@ export function bootstrapContext(
       await beforeChange();
     },
     isNew,
-    isNode,
-    canRecover,
-    dataPathPort,
-    otherHosts,
-    swarmAddresses,
-    wall,
-    inTurn,
-    inPlace,
     note,
-    beforeRestart,
-    engineChoice,
     factsBefore: before?.facts,
   });
 }
@@ -104,7 +53,7 @@ export function bootstrapContext(
  * A connection whose commands get their input only if they still may: a process that was stopped, as by a laptop's sleep, could
  * otherwise send a script long after another command has taken the lock.
  */
-function askingFirst(connection: Connection, beforeInput: () => Promise<void>): Connection {
+function fenced(connection: Connection, beforeInput: () => Promise<void>): Connection {
   return withExec(connection, (argv, options) => connection.exec(argv, { ...options, beforeInput }));
 }
 

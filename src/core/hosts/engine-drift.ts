@@ -19,7 +19,7 @@ import { certificates } from "./steps/certificates.ts";
 import { firewall } from "./steps/firewall.ts";
 
 /** How many machines are inspected at a time. */
-const sideBySide = 64;
+const concurrency = 64;
 
 type Inspecting = Parameters<typeof settingsDrift>[0] & Pick<ClusterContext, "journal" | "keys" | "sessions">;
 
@@ -62,7 +62,7 @@ export async function engineDrift(
   if (due.length === 0) return none;
   const { authority } = await context.keys();
   const [restarts, readings] = [new Map<string, SettingsPart>(), new Map<string, HostReading>()];
-  const results = await mapBounded(due, sideBySide, async ({ machine }) => {
+  const results = await mapBounded(due, concurrency, async ({ machine }) => {
     const hasFirewall = hasHostFirewall(machine, observed.walled ?? new Set());
     const { part, reading } = await driftOn(context, { machine, authority, hasFirewall }, signal);
     if (part) restarts.set(machine.name, part);

@@ -27,18 +27,13 @@ export async function ownHostKey(
     await context.knownHosts.pin(name, [connection.hostKey]);
     return { effect: "unchanged", session };
   }
-  const close = await context.journal.intend("host-key", name);
-  try {
+  await context.journal.around("host-key", name, async () => {
     const own = await makeKey(connection, signal);
     await context.knownHosts.pin(name, [own], passing);
-    const served = await putInPlace(connection, machine.port, signal);
+    const served = await installKey(connection, machine.port, signal);
     if (served !== own) throw stillOld(name);
     await context.knownHosts.pin(name, [own]);
-  } catch (error) {
-    await close(error);
-    throw error;
-  }
-  await close();
+  });
   await context.sessions.drop(machine);
   const verified = await context.sessions.open(machine, answerDeadlineMs, signal);
   return { effect: "changed", detail: "new host key", session: verified };
@@ -52,8 +47,8 @@ async function makeKey(connection: Connection, signal: AbortSignal): Promise<str
 }
 
 /** @returns the key that sshd uses afterwards. */
-async function putInPlace(connection: Connection, port: number, signal: AbortSignal): Promise<string> {
-  const script = { title: "put its host key in place", text: placeScript, args: [String(port)] };
+async function installKey(connection: Connection, port: number, signal: AbortSignal): Promise<string> {
+  const script = { title: "put its host key in place", text: installScript, args: [String(port)] };
   const fields = await mustRunScript(connection, script, signal);
   const key = parsePublicKey(field(fields, "served"));
   return key ? publicKeyLine(key) : "";
@@ -76,7 +71,7 @@ say key "$key"`;
  * Without a public key file, sshd derives the public key from the private one, so the two never mismatch. The image's other host
  * keys are removed. sshd reloads its keys on SIGHUP, which closes no connection.
  */
-const placeScript = `
+const installScript = `
 port=$1
 cd /etc/ssh || return
 if [ -s beltkit_host_key ]; then

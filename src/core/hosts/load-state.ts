@@ -31,7 +31,7 @@ tar -C "$root" --exclude '*.tmp' -cSf - ${parts} | ${unpack}`;
 const keyFile = '"$1/swarm/certificates/swarm-node.key"';
 
 /** Asks for a new key for the log, for which the engine writes a snapshot as soon as it has read the whole log. */
-const askForSnapshot = `sed -i '1a raft-dek-needs-rotation: true' ${keyFile}`;
+const requestSnapshot = `sed -i '1a raft-dek-needs-rotation: true' ${keyFile}`;
 
 /** Prints the key on one line, and then that snapshot. */
 const awaitSnapshot = `while grep -qs -e raft-dek-needs-rotation -e raft-dek-pending ${keyFile}; do sleep 0.05; done
@@ -70,7 +70,7 @@ export async function loadState(
   // An engine that fails before this says nothing about the state.
   await Promise.all([
     engine.version(signal),
-    mustRunScript(connection, { title: "ask for a snapshot", text: askForSnapshot, args: [rootFolder] }, signal),
+    mustRunScript(connection, { title: "ask for a snapshot", text: requestSnapshot, args: [rootFolder] }, signal),
   ]);
   const listed = startAndList(engine, signal);
   const written = async (): Promise<Loaded> => {

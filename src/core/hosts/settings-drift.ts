@@ -29,9 +29,9 @@ export async function settingsDigests(context: SettingsSource): Promise<Digest |
   ]);
   if (!privateKey || !authorityPem || (await operatorHere(folder)) !== undefined) return undefined;
   const key = settingsKey(privateKey, id);
-  const walled = await hostFirewallProviders(context);
+  const firewalled = await hostFirewallProviders(context);
   return (machine, engineVersion, certificateRenewal) => {
-    const firewall = walled.has(machine.provider) ? spec.firewall : undefined;
+    const firewall = firewalled.has(machine.provider) ? spec.firewall : undefined;
     const settings = { engineSpec: spec.engine, host: hostSpecFor(spec, machine.group), firewall };
     const basis = { ...settings, machine, engineVersion, authorityPem, certificateRenewal };
     return settingsDigest(key, basis);
@@ -50,9 +50,9 @@ export async function settingsDrift(
   const nodes = new Set(context.spec.machines.filter(isNodeSpec).map(({ name }) => name));
   const present = machines.filter(({ name, machine, node }) => machine && node && nodes.has(name));
   const labelled = present.filter(({ node }) => node?.labels[settingsLabel] !== undefined);
-  const walled =
+  const firewalled =
     context.spec.firewall && labelled.length < present.length ? await hostFirewallProviders(context) : new Set();
-  const bare = present.filter((view) => walled.has(view.provider) && !labelled.includes(view));
+  const bare = present.filter((view) => firewalled.has(view.provider) && !labelled.includes(view));
   const digest = labelled.length > 0 ? await settingsDigests(context) : undefined;
   const today = new Date(context.deps.clock.now()).toISOString().slice(0, 10);
   const differing = labelled.flatMap(({ name, machine, node }) => {

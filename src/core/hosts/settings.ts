@@ -63,8 +63,8 @@ export function settingsDigest(key: Uint8Array, basis: SettingsBasis): string {
  *
  * @param today as `2026-11-16`, in UTC.
  */
-export function differingParts(label: string, wanted: string, today: string): readonly SettingsPart[] {
-  const [had, has] = [fieldsOf(label), fieldsOf(wanted)];
+export function differingParts(label: string, desired: string, today: string): readonly SettingsPart[] {
+  const [had, has] = [fieldsOf(label), fieldsOf(desired)];
   if (had.get("key") !== has.get("key")) return [];
   const isDue = today >= (had.get("renewal") ?? "never");
   return parts.filter(

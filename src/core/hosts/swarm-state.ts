@@ -1,4 +1,5 @@
 import { X509Certificate } from "node:crypto";
+import { readCertificate } from "../../pki/fits.ts";
 import type { Connection } from "../../ssh/connection.ts";
 import { unlockedNodeKey } from "../../swarm/node-key.ts";
 import { BeltError } from "../../util/errors.ts";
@@ -97,7 +98,7 @@ export async function readSwarmState(
 /** In the swarm's folder of a restored engine: when the state was copied. It stays until the node leaves the swarm. */
 const markFile = "swarm/beltkit-restored";
 
-const placeScript = `
+const installScript = `
 root=$1 new=$1/beltkit-restore
 rm -rf "$new" && mkdir -m 700 "$new" && tar -C "$new" -xzf "$new.tgz" && rm "$new.tgz" || exit 1
 printf %s "$2" >"$new/${markFile}"
@@ -117,7 +118,7 @@ export async function placeSwarmState(
   signal: AbortSignal,
 ): Promise<void> {
   await connection.writeFile(`${rootFolder}/beltkit-restore.tgz`, archive, 0o600, signal);
-  const script = { title: "put the state of the swarm in its place", text: placeScript, args: [rootFolder, at] };
+  const script = { title: "put the state of the swarm in its place", text: installScript, args: [rootFolder, at] };
   await mustRunScript(connection, script, signal);
 }
 
@@ -135,8 +136,7 @@ export async function openNodeKey(
   signal: AbortSignal,
 ): Promise<boolean> {
   const file = `${rootFolder}/swarm/certificates/swarm-node.key`;
-  const look = { title: "read the manager's key", text: 'say key "$(base64 -w0 "$1")"', args: [file] };
-  const locked = decodedField(await mustRunScript(connection, look, signal), "key") ?? "";
+  const locked = await readNodeKey(connection, rootFolder, signal);
   const opened = await unlockedNodeKey(locked, unlockKeys);
   if (opened === locked) return false;
   await connection.writeFile(file, Buffer.from(opened), 0o600, signal);
@@ -163,8 +163,8 @@ export async function readNodeCertificate(
   signal: AbortSignal,
 ): Promise<NodeCertificate | undefined> {
   const args = [`${rootFolder}/swarm/certificates/swarm-node.crt`];
-  const look = { title: "read the node's certificate", text: 'say pem "$(base64 -w0 "$1" 2>/dev/null)"', args };
-  const pem = decodedField(await mustRunScript(connection, look, signal), "pem") ?? "";
+  const script = { title: "read the node's certificate", text: 'say pem "$(base64 -w0 "$1" 2>/dev/null)"', args };
+  const pem = decodedField(await mustRunScript(connection, script, signal), "pem") ?? "";
   if (pem === "") return undefined;
   const { subject } = new X509Certificate(pem);
   return { isManager: subject.includes("OU=swarm-manager"), swarmId: /^O=(\w+)$/m.exec(subject)?.[1] };
@@ -186,4 +186,51 @@ if [ -e "$root/swarm/docker-state.json" ]; then say in yes; fi
 if [ -e "$root/${markFile}" ]; then say at "$(cat "$root/${markFile}")"; fi`;
   const found = await mustRunScript(connection, { title: "look for the state of a swarm", text }, signal);
   return { isIn: found.has("in"), restoredFrom: found.get("at")?.[0] };
+}
+
+/** Reads a node's private key as it is on its disk, locked or not. @throws BeltError `ssh.*` */
+export async function readNodeKey(connection: Connection, rootFolder: string, signal: AbortSignal): Promise<string> {
+  const args = [`${rootFolder}/swarm/certificates/swarm-node.key`];
+  const script = { title: "read the manager's key", text: 'say key "$(base64 -w0 "$1")"', args };
+  return decodedField(await mustRunScript(connection, script, signal), "key") ?? "";
+}
+
+/**
+ * The role in a node's certificate, if that is of this swarm and has expired: the node can then neither start nor renew it.
+ *
+ * @throws BeltError `ssh.*`
+ */
+export async function expiredRole(
+  connection: Connection,
+  { swarmId, nowMs }: { readonly swarmId: string | undefined; readonly nowMs: number },
+  signal: AbortSignal,
+): Promise<"manager" | "worker" | undefined> {
+  const text = `${findRoot}\nsay pem "$(base64 -w0 "$root/swarm/certificates/swarm-node.crt" 2>/dev/null)"`;
+  const pem = decodedField(
+    await mustRunScript(connection, { title: "read the node's certificate", text }, signal),
+    "pem",
+  );
+  const certificate = readCertificate(pem ?? "");
+  const subject = certificate?.subject.split("\n") ?? [];
+  if (!certificate || !subject.includes(`O=${swarmId}`) || Date.parse(certificate.validTo) >= nowMs) return undefined;
+  return subject.includes("OU=swarm-manager") ? "manager" : "worker";
+}
+
+/** Without this file an engine starts outside of any swarm, and leaves its certificates and its Raft log alone. */
+const dormantScript = `${findRoot}
+systemctl stop docker.socket docker.service
+systemctl reset-failed docker.socket docker.service 2>/dev/null
+rm -f "$root/swarm/docker-state.json" || exit 1
+systemctl start docker.socket
+systemctl start docker.service`;
+
+/**
+ * Restarts an engine so that it does not load its swarm state. Only such an engine accepts an expired certificate when it is told to
+ * start the swarm alone; it then issues itself a new one.
+ *
+ * @throws BeltError `ssh.*`
+ */
+export async function restartOutsideSwarm(connection: Connection, signal: AbortSignal): Promise<void> {
+  const script = { title: "restart the engine outside of its swarm", text: dormantScript, deadlineMs: 180_000 };
+  await mustRunScript(connection, script, signal);
 }

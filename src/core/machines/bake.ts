@@ -1,7 +1,6 @@
 import type { EngineSpec } from "../../config/types.ts";
 import { createAuthority } from "../../pki/create-authority.ts";
 import type { ImageStore, Machine, MachineRequest } from "../../providers/provider.ts";
-import type { Connection } from "../../ssh/connection.ts";
 import { generateKeyPair } from "../../ssh/keys.ts";
 import type { Dependencies } from "../../state/dependencies.ts";
 import { digest } from "../../util/digest.ts";
@@ -48,7 +47,7 @@ export async function bakeImage(baking: Baking, deps: Dependencies, signal: Abor
   // Two commands on this host, even of different users, must not bake the same image at the same time.
   return await images.exclusively(name, signal, async () => {
     if (await isReady(images, name, signal)) return false;
-    await told(deps, `install Docker Engine into the image ${name}`, () => bakeLayer(baking, base, deps, signal));
+    await reported(deps, `install Docker Engine into the image ${name}`, () => bakeLayer(baking, base, deps, signal));
     return true;
   });
 }
@@ -60,7 +59,7 @@ async function buildBase(
   signal: AbortSignal,
 ): Promise<boolean> {
   if (await isReady(images, name, signal)) return false;
-  await told(deps, `build the image ${name} from the distribution's packages`, () =>
+  await reported(deps, `build the image ${name} from the distribution's packages`, () =>
     images.build(name, onLine, signal),
   );
   return true;
@@ -70,7 +69,7 @@ async function isReady(images: ImageStore, name: string, signal: AbortSignal): P
   return (await images.list(signal)).some((image) => image.name === name && image.state === "ready");
 }
 
-async function told(deps: Dependencies, work: string, act: () => Promise<void>): Promise<void> {
+async function reported(deps: Dependencies, work: string, act: () => Promise<void>): Promise<void> {
   deps.emit({ event: "work-started", at: deps.clock.now(), work });
   await act();
   deps.emit({ event: "work-finished", at: deps.clock.now(), work, effect: "changed" });
@@ -108,12 +107,16 @@ async function bakeLayer(
   });
   const [outcome] = await provider.create([request], signal);
   try {
-    if (!outcome || outcome.kind === "refused") throw refused(name, outcome?.error);
+    if (!outcome || outcome.kind === "refused")
+      throw new BeltError("provider.refused", `cannot create a machine to bake the image ${name}`, {
+        cause: outcome?.error,
+      });
     const engine = await installOn(sessions, outcome.machine, deps, signal);
     await sessions.drop(outcome.machine);
     await images.keep(outcome.machine, name, engine, signal);
   } finally {
-    await provider.remove(await provider.list(clusterId, neverAborted()), neverAborted());
+    const { signal: never } = new AbortController(); // cleanup continues when the command is interrupted
+    await provider.remove(await provider.list(clusterId, never), never);
   }
 }
 
@@ -128,36 +131,15 @@ async function installOn(
   const authority = createAuthority({ commonName: "belt image bake", clock: deps.clock });
   const context = bootstrapContext({ deps, engineSpec, authority, beforeChange: async () => {} }, session);
   for (const step of bakeSteps) await step.run(context, signal);
-  await mustExec(
-    session.connection,
-    ["systemctl", "disable", "--quiet", "--now", "docker.socket", "docker.service"],
-    signal,
-  );
+  const argv = ["systemctl", "disable", "--quiet", "--now", "docker.socket", "docker.service"];
+  const { code, stdout, stderr } = await session.connection.exec(argv, { signal, sudo: true });
+  const said = (stderr.trim() || stdout.trim()).split("\n").at(-1);
+  if (code !== 0)
+    throw new BeltError(
+      "ssh.command-failed",
+      `${machine.name}: ${quoteCommand(argv)} failed with code ${code}: ${said}`,
+    );
   const { engineVersion } = context.facts;
   if (engineVersion !== undefined) return engineVersion;
   throw new BeltError("engine.install", "the engine was installed into the image, but does not report its version");
-}
-
-/**
- * Runs a command as root on a machine; one that fails throws.
- *
- * @throws BeltError `ssh.command-failed`, with the machine, the command and the last line that it printed.
- */
-async function mustExec(connection: Connection, argv: readonly string[], signal: AbortSignal): Promise<string> {
-  const result = await connection.exec(argv, { signal, sudo: true });
-  if (result.code === 0) return result.stdout;
-  const said = (result.stderr.trim() || result.stdout.trim()).split("\n").at(-1) ?? "";
-  throw new BeltError(
-    "ssh.command-failed",
-    `${connection.name}: ${quoteCommand(argv)} failed with code ${result.code}: ${said}`,
-  );
-}
-
-/** Cleanup continues when the command is interrupted. */
-function neverAborted(): AbortSignal {
-  return new AbortController().signal;
-}
-
-function refused(name: string, cause: unknown): BeltError {
-  return new BeltError("provider.refused", `cannot create a machine to bake the image ${name}`, { cause });
 }

@@ -1,4 +1,4 @@
-import type { CreateOutcome, KeyPair, Machine, MachineRequest } from "../../providers/provider.ts";
+import type { CreateOutcome, Machine, MachineRequest } from "../../providers/provider.ts";
 import { generateKeyPair } from "../../ssh/keys.ts";
 import { recordAttached, sawMade } from "../../state/attach-machine.ts";
 import type { JournalRecord } from "../../state/journal/records.ts";
@@ -39,15 +39,15 @@ export interface Making {
 export function createMachines(
   context: ProviderScope & Pick<ClusterContext, "knownHosts">,
   { open, breaker, taken, ...making }: Making,
-  wanted: readonly DesiredMachine[],
+  desired: readonly DesiredMachine[],
   signal: AbortSignal,
 ): ReadonlyMap<string, Promise<Machine>> {
-  const made = new Map(wanted.map((machine) => [machine.name, Promise.withResolvers<Machine>()]));
+  const made = new Map(desired.map((machine) => [machine.name, Promise.withResolvers<Machine>()]));
   const { batch, parallel } = open.plugin.pace;
-  const managersFirst = wanted.toSorted((a, b) => Number(b.role === "manager") - Number(a.role === "manager"));
+  const managersFirst = desired.toSorted((a, b) => Number(b.role === "manager") - Number(a.role === "manager"));
   const batches = batchesOf(managersFirst, taken, batch);
-  const turnOf = headStart(
-    { wanted, hasSwarm: context.journal.state.swarmId !== undefined },
+  const awaitStart = headStart(
+    { desired, hasSwarm: context.journal.state.swarmId !== undefined },
     context.deps.clock,
     signal,
   );
@@ -62,7 +62,7 @@ export function createMachines(
       return refusal === undefined;
     });
     try {
-      if (turnOf) await turnOf(begun);
+      if (awaitStart) await awaitStart(begun);
       signal.throwIfAborted();
       const outcomes = begun.length === 0 ? [] : await createBatch(context, { open, ...making }, begun, signal);
       for (const [index, machine] of begun.entries()) {
@@ -83,13 +83,13 @@ export function createMachines(
  * wait.
  */
 function batchesOf(
-  wanted: readonly DesiredMachine[],
+  desired: readonly DesiredMachine[],
   taken: readonly Machine[],
   size: number,
 ): readonly (readonly DesiredMachine[])[] {
   const names = new Set(taken.map(({ name }) => name));
   return [false, true].flatMap((isTaken) => {
-    const some = wanted.filter(({ name }) => names.has(name) === isTaken);
+    const some = desired.filter(({ name }) => names.has(name) === isTaken);
     const alike = Map.groupBy(some, ({ group, size: own, image }) => JSON.stringify([group, own, image]));
     return [...alike.values()].flatMap((machines) => chunks(machines, size));
   });
@@ -104,20 +104,20 @@ function chunks<T>(all: readonly T[], size: number): readonly (readonly T[])[] {
 async function createBatch(
   context: ProviderScope & Pick<ClusterContext, "knownHosts">,
   { open, expendable, ...making }: Omit<Making, "breaker" | "taken">,
-  wanted: readonly DesiredMachine[],
+  desired: readonly DesiredMachine[],
   signal: AbortSignal,
 ): Promise<readonly CreateOutcome[]> {
   const authorizedKeys = await context.authorizedKeys();
-  const keyOf = hostKeysFor(open);
-  const requests = wanted.map((machine) =>
-    requestFor(context, machine, { authorizedKeys, hostKey: keyOf(machine), ...making }),
+  const ofCall = open.plugin.hostKeys === "each" ? undefined : generateKeyPair("bootstrap");
+  const requests = desired.map((machine) =>
+    requestFor(context, machine, { authorizedKeys, hostKey: ofCall ?? generateKeyPair(machine.name), ...making }),
   );
   await Promise.all(requests.map((request) => pinBefore(context, open, request)));
   const { journal } = context;
   await awaitLostCreates(
     context,
     open,
-    wanted.map(({ name }) => name),
+    desired.map(({ name }) => name),
     signal,
   );
   const known = new Set(requests.flatMap(({ name }) => (sawMade(journal.state, name) ? [name] : [])));
@@ -138,13 +138,6 @@ async function createBatch(
     await Promise.all(closes.map((close) => close(error)));
     throw error;
   }
-}
-
-/** A key for each machine, or one for each call. */
-function hostKeysFor({ plugin }: OpenProvider): (machine: DesiredMachine) => KeyPair {
-  if (plugin.hostKeys === "each") return ({ name }) => generateKeyPair(name);
-  const one = generateKeyPair("bootstrap");
-  return () => one;
 }
 
 /**
@@ -209,7 +202,7 @@ function refused(name: string, cause: Error): BeltError {
 /** In milliseconds: less than the half second that an engine idles when it starts a swarm, which workers wait for in any case. */
 const headStartMs = 400;
 
-type Wanted = Pick<DesiredMachine, "role" | "host">;
+type Desired = Pick<DesiredMachine, "role" | "host">;
 
 /**
  * Gives the managers of a new swarm of existing hosts a head start. Each login with OpenSSH takes processor time on this host: if all
@@ -218,11 +211,11 @@ type Wanted = Pick<DesiredMachine, "role" | "host">;
  * @returns a function that resolves when some of the wanted machines may begin; `undefined` if none has to wait.
  */
 export function headStart(
-  { wanted, hasSwarm }: { readonly wanted: readonly Wanted[]; readonly hasSwarm: boolean },
+  { desired, hasSwarm }: { readonly desired: readonly Desired[]; readonly hasSwarm: boolean },
   clock: Clock,
   signal: AbortSignal,
-): ((some: readonly Wanted[]) => Promise<void>) | undefined {
-  if (hasSwarm || !wanted.some(({ role, host }) => role === "manager" && host)) return undefined;
+): ((some: readonly Desired[]) => Promise<void>) | undefined {
+  if (hasSwarm || !desired.some(({ role, host }) => role === "manager" && host)) return undefined;
   let over: Promise<void> | undefined;
   return async (some) => {
     if (some.some(({ role }) => role !== "worker")) return;
@@ -239,13 +232,13 @@ export function headStart(
 export async function awaitLostCreates(
   context: Pick<ClusterContext, "deps" | "id" | "journal">,
   { plugin, provider }: OpenProvider,
-  wanted: readonly string[],
+  desired: readonly string[],
   signal: AbortSignal,
 ): Promise<void> {
   const { settleMs, pollMs } = plugin.pace;
   if (settleMs === undefined) return;
   const { clock } = context.deps;
-  const asked = cutOffAt(context.journal.records, new Set(wanted));
+  const asked = cutOffAt(context.journal.records, new Set(desired));
   const ages = [...asked].map(([name, atMs]) => ({ name, restMs: Math.min(settleMs, atMs + settleMs - clock.now()) }));
   const young = ages.filter(({ restMs }) => restMs > 0);
   if (young.length === 0) return;
@@ -263,11 +256,11 @@ export async function awaitLostCreates(
 }
 
 /** When each of these machines was last requested, in milliseconds since the epoch, if the result is unknown. */
-function cutOffAt(records: readonly JournalRecord[], wanted: ReadonlySet<string>): ReadonlyMap<string, number> {
+function cutOffAt(records: readonly JournalRecord[], desired: ReadonlySet<string>): ReadonlyMap<string, number> {
   const open = new Map<number, { readonly name: string; readonly atMs: number }>();
   const cutOff = new Map<string, number>();
   for (const record of records) {
-    if (record.kind === "intent" && record.operation === "create" && wanted.has(record.on)) {
+    if (record.kind === "intent" && record.operation === "create" && desired.has(record.on)) {
       open.set(record.seq, { name: record.on, atMs: Date.parse(record.at) });
       cutOff.set(record.on, Date.parse(record.at));
     }

@@ -30,32 +30,16 @@ export async function createOrReplace(
     .flatMap((one) => (one.kind === "refused" ? [] : [one.machine]))
     .filter(({ id, state }) => state.kind === "removing" || (state.kind === "failed" && expendable.has(id)));
   if (inTheWay.length === 0) return outcomes;
-  const later = await anew(context, open, { requests, inTheWay }, signal);
-  return outcomes.map((outcome, index) => later.get(requests[index]?.name ?? "") ?? outcome);
-}
-
-interface Way {
-  readonly requests: readonly MachineRequest[];
-  readonly inTheWay: readonly Machine[];
-}
-
-async function anew(
-  context: Pick<ClusterContext, "deps" | "id" | "journal">,
-  open: OpenProvider,
-  { requests, inTheWay }: Way,
-  signal: AbortSignal,
-): Promise<ReadonlyMap<string, CreateOutcome>> {
-  const refusals = new Map<string, CreateOutcome>();
   for (const { name, state } of inTheWay) {
     const why =
       state.kind === "failed" ? `its creation had failed: ${state.reason}` : "the old machine is being removed";
     emit(context, { event: "note", machine: name, message: `recreated because ${why}` });
   }
   const removed = await removeAll(context, open, inTheWay, signal);
-  for (const [name, error] of removed) if (error) refusals.set(name, { kind: "refused", name, error });
-  const free = requests.filter(({ name }) => removed.has(name) && !refusals.has(name));
-  const outcomes = await createWithRetries(context, open, free, signal);
-  return new Map([...refusals, ...outcomes.map((outcome, index) => [free[index]?.name ?? "", outcome] as const)]);
+  const free = requests.filter(({ name }) => removed.has(name) && !removed.get(name));
+  const later = new Map((await createWithRetries(context, open, free, signal)).map((one) => [nameOf(one), one]));
+  for (const [name, error] of removed) if (error) later.set(name, refusedFor(name, error));
+  return outcomes.map((outcome) => later.get(nameOf(outcome)) ?? outcome);
 }
 
 /** Removes machines, each with its intent, and waits until none is listed any more. Returns the errors by name. */
@@ -123,7 +107,7 @@ export async function createWithRetries(
   signal: AbortSignal,
 ): Promise<readonly CreateOutcome[]> {
   const outcomes = new Map<string, CreateOutcome>();
-  const open = (): readonly MachineRequest[] => requests.filter(({ name }) => mayBeAsked(outcomes.get(name)));
+  const open = (): readonly MachineRequest[] => requests.filter(({ name }) => mayBeRequested(outcomes.get(name)));
   const { clock, random } = context.deps;
   const onRetry = (error: unknown, _attempt: number, delayMs: number): void => {
     const names = compressNames(open().map(({ name }) => name));
@@ -145,7 +129,7 @@ export async function createWithRetries(
   return requests.map(({ name }) => outcomes.get(name) ?? refusedFor(name, whyNot(name, outcomes)));
 }
 
-function mayBeAsked(outcome: CreateOutcome | undefined): boolean {
+function mayBeRequested(outcome: CreateOutcome | undefined): boolean {
   return outcome === undefined || (outcome.kind === "refused" && isBeltError(outcome.error) && outcome.error.retryable);
 }
 

@@ -18,7 +18,7 @@ export interface Images extends AsyncDisposable {
 }
 
 /** The input to `check` without machines: it finds only general problems. */
-const nothingWanted: ProviderSpec = {
+const noMachines: ProviderSpec = {
   clusterId: "",
   clusterName: "",
   requests: [],
@@ -40,7 +40,7 @@ export async function openImages(name: string, deps: Dependencies): Promise<Imag
     });
   return {
     store: images,
-    check: (signal) => open.provider.check(nothingWanted, signal),
+    check: (signal) => open.provider.check(noMachines, signal),
     bake: (image, onLine, signal) => bakeImage({ open, images, name: image, onLine }, deps, signal),
     [Symbol.asyncDispose]: () => fleet[Symbol.asyncDispose](),
   };

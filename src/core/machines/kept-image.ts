@@ -1,7 +1,10 @@
 import type { Machine, Problem } from "../../providers/provider.ts";
-import type { ClusterContext } from "../context.ts";
-import { type DesiredMachine, optionsOf } from "../desired.ts";
+import { isBeltError } from "../../util/errors.ts";
+import type { ClusterContext, ProviderScope } from "../context.ts";
+import type { DesiredMachine } from "../desired.ts";
+import { optionsOf, plannedMachine } from "../desired.ts";
 import { keptDefaults } from "../kept-defaults.ts";
+import type { PlannedImage } from "../plan/planned.ts";
 
 /**
  * Records the image that a provider's machines get unless the file names another for them, before they are requested: later ones
@@ -13,15 +16,15 @@ export async function keepImage(
   context: Pick<ClusterContext, "spec" | "journal">,
   provider: string,
   missing: readonly DesiredMachine[],
-): Promise<(wanted: DesiredMachine, machine: Machine) => Promise<void>> {
+): Promise<(desired: DesiredMachine, machine: Machine) => Promise<void>> {
   const { journal } = context;
   const { image } = optionsOf(context, { provider, image: undefined });
   if (typeof image !== "string" || missing.every((machine) => machine.image !== undefined)) return async () => {};
   const kept = journal.state.images.get(provider);
   let isKnown = kept?.image === image && kept.id !== undefined;
   if (kept?.image !== image) await journal.record({ kind: "image", provider, image });
-  return async (wanted, { imageId: id }) => {
-    if (isKnown || id === undefined || wanted.image !== undefined) return;
+  return async (desired, { imageId: id }) => {
+    if (isKnown || id === undefined || desired.image !== undefined) return;
     isKnown = true;
     await journal.record({ kind: "image", provider, image, id });
   };
@@ -31,15 +34,39 @@ export async function keepImage(
 export function keptImageAdvice(
   context: Pick<ClusterContext, "spec" | "journal">,
   provider: string,
-  wanted: readonly DesiredMachine[],
+  desired: readonly DesiredMachine[],
 ): readonly Problem[] {
   const [kept, usual] = [keptDefaults(context, provider)["image"], context.spec.defaultImages?.[provider]];
   if (kept === undefined || usual === undefined || kept === usual) return [];
-  if (wanted.every(({ image }) => image !== undefined)) return [];
+  if (desired.every(({ image }) => image !== undefined)) return [];
   return [
     {
       message: `new machines get ${kept}, which the cluster was made with; the default is ${usual} now`,
       hint: `to move on, set image: ${usual} for a group, or in the ${provider} block for all machines`,
     },
   ];
+}
+
+/** The exact images that these machines would get now, each once. What a provider refuses is left to its check. */
+export async function imagesFor(
+  context: ProviderScope,
+  desired: readonly DesiredMachine[],
+  signal: AbortSignal,
+): Promise<readonly PlannedImage[]> {
+  const kinds = Map.groupBy(desired, ({ provider, size, image }) => JSON.stringify([provider, size, image]));
+  const asked = [...kinds.values()].map(async ([machine]): Promise<readonly PlannedImage[]> => {
+    if (!machine) return [];
+    const { plugin, provider } = await context.fleet.open(machine.provider);
+    const planned = plannedMachine(context, machine);
+    try {
+      const id = await provider.imageId?.(planned, signal);
+      return id === undefined ? [] : [{ provider: provider.name, image: plugin.describe(planned.options).image, id }];
+    } catch (error) {
+      signal.throwIfAborted();
+      if (!isBeltError(error)) throw error;
+      return [];
+    }
+  });
+  const images = (await Promise.all(asked)).flat();
+  return [...new Map(images.map((image) => [JSON.stringify(image), image])).values()];
 }

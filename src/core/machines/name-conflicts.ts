@@ -4,7 +4,7 @@ import { compressNames } from "../../util/ranges/ranges.ts";
 import type { ClusterContext } from "../context.ts";
 import type { Finding } from "../plan/planned.ts";
 
-type Asker = Pick<ClusterContext, "fleet" | "folder" | "journal" | "spec">;
+type NameScope = Pick<ClusterContext, "fleet" | "folder" | "journal" | "spec">;
 
 /**
  * Clusters of the same name that have machines at the providers, while this folder knows none: another folder's, or this folder's own
@@ -13,7 +13,7 @@ type Asker = Pick<ClusterContext, "fleet" | "folder" | "journal" | "spec">;
  *
  * @throws BeltError `state.lost` if the cluster's keys are here, and only its journal was lost.
  */
-export async function namesakes(context: Asker, signal: AbortSignal): Promise<readonly Finding[]> {
+export async function namesakes(context: NameScope, signal: AbortSignal): Promise<readonly Finding[]> {
   const { fleet, folder, journal, spec } = context;
   if (journal.state.clusterId !== undefined) return [];
   await requireJournal(folder, spec.name, journal.state);

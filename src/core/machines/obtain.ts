@@ -17,7 +17,7 @@ import { createMachines, type Making } from "./create-machines.ts";
 import { keepImage } from "./kept-image.ts";
 import { Poller } from "./poller.ts";
 import { withinPriceLimit } from "./price.ts";
-import { withReservedAddress } from "./reserved-addresses.ts";
+import { withReservedAddress } from "./provider-resources.ts";
 import type { ObtainedMachine } from "./task.ts";
 
 /** One requested machine. */
@@ -36,29 +36,22 @@ export interface Obtained {
  */
 export async function obtainMachines(
   context: ProviderScope & Pick<ClusterContext, "keys" | "knownHosts" | "sessions">,
-  wanted: readonly DesiredMachine[],
+  desired: readonly DesiredMachine[],
   existing: ReadonlyMap<string, Machine>,
   signal: AbortSignal,
 ): Promise<(name: string) => Obtained> {
   guardCount(
     context.spec,
     existing,
-    wanted.map(({ name }) => name),
+    desired.map(({ name }) => name),
   );
-  const missing = wanted.filter(({ name }) => isMissing(existing.get(name)));
+  const missing = desired.filter(({ name }) => isMissing(existing.get(name)));
   if (missing.length > 0) await requireAuthority(context.keys);
   const allowed = missing.length > 0 ? await withinPriceLimit(context, { missing, existing }, signal) : [];
-  const requested = [...new Map([...wanted, ...allowed].map((machine) => [machine.name, machine])).values()];
-  const providers = [...new Set(wanted.map(({ provider }) => provider))];
+  const requested = [...new Map([...desired, ...allowed].map((machine) => [machine.name, machine])).values()];
+  const byProvider = Map.groupBy(requested, ({ provider }) => provider);
   const parts = await Promise.all(
-    providers.map((provider) =>
-      obtainFrom(
-        context,
-        provider,
-        requested.filter((machine) => machine.provider === provider),
-        { existing, signal },
-      ),
-    ),
+    [...byProvider].map(([provider, some]) => obtainFrom(context, provider, some, existing, signal)),
   );
   const all = new Map(parts.flatMap((part) => [...part]));
   return (name) => {
@@ -68,25 +61,23 @@ export async function obtainMachines(
   };
 }
 
-interface Around {
-  readonly existing: ReadonlyMap<string, Machine>;
-  readonly signal: AbortSignal;
-}
-
 async function obtainFrom(
   context: ProviderScope & Pick<ClusterContext, "knownHosts" | "sessions">,
   providerName: string,
-  wanted: readonly DesiredMachine[],
-  { existing: listed, signal }: Around,
+  desired: readonly DesiredMachine[],
+  listed: ReadonlyMap<string, Machine>,
+  signal: AbortSignal,
 ): Promise<ReadonlyMap<string, Obtained>> {
   const open = await context.fleet.open(providerName);
-  const names = wanted.map(({ name }) => name);
+  const names = desired.map(({ name }) => name);
   const existing = await listAgain(context, open, { existing: listed, names }, signal);
-  const missing = wanted.filter(({ name }) => isMissing(existing.get(name)));
+  const missing = desired.filter(({ name }) => isMissing(existing.get(name)));
   if (missing.length > 0) {
     await context.journal.recordAssumed();
     await ensureImages(context, open, missing, signal);
-    await ensureShared(context, providerName, missing, signal);
+    const { shared } = open.provider;
+    const spec = providerSpec(context, providerName, missing);
+    if (shared) await context.journal.around("share", providerName, () => shared.ensure(spec, signal));
   }
   const noteImage = await keepImage(context, providerName, missing);
   const breaker = new Breaker(context.spec.limits.maxFailures);
@@ -101,7 +92,7 @@ async function obtainFrom(
   const made = createMachines(context, making, missing, signal);
   const poller = new Poller(open, context.id, context.deps);
   const atItsAddress = (one: DesiredMachine, machine: Machine): Promise<Machine> =>
-    withReservedAddress(context, open, { wanted: one, machine }, signal);
+    withReservedAddress(context, open, { desired: one, machine }, signal);
   const obtain = async (one: DesiredMachine): ReturnType<Obtained["machine"]> => {
     const { name } = one;
     const there = existing.get(name);
@@ -114,7 +105,7 @@ async function obtainFrom(
     return { effect: "changed", machine: addressed, reading: readings.get(name) };
   };
   return new Map(
-    wanted.map((machine) => [
+    desired.map((machine) => [
       machine.name,
       { machine: () => obtain(machine), failed: (error) => breaker.failed(machine, error) },
     ]),
@@ -140,18 +131,6 @@ async function ensureImages(
   if (!images) return;
   const names = new Set(missing.map((machine) => open.plugin.describe(optionsOf(context, machine)).image));
   for (const name of names) await bakeImage({ open, images, name }, context.deps, signal);
-}
-
-async function ensureShared(
-  context: ProviderScope,
-  providerName: string,
-  missing: readonly DesiredMachine[],
-  signal: AbortSignal,
-): Promise<void> {
-  const { shared } = (await context.fleet.open(providerName)).provider;
-  if (!shared) return;
-  const spec = providerSpec(context, providerName, missing);
-  await context.journal.around("share", providerName, () => shared.ensure(spec, signal));
 }
 
 /** Starts a stopped machine, and reports it. */
@@ -186,7 +165,7 @@ export async function listAgain(
 }
 
 /** The machines that exist before anything is created. */
-export interface Ground {
+export interface ExistingMachines {
   /** Every machine of the cluster, by name. */
   readonly existing: ReadonlyMap<string, Machine>;
   /** The machines among them that are about to be requested again. */
@@ -203,7 +182,7 @@ export interface Ground {
  */
 export async function expendable(
   context: SwarmContext & Pick<ClusterContext, "id" | "journal">,
-  { existing, taken }: Ground,
+  { existing, taken }: ExistingMachines,
   signal: AbortSignal,
 ): Promise<ReadonlySet<string>> {
   const { journal } = context;
@@ -223,9 +202,9 @@ function neverAnswered(
   { name, clusterId, state }: Machine,
 ): boolean {
   if (state.kind !== "failed" || clusterId !== id) return false;
-  const wanted = spec.machines.find((machine) => machine.name === name);
+  const desired = spec.machines.find((machine) => machine.name === name);
   // Whether a machine outside the swarm is in use is unknown here.
-  if (wanted === undefined || !isNodeSpec(wanted)) return false;
-  if (wanted.host !== undefined) return false; // not created by beltkit
+  if (desired === undefined || !isNodeSpec(desired)) return false;
+  if (desired.host !== undefined) return false; // not created by beltkit
   return sawMade(journal.state, name) && !journal.state.met.has(name);
 }

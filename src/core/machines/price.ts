@@ -56,11 +56,11 @@ export async function guardPrice(
   const { maxHourlyPrice: most } = context.spec.limits;
   const left = new Map<string, number>();
   if (most === undefined) return left;
-  const silent = await withoutPrices(context);
-  if (silent.length > 0)
+  const unpriced = await withoutPrices(context);
+  if (unpriced.length > 0)
     emit(context, {
       event: "note",
-      message: `limits.maxHourlyPrice has no effect on ${silent.join(", ")}: no prices available`,
+      message: `limits.maxHourlyPrice has no effect on ${unpriced.join(", ")}: no prices available`,
     });
   for (const { currency, hourly, unknown } of await priceOf(context, existing, signal)) {
     if (unknown.length > 0)

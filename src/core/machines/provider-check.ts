@@ -13,37 +13,37 @@ import { keptImageAdvice } from "./kept-image.ts";
  */
 export async function problemsOf(
   context: ProviderScope,
-  wanted: readonly DesiredMachine[],
+  desired: readonly DesiredMachine[],
   signal: AbortSignal,
 ): Promise<readonly Problem[]> {
-  return (await requirementsOf(context, wanted, signal)).map(({ problem }) => problem);
+  return (await requirementsOf(context, desired, signal)).map(({ problem }) => problem);
 }
 
 /** {@link problemsOf}, each with its provider. */
 export async function requirementsOf(
   context: ProviderScope,
-  wanted: readonly DesiredMachine[],
+  desired: readonly DesiredMachine[],
   signal: AbortSignal,
 ): Promise<readonly Requirement[]> {
   if (lacksDefaults(context)) await machinesByName(context, signal);
-  const byProvider = Map.groupBy(wanted, ({ provider }) => provider);
+  const byProvider = Map.groupBy(desired, ({ provider }) => provider);
   if (byProvider.size === 0) byProvider.set(context.spec.provider, []);
   const problems = [...byProvider].map(async ([name, machines]) => {
     const { provider } = await context.fleet.open(name);
     const found = await provider.check(providerSpec(context, name, machines), signal);
     return found.map((problem) => ({ provider: name, problem }));
   });
-  const engines = (await engineProblems(context, wanted, signal)).map((problem) => ({ provider: "docker", problem }));
+  const engines = (await engineProblems(context, desired, signal)).map((problem) => ({ provider: "docker", problem }));
   return [...(await Promise.all(problems)).flat(), ...engines];
 }
 
 /** What to know about machines that do not exist yet: their providers' advice, and an image that is no longer the default. */
 export async function adviceOn(
   context: ProviderScope,
-  wanted: readonly DesiredMachine[],
+  desired: readonly DesiredMachine[],
   signal: AbortSignal,
 ): Promise<readonly Requirement[]> {
-  const advice = [...Map.groupBy(wanted, ({ provider }) => provider)].map(async ([name, machines]) => {
+  const advice = [...Map.groupBy(desired, ({ provider }) => provider)].map(async ([name, machines]) => {
     const { provider } = await context.fleet.open(name);
     const found = (await provider.advise?.(providerSpec(context, name, machines), signal)) ?? [];
     const all = [...found, ...keptImageAdvice(context, name, machines)];
@@ -60,10 +60,10 @@ export async function adviceOn(
  */
 export async function refuseUnmakeable(
   context: ProviderScope,
-  wanted: readonly DesiredMachine[],
+  desired: readonly DesiredMachine[],
   signal: AbortSignal,
 ): Promise<void> {
-  refuseProblems(await problemsOf(context, wanted, signal));
+  refuseProblems(await problemsOf(context, desired, signal));
 }
 
 /** {@link refuseUnmakeable} for problems that are known already. */
@@ -90,14 +90,14 @@ const codenames: Readonly<Record<string, string>> = {
  */
 export async function engineProblems(
   context: Pick<ClusterContext, "deps" | "fleet" | "journal" | "spec">,
-  wanted: readonly DesiredMachine[],
+  desired: readonly DesiredMachine[],
   signal: AbortSignal,
 ): Promise<readonly Problem[]> {
   const { engine } = context.spec;
   const { readPage } = context.deps;
   const { version } = engine;
   if (!readPage || version === undefined || engine.install === "never") return [];
-  const images = wanted
+  const images = desired
     .filter(({ role, host }) => role !== "bare" && !host)
     .map(async (machine) => (await context.fleet.open(machine.provider)).plugin.describe(optionsOf(context, machine)));
   const releases = new Set((await Promise.all(images)).flatMap(({ image }) => releaseIn(image) ?? []));

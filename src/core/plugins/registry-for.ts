@@ -1,8 +1,10 @@
 import path from "node:path";
 import { isFileKey } from "../../config/schema/provider-paths.ts";
+import type { ProviderPlugin } from "../../providers/provider.ts";
 import { providers as builtIn } from "../../providers/registry.ts";
 import type { Dependencies, ProviderRegistry, SpecSource } from "../../state/dependencies.ts";
 import type { OfferedProvider, PluginPlace } from "../../state/offered-provider.ts";
+import { BeltError } from "../../util/errors.ts";
 
 /** Where to look for a cluster's third-party providers. */
 export function placeOf(
@@ -35,4 +37,31 @@ export async function isUsed(offered: OfferedProvider, providers: ProviderRegist
   if (isFileKey(name)) return false;
   if (kind === "path" || !Object.hasOwn(providers, name)) return true;
   return providers[name] === builtIn[name] && (await offered.standing().catch(() => "new")) !== "new";
+}
+
+/**
+ * The built-in providers and those that a program passes in, which replace built-in ones of their names.
+ *
+ * @throws BeltError `usage.invalid` for a reserved name.
+ */
+export function withGiven(
+  builtIn: ProviderRegistry,
+  given: Readonly<Record<string, ProviderPlugin>>,
+): ProviderRegistry {
+  const taken = Object.keys(given).find(isFileKey);
+  if (taken !== undefined)
+    throw new BeltError("usage.invalid", `the provider name ${taken} is reserved`, { hint: "Choose another name." });
+  return {
+    ...builtIn,
+    ...Object.fromEntries(Object.entries(given).map(([name, plugin]) => [name, loader(name, plugin)])),
+  };
+}
+
+function loader(name: string, plugin: ProviderPlugin): () => Promise<ProviderPlugin> {
+  return async () => {
+    if (plugin.name === name) return plugin;
+    throw new BeltError("usage.plugin", `the provider passed as ${name} is named ${plugin.name}`, {
+      hint: "Pass it under its own name.",
+    });
+  };
 }

@@ -15,7 +15,7 @@ import type { WantedAccess } from "./operators.ts";
 import { type Operator, readOperators, writeOperator } from "./operators.ts";
 
 /** How many machines are updated at a time. */
-const sideBySide = 64;
+const concurrency = 64;
 const dayMs = 86_400_000;
 
 /**
@@ -77,7 +77,7 @@ async function keepOnAll(
   const machines = [...(await machinesByName(context, signal)).values()].filter(isOurs);
   const keep = (machine: Machine) =>
     results.phase(machine.name, "access", () => keepOn(context, machine, operator, signal));
-  const settled = await mapBounded(machines, sideBySide, keep);
+  const settled = await mapBounded(machines, concurrency, keep);
   signal.throwIfAborted();
   results.changed = true; // at least the record here
   const done = machines.filter((_, index) => settled[index]?.status === "fulfilled");

@@ -19,7 +19,7 @@ import type { Machine } from "../../providers/provider.ts";
 import { noteReached } from "../../state/attach-machine.ts";
 import type { ExpectedNode } from "../../swarm/join/verify.ts";
 import { Mutex, mapBounded } from "../../util/async/concurrency.ts";
-import { letOperatorsIn } from "../access/let-operators-in.ts";
+import { letOperatorsIn } from "../access/authorized-keys.ts";
 import { guardNewManagers } from "../membership/engine-guard.ts";
 import { type Entry, enterSwarm } from "../membership/enter-swarm.ts";
 import { Formation, type Why } from "../membership/formation.ts";

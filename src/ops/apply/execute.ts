@@ -1,8 +1,7 @@
 import { isNodeSpec } from "../../config/types.ts";
 import { type ClusterContext, emit, machinesByName } from "../../core/context.ts";
 import type { HostReading } from "../../core/hosts/read-ahead.ts";
-import { keepShared } from "../../core/machines/provider-resources.ts";
-import { releaseAddresses } from "../../core/machines/reserved-addresses.ts";
+import { keepShared, releaseAddresses } from "../../core/machines/provider-resources.ts";
 import { type Leader, leaderAmong, leaderToJoin } from "../../core/observe/leader.ts";
 import { managerNow } from "../../core/observe/manager-client.ts";
 import { machinesIn } from "../../core/observe/observed.ts";

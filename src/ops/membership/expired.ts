@@ -1,5 +1,5 @@
 import { answerDeadlineMs, type SwarmContext } from "../../core/context.ts";
-import { expiredRole } from "../../core/hosts/node-credentials.ts";
+import { expiredRole } from "../../core/hosts/swarm-state.ts";
 import type { Machine } from "../../providers/provider.ts";
 
 /** The role that a machine had in this cluster's swarm, if its certificate for it has expired. @throws BeltError `ssh.*` */

@@ -1,6 +1,6 @@
 import { type ClusterContext, type LiveCluster, machinesByName } from "../../core/context.ts";
 import type { FirewallKeeper } from "../../core/hosts/firewall/host-firewall.ts";
-import { releaseAddresses } from "../../core/machines/reserved-addresses.ts";
+import { releaseAddresses } from "../../core/machines/provider-resources.ts";
 import { managerNow } from "../../core/observe/manager-client.ts";
 import { observe } from "../../core/observe/observe.ts";
 import { machinesIn, type Observed } from "../../core/observe/observed.ts";

@@ -1,6 +1,5 @@
 import { answerDeadlineMs, type ClusterContext, type EngineContext, reach } from "../../core/context.ts";
-import { readNodeKey } from "../../core/hosts/node-credentials.ts";
-import { usualRoot } from "../../core/hosts/swarm-state.ts";
+import { readNodeKey, usualRoot } from "../../core/hosts/swarm-state.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { Engine, LocalSwarm, SwarmNode } from "../../swarm/engine.ts";
 import { unlockedNodeKey } from "../../swarm/node-key.ts";

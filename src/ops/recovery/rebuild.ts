@@ -1,10 +1,9 @@
 import { answerDeadlineMs, type ClusterContext, machinesByName, reach } from "../../core/context.ts";
 import { swarmAddresses } from "../../core/hosts/advertise.ts";
 import { readHostFacts } from "../../core/hosts/inspect/host-facts.ts";
-import { restartOutsideSwarm } from "../../core/hosts/node-credentials.ts";
 import { endRedirection, redirectManagers } from "../../core/hosts/redirect-managers.ts";
 import { mustRunScript } from "../../core/hosts/steps/script.ts";
-import { findRoot, openNodeKey, restartEngine } from "../../core/hosts/swarm-state.ts";
+import { findRoot, openNodeKey, restartEngine, restartOutsideSwarm } from "../../core/hosts/swarm-state.ts";
 import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
 import { canLead, until } from "../../core/run/node-wait.ts";
 import type { PhaseResult, RunResults } from "../../core/run/results.ts";

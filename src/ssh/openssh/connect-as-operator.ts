@@ -3,10 +3,9 @@ import { withDeadline } from "../../util/async/deadline.ts";
 import { BeltError } from "../../util/errors.ts";
 import { type PipedProcess, startPiped } from "../../util/process/child-processes.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
-import { BoundedBytes } from "../../util/text/bounded-bytes.ts";
 import { checkSudo } from "../check-sudo.ts";
 import type { Connection, ExecOptions, ExecResult } from "../connection.ts";
-import { commandArguments, MAX_COLLECTED_BYTES, tooMuch } from "../exec.ts";
+import { commandArguments, DEFAULT_DEADLINE_MS, tap, tooMuch } from "../exec.ts";
 import { afterMark, Beginning, markedLine, neverBegan } from "../login-shell.ts";
 import { dialArguments } from "../open-socket.ts";
 import { afterQuiet } from "../waiting.ts";
@@ -22,7 +21,6 @@ export interface OwnConnection extends Connection {
   readonly verified: Master["hostKey"];
 }
 
-const DEFAULT_DEADLINE_MS = 60_000;
 /** How long a host may take to start a command: the command itself may run for any time, so nobody else would notice. */
 const startMs = 30_000;
 /** How long it may take to notice a lost connection after a command ended as if by one. */
@@ -146,13 +144,15 @@ async function runToEnd(program: PipedProcess, { over, argv, options, signal }: 
   const kill = (): void => program.kill();
   signal.addEventListener("abort", kill, { once: true });
   const collect = options.collect !== false;
-  let isTooMuch = false;
-  const overflow = (): void => {
-    isTooMuch = true;
+
+  let failure: unknown;
+  const giveUp = (reason: unknown): void => {
+    failure ??= reason;
     kill();
   };
-  const stdout = collected(program.stdout, { collect, onChunk: options.onStdout, overflow });
-  const stderr = collected(program.stderr, { collect, onChunk: options.onStderr, overflow });
+  const overflow = (): void => giveUp(tooMuch(over.login.name, argv));
+  const stdout = tap(program.stdout, { collect, onChunk: options.onStdout, giveUp, overflow });
+  const stderr = tap(program.stderr, { collect, onChunk: options.onStderr, giveUp, overflow });
   const allowed = hasStarted(program, over, signal);
   allowed.catch(kill);
   const { stdin, beforeInput } = options;
@@ -165,8 +165,9 @@ async function runToEnd(program: PipedProcess, { over, argv, options, signal }: 
   else program.stdin.end(stdin);
   try {
     const [code] = await Promise.all([program.ended, allowed]);
+    await Promise.all([stdout.idle(), stderr.idle()]);
     signal.throwIfAborted();
-    if (isTooMuch) throw tooMuch(over.login.name, argv);
+    if (failure) throw failure;
     const { hasBegun, before } = stdout.beginning;
     const said = String(stderr.bytes);
     if (code === 255 && (await isEnding(over, signal))) throw ended(over);
@@ -182,29 +183,6 @@ async function runToEnd(program: PipedProcess, { over, argv, options, signal }: 
 async function isEnding({ master: { lost }, context: { clock } }: Over, signal: AbortSignal): Promise<boolean> {
   if (!lost.aborted) await clock.sleep(endingMs, AbortSignal.any([lost, signal])).catch(() => signal.throwIfAborted());
   return lost.aborted;
-}
-
-interface Collecting {
-  readonly collect: boolean;
-  readonly onChunk: ExecOptions["onStdout"];
-  /** Called when there is more output than is collected. */
-  readonly overflow: () => void;
-}
-
-interface Collected {
-  readonly beginning: Beginning;
-  readonly bytes: BoundedBytes;
-}
-
-function collected(stream: Readable, { collect, onChunk, overflow }: Collecting): Collected {
-  const beginning = new Beginning();
-  const bytes = new BoundedBytes(MAX_COLLECTED_BYTES);
-  stream.on("data", (received: Buffer) => {
-    const chunk = beginning.take(received);
-    if (beginning.isEndless || (chunk && collect && !bytes.push(chunk))) return overflow();
-    if (chunk) onChunk?.(chunk);
-  });
-  return { beginning, bytes };
 }
 
 /** Directly if the user is root; else the docker command on the host connects its input and output to the engine's socket. */

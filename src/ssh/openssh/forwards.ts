@@ -33,12 +33,12 @@ export class Forwards {
   async #forward(there: string, signal: AbortSignal): Promise<string | undefined> {
     const { socket, env } = this.#master;
     const here = `${socket}-${this.#ways.size}`;
-    const words = ["-F", "none", "-S", socket, "-O", "forward", "-L", `${here}:${there}`, "host"];
-    const program = startPiped({ argv: ["ssh", ...words], env });
+    const args = ["-F", "none", "-S", socket, "-O", "forward", "-L", `${here}:${there}`, "host"];
+    const program = startPiped({ argv: ["ssh", ...args], env });
     const deadline = { ms: answerMs, what: `${there} did not answer`, code: "engine.unreachable" } as const;
-    const ask = async (inner: AbortSignal): Promise<boolean> =>
+    const query = async (inner: AbortSignal): Promise<boolean> =>
       (await program.ended) === 0 && (await isAnswered(here, inner));
-    const answers = await withDeadline(deadline, this.#clock, signal, ask).catch(() => false);
+    const answers = await withDeadline(deadline, this.#clock, signal, query).catch(() => false);
     program.kill(); // where it has not ended by itself
     return answers ? here : undefined;
   }

@@ -56,8 +56,8 @@ export async function openMaster(login: Login, context: LoginContext, signal: Ab
   const folder = await makePrivateFolder();
   const env = environmentOf(context.env);
   const socket = `${folder.path}/ssh`;
-  const words = sshArguments(login.host, login.hostKeys);
-  const argv = ["ssh", "-v", "-M", "-S", socket, "-N", "-o", "ControlPersist=no", ...words, "--", login.host.address];
+  const args = sshArguments(login.host, login.hostKeys);
+  const argv = ["ssh", "-v", "-M", "-S", socket, "-N", "-o", "ControlPersist=no", ...args, "--", login.host.address];
   const program = startPiped({ argv: ["/bin/sh", "-c", whileWeLive, folder.path, ...argv], env });
   const { clock, onWaiting } = context;
   const { name: machine } = login;

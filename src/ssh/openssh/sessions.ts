@@ -13,7 +13,7 @@ const retries = { refusals: 12, pauseMs: 100 } as const;
 /** The sessions of one connection: as many as usual, or as few as sshd turns out to allow. */
 export class Sessions {
   readonly kept = new KeptStreams(() => this.#waiting > 0);
-  readonly #places = new Semaphore(usualSessions);
+  readonly #slots = new Semaphore(usualSessions);
   readonly #name: string;
   readonly #clock: Clock;
   #allowed = usualSessions;
@@ -52,7 +52,7 @@ export class Sessions {
   }
 
   async #enter(signal: AbortSignal): Promise<() => void> {
-    const entering = this.#places.acquire(signal);
+    const entering = this.#slots.acquire(signal);
     this.#waiting += 1;
     if (this.#open >= this.#allowed) this.kept.makeRoom();
     const leave = await entering.finally(() => {
@@ -73,17 +73,17 @@ export function isAllowed({ stdout, stderr, ended }: PipedProcess): Promise<bool
   const { promise, resolve } = Promise.withResolvers<boolean>();
   const beginning = new Beginning();
   let said = "";
-  const look = (chunk: Buffer): void => {
+  const watch = (chunk: Buffer): void => {
     beginning.take(chunk);
     if (!beginning.hasBegun) return;
-    stdout.off("data", look);
+    stdout.off("data", watch);
     stderr.off("data", listen);
     resolve(true);
   };
   const listen = (chunk: Buffer): void => {
     said = `${said}${chunk}`.slice(-2000);
   };
-  stdout.on("data", look);
+  stdout.on("data", watch);
   stderr.on("data", listen);
   ended.then(
     () => resolve(!said.includes("session request failed")),

@@ -51,16 +51,16 @@ export function parseSshSettings(text: string, address: string): SshSettings {
     const key = space < 0 ? line : line.slice(0, space);
     if (space > 0 && !values.has(key)) values.set(key, line.slice(space + 1).trim());
   }
-  const given = (key: string): string | undefined => {
+  const setting = (key: string): string | undefined => {
     const value = values.get(key);
     return value === undefined || value === "" || value === "none" ? undefined : value;
   };
-  const hostname = given("hostname") ?? address;
-  const user = given("user") ?? "root";
-  const port = Number(given("port") ?? 22);
+  const hostname = setting("hostname") ?? address;
+  const user = setting("user") ?? "root";
+  const port = Number(setting("port") ?? 22);
   const tokens = new Map(Object.entries({ "%": "%", h: hostname, n: address, p: String(port), r: user }));
   /** `ssh -G` leaves the tokens of these two keywords as they are; see ssh_config(5), TOKENS. */
   const expanded = (key: string): string | undefined =>
-    given(key)?.replace(/%(.)/g, (whole, token: string) => tokens.get(token) ?? whole);
+    setting(key)?.replace(/%(.)/g, (whole, token: string) => tokens.get(token) ?? whole);
   return { hostname, user, port, proxyJump: expanded("proxyjump"), proxyCommand: expanded("proxycommand") };
 }

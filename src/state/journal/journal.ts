@@ -160,7 +160,16 @@ class StoredJournal implements Journal {
   }
 
   intendLate(operation: Operation, on: string): LateIntent {
-    return lateIntent(() => this.intend(operation, on), this.#assertHeld);
+    let close: Promise<CloseIntent> | undefined;
+    const mayGoOn = async (): Promise<void> => {
+      if (close) await this.#assertHeld();
+    };
+    const beforeChange = async (): Promise<void> => {
+      await mayGoOn();
+      close ??= this.intend(operation, on);
+      await close;
+    };
+    return { mayGoOn, beforeChange, close: async (error) => await (await close)?.(error) };
   }
 
   async around<T>(operation: Operation, on: string, work: () => Promise<T>): Promise<T> {
@@ -215,22 +224,6 @@ class StoredJournal implements Journal {
     await this.#lines.replace(kept.map(lineOf), this.#assertHeld).catch(() => {});
     await this.#assertHeld();
   }
-}
-
-function lateIntent(intend: () => Promise<CloseIntent>, assertHeld: () => Promise<void>): LateIntent {
-  let close: Promise<CloseIntent> | undefined;
-  const mayGoOn = async (): Promise<void> => {
-    if (close) await assertHeld();
-  };
-  return {
-    mayGoOn,
-    beforeChange: async () => {
-      await mayGoOn();
-      close ??= intend();
-      await close;
-    },
-    close: async (error) => await (await close)?.(error),
-  };
 }
 
 function lineOf(record: JournalRecord): string {

@@ -234,7 +234,6 @@ const imageSchema = z.object({ image: z.string() });
 const migrations: readonly ((document: Document) => readonly Document[])[] = [
   // 1 → 2: an intent can also name a provider.
   (document) => {
-    if (document["kind"] === "cluster") return [{ ...document, version: 2 }];
     if (document["kind"] !== "intent") return [document];
     const { machine, ...rest } = document;
     return [{ ...rest, on: machine }];
@@ -242,14 +241,13 @@ const migrations: readonly ((document: Document) => readonly Document[])[] = [
   // 2 → 3: the journal did not record which machines had answered. Assume that each has.
   (document) => {
     const { kind, at, operation, on } = document;
-    if (kind === "cluster") return [{ ...document, version: 3 }];
+
     return kind === "intent" && operation === "create" ? [document, { kind: "met", at, machine: on }] : [document];
   },
   // 3 → 4: the journal did not record the values that the file was read with. The next `up` does.
-  (document) => [document["kind"] === "cluster" ? { ...document, version: 4 } : document],
+  (document) => [document],
   // 4 → 5: the journal did not record the images of machines, but the provider options that they were made with.
   (document) => {
-    if (document["kind"] === "cluster") return [{ ...document, version: 5 }];
     const stored = document["kind"] === "spec" ? optionsSchema.safeParse(document["spec"]).data : undefined;
     const images = Object.entries(stored?.providerOptions ?? {}).flatMap(([provider, options]) => {
       const { image } = imageSchema.safeParse(options).data ?? {};
@@ -258,10 +256,11 @@ const migrations: readonly ((document: Document) => readonly Document[])[] = [
     return [document, ...images];
   },
   // 5 → 6: the journal did not record defaults. They are recalled once the machines are listed.
-  (document) => [document["kind"] === "cluster" ? { ...document, version: 6 } : document],
+  (document) => [document],
 ];
 
 function migrate(document: Document, from: number): readonly Document[] {
+  if (document["kind"] === "cluster" && from < journalVersion) return [{ ...document, version: journalVersion }];
   return migrations
     .slice(from - 1)
     .reduce<readonly Document[]>((current, step) => current.flatMap((one) => step(one)), [document]);

@@ -298,11 +298,11 @@ export class ClusterLock implements Lock {
   }
 
   /** Asks the managers one at a time, the most recent one first: older ones may no longer be managers. */
-  async #byAny<T>(ask: (manager: Engine) => Promise<T>): Promise<T> {
+  async #byAny<T>(query: (manager: Engine) => Promise<T>): Promise<T> {
     let last: unknown;
     for (const manager of [...this.#managers.values()].reverse()) {
       try {
-        return await ask(manager);
+        return await query(manager);
       } catch (error) {
         if (isBeltError(error, "engine.conflict", "guard.lock")) throw error;
         last = error;

@@ -14,6 +14,7 @@ import {
 import { type HeldFile, holdNewFile } from "../../util/fs/held-file.ts";
 import { pathExists } from "../../util/fs/host-files.ts";
 import { bootId, processStartTime } from "../../util/process/liveness.ts";
+import { jsonOrNothing } from "../json.ts";
 import type { Claim, Holder, Lock, LockRequester, SeenLock } from "../store.ts";
 
 const holderSchema = z.object({
@@ -74,7 +75,8 @@ async function isAlive(file: string, seen: SeenLock, requester: LockRequester): 
 
 /** The current lock; `undefined` if nobody holds it. */
 export async function readLock(file: string, requester: LockRequester): Promise<SeenLock | undefined> {
-  const [holder, beatMs] = [parseHolder(await readTextIfThere(file)), await changedAt(file)];
+  const holder = holderSchema.safeParse(jsonOrNothing(await readTextIfThere(file))).data; // nobody holds what no version wrote
+  const beatMs = await changedAt(file);
   if (holder === undefined || beatMs === undefined) return undefined;
   if (await hasEnded(holder, requester)) return { ...holder, beatMs, owner: "gone" };
   // In a folder that hosts share, `beatMs` may be from another host's clock: the file system tells the age then, if it can be written.
@@ -138,14 +140,6 @@ async function describe({ command, typed }: Claim, number: number, requester: Lo
     typed,
     since: new Date(requester.clock.now()).toISOString(),
   };
-}
-
-function parseHolder(text: string | undefined): Holder | undefined {
-  try {
-    return text === undefined ? undefined : holderSchema.parse(JSON.parse(text));
-  } catch {
-    return undefined; // not a lock that any version wrote: nobody holds it
-  }
 }
 
 /**

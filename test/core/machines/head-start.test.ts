@@ -9,7 +9,7 @@ const worker = { role: "worker", host } as const;
 
 it("holds up the workers of a new swarm once, whatever becomes of the managers", async () => {
   const clock = new FakeClock();
-  const turnOf = headStart({ wanted: [manager, worker], hasSwarm: false }, clock, signal);
+  const turnOf = headStart({ desired: [manager, worker], hasSwarm: false }, clock, signal);
   const begun: string[] = [];
   for (const one of [worker, manager]) void turnOf?.([one]).then(() => begun.push(one.role));
   await clock.advance(399);
@@ -24,6 +24,6 @@ it.each([
   ["the swarm exists", [manager, worker], true],
   ["no manager is new", [worker], false],
   ["a provider makes the machines", [{ role: "manager" }, { role: "worker" }], false],
-] as const)("holds up nobody if %s", (_, wanted, hasSwarm) => {
-  expect(headStart({ wanted, hasSwarm }, new FakeClock(), signal)).toBeUndefined();
+] as const)("holds up nobody if %s", (_, desired, hasSwarm) => {
+  expect(headStart({ desired, hasSwarm }, new FakeClock(), signal)).toBeUndefined();
 });

@@ -1,6 +1,6 @@
 import type { Cluster } from "../../../api/types.ts";
 import type { MachineView } from "../../../core/observe/observed.ts";
-import { pathWord, type SshConfigFiles } from "../../../ssh/config.ts";
+import { quotedPath, type SshConfigFiles } from "../../../ssh/config.ts";
 import { quoteArgument } from "../../../util/process/shell.ts";
 import type { CliCommand } from "../../command.ts";
 import { openCluster } from "../../open-cluster.ts";
@@ -55,7 +55,7 @@ function varsOf(
 ): Readonly<Record<string, unknown>> {
   const [host] = plainHost(cluster, view);
   const options = [
-    `UserKnownHostsFile=${pathWord(knownHosts)}`,
+    `UserKnownHostsFile=${quotedPath(knownHosts)}`,
     `HostKeyAlias=${view.name}`,
     "StrictHostKeyChecking=yes",
     "IdentitiesOnly=yes",

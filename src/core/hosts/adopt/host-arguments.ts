@@ -30,8 +30,8 @@ const WORD =
  *
  * @throws BeltError `usage.invalid` for a word that is not a host.
  */
-export function parseHostArguments(words: readonly string[]): readonly ListedHost[] {
-  return words.flatMap((word) => {
+export function parseHostArguments(args: readonly string[]): readonly ListedHost[] {
+  return args.flatMap((word) => {
     const { name, uri, user, v6, host, port } = WORD.exec(word)?.groups ?? {};
     if (v6 === undefined && host === undefined) throw noHost(word);
     const addresses = v6 === undefined ? expandAddresses(host ?? "") : [v6];

@@ -12,11 +12,11 @@ import { CopiedHosts } from "../copied-hosts.ts";
 import { problemOf } from "../preview.ts";
 import type { HostReading } from "../read-ahead.ts";
 import { dataPathPortOf, otherHostsIn } from "../run-steps.ts";
-import { examineHost, type HostReport, type LookedAt, probeHost } from "./probe-hosts.ts";
+import { examineHost, type HostReport, type ProbeTarget, probeHost } from "./probe-hosts.ts";
 import type { SwarmToJoin } from "./swarm-to-join.ts";
 
 /** How many hosts are inspected at a time. */
-const sideBySide = 16;
+const concurrency = 16;
 
 /** What existing hosts tell before `up` adopts them. */
 export interface NewHosts {
@@ -42,7 +42,7 @@ export async function probeNewHosts(
   const hosts = machines.flatMap((machine) => newHost(context, machine, async () => nodes) ?? []);
   const results = await mapBounded(
     hosts,
-    sideBySide,
+    concurrency,
     async (host) => await probeHost({ ...host, hostKeys: "strict" }, context.deps, signal),
   );
   signal.throwIfAborted();
@@ -81,9 +81,9 @@ export async function requireFitting(
     context.deps,
     signal,
   );
-  const seen = { name: host.name, swarm: engine.local?.state, networks: facts.networks };
+  const seen = { name: host.name, swarm: engine?.swarm.state, networks: facts.networks };
   const problems = [...obstacles, ...poolProblems(context, [seen])];
-  const outside = engine.local?.state === "inactive" ? engine.local : undefined;
+  const outside = engine?.swarm.state === "inactive" ? engine?.swarm : undefined;
   if (problems.length === 0) return { facts, answers, outside };
   throw new BeltError("host.unfit", problems.map(({ what }) => what).join("; "), {
     hint: problems.flatMap(({ fix }) => fix ?? []).join("; "),
@@ -105,7 +105,7 @@ function newHost(
   context: Cluster,
   { name, role, group, host }: NewMachine,
   nodes: QueryNodes,
-): Omit<LookedAt, "hostKeys"> | undefined {
+): Omit<ProbeTarget, "hostKeys"> | undefined {
   if (!host || role === "bare") return undefined;
   const { spec, journal, id: clusterId } = context;
   const { address, user, port, jump, privateAddress } = host;

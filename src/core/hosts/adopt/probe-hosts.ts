@@ -4,17 +4,17 @@ import type { Machine } from "../../../providers/provider.ts";
 import { foreignMarker, markerFile, readMarker } from "../../../providers/ssh/marker.ts";
 import { publicAddressOf } from "../../../providers/ssh/route.ts";
 import type { Connection } from "../../../ssh/connection.ts";
-import { connectAsOperator, type OwnConnection } from "../../../ssh/openssh/connect-as-operator.ts";
+import { connectAsOperator } from "../../../ssh/openssh/connect-as-operator.ts";
 import type { OwnHost } from "../../../ssh/openssh/own-host.ts";
-import { readSshSettings, type SshSettings } from "../../../ssh/openssh/settings.ts";
+import { readSshSettings } from "../../../ssh/openssh/settings.ts";
 import type { Dependencies } from "../../../state/dependencies.ts";
-import { overSsh } from "../../../swarm/api/dial.ts";
-import type { LocalSwarm } from "../../../swarm/engine.ts";
+import type { EngineInfo } from "../../../swarm/engine.ts";
 import { mapBounded } from "../../../util/async/concurrency.ts";
 import { isBeltError } from "../../../util/errors.ts";
 import { parseRange } from "../../../util/ranges/ranges.ts";
 import type { Finding } from "../../plan/planned.ts";
 import { CopiedHosts } from "../copied-hosts.ts";
+import { engineInfo } from "../engine/engine-storage.ts";
 import { remarks } from "../inspect/fitness.ts";
 import { titleOf } from "../packages/systems.ts";
 import { type Ahead, previewBootstrap, problemOf } from "../preview.ts";
@@ -24,7 +24,7 @@ import { parseHostArguments } from "./host-arguments.ts";
 import { joinObstacles, type SwarmToJoin } from "./swarm-to-join.ts";
 
 /** A host to inspect over the operator's own SSH, and the settings that its cluster would apply. */
-export interface LookedAt {
+export interface ProbeTarget {
   readonly name: string;
   readonly host: OwnHost;
   readonly privateAddress: string | undefined;
@@ -86,31 +86,23 @@ export interface HostReport {
  * @throws BeltError `ssh.*`, `host.unsupported`.
  */
 export async function probeHost(
-  looked: LookedAt,
+  target: ProbeTarget,
   deps: Pick<Dependencies, "clock" | "env" | "run">,
   signal: AbortSignal,
 ): Promise<HostReport> {
-  const { name, host, hostKeys } = looked;
+  const { name, host, hostKeys } = target;
   const settings = await readSshSettings(host, deps, signal);
   await using connection = await connectAsOperator({ name, host, user: settings.user, hostKeys }, deps, signal);
-  return await lookOver(connection, { ...looked, settings }, deps, signal);
-}
-
-async function lookOver(
-  connection: OwnConnection,
-  looked: LookedAt & { readonly settings: SshSettings },
-  deps: Pick<Dependencies, "clock">,
-  signal: AbortSignal,
-): Promise<HostReport> {
-  const { name, host, settings, clusterId } = looked;
+  const { clusterId } = target;
   const { user } = settings;
+  const { verified } = connection;
   const [marker, about] = await Promise.all([readMarker(connection, signal), aboutHost(connection, signal)]);
   const addresses = {
     publicAddress: publicAddressOf(settings),
-    privateAddress: looked.privateAddress ?? about.ownAddress,
+    privateAddress: target.privateAddress ?? about.ownAddress,
   };
-  const joins = marker ? undefined : looked.joins;
-  const examined = await examineHost(connection, { ...looked, joins, addresses }, deps, signal);
+  const joins = marker ? undefined : target.joins;
+  const examined = await examineHost(connection, { ...target, joins, addresses }, deps, signal);
   const { facts, changes, restarts, obstacles, warnings, engine } = examined;
   const foreign = marker && clusterId && foreignMarker(marker, { name, clusterId, address: host.address });
   return {
@@ -118,22 +110,22 @@ async function lookOver(
     address: host.address,
     user,
     hostname: about.hostname,
-    hostKey: keyText(connection),
+    hostKey: verified && `${verified.type} ${verified.fingerprint}`,
     system: titleOf(facts),
     architecture: facts.architecture,
     machineId: facts.machineId,
     networks: facts.networks,
     isFiltered: isFiltered(facts),
     engine: facts.engineVersion,
-    swarm: engine.local?.state,
-    containers: engine.containers,
-    storageDriver: engine.storageDriver,
+    swarm: engine?.swarm.state,
+    containers: engine?.containersRunning,
+    storageDriver: engine?.storageDriver,
     belongsTo: marker && { cluster: marker.clusterName, machine: marker.machine },
     changes: [
       ...(marker ? [] : [`write ${markerFile}`, `add the cluster's public key to ~${user}/.ssh/authorized_keys`]),
       ...changes,
     ],
-    restart: restarts ? { stops: engine.containers ?? 0 } : undefined,
+    restart: restarts ? { stops: engine?.containersRunning ?? 0 } : undefined,
     obstacles: [...(foreign ? [problemOf(name, foreign)] : []), ...obstacles],
     warnings,
     remarks: [...remarks(facts), ...noisyLogin(user, about.greeting)],
@@ -142,7 +134,8 @@ async function lookOver(
 
 /** What a host is like, apart from whose it is. */
 interface Examined extends Ahead {
-  readonly engine: EngineReport;
+  /** Absent if no engine answers. */
+  readonly engine: EngineInfo | undefined;
   readonly warnings: readonly Finding[];
 }
 
@@ -153,30 +146,29 @@ interface Examined extends Ahead {
  */
 export async function examineHost(
   connection: Connection,
-  looked: Omit<LookedAt, "hostKeys" | "privateAddress"> & {
+  target: Omit<ProbeTarget, "hostKeys" | "privateAddress"> & {
     readonly addresses: Pick<Machine, "publicAddress" | "privateAddress">;
   },
   deps: Pick<Dependencies, "clock">,
   signal: AbortSignal,
 ): Promise<Examined> {
-  const { name, host, addresses, engineSpec, hostSpec, dataPathPort, otherHosts, isNode = true, joins } = looked;
+  const { name, host, addresses, engineSpec, hostSpec, dataPathPort, otherHosts, isNode = true, joins } = target;
   const { publicAddress, privateAddress } = addresses;
   const machine = machineOf({ name, user: connection.user, publicAddress, privateAddress }, host);
   const context = { machine, connection, engineSpec, hostSpec, dataPathPort, otherHosts, isNode, clock: deps.clock };
-  const [ahead, engine] = await Promise.all([previewBootstrap(context, signal), queryEngine(connection, deps, signal)]);
+  const [ahead, engine] = await Promise.all([
+    previewBootstrap(context, signal),
+    engineInfo(context, ["engine.unreachable", "ssh.closed", "ssh.deadline"], signal),
+  ]);
   const { facts, obstacles } = ahead;
-  const ofSwarm = joins ? await joinObstacles({ machine, facts, local: engine.local }, joins, signal) : [];
-  const ofEngine = isNode && engine.liveRestore ? staleLiveRestore(name, obstacles) : [];
+  const ofSwarm = joins ? await joinObstacles({ machine, facts, local: engine?.swarm }, joins, signal) : [];
+  const ofEngine = isNode && engine?.liveRestore ? staleLiveRestore(name, obstacles) : [];
   return {
     ...ahead,
     engine,
     warnings: closedInput({ ...context, facts }),
     obstacles: [...obstacles, ...ofEngine, ...ofSwarm],
   };
-}
-
-function keyText({ verified }: Partial<Pick<OwnConnection, "verified">>): string | undefined {
-  return verified && `${verified.type} ${verified.fingerprint}`;
 }
 
 interface About {
@@ -199,29 +191,6 @@ function noisyLogin(user: string, greeting: string | undefined): readonly string
   const [first = ""] = greeting.split("\n");
   const what = `the login shell of ${user} prints ${JSON.stringify(first.slice(0, 60))} before every command`;
   return [`${what}: scp, rsync and Docker over SSH fail there until only interactive shells print it`];
-}
-
-type EngineReport = Pick<HostReport, "containers" | "storageDriver"> & {
-  readonly local: LocalSwarm | undefined;
-  readonly liveRestore?: boolean;
-};
-
-/** What the engine reports; all fields are undefined if it does not answer. */
-async function queryEngine(
-  connection: Connection,
-  { clock }: Pick<Dependencies, "clock">,
-  signal: AbortSignal,
-): Promise<EngineReport> {
-  const { openEngine } = await import("../../../swarm/api/client.ts");
-  await using engine = openEngine({ name: connection.name, dial: overSsh(connection), clock });
-  try {
-    const { swarm, containersRunning, storageDriver, liveRestore = false } = await engine.info(signal);
-    return { local: swarm, containers: containersRunning, storageDriver, liveRestore };
-  } catch (error) {
-    signal.throwIfAborted();
-    if (!isBeltError(error, "engine.unreachable", "ssh.closed", "ssh.deadline")) throw error;
-    return { local: undefined, containers: undefined, storageDriver: undefined };
-  }
 }
 
 /** An engine may still run with live-restore after it was removed from its files. */
@@ -253,7 +222,7 @@ function machineOf(known: Pick<Machine, "name" | "user" | "privateAddress" | "pu
 }
 
 /** How many hosts are inspected at a time. */
-const sideBySide = 8;
+const concurrency = 8;
 
 /** What to compare the hosts with. */
 export interface ProbeOptions {
@@ -264,7 +233,7 @@ export interface ProbeOptions {
 }
 
 /** One inspected host, or why it could not be inspected. */
-type Looked =
+type ProbeResult =
   | { readonly kind: "seen"; readonly name: string; readonly report: HostReport }
   | { readonly kind: "failed"; readonly name: string; readonly error: unknown };
 
@@ -274,16 +243,16 @@ type Looked =
  * @throws BeltError `usage.invalid` for a word that is not a host.
  */
 export async function probeHosts(
-  words: readonly string[],
+  args: readonly string[],
   options: ProbeOptions,
   deps: Pick<Dependencies, "clock" | "env" | "run">,
   signal: AbortSignal,
-): Promise<readonly Looked[]> {
-  const targets = words.flatMap((word) => targetsOf(word, options));
-  const results = await mapBounded(targets, sideBySide, (target) => probeHost(target, deps, signal));
+): Promise<readonly ProbeResult[]> {
+  const targets = args.flatMap((argument) => targetsOf(argument, options));
+  const results = await mapBounded(targets, concurrency, (target) => probeHost(target, deps, signal));
   signal.throwIfAborted();
   const copies = new CopiedHosts();
-  return targets.map(({ name }, index): Looked => {
+  return targets.map(({ name }, index): ProbeResult => {
     const result = results[index];
     if (result?.status === "fulfilled") {
       const { machineId, warnings } = result.value;
@@ -294,9 +263,9 @@ export async function probeHosts(
   });
 }
 
-function targetsOf(word: string, { spec, jump, hostKeys }: ProbeOptions): readonly LookedAt[] {
+function targetsOf(argument: string, { spec, jump, hostKeys }: ProbeOptions): readonly ProbeTarget[] {
   const common = { engineSpec: spec?.engine ?? asUsual, dataPathPort: spec?.swarm.dataPathPort, hostKeys };
-  const named = machinesNamed(word, spec);
+  const named = machinesNamed(argument, spec);
   if (named.length > 0)
     return named.map(({ name, group, host }) => ({
       ...common,
@@ -305,7 +274,7 @@ function targetsOf(word: string, { spec, jump, hostKeys }: ProbeOptions): readon
       privateAddress: host.privateAddress,
       host: { address: host.address, user: host.user, port: host.port, jump: jump ?? host.jump },
     }));
-  return parseHostArguments([word]).map(({ name, address, user, port }) => ({
+  return parseHostArguments([argument]).map(({ name, address, user, port }) => ({
     ...common,
     name: name ?? address,
     hostSpec: spec?.host,
@@ -315,17 +284,17 @@ function targetsOf(word: string, { spec, jump, hostKeys }: ProbeOptions): readon
 }
 
 /** The hosts of the file that a range names; none unless all of them are in the file. */
-function machinesNamed(word: string, spec: ClusterSpec | undefined) {
+function machinesNamed(argument: string, spec: ClusterSpec | undefined) {
   const hosts = new Map(
     (spec?.machines ?? []).flatMap(({ name, group, host }) => (host ? [[name, { name, group, host }] as const] : [])),
   );
-  const names = rangeOf(word);
+  const names = rangeOf(argument);
   return names.every((name) => hosts.has(name)) ? names.flatMap((name) => hosts.get(name) ?? []) : [];
 }
 
-function rangeOf(word: string): readonly string[] {
+function rangeOf(argument: string): readonly string[] {
   try {
-    return parseRange(word);
+    return parseRange(argument);
   } catch (error) {
     if (isBeltError(error, "usage.invalid")) return [];
     throw error;

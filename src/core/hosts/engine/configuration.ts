@@ -1,10 +1,11 @@
 import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
+import { jsonOrNothing } from "../../../state/json.ts";
 import type { ManagerAddresses } from "../../../swarm/engine.ts";
 import { hostAndPort, hostIn, managementPort } from "../../../swarm/ports.ts";
 import { assertNever, BeltError } from "../../../util/errors.ts";
-import type { HostFacts, SwarmPlace } from "../inspect/facts.ts";
-import { daemonJsonFile, ownedFile } from "../steps/paths.ts";
+import type { HostFacts, SwarmAddressFile } from "../inspect/facts.ts";
+import { daemonJsonFile } from "../steps/paths.ts";
 import { proxyDropIn, proxyVariables } from "../steps/proxy.ts";
 import { decodedField, type Fields, field } from "../steps/script.ts";
 import type { InspectContext } from "../steps/step.ts";
@@ -12,9 +13,11 @@ import {
   conflictsIn,
   type DaemonKeys,
   desiredKeys,
+  jsonText,
   type KeyConflict,
   mergeDaemonJson,
   parseKeys,
+  reportedKeys,
 } from "./daemon-json.ts";
 import { type Application, type FileChange, socketDropIn } from "./engine-unit.ts";
 
@@ -30,8 +33,8 @@ export function applicationFor(context: Configured, fields: Fields): Application
   const { engineSpec, facts } = context;
   // Without an engine, its packages will bring the units; masked ones were refused before.
   if (facts.engineVersion !== undefined && facts.maskedUnits.length === 0) requireUnits(context, fields);
-  const current = keysIn(context, fields, "daemonJson");
-  const owned = keysIn(context, fields, "owned");
+  const current = reportedKeys(context.machine.name, fields, "daemonJson");
+  const owned = reportedKeys(context.machine.name, fields, "owned");
   requireNoConflict(context, current, owned);
   const next = mergeDaemonJson(current, owned, desiredKeys(engineSpec, facts.engineVersion ?? ""));
   const dropIn = dropInFor(context, fields);
@@ -40,7 +43,7 @@ export function applicationFor(context: Configured, fields: Fields): Application
   const changesOwned = !isDeepStrictEqual(next.owned, owned);
   const { formerAddress } = context.machine.given ?? {};
   const { swarmAddresses } = context;
-  const place = formerAddress && swarmAddresses ? placeNow(facts, formerAddress, swarmAddresses) : undefined;
+  const place = formerAddress && swarmAddresses ? readdressed(facts, formerAddress, swarmAddresses) : undefined;
   const restart =
     place !== undefined ||
     changesKeys ||
@@ -66,7 +69,7 @@ export function keysAround(
   fields: Fields,
   { daemonJson }: Application,
 ): { readonly current: DaemonKeys; readonly merged: DaemonKeys } {
-  const current = keysIn(context, fields, "daemonJson");
+  const current = reportedKeys(context.machine.name, fields, "daemonJson");
   return { current, merged: daemonJson === undefined ? current : parseKeys(daemonJson) };
 }
 
@@ -155,22 +158,6 @@ function conflictHint(conflicts: readonly KeyConflict[]): string {
   return `remove ${removals.join(", and ")}${other}`;
 }
 
-function keysIn({ machine }: Configured, fields: Fields, key: "daemonJson" | "owned"): DaemonKeys {
-  try {
-    return parseKeys(decodedField(fields, key));
-  } catch (cause) {
-    const file = key === "owned" ? ownedFile : daemonJsonFile;
-    throw new BeltError("engine.unfit", `${machine.name}: ${file} is not a JSON object`, {
-      hint: "correct the file, or remove it",
-      cause,
-    });
-  }
-}
-
-function jsonText(value: DaemonKeys): string {
-  return `${JSON.stringify(value, undefined, 2)}\n`;
-}
-
 /** The addresses in the file from which an engine knows its place in the swarm; it reads them when it starts. */
 const schema = z.looseObject({
   LocalAddr: z.string().default(""),
@@ -187,13 +174,13 @@ const schema = z.looseObject({
  * @param present the addresses with which it would join now.
  * @throws what `present` throws.
  */
-export function placeNow(
+export function readdressed(
   facts: HostFacts,
   former: string,
   present: (facts: HostFacts) => ManagerAddresses,
-): SwarmPlace | undefined {
-  const { swarmPlace } = facts;
-  const known = swarmPlace && schema.safeParse(jsonOf(swarmPlace.text)).data;
+): SwarmAddressFile | undefined {
+  const { swarmAddressFile } = facts;
+  const known = swarmAddressFile && schema.safeParse(jsonOrNothing(swarmAddressFile.text)).data;
   if (!known) return undefined;
   const { LocalAddr, ListenAddr, AdvertiseAddr, DataPathAddr } = known;
   if (![LocalAddr, DataPathAddr, hostIn(ListenAddr), hostIn(AdvertiseAddr)].includes(former)) return undefined;
@@ -205,13 +192,5 @@ export function placeNow(
     ...(hostIn(AdvertiseAddr) === former && { AdvertiseAddr: hostAndPort(advertiseAddress, managementPort) }),
     ...(DataPathAddr === former && { DataPathAddr: dataPathAddress }),
   };
-  return { file: swarmPlace.file, text: JSON.stringify(next) };
-}
-
-function jsonOf(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
+  return { file: swarmAddressFile.file, text: JSON.stringify(next) };
 }

@@ -4,7 +4,7 @@ import { BeltError, isBeltError } from "../../../util/errors.ts";
 import type { HostFacts } from "../inspect/facts.ts";
 import { daemonJsonFile, serviceDropInFile, socketDropInFile, tlsGuardFile } from "../steps/paths.ts";
 import { type Fields, field, mustRunScript, runScript, type Script } from "../steps/script.ts";
-import { type InspectContext, inspectingFirst, type Look, type Step, type StepContext } from "../steps/step.ts";
+import { type InspectContext, type Inspection, inspectingFirst, type Step, type StepContext } from "../steps/step.ts";
 import { applicationFor, keysAround, tlsAddress } from "./configuration.ts";
 import { type LastLog, lastLog, readLastLog } from "./engine-log.ts";
 import { requireSameStorage } from "./engine-storage.ts";
@@ -46,7 +46,7 @@ export const configureEngine: Step = inspectingFirst({
         act: async (acting, inner) => ({ effect: await bringAbout(acting, application, inner), detail }),
       };
     if (field(fields, "service.ActiveState") === "active") return { detail, changes: [] };
-    const wait: Look["act"] = async (acting, inner) => {
+    const wait: Inspection["act"] = async (acting, inner) => {
       await untilItAnswers(acting, inner);
       return { effect: "unchanged", detail };
     };
@@ -167,11 +167,11 @@ export async function configureBy(context: StepContext, script: Script, signal: 
   });
 }
 
-const patience = { attempts: 20, firstDelayMs: 50, maxDelayMs: 2_000, factor: 2, retryIf: () => true } as const;
+const startRetries = { attempts: 20, firstDelayMs: 50, maxDelayMs: 2_000, factor: 2, retryIf: () => true } as const;
 
 async function untilItAnswers(context: StepContext, signal: AbortSignal): Promise<void> {
   try {
-    await retry(patience, context, signal, () => context.engine.version(signal));
+    await retry(startRetries, context, signal, () => context.engine.version(signal));
   } catch (cause) {
     signal.throwIfAborted();
     throw unreachable(context, await readLastLog(context.connection, signal), cause);

@@ -1,8 +1,10 @@
 import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import type { EngineSpec } from "../../../config/types.ts";
+import { BeltError } from "../../../util/errors.ts";
 import { isAtLeast } from "../../plan/engine-versions.ts";
-import { authorityFile, certificateFile, keyFile } from "../steps/paths.ts";
+import { authorityFile, certificateFile, daemonJsonFile, keyFile, ownedFile } from "../steps/paths.ts";
+import { decodedField, type Fields } from "../steps/script.ts";
 
 /** Keys of daemon.json with their values. */
 export type DaemonKeys = Readonly<Record<string, unknown>>;
@@ -115,4 +117,22 @@ function isTheirs(key: string, current: DaemonKeys, owned: DaemonKeys): boolean 
 
 function isForeign(key: string, current: DaemonKeys, owned: DaemonKeys): boolean {
   return isTheirs(key, current, owned) && !isDeepStrictEqual(current[key], tlsKeys[key]);
+}
+
+/** The text of a file with these keys. */
+export function jsonText(keys: DaemonKeys): string {
+  return `${JSON.stringify(keys, undefined, 2)}\n`;
+}
+
+/** The keys that a script reported of a host's daemon.json, or of the list of ours. @throws BeltError `engine.unfit` */
+export function reportedKeys(name: string, fields: Fields, key: "daemonJson" | "owned"): DaemonKeys {
+  try {
+    return parseKeys(decodedField(fields, key));
+  } catch (cause) {
+    const file = key === "owned" ? ownedFile : daemonJsonFile;
+    throw new BeltError("engine.unfit", `${name}: ${file} is not a JSON object`, {
+      hint: "correct the file, or remove it",
+      cause,
+    });
+  }
 }

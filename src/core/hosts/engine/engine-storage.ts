@@ -1,5 +1,6 @@
 import { overSsh } from "../../../swarm/api/dial.ts";
 import type { EngineInfo } from "../../../swarm/engine.ts";
+import type { ErrorCode } from "../../../util/errors.ts";
 import { BeltError, isBeltError } from "../../../util/errors.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
 import { isAtLeast } from "../../plan/engine-versions.ts";
@@ -74,7 +75,7 @@ export async function requireSameStorage(
     (key) => files[key] !== unset[key] || desired[key] !== unset[key],
   );
   if (set.length === 0) return;
-  const info = facts.engineActive ? await queryEngine(context, signal) : undefined;
+  const info = facts.engineActive ? await engineInfo(context, ["engine.unreachable"], signal) : undefined;
   if (!facts.swarmState && (info?.swarm.state ?? "inactive") === "inactive") return;
   const now = info ? asReported(files, info) : files;
   const next = asChosen(desired, now, facts);
@@ -97,20 +98,19 @@ export async function requireSameStorage(
   );
 }
 
-/** `undefined` if the engine does not answer. */
-async function queryEngine(
-  { connection, clock }: InspectContext,
+/** What a host's engine reports; `undefined` if that fails with one of these codes. */
+export async function engineInfo(
+  { connection, clock }: Pick<InspectContext, "connection" | "clock">,
+  unanswered: readonly ErrorCode[],
   signal: AbortSignal,
 ): Promise<EngineInfo | undefined> {
   const { openEngine } = await import("../../../swarm/api/client.ts");
   await using engine = openEngine({ name: connection.name, dial: overSsh(connection), clock });
-  try {
-    return await engine.info(signal);
-  } catch (error) {
+  return await engine.info(signal).catch((error: unknown) => {
     signal.throwIfAborted();
-    if (!isBeltError(error, "engine.unreachable")) throw error;
+    if (!isBeltError(error, ...unanswered)) throw error;
     return undefined;
-  }
+  });
 }
 
 /** A copy counts only if it is equal, and the engine cannot write on: an older one would turn the node back in time. */

@@ -1,6 +1,6 @@
 import { quoteArgument } from "../../../util/process/shell.ts";
 import { engineState } from "../inspect/engine-state.ts";
-import type { SwarmPlace } from "../inspect/facts.ts";
+import type { SwarmAddressFile } from "../inspect/facts.ts";
 import { base64, contentFunction, stageFunctions, writeLines } from "../steps/file-scripts.ts";
 import {
   appliedFile,
@@ -105,7 +105,7 @@ export interface Application {
   /** What to do with the variables of the engine's proxy, and with the drop-in that reads them. */
   readonly proxy: FileChange;
   /** The engine's addresses in the swarm, if it gets others. */
-  readonly place?: SwarmPlace | undefined;
+  readonly place?: SwarmAddressFile | undefined;
   /** Whether to restart the engine; otherwise it is only started if it does not run. */
   readonly restart: boolean;
   readonly hasSocket: boolean;

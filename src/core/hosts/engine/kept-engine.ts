@@ -18,7 +18,7 @@ import {
   tlsGuardFile,
 } from "../steps/paths.ts";
 import { field, mustRunScript } from "../steps/script.ts";
-import { inspectingFirst, type Step } from "../steps/step.ts";
+import { changing, inspectingFirst, type Step } from "../steps/step.ts";
 import { configureBy } from "./configure-engine.ts";
 import { engineFunctions, removeFolderOf } from "./engine-unit.ts";
 
@@ -136,22 +136,15 @@ say label "$(cat ${keptFolder}/label)"`;
  * interrupted command did that already. Its node must not have tasks then.
  */
 export function restoreEngine(rollout: string): Step {
+  const script = { title: "bring back what the engine was", text: restoreScript, args: [rollout] };
   return inspectingFirst({
     phase: "configure",
     title: "Former engine configuration",
     look: async () => ({
-      detail: "as before the rollout",
-      changes: ["bring back the engine's former settings"],
+      ...changing("as before the rollout", ["bring back the engine's former settings"], (context, signal) =>
+        configureBy(context, script, signal),
+      ),
       restarts: true,
-      act: async (context, signal) => {
-        await context.beforeChange();
-        await configureBy(
-          context,
-          { title: "bring back what the engine was", text: restoreScript, args: [rollout] },
-          signal,
-        );
-        return { effect: "changed", detail: "as before the rollout" };
-      },
     }),
   });
 }

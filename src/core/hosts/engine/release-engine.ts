@@ -1,5 +1,4 @@
 import type { Connection } from "../../../ssh/connection.ts";
-import { BeltError } from "../../../util/errors.ts";
 import { stageFunctions } from "../steps/file-scripts.ts";
 import {
   daemonJsonFile,
@@ -15,9 +14,9 @@ import {
   tlsGuardFile,
 } from "../steps/paths.ts";
 import { loginLines, loginsScript } from "../steps/registry-logins.ts";
-import { decodedField, mustRunScript } from "../steps/script.ts";
+import { mustRunScript } from "../steps/script.ts";
 import { undoSysctlScript } from "../steps/sysctl.ts";
-import { type DaemonKeys, mergeDaemonJson, parseKeys } from "./daemon-json.ts";
+import { jsonText, mergeDaemonJson, reportedKeys } from "./daemon-json.ts";
 import { configurationScript, removeFolderOf } from "./engine-unit.ts";
 
 /** What releasing an engine changes on its machine. */
@@ -36,11 +35,11 @@ export async function planEngineRelease(connection: Connection, signal: AbortSig
   const ours = `for ours in ${folder} ${sysctlFile}; do [ ! -e "$ours" ] || say ours yes; done`;
   const text = `${configurationScript}\n${logins}\n${ours}`;
   const fields = await mustRunScript(connection, { title: "read what of beltkit's the engine has", text }, signal);
-  const current = keysIn(connection.name, decodedField(fields, "daemonJson"));
-  const owned = keysIn(connection.name, decodedField(fields, "owned"));
+  const current = reportedKeys(connection.name, fields, "daemonJson");
+  const owned = reportedKeys(connection.name, fields, "owned");
   const { merged } = mergeDaemonJson(current, owned, {});
   return {
-    daemonJson: Object.keys(merged).length === 0 ? undefined : `${JSON.stringify(merged, undefined, 2)}\n`,
+    daemonJson: Object.keys(merged).length === 0 ? undefined : jsonText(merged),
     logins: loginLines(connection.name, fields, {}),
     isNeeded: fields.has("ours") || fields.has("dropIn"),
   };
@@ -100,14 +99,3 @@ if systemctl -q is-active docker.service; then
   systemctl start docker.service || exit 1
 elif systemctl -q is-active docker.socket; then systemctl restart docker.socket || exit 1
 fi`;
-
-function keysIn(name: string, text: string | undefined): DaemonKeys {
-  try {
-    return parseKeys(text);
-  } catch (cause) {
-    throw new BeltError("engine.unfit", `${name}: ${daemonJsonFile} or the list of its keys is not a JSON object`, {
-      hint: "Correct the file, or remove it.",
-      cause,
-    });
-  }
-}

@@ -16,10 +16,10 @@ export interface Arrival {
  */
 export async function arrivalOf(
   connection: Connection,
-  { told, port }: { readonly told: string; readonly port: number },
+  { reported, port }: { readonly reported: string; readonly port: number },
   signal: AbortSignal,
 ): Promise<Arrival> {
-  const ask = async () => (await connection.exec(["sh", "-c", 'printf %s "$SSH_CONNECTION"'], { signal })).stdout;
-  const [from, , , ownPort] = (told || (await ask())).trim().split(" ");
+  const query = async () => (await connection.exec(["sh", "-c", 'printf %s "$SSH_CONNECTION"'], { signal })).stdout;
+  const [from, , , ownPort] = (reported || (await query())).trim().split(" ");
   return { from: from || undefined, port: Number(ownPort) || port };
 }

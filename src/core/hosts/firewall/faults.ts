@@ -7,7 +7,7 @@ import { field, mustRunScript } from "../steps/script.ts";
 import { inspectScript } from "./scripts.ts";
 
 /** How many hosts are asked at a time. */
-const sideBySide = 16;
+const concurrency = 16;
 
 /**
  * The hosts whose beltkit firewall no longer matches the last `up`; those that never get one are told as exposed. Only reads the firewall and changes nothing. Hosts that do
@@ -22,7 +22,7 @@ export async function firewallFaults(
   const hosts = machines.flatMap(({ machine, node }) =>
     machine?.state.kind === "running" && node?.status !== "down" && hasHostFirewall(machine, walled) ? [machine] : [],
   );
-  const results = await mapBounded(hosts, sideBySide, async (machine) => {
+  const results = await mapBounded(hosts, concurrency, async (machine) => {
     const connection = await context.sessions.connect(machine, timeoutMs, signal);
     const script = { title: "look at the firewall", text: inspectScript, deadlineMs: readingDeadlineMs };
     const fields = await mustRunScript(connection, script, signal);

@@ -8,12 +8,12 @@ import type { Session } from "../../sessions.ts";
 import { dataPathPortOf, runSteps } from "../run-steps.ts";
 import { firewallSteps } from "../steps/index.ts";
 import type { HostFirewallSpec } from "../steps/step.ts";
-import { removeFirewall } from "./remove-firewall.ts";
+import { removeFirewall } from "./scripts.ts";
 
 /** The deadline for a new connection through new rules, in milliseconds: shorter than their trial. */
 const provenWithinMs = 12_000;
 /** How many other hosts are updated at a time, in addition to the command's own. */
-const sideBySide = 16;
+const concurrency = 16;
 
 /** Resolves with the cluster's machines once all new ones have an address. */
 export type Membership = (signal: AbortSignal) => Promise<readonly Machine[]>;
@@ -62,7 +62,7 @@ export async function keepFirewallsOf(
   const walled = await hostFirewallProviders(context);
   const hosts = candidates.filter((machine) => machine.state.kind === "running" && hasHostFirewall(machine, walled));
   const membership: Membership = async () => members;
-  const results = await mapBounded(hosts, sideBySide, async (machine) => {
+  const results = await mapBounded(hosts, concurrency, async (machine) => {
     const session = await reach(context, machine, signal);
     return await keepFirewall(context, session, membership, signal);
   });
@@ -81,7 +81,7 @@ export async function removeFirewalls(
   machines: readonly Machine[],
   signal: AbortSignal,
 ): Promise<readonly RemoveOutcome[]> {
-  const results = await mapBounded(machines, sideBySide, async (machine) => {
+  const results = await mapBounded(machines, concurrency, async (machine) => {
     const connection = await context.sessions.connect(machine, answerDeadlineMs, signal);
     await removeFirewall(connection, signal);
   });

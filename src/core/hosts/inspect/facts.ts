@@ -2,7 +2,7 @@ import type { EngineFlag } from "./engine-flags.ts";
 import type { FirewalldZone } from "./firewalld.ts";
 
 /** The file from which an engine knows its addresses in the swarm. */
-export interface SwarmPlace {
+export interface SwarmAddressFile {
   readonly file: string;
   readonly text: string;
 }
@@ -27,7 +27,7 @@ export interface HostFacts {
   /** Whether the engine's folder holds swarm state: the machine is a node, or was joining a swarm. */
   readonly swarmState: boolean;
   /** Absent if the engine is in no swarm. */
-  readonly swarmPlace?: SwarmPlace;
+  readonly swarmAddressFile?: SwarmAddressFile;
   /** The digest of the settings of the host that were applied last; empty if there are none. */
   readonly hostSettings: string;
   /** The options with which systemd starts the engine. */

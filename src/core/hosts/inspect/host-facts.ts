@@ -40,7 +40,7 @@ async function factsBy(
 }
 
 /** Parses the host's answer; see {@link readHostFacts} for the errors. */
-function parseHostFacts(name: string, fields: Fields, asked: Asked): HostFacts {
+function parseHostFacts(name: string, fields: Fields, asked: QuerySpan): HostFacts {
   const os = field(fields, "os");
   if (os !== "" && os !== "Linux") {
     throw new BeltError("host.unsupported", `${name} runs ${os}; beltkit needs Linux`);
@@ -73,7 +73,7 @@ const schema = z.object({
   freeKiB: z.array(z.string().regex(/^\d+$/).transform(Number)).min(1),
 });
 
-function factsOf(fields: Fields, parsed: z.infer<typeof schema>, asked: Asked): HostFacts {
+function factsOf(fields: Fields, parsed: z.infer<typeof schema>, asked: QuerySpan): HostFacts {
   const dockerd = fields.get("dockerd")?.[0];
   const whole = field(fields, "incomplete") !== "yes";
   const [file, text] = [field(fields, "place"), field(fields, "addresses")];
@@ -88,7 +88,7 @@ function factsOf(fields: Fields, parsed: z.infer<typeof schema>, asked: Asked): 
     engineActive: field(fields, "active") === "active",
     engineUnused: dockerd !== undefined && field(fields, "unused") === "yes",
     swarmState: field(fields, "swarm") === "yes",
-    ...(text !== "" && { swarmPlace: { file, text } }),
+    ...(text !== "" && { swarmAddressFile: { file, text } }),
     hostSettings: field(fields, "settings"),
     engineFlags: flagsIn(field(fields, "start"), fields.get("option") ?? []),
     maskedUnits: fields.get("masked") ?? [],
@@ -112,13 +112,13 @@ function factsOf(fields: Fields, parsed: z.infer<typeof schema>, asked: Asked): 
 }
 
 /** When a host was asked for its time and when it answered, in milliseconds since the epoch, by our clock. */
-interface Asked {
+interface QuerySpan {
   readonly fromMs: number;
   readonly untilMs: number;
 }
 
 /** The host read its clock, in whole seconds, at some moment while it was asked: only times outside that span count as skew. */
-function skewSeconds(hostSeconds: number, asked: Asked): number {
+function skewSeconds(hostSeconds: number, asked: QuerySpan): number {
   const earliest = hostSeconds * 1000 - asked.untilMs;
   const latest = (hostSeconds + 1) * 1000 - asked.fromMs;
   if (earliest > 0) return Math.round(earliest / 1000);

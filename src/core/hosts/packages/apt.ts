@@ -1,8 +1,12 @@
 import { BeltError } from "../../../util/errors.ts";
+import type { EngineUpgrade } from "../../plan/engine-upgrade.ts";
+import { engineVersionOf } from "../../plan/engine-versions.ts";
+import { requireFit } from "../inspect/fitness.ts";
 import { folder, heldFile, installingFile } from "../steps/paths.ts";
 import { proxyExports } from "../steps/proxy.ts";
-import { runScript, type Script, type ScriptResult } from "../steps/script.ts";
-import type { InspectContext } from "../steps/step.ts";
+import type { Script, ScriptResult } from "../steps/script.ts";
+import { field, runScript } from "../steps/script.ts";
+import type { InspectContext, StepContext } from "../steps/step.ts";
 
 const minute = 60_000;
 
@@ -184,4 +188,25 @@ function refusedRemoval({ fields }: ScriptResult): { readonly message: string; r
     message: `apt would have to remove ${all}, and belt removes nothing that others installed`,
     hint: `If ${all} may go, run there as root: ${ways.join(" && ")}. Then run the same command again.`,
   };
+}
+
+/**
+ * Installs packages of the engine, holds them, and resolves with the installed engine's version.
+ *
+ * @throws BeltError `engine.install`
+ */
+export async function installPackages(
+  context: StepContext,
+  { packages, mayGoBack = false }: Pick<EngineUpgrade, "packages" | "mayGoBack">,
+  signal: AbortSignal,
+): Promise<string> {
+  const { name } = context.machine;
+  const text = `${mayGoBack ? "downgrade=--allow-downgrades\n" : ""}${installScript}`;
+  const script = { title: "install the engine", text, args: packages };
+  const result = await runApt(context, script, signal);
+  if (result.code !== 0) throw installFailed(name, `cannot install ${packages.join(" ")}`, result);
+  const engineVersion = engineVersionOf(field(result.fields, "dockerd"));
+  context.facts = { ...context.facts, engineVersion, engineActive: field(result.fields, "active") === "active" };
+  requireFit(name, context.facts, context.engineSpec);
+  return engineVersion;
 }

@@ -7,9 +7,9 @@ import { requireFit } from "../inspect/fitness.ts";
 import { readHostFacts } from "../inspect/host-facts.ts";
 import { type InspectContext, inspectingFirst, type Step, type StepContext, type StepResult } from "../steps/step.ts";
 import { waitReady } from "../steps/wait-ready.ts";
+import { installPackages } from "./apt.ts";
 import { type EngineOffer, findDistroEngine } from "./distro-package.ts";
 import { findDockerEngine } from "./docker-repository.ts";
-import { installPackages } from "./install-packages.ts";
 import { systemOf } from "./systems.ts";
 import { findUpgrade, upgradeEngine } from "./upgrade-engine.ts";
 
@@ -49,13 +49,13 @@ function presentEngine(context: InspectContext): string | undefined {
   const { machine, facts, engineSpec } = context;
   requireFit(machine.name, facts, engineSpec);
   const { engineVersion } = facts;
-  const wanted = engineSpec.version;
-  if (engineVersion === undefined || wanted === undefined || matchesVersion(engineVersion, wanted))
+  const desired = engineSpec.version;
+  if (engineVersion === undefined || desired === undefined || matchesVersion(engineVersion, desired))
     return engineVersion;
   if (facts.engineUnused) return undefined;
   throw new BeltError(
     "engine.unfit",
-    `${machine.name} has Docker Engine ${engineVersion}; the cluster file pins ${wanted}`,
+    `${machine.name} has Docker Engine ${engineVersion}; the cluster file pins ${desired}`,
     {
       hint: `Upgrade it: belt upgrade engine ${machine.name}`,
     },
@@ -81,8 +81,8 @@ async function keepIfSound(context: StepContext, signal: AbortSignal): Promise<S
   if (!isOurs || isSound(present) || !isSound(engineSpec.version ?? "")) return kept;
   const cluster = await engineChoice?.known();
   if (cluster && !isSound(cluster.version)) return kept;
-  const wanted = cluster && isAtLeast(cluster.version, present) ? cluster.version : engineSpec.version;
-  const upgrade = await findUpgrade(context, wanted, signal);
+  const desired = cluster && isAtLeast(cluster.version, present) ? cluster.version : engineSpec.version;
+  const upgrade = await findUpgrade(context, desired, signal);
   if (!cluster) await engineChoice?.settle(upgrade.engine);
   return await upgradeEngine(upgrade).run(context, signal);
 }

@@ -5,9 +5,8 @@ import { mayUseDocker } from "../../plan/known-bad.ts";
 import { field, mustRunScript } from "../steps/script.ts";
 import { inspectingFirst, type Step, type StepContext } from "../steps/step.ts";
 import { waitReady } from "../steps/wait-ready.ts";
-import { type AptHost, aptFunctions, runApt } from "./apt.ts";
+import { type AptHost, aptFunctions, installPackages, runApt } from "./apt.ts";
 import { addDockerRepository, listDockerRepository } from "./docker-repository.ts";
-import { installPackages } from "./install-packages.ts";
 import { dockerRepositoryOf } from "./systems.ts";
 
 /**
@@ -19,7 +18,7 @@ import { dockerRepositoryOf } from "./systems.ts";
  */
 export async function findUpgrade(
   host: AptHost,
-  wanted: string | undefined,
+  desired: string | undefined,
   signal: AbortSignal,
 ): Promise<EngineUpgrade> {
   const script = { title: "look for newer engines", text: findScript };
@@ -37,12 +36,12 @@ export async function findUpgrade(
   const own = all.filter((one) => one.package === engine || one.package === client);
   const packages = { engine, installed, isFormer, client, candidate, known: own };
   const url = dockerRepositoryOf(field(result.fields, "system"));
-  if (!url || !mayUseDocker(host.engineSpec) || !outgrowsDistro(packages, wanted))
-    return upgradeOf(connection.name, packages, wanted);
+  if (!url || !mayUseDocker(host.engineSpec) || !outgrowsDistro(packages, desired))
+    return upgradeOf(connection.name, packages, desired);
   if (all.some((one) => one.package === "docker-ce"))
-    return upgradeOf(connection.name, { ...packages, known: all }, wanted);
+    return upgradeOf(connection.name, { ...packages, known: all }, desired);
   const known = [...(await listDockerRepository(host, url, signal)), ...own];
-  const upgrade = upgradeOf(connection.name, { ...packages, known }, wanted);
+  const upgrade = upgradeOf(connection.name, { ...packages, known }, desired);
   return { ...upgrade, addsRepository: upgrade.engine.source === "docker" };
 }
 

@@ -1,10 +1,9 @@
-import { createHash } from "node:crypto";
-import { endOfCertificate } from "../../../pki/fits.ts";
+import { readCertificate } from "../../../pki/fits.ts";
 import { loopbackAddress, tlsAddress } from "../engine/configuration.ts";
-import { stageFunctions, writeLines } from "./file-scripts.ts";
+import { sha256, stageFunctions, writeLines } from "./file-scripts.ts";
 import { authorityFile, certificateFile, folder, issuedFile, keyFile } from "./paths.ts";
 import { decodedField, type Fields, field, mustRunScript, type Script } from "./script.ts";
-import { type InspectContext, inspectingFirst, type Step, type StepContext } from "./step.ts";
+import { changing, type InspectContext, inspectingFirst, type Step, type StepContext } from "./step.ts";
 
 /** A certificate with fewer days left than this is replaced. */
 const leastDays = 30;
@@ -53,16 +52,9 @@ export const certificates: Step = inspectingFirst({
       noteRenewal(context, present);
       return { detail, changes: [] };
     }
-    return {
-      detail,
-      changes: [`write certificates and their key to ${folder}`],
-      restarts: true,
-      act: async (acting, inner) => {
-        await acting.beforeChange();
-        noteRenewal(acting, await issue(acting, subject, inner));
-        return { effect: "changed", detail };
-      },
-    };
+    const write = async (acting: StepContext, inner: AbortSignal) =>
+      noteRenewal(acting, await issue(acting, subject, inner));
+    return { ...changing(detail, [`write certificates and their key to ${folder}`], write), restarts: true };
   },
 });
 
@@ -108,7 +100,7 @@ function isGood({ authority }: InspectContext, subject: Subject, fields: Fields,
 }
 
 function noteRenewal(context: InspectContext, certificatePem: string): void {
-  const end = endOfCertificate(certificatePem);
+  const end = readCertificate(certificatePem)?.validToDate;
   if (!end) return;
   const renewal = new Date(end.getTime() - leastDays * 86_400_000);
   context.facts = { ...context.facts, certificateRenewal: renewal.toISOString().slice(0, 10) };
@@ -131,8 +123,4 @@ async function issue({ authority, connection }: StepContext, subject: Subject, s
   ].join("\n");
   await mustRunScript(connection, { title: "write the certificates", text }, signal);
   return issued.certificatePem;
-}
-
-function sha256(text: string): string {
-  return createHash("sha256").update(text).digest("hex");
 }

@@ -1,3 +1,5 @@
+import { createHash } from "node:crypto";
+
 /** `content KEY FILE` reports a file in base64, if it is there. */
 export const contentFunction = `content() { [ ! -r "$2" ] || say "$1" "$(base64 -w0 "$2")"; }`;
 
@@ -28,4 +30,9 @@ export function writeLines(file: string, text: string, mode = ""): readonly stri
 /** A text as a word for `stage`. */
 export function base64(text: string): string {
   return Buffer.from(text, "utf8").toString("base64");
+}
+
+/** The digest of a text, as sha256sum prints it. */
+export function sha256(text: string): string {
+  return createHash("sha256").update(text).digest("hex");
 }

@@ -1,18 +1,17 @@
-import { createHash } from "node:crypto";
 import { BeltError } from "../../../util/errors.ts";
-import { type Arrival, arrivalOf } from "../firewall/arrival.ts";
+import { arrivalOf } from "../firewall/arrival.ts";
 import { linkRules } from "../firewall/link-rules.ts";
-import { removeFirewall } from "../firewall/remove-firewall.ts";
 import { firewallRules } from "../firewall/rules.ts";
-import { checkScript, filesOf, type RuleTexts } from "../firewall/scripts.ts";
+import { checkScript, filesOf, type RuleTexts, removeFirewall } from "../firewall/scripts.ts";
 import { putOnTrial } from "../firewall/trial.ts";
 import { aptFunctions, installFailed, runApt } from "../packages/apt.ts";
+import { sha256 } from "./file-scripts.ts";
 import { type Fields, field, mustRunScript, type Script } from "./script.ts";
 import {
+  changing,
   type HostFirewallSpec,
-  type InspectContext,
+  type Inspection,
   inspectingFirst,
-  type Look,
   type Step,
   type StepContext,
 } from "./step.ts";
@@ -37,42 +36,25 @@ export const firewall: Step = inspectingFirst({
     const fields = await mustRunScript(connection, reading, signal);
     if (!wall.spec) return withoutFirewall(fields);
     const [arrival, members] = await Promise.all([
-      arrivalOf(connection, { told: field(fields, "connection"), port: context.machine.port }, signal),
+      arrivalOf(connection, { reported: field(fields, "connection"), port: context.machine.port }, signal),
       wall.members(signal),
     ]);
-    const rules = rulesFor({ context, spec: wall.spec, members, fields, arrival });
+    const common = { firewall: wall.spec, group: context.machine.group, members };
+    const rules = {
+      own: firewallRules({ ...common, sshPort: arrival.port, outsideBridges: fields.get("bridge") ?? [] }),
+      links: linkRules({ ...common, links: fields.get("link") ?? [] }),
+    };
     const detail = detailOf(wall.spec, members);
     if (isThere(fields, rules)) return { detail, changes: [] };
     const { operators } = wall.spec;
     const hasNft = field(fields, "nft") === "yes";
-    return {
-      detail,
-      changes: [...(hasNft ? [] : ["install nftables"]), "load the rules of the cluster file, also at boot"],
-      act: async (acting, inner) => {
-        await acting.beforeChange();
-        if (!hasNft) await installNft(acting, inner);
-        await putOnTrial({ ...acting, wall, rules, arrival, operators }, inner);
-        return { effect: "changed", detail };
-      },
-    };
+    const changes = [...(hasNft ? [] : ["install nftables"]), "load the rules of the cluster file, also at boot"];
+    return changing(detail, changes, async (acting, inner) => {
+      if (!hasNft) await installNft(acting, inner);
+      await putOnTrial({ ...acting, wall, rules, arrival, operators }, inner);
+    });
   },
 });
-
-interface For {
-  readonly context: InspectContext;
-  readonly spec: NonNullable<HostFirewallSpec["spec"]>;
-  readonly members: readonly string[];
-  readonly fields: Fields;
-  readonly arrival: Arrival;
-}
-
-function rulesFor({ context, spec, members, fields, arrival }: For): RuleTexts {
-  const common = { firewall: spec, group: context.machine.group, members };
-  return {
-    own: firewallRules({ ...common, sshPort: arrival.port, outsideBridges: fields.get("bridge") ?? [] }),
-    links: linkRules({ ...common, links: fields.get("link") ?? [] }),
-  };
-}
 
 /** Whether the rules are loaded as confirmed, maintained, the same at the next boot, and not on trial. */
 function isThere(fields: Fields, rules: RuleTexts): boolean {
@@ -86,28 +68,18 @@ function isThere(fields: Fields, rules: RuleTexts): boolean {
   );
 }
 
-function withoutFirewall(fields: Fields): Look {
+function withoutFirewall(fields: Fields): Inspection {
   const ours = ["loaded", "recorded", "files", "trial"].some((key) => fields.has(key));
   if (!ours) return { detail: "none in the cluster file", changes: [] };
-  const detail = "removed: the cluster file has none";
-  return {
-    detail,
-    changes: ["remove beltkit's firewall: the cluster file has none"],
-    act: async ({ beforeChange, connection }, signal) => {
-      await beforeChange();
-      await removeFirewall(connection, signal);
-      return { effect: "changed", detail };
-    },
-  };
+  const changes = ["remove beltkit's firewall: the cluster file has none"];
+  return changing("removed: the cluster file has none", changes, ({ connection }, signal) =>
+    removeFirewall(connection, signal),
+  );
 }
 
 function detailOf({ operators, publish }: NonNullable<HostFirewallSpec["spec"]>, members: readonly string[]): string {
   const open = publish.length === 0 ? "nothing published" : `${publish.length} published`;
   return `${members.length} members, ${operators.length} operator networks, ${open}`;
-}
-
-function sha256(text: string): string {
-  return createHash("sha256").update(text).digest("hex");
 }
 
 /**

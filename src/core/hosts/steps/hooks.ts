@@ -1,11 +1,10 @@
-import { createHash } from "node:crypto";
 import type { HookName } from "../../../config/schema/host-settings.ts";
 import type { EngineSpec } from "../../../config/types.ts";
 import type { Connection } from "../../../ssh/connection.ts";
 import { hidingCredentials } from "../../../util/credentials.ts";
 import { BeltError } from "../../../util/errors.ts";
 import type { Secret } from "../../../util/secret.ts";
-import { base64, stageFunctions, writeLines } from "./file-scripts.ts";
+import { base64, sha256, stageFunctions, writeLines } from "./file-scripts.ts";
 import { folder } from "./paths.ts";
 import { field, mustRunScript, runScript } from "./script.ts";
 import { inspectingFirst, type Step } from "./step.ts";
@@ -28,9 +27,7 @@ export function hook(name: Exclude<HookName, "healthy">): Step {
       look: async ({ connection, hostSpec }, signal) => {
         const text = hostSpec?.hooks[name];
         const script = { title: "look which hook has run", text: `say done "$(cat ${done} 2>/dev/null)"` };
-        const digest = createHash("sha256")
-          .update(text?.reveal() ?? "")
-          .digest("hex");
+        const digest = sha256(text?.reveal() ?? "");
         if (!text || field(await mustRunScript(connection, script, signal), "done") === digest)
           return { detail, changes: [] };
         return {

@@ -1,9 +1,8 @@
-import { createHash } from "node:crypto";
 import { type HostFile, type HostSpec, isOfLargeSwarm } from "../../../config/schema/host-settings.ts";
 import type { Connection } from "../../../ssh/connection.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { aptDeadlineMs, aptFunctions, installFailed } from "../packages/apt.ts";
-import { stageFunctions, writeLines } from "./file-scripts.ts";
+import { sha256, stageFunctions, writeLines } from "./file-scripts.ts";
 import { mustRunScript, runScript } from "./script.ts";
 import { inspectingFirst, type Step, type StepContext, type StepResult } from "./step.ts";
 import { sysctlScript, undoSysctlScript } from "./sysctl.ts";
@@ -25,7 +24,7 @@ export const hostSettings: Step = {
       const detail =
         digest === "" && !hostSpec?.files.length ? "no settings of the cluster file" : "as in the cluster file";
       if (isTuned && files.length === 0) return { detail, changes: [] };
-      const changes = [...(isTuned ? [] : wordsFor(hostSpec)), ...files.map(({ path }) => `write ${path}`)];
+      const changes = [...(isTuned ? [] : changesFor(hostSpec)), ...files.map(({ path }) => `write ${path}`)];
       return { detail, changes, act: (context, inner) => apply(context, { digest, isTuned, files }, inner) };
     },
   }),
@@ -35,14 +34,14 @@ export const hostSettings: Step = {
 /** A digest of the settings without the files, which are compared themselves; empty if there are none. */
 function digestOf({ sysctl, packages }: Tuning = untuned): string {
   if (packages.length === 0 && Object.keys(sysctl).length === 0) return "";
-  return createHash("sha256").update(JSON.stringify({ sysctl, packages })).digest("hex").slice(0, 16);
+  return sha256(JSON.stringify({ sysctl, packages })).slice(0, 16);
 }
 
 type Tuning = Pick<HostSpec, "sysctl" | "packages">;
 
 const untuned: Tuning = { sysctl: {}, packages: [] };
 
-function wordsFor({ sysctl, packages }: Tuning = untuned): readonly string[] {
+function changesFor({ sysctl, packages }: Tuning = untuned): readonly string[] {
   const keys = Object.keys(sysctl);
   return [
     ...(packages.length > 0 ? [`install ${packages.join(", ")}`] : []),
@@ -125,8 +124,8 @@ export async function differingFiles(
     args: files.map(({ path }) => path),
   };
   const found = new Set((await mustRunScript(connection, script, signal)).get("file"));
-  const digestOf = (text: string): string => createHash("sha256").update(text).digest("hex");
-  return files.filter(({ path, content, mode }) => !found.has(`${digestOf(content.reveal())} ${mode} ${path}`));
+
+  return files.filter(({ path, content, mode }) => !found.has(`${sha256(content.reveal())} ${mode} ${path}`));
 }
 
 const inspectScript = `

@@ -25,18 +25,11 @@ export const bootstrapSteps: readonly Step[] = [
 ];
 
 /** The steps for a host whose firewall beltkit manages: the firewall is up before the engine listens. */
-export const stepsWithFirewall: readonly Step[] = [
-  inspectHost,
-  swarmPorts,
+export const stepsWithFirewall: readonly Step[] = bootstrapSteps.toSpliced(
+  bootstrapSteps.indexOf(hostSettings),
+  0,
   firewall,
-  hostSettings,
-  hook("afterReach"),
-  installEngine,
-  certificates,
-  configureEngine,
-  registryLogins,
-  hook("beforeJoin"),
-];
+);
 
 /** The steps for a host that gets no engine from beltkit, or already has it. */
 export const firewallSteps: readonly Step[] = [readHost, firewall];

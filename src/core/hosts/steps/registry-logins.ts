@@ -1,11 +1,11 @@
 import { isDeepStrictEqual } from "node:util";
 import type { EngineSpec } from "../../../config/types.ts";
 import { BeltError } from "../../../util/errors.ts";
-import { type DaemonKeys, mergeDaemonJson, parseKeys } from "../engine/daemon-json.ts";
+import { type DaemonKeys, jsonText, mergeDaemonJson, parseKeys } from "../engine/daemon-json.ts";
 import { contentFunction, stageFunctions, writeLines } from "./file-scripts.ts";
 import { formerLoginsFile, loginsFile, ownedLoginsFile } from "./paths.ts";
 import { decodedField, type Fields, mustRunScript } from "./script.ts";
-import { inspectingFirst, type Step } from "./step.ts";
+import { changing, inspectingFirst, type Step } from "./step.ts";
 
 /**
  * Logs root's docker client on the machine in to the registries of the cluster file, like `docker login`, which would want the
@@ -24,16 +24,14 @@ export const registryLogins: Step = {
       const lines = loginLines(connection.name, fields, logins);
       const detail = `logins: ${Object.keys(logins).join(", ") || "none"}`;
       if (lines.length === 0) return { detail, changes: [] };
-      return {
+      return changing(
         detail,
-        changes: [`set the logins of engine.registries in ${loginsFile}; yours stay`],
-        act: async (context, inner) => {
-          await context.beforeChange();
+        [`set the logins of engine.registries in ${loginsFile}; yours stay`],
+        async (context, inner) => {
           const text = [stageFunctions, ...lines].join("\n");
           await mustRunScript(context.connection, { title: "set the registry logins", text }, inner);
-          return { effect: "changed", detail };
         },
-      };
+      );
     },
   }),
   isDue: ({ engineSpec, facts }) => engineSpec.registries !== undefined || facts.hasLogins,
@@ -114,8 +112,4 @@ function keysIn(name: string, file: string, text: string | undefined): DaemonKey
       cause,
     });
   }
-}
-
-function jsonText(value: DaemonKeys): string {
-  return `${JSON.stringify(value, undefined, 2)}\n`;
 }

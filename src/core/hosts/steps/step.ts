@@ -89,7 +89,7 @@ export interface StepResult {
 }
 
 /** What a step found on a machine. */
-export interface Look {
+export interface Inspection {
   /** The state that the step leaves behind, in a few words. */
   readonly detail: string;
   /** What the step would change, each as a phrase after "would"; empty if the machine is as it should be. */
@@ -110,7 +110,7 @@ export interface Step {
   /** The script with which it looks, if that only reads: it is sent along with that of the first step. */
   readonly reads?: Script;
   /** Only reads. @throws BeltError for a machine on which the step cannot succeed. */
-  look(context: InspectContext, signal: AbortSignal): Promise<Look>;
+  look(context: InspectContext, signal: AbortSignal): Promise<Inspection>;
   /** Makes the change if needed. */
   run(context: StepContext, signal: AbortSignal): Promise<StepResult>;
 }
@@ -122,4 +122,18 @@ export function inspectingFirst(step: Omit<Step, "run">): Step {
     return act ? await act(context, signal) : { effect: "unchanged", detail };
   };
   return { ...step, run };
+}
+
+/** What a step found that it changes with `work`, once the intent is on disk. */
+export function changing(
+  detail: string,
+  changes: readonly string[],
+  work: (context: StepContext, signal: AbortSignal) => Promise<void>,
+): Inspection {
+  const act: Inspection["act"] = async (context, signal) => {
+    await context.beforeChange();
+    await work(context, signal);
+    return { effect: "changed", detail };
+  };
+  return { detail, changes, act };
 }

@@ -7,7 +7,7 @@ import type { HostFacts } from "../inspect/facts.ts";
 import { allowedOn, firewalldCommands } from "../inspect/firewalld.ts";
 import { inputCommands } from "../inspect/input-rules.ts";
 import { mustRunScript } from "./script.ts";
-import { type InspectContext, inspectingFirst, type Step } from "./step.ts";
+import { changing, type InspectContext, inspectingFirst, type Step } from "./step.ts";
 
 /**
  * What the machines of a swarm need of each other, each as `2377/tcp`:
@@ -39,16 +39,14 @@ export const swarmPorts: Step = {
           { hint: `open them there: ${commands.map((command) => `sudo ${command}`).join(" && ")}` },
         );
       const detail = `${program} lets the swarm in on ${network}`;
-      return {
+      return changing(
         detail,
-        changes: [`open the swarm's ports in ${program}, on ${network}`],
-        act: async ({ beforeChange, connection }, signal) => {
-          await beforeChange();
+        [`open the swarm's ports in ${program}, on ${network}`],
+        async ({ connection }, signal) => {
           const script = { title: `open the swarm's ports in ${program}`, text: commands.join(" &&\n") };
           await mustRunScript(connection, script, signal);
-          return { effect: "changed", detail };
         },
-      };
+      );
     },
   }),
   // A machine of ours may join by docker's own commands: its ports are open from the beginning. Elsewhere, a node that is in its

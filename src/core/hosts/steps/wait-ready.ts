@@ -29,12 +29,12 @@ export async function waitReady(context: StepContext, signal: AbortSignal): Prom
     if (!said.has(obstacle)) context.note(`waiting for ${obstacle}`);
     said.add(obstacle);
     await context.clock.sleep(pollMs, signal);
-    obstacle = obstacleIn(await look(context, signal));
+    obstacle = obstacleIn(await readObstacles(context, signal));
   }
   return said.size > 0;
 }
 
-async function look(context: StepContext, signal: AbortSignal): Promise<Obstacles> {
+async function readObstacles(context: StepContext, signal: AbortSignal): Promise<Obstacles> {
   const script = { title: "see whether apt is free", text: readyScript };
   const fields = await mustRunScript(context.connection, script, signal);
   return { cloudInit: field(fields, "cloudInit"), aptHolder: field(fields, "aptHolder") || undefined };

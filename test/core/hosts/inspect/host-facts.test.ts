@@ -89,7 +89,7 @@ describe("the facts of a host", () => {
     [
       "the engine's addresses in a swarm are read",
       { swarm: "yes", place: "/data/swarm/docker-state.json", addresses: '{"LocalAddr":""}' },
-      { swarmPlace: { file: "/data/swarm/docker-state.json", text: '{"LocalAddr":""}' } },
+      { swarmAddressFile: { file: "/data/swarm/docker-state.json", text: '{"LocalAddr":""}' } },
     ],
     ["who holds apt is named", { aptHolder: "apt-get (pid 12)" }, { aptHolder: "apt-get (pid 12)" }],
   ])("%s", async (_, said, facts) => {

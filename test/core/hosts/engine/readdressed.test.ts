@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { placeNow } from "../../../../src/core/hosts/engine/configuration.ts";
+import { readdressed } from "../../../../src/core/hosts/engine/configuration.ts";
 import { bareHost } from "../../../support/step-context.ts";
 
 const present = () => ({
@@ -9,8 +9,8 @@ const present = () => ({
 });
 
 function next(known: object): unknown {
-  const swarmPlace = { file: "/data/swarm/docker-state.json", text: JSON.stringify(known) };
-  const place = placeNow({ ...bareHost, swarmPlace }, "10.0.0.9", present);
+  const swarmAddressFile = { file: "/data/swarm/docker-state.json", text: JSON.stringify(known) };
+  const place = readdressed({ ...bareHost, swarmAddressFile }, "10.0.0.9", present);
   return place && JSON.parse(place.text);
 }
 
@@ -51,5 +51,5 @@ it.each([
   ["behind NAT", { ListenAddr: "0.0.0.0:2377", AdvertiseAddr: "203.0.113.7:2377", DataPathAddr: "" }],
 ])("changes nothing for a host %s", (_, known) => {
   expect(next({ ...known, ...others })).toBeUndefined();
-  expect(placeNow(bareHost, "10.0.0.9", present)).toBeUndefined();
+  expect(readdressed(bareHost, "10.0.0.9", present)).toBeUndefined();
 });
