@@ -356,7 +356,7 @@ describe.each([
     ["does not hold up the command that has rebuilt the swarm", true, 0],
   ])("%s", async (_name, hasRebuilt, waitMs) => {
     await using all = await setting();
-    all.swarm.now = () => all.clock.now() + swarmMs;
+    all.swarm.clock = { now: () => all.clock.now() + swarmMs };
     await using _ann = await held(all, "ann", "belt up", false, annMs);
     cutOff(all.mg1);
     await all.clock.advance(45_000);
@@ -369,24 +369,24 @@ describe.each([
 
   it("is shown as expired after a minute without a renewal, and not before", async () => {
     await using all = await setting();
-    all.swarm.now = () => all.clock.now() + swarmMs;
+    all.swarm.clock = { now: () => all.clock.now() + swarmMs };
     await using _ann = await held(all, "ann", "belt up", false, annMs);
     cutOff(all.mg1);
-    const [leader] = (await all.mg2.nodes.list()).filter(({ manager }) => manager?.leader);
+    const [leader] = (await all.mg2.nodes.list(signal)).filter(({ manager }) => manager?.leader);
     const machine = { id: "m", name: leader.hostname };
-    const engine = { info: async () => ({ nowMs: all.swarm.now() }) };
+    const engine = { info: async () => ({ nowMs: all.swarm.clock.now() }) };
     const context = {
       deps: { hostname: "bob-host", clock: { now: () => all.clock.now() + bobMs } },
       spec: { provider: "fake", machines: [] },
       fleet: { list: async () => [machine] },
       sessions: { open: async () => ({ engine }) },
     };
-    const { version } = all.swarm;
+    const { version } = all.swarm.state;
     await all.clock.advance(59_000);
     expect(await swarmHolder(context, all.mg2, signal)).toMatchObject({ user: "ann", expired: false });
     await all.clock.advance(2000);
     expect(await swarmHolder(context, all.mg2, signal)).toMatchObject({ user: "ann", expired: true });
-    expect(all.swarm.version).toBe(version);
+    expect(all.swarm.state.version).toBe(version);
   });
 });
 
@@ -394,8 +394,8 @@ it("a lease that is renewed is not taken after a manager whose clock is ahead ha
   await using all = await setting();
   await using ann = await held(all, "ann");
   await all.clock.advance(5000);
-  all.swarm.now = () => all.clock.now() + 180_000;
-  const nodes = (await all.mg2.nodes.list()).map((node) => ({ ...node, updatedMs: all.swarm.now() }));
+  all.swarm.clock = { now: () => all.clock.now() + 180_000 };
+  const nodes = (await all.mg2.nodes.list(signal)).map((node) => ({ ...node, updatedMs: all.swarm.clock.now() }));
   all.mg2.nodes.list = async () => nodes;
   await using bob = await all.take("bob");
   await expect(bob.meet(all.mg2, signal)).rejects.toMatchObject({ code: "guard.lock" });
