@@ -1,5 +1,12 @@
 import path from "node:path";
-import { type ChunkingContext, type OutputChunk, type OutputOptions, type Plugin, rolldown } from "rolldown";
+import {
+  type ChunkingContext,
+  type CodeSplittingGroup,
+  type OutputChunk,
+  type OutputOptions,
+  type Plugin,
+  rolldown,
+} from "rolldown";
 import manifest from "../package.json" with { type: "json" };
 import { type Inside, licensesOf, packagesOf } from "./inside.ts";
 import { leanSsh2 } from "./lean-ssh2.ts";
@@ -44,17 +51,21 @@ const ownFiles: Plugin = {
 const together = {
   /** What the program has loaded before it knows the command, except its first file: old versions of Node.js can read that. */
   start: ["cli/main.ts", "cli/host/dependencies.ts"],
-  /** What every command about a cluster loads after that. */
+  /** What every command loads after that. */
+  command: ["cli/arguments/parse.ts", "cli/render/progress/heartbeat.ts"],
+  /** What every command about a cluster loads, and all that `belt ls` needs. */
   cluster: [
-    "cli/arguments/parse.ts",
-    "api/open-target.ts",
+    "cli/commands/machines/show.ts",
+    "api/open-cluster.ts",
     "core/plugins/plugin-source.ts",
     "state/folder-store.ts",
     "state/home/foreign.ts",
     "providers/local/layout.ts",
     "providers/parse-options.ts",
     "providers/registry.ts",
+    "util/process/kernel-modules.ts",
     "util/process/processes.ts",
+    "util/process/this-host.ts",
     "util/net/read-page.ts",
   ],
   /** What talks to machines. */
@@ -69,8 +80,12 @@ const commonShare = 15;
 
 /** Gathers modules in few files: each file that is loaded costs time. */
 function gathering(): NonNullable<OutputOptions["codeSplitting"]> {
-  const [start, ...others] = Object.entries(together).map(([name, files]) => group(name, files));
-  const groups = [...(start ? [start] : []), { name: "common", minShareCount: commonShare }, ...others];
+  const all: CodeSplittingGroup[] = Object.entries(together).map(([name, files]) => group(name, files));
+  // After `cluster`: what many commands share, such as the engine's client, is not what all of them need.
+  const groups = all.toSpliced(Object.keys(together).indexOf("cluster") + 1, 0, {
+    name: "common",
+    minShareCount: commonShare,
+  });
   return { groups: groups.map((one, index) => ({ ...one, priority: groups.length - index })) };
 }
 

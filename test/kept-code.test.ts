@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { cp, readdir, readFile, stat, writeFile } from "node:fs/promises";
+import { cp, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { beforeEach, expect, it, onTestFinished } from "vitest";
 import { startBelt } from "./support/rig.ts";
@@ -70,4 +70,13 @@ it("compiled code is not run for another file of the same name and length, as af
   const start = path.join(copy, (await readdir(copy)).find((name) => name.startsWith("start-")) ?? "");
   await writeFile(start, (await readFile(start, "utf8")).replaceAll("Start with", "Begin with"));
   expect(help()).toContain("Begin with");
+});
+
+it("ls loads only the parts that every command about a cluster needs, without the engine's client", async () => {
+  expect(await belt("cluster", "new", "shop")).toMatchObject({ code: 0 });
+  await rm(cache(), { recursive: true });
+  expect(await belt("ls")).toMatchObject({ code: 0 });
+  const parts = Object.keys(await kept()).map((name) => /-([a-z]+)-[\w-]{8}\.js$/.exec(name)?.[1]);
+  expect(parts).toContain("cluster");
+  for (const other of ["common", "machines", "plan", "status", "up"]) expect(parts).not.toContain(other);
 });

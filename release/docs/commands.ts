@@ -50,7 +50,7 @@ change something print JSON lines: [the events](../scripting.md#events). If a co
 \`{"version": 1, "error": {"code": …, "message": …, "hint": …}}\`, or the last line has this \`error\`.`;
 
 function section({ name, summary, verb }: Described, sample: unknown): string {
-  const { details, options, examples, json } = verb;
+  const { details, options = [], examples, json } = verb;
   const own = exitMeanings.filter(({ commands }) => commands?.includes(name));
   const codes = own.map(({ code: number, means }) => `Exit code ${number}: ${means}.`);
   return [
@@ -72,9 +72,7 @@ function section({ name, summary, verb }: Described, sample: unknown): string {
 
 /** The command with its arguments: `belt scale [options] <group=number-or-range...>`. */
 export function synopsis({ name, verb }: Pick<Described, "name" | "verb">): string {
-  return [`belt ${name}`, verb.options.length > 0 ? "[options]" : "", verb.usage]
-    .filter((part) => part !== "")
-    .join(" ");
+  return [`belt ${name}`, verb.options?.length ? "[options]" : "", verb.usage].filter((part) => part !== "").join(" ");
 }
 
 /** What an option does, with its choices. */

@@ -57,7 +57,7 @@ function commandLines({ name, summary, verb }: Described): readonly string[] {
   return [
     ...entry(synopsis({ name, verb }), `${summary}.`),
     ...details,
-    ...(verb.options.length > 0 ? [".RS", ...optionLines(verb.options), ".RE"] : []),
+    ...(verb.options?.length ? [".RS", ...optionLines(verb.options), ".RE"] : []),
     ...[".IP", ".nf", ...examples, ".fi"],
   ];
 }

@@ -9,8 +9,13 @@ import { BeltError } from "../util/errors.ts";
 
 /** Shares one observation among everything that a command only reads. */
 export interface ObservationCache {
-  /** Observes the cluster again. With `patient`, it waits as long for a manager as a command that changes something. */
-  readonly look: (swarm: boolean, signal: AbortSignal, patient?: boolean, timeoutMs?: number) => Promise<Observed>;
+  /** Observes the cluster again. With `waitsForElection`, it waits as long for a manager as a command that changes something. */
+  readonly observe: (
+    swarm: boolean,
+    signal: AbortSignal,
+    waitsForElection?: boolean,
+    timeoutMs?: number,
+  ) => Promise<Observed>;
   /** Finds a machine in the last observation. @throws BeltError `usage.no-such-machine` */
   readonly find: (name: string, signal: AbortSignal) => Promise<Machine>;
   /** Keeps what a plan read from hosts, together with the observation that it was made from. */
@@ -30,22 +35,27 @@ export function cacheOn(context: LiveCluster & Pick<ClusterContext, "vault">): O
   let last: Promise<Observed> | undefined;
   let records = 0;
   let readings: RecentReads["readings"];
-  const look: ObservationCache["look"] = (swarm, signal, patient = false, timeoutMs = readingDeadlineMs) => {
+  const renew: ObservationCache["observe"] = (
+    swarm,
+    signal,
+    waitsForElection = false,
+    timeoutMs = readingDeadlineMs,
+  ) => {
     records = context.journal.records.length;
-    const looking = (async () => {
+    const pending = (async () => {
       // Typing a passphrase, and the work of checking it, must not count against the managers' time to answer.
       if (swarm && (await context.vault.isLocked())) await context.vault.identity();
-      return await observe(context, swarm, signal, patient ? undefined : timeoutMs);
+      return await observe(context, swarm, signal, waitsForElection ? undefined : timeoutMs);
     })();
-    last = looking;
+    last = pending;
     readings = undefined;
-    looking.catch(() => {
-      if (last === looking) last = undefined;
+    pending.catch(() => {
+      if (last === pending) last = undefined;
     });
-    return looking;
+    return pending;
   };
   const find: ObservationCache["find"] = async (name, signal) => {
-    const [view] = pickViews([name], (await (last ?? look(false, signal))).machines);
+    const [view] = pickViews([name], (await (last ?? renew(false, signal))).machines);
     if (view) return view.machine;
     throw new BeltError("internal", `${name} was neither found nor missed`);
   };
@@ -60,5 +70,5 @@ export function cacheOn(context: LiveCluster & Pick<ClusterContext, "vault">): O
     if (ageMs <= currentMs) return { machines: machinesIn(seen), readings: read };
     return read?.size && ageMs <= readingsMs ? { readings: read } : undefined;
   };
-  return { look, find, keep, recent };
+  return { observe: renew, find, keep, recent };
 }

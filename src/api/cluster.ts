@@ -7,7 +7,7 @@ import { accessOn } from "../ops/access/access.ts";
 import { keysAtRest } from "../ops/access/keys-at-rest.ts";
 import { backupsOn } from "../ops/backup/backups.ts";
 import { approvalOf } from "./approvals.ts";
-import { cacheOn, type ObservationCache } from "./cache.ts";
+import { cacheOn } from "./cache.ts";
 import { fileOn } from "./file.ts";
 import { machinesOn } from "./machines.ts";
 import { nodesOn } from "./nodes.ts";
@@ -16,8 +16,9 @@ import type { Cluster } from "./types.ts";
 
 /** An open cluster on its context. Each operation is loaded at first use: commands that only read need none. */
 export function clusterOn(context: ClusterContext, reopen: Cluster["reopen"]): Cluster {
-  const { spec, source, folder, id } = context;
+  const { spec, source, folder, id, fleet } = context;
   const cache = cacheOn(context);
+  const all = spec.machines.map(({ name }) => name);
   const cluster: Cluster = {
     name: spec.name,
     id,
@@ -32,32 +33,10 @@ export function clusterOn(context: ClusterContext, reopen: Cluster["reopen"]): C
     access: accessOn(context),
     backups: backupsOn(context),
     keys: keysAtRest(context),
-    ...looking(context, cache),
-    ...changing(context, cache),
-    resumeRollout: async (options, signal) =>
-      (await import("./resume-rollout.ts")).resumeRollout(cluster, options, signal),
-    export: async (passphrase, { withAuthority = false } = {}) =>
-      (await import("../ops/access/export-cluster.ts")).exportCluster(context, passphrase, withAuthority),
-    [Symbol.asyncDispose]: async () => {
-      await context.sessions[Symbol.asyncDispose]();
-      await context.fleet[Symbol.asyncDispose]();
-    },
-  };
-  return cluster;
-}
-
-type Looking = Pick<
-  Cluster,
-  "provider" | "check" | "observe" | "firewallFaults" | "warnings" | "plan" | "blockers" | "planRecovery" | "planScale"
->;
-
-function looking(context: ClusterContext, { look, keep }: ObservationCache): Looking {
-  const { spec, fleet } = context;
-  return {
     provider: async () => (await fleet.open(spec.provider)).provider,
     check: async (signal) =>
       (await import("../core/machines/provider-check.ts")).problemsOf(context, spec.machines, signal),
-    observe: ({ swarm, timeoutMs }, signal) => look(swarm, signal, false, timeoutMs),
+    observe: ({ swarm, timeoutMs }, signal) => cache.observe(swarm, signal, false, timeoutMs),
     firewallFaults: async (observed, signal) =>
       (await import("../core/hosts/firewall/faults.ts")).firewallFaults(context, observed, signal),
     warnings: async (observed, { measures }, signal) => {
@@ -72,11 +51,11 @@ function looking(context: ClusterContext, { look, keep }: ObservationCache): Loo
     plan: async ({ file, checked = false, patient = false, inspect = false, only, overrides }, signal) => {
       const { planFor } = await import("../ops/apply/plan-for.ts");
       const desired = file ? { ...context, spec: file.spec, stale: undefined } : requireFresh(context);
-      const observed = file ? observe(desired, true, signal, readingDeadlineMs) : look(true, signal, patient);
+      const observed = file ? observe(desired, true, signal, readingDeadlineMs) : cache.observe(true, signal, patient);
       // The loss of fault tolerance is a question, which is in `disturbs`.
       const approval = approvalOf({ ...overrides, acceptNoSpare: true });
       const { plan, readings } = await planFor(desired, observed, { checked, inspect, only, approval }, signal);
-      keep(observed, readings);
+      cache.keep(observed, readings);
       return plan;
     },
     blockers: async (observed, signal) =>
@@ -87,15 +66,6 @@ function looking(context: ClusterContext, { look, keep }: ObservationCache): Loo
     },
     planScale: async (targets, signal) =>
       (await import("../ops/apply/scale-plan.ts")).planScale(context, targets, signal),
-  };
-}
-
-function changing(
-  context: ClusterContext,
-  { recent }: ObservationCache,
-): Pick<Cluster, "up" | "down" | "recover" | "scale"> {
-  const all = context.spec.machines.map(({ name }) => name);
-  return {
     up: async ({ file, followsPlan, onlyAdds, only: selected, ...consent }, outer) => {
       const approval = approvalOf(consent);
       const only = consent.agreed?.only ?? selected;
@@ -106,7 +76,7 @@ function changing(
         { command: "up", machines, file, signal: outer, appliesFile: true, isPartial: !!only, takesAway: !!only },
         async ({ context: inner, save, signal }) => {
           const { up } = await import("../ops/apply/up.ts");
-          const reads = followsPlan && !file ? await recent() : undefined;
+          const reads = followsPlan && !file ? await cache.recent() : undefined;
           return await up(requireFresh(inner), { ...approval, only, onlyAdds, save, recent: reads }, signal);
         },
       );
@@ -133,7 +103,16 @@ function changing(
         },
       );
     },
+    resumeRollout: async (options, signal) =>
+      (await import("./resume-rollout.ts")).resumeRollout(cluster, options, signal),
+    export: async (passphrase, { withAuthority = false } = {}) =>
+      (await import("../ops/access/export-cluster.ts")).exportCluster(context, passphrase, withAuthority),
+    [Symbol.asyncDispose]: async () => {
+      await context.sessions[Symbol.asyncDispose]();
+      await context.fleet[Symbol.asyncDispose]();
+    },
   };
+  return cluster;
 }
 
 /**

@@ -107,8 +107,7 @@ export interface KnownNames {
 
 /** The names in a cluster from its file and its journal, without asking a provider. */
 export async function knownNames(home: Home, name: string, deps: Dependencies): Promise<KnownNames> {
-  const { spec } = await describeNamed(home, name, deps);
-  const journal = await openJournal(deps.store.journal(clusterFolder(home, name).journal), deps.clock);
+  const { spec, journal } = await describeNamed(home, name, deps);
   const names = new Set([...spec.machines.map((machine) => machine.name), ...journal.state.made]);
   return { groups: spec.groups, machines: [...names].sort(naturalCompare) };
 }

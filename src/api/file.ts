@@ -17,14 +17,10 @@ export function fileOn(context: ClusterContext): ClusterFile {
   return {
     edit: (edit) => editFile(context, edit),
     write: async (file, signal) => {
-      await underLock(
-        context,
-        { command: "cluster update", machines: [], file, signal },
-        async ({ context: inner, save }) => {
-          await save();
-          return conclude(inner, new RunResults(inner), [], "");
-        },
-      );
+      await underLock(context, { command: "cluster update", machines: [], file, signal }, async (held) => {
+        await held.save();
+        return conclude(held.context, new RunResults(held.context), [], "");
+      });
     },
   };
 }

@@ -1,62 +1,48 @@
 import type { ClusterSpec, MachineSpec } from "../config/types.ts";
 import type { Understood } from "../core/hosts/adopt/gather-hosts.ts";
-import type { ListedHost } from "../core/hosts/adopt/host-arguments.ts";
+import { parseHostArguments } from "../core/hosts/adopt/host-arguments.ts";
+import { withNamedRoles } from "../core/hosts/adopt/host-names.ts";
+import { hostsFileText } from "../core/hosts/adopt/hosts-file.ts";
+import { readHosts } from "../core/hosts/adopt/read-hosts.ts";
+import { parseText } from "../core/load-spec.ts";
 import type { Dependencies } from "../state/dependencies.ts";
 import { BeltError } from "../util/errors.ts";
 import { compressNames } from "../util/ranges/ranges.ts";
-import type { Description, Workspace } from "./workspace.ts";
+import type { HostsFrom, Workspace } from "./workspace.ts";
 
-/** The part of a workspace for existing hosts, loaded at first use. */
-export function hostsOn(
-  dependencies: () => Promise<Dependencies>,
-  specOf: (description: Description) => Promise<ClusterSpec>,
-): Pick<Workspace, "probeHosts" | "hostsFile" | "swarmFile"> {
-  return {
-    probeHosts: async (hosts, { description, jump, hostKeys = "strict" }, signal) => {
-      const { probeHosts } = await import("../core/hosts/adopt/probe-hosts.ts");
-      const spec = description && (await specOf(description));
-      return await probeHosts(hosts, { jump, hostKeys, spec }, await dependencies(), signal);
-    },
-    hostsFile: async ({ hosts: words = [], input, name, managers, jump }) => {
-      const file = { name, managers, jump };
-      const [{ parseHostArguments }, { readHosts }, { withNamedRoles }, { hostsFileText }] = await Promise.all([
-        import("../core/hosts/adopt/host-arguments.ts"),
-        import("../core/hosts/adopt/read-hosts.ts"),
-        import("../core/hosts/adopt/host-names.ts"),
-        import("../core/hosts/adopt/hosts-file.ts"),
-      ]);
-      const found =
-        input === undefined
-          ? undefined
-          : readHosts(input.text, { name: input.file, areChosen: file.managers !== undefined });
-      const given = found?.hosts ?? parseHostArguments(words);
-      const hosts = file.managers === undefined ? withNamedRoles(given) : given;
-      const text = hostsFileText({ ...file, hosts, jump: file.jump ?? found?.jump, leftOut: found?.leftOut });
-      const { machines } = await checked(text, await dependencies());
-      const isByOrder = file.managers === undefined && hosts.every(({ role }) => role === undefined);
-      return { text, understood: describeFoundHosts(found && { ...found, hosts }, machines, isByOrder) };
-    },
-    swarmFile: async (manager, { name, jump }, signal) => {
-      const { swarmFileText } = await import("../core/hosts/adopt/swarm-hosts.ts");
-      const deps = await dependencies();
-      const text = await swarmFileText({ manager: await oneHost(manager), name, jump }, deps, signal);
-      await checked(text, deps);
-      return text;
-    },
-  };
+/** A cluster file for existing hosts, and what was understood. @throws BeltError `usage.invalid`, `spec.invalid` */
+export async function hostsFile(
+  { hosts: named = [], input, name, managers, jump }: HostsFrom,
+  deps: Dependencies,
+): ReturnType<Workspace["hostsFile"]> {
+  const found = input && readHosts(input.text, { name: input.file, areChosen: managers !== undefined });
+  const listed = found?.hosts ?? parseHostArguments(named);
+  const hosts = managers === undefined ? withNamedRoles(listed) : listed;
+  const text = hostsFileText({ name, managers, hosts, jump: jump ?? found?.jump, leftOut: found?.leftOut });
+  const { machines } = await checked(text, deps);
+  const isByOrder = managers === undefined && hosts.every(({ role }) => role === undefined);
+  return { text, understood: describeFoundHosts(found, machines, isByOrder) };
 }
 
-async function oneHost(word: string): Promise<ListedHost> {
-  const { parseHostArguments } = await import("../core/hosts/adopt/host-arguments.ts");
-  const [host, ...others] = parseHostArguments([word]);
-  if (host && others.length === 0) return host;
-  throw new BeltError("usage.invalid", `${word} names several hosts`, { hint: "Name one manager of the swarm." });
+/** A cluster file for the swarm that a host manages. @throws BeltError `usage.invalid`, `spec.invalid` */
+export async function swarmFile(
+  host: string,
+  { name, jump }: Pick<HostsFrom, "name" | "jump">,
+  deps: Dependencies,
+  signal: AbortSignal,
+): Promise<string> {
+  const [manager, ...others] = parseHostArguments([host]);
+  if (!manager || others.length > 0)
+    throw new BeltError("usage.invalid", `${host} names several hosts`, { hint: "Name one manager of the swarm." });
+  const { swarmFileText } = await import("../core/hosts/adopt/swarm-hosts.ts");
+  const text = await swarmFileText({ manager, name, jump }, deps, signal);
+  await checked(text, deps);
+  return text;
 }
 
-/** Makes sure that `up` accepts the printed cluster file. @throws BeltError `spec.invalid` */
-async function checked(text: string, deps: Dependencies): Promise<ClusterSpec> {
-  const { parseText } = await import("../core/load-spec.ts");
-  return await parseText({ file: "the new cluster file", text }, [], deps);
+/** Makes sure that `up` accepts the printed cluster file. */
+function checked(text: string, deps: Dependencies): Promise<ClusterSpec> {
+  return parseText({ file: "the new cluster file", text }, [], deps);
 }
 
 /**

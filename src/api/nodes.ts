@@ -71,7 +71,7 @@ export interface Nodes {
 }
 
 /** The nodes of an open cluster. Each operation is loaded at first use. */
-export function nodesOn(context: ClusterContext, { look }: ObservationCache): Nodes {
+export function nodesOn(context: ClusterContext, cache: ObservationCache): Nodes {
   return {
     init: (name, outer) =>
       underLock(context, { command: "swarm init", machines: [name], signal: outer }, async ({ signal }) =>
@@ -130,7 +130,7 @@ export function nodesOn(context: ClusterContext, { look }: ObservationCache): No
     },
     shortages: async (names, signal) => {
       const { serviceShortages } = await import("../ops/drain/shortages.ts");
-      const observed = await look(true, signal);
+      const observed = await cache.observe(true, signal);
       return await serviceShortages(context, { observed, targets: pickViews(names, observed.machines) }, signal);
     },
     localVolumes: async (signal) => (await import("../ops/drain/local-volumes.ts")).localVolumes(context, signal),

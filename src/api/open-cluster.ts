@@ -4,6 +4,7 @@ import { answerDeadlineMs, type ClusterContext } from "../core/context.ts";
 import { hostsOf } from "../core/desired.ts";
 import { type ClusterFor, Fleet } from "../core/fleet.ts";
 import { blockOf } from "../core/kept-defaults.ts";
+import { loadSpec, nameOf } from "../core/load-spec.ts";
 import { placeOf, registryFor } from "../core/plugins/registry-for.ts";
 import { operatorLogin, reachWith, reportWaiting, Sessions } from "../core/sessions.ts";
 import { nothingGiven, readGiven, type VariableOptions } from "../core/variables.ts";
@@ -23,10 +24,93 @@ import { HeldLock } from "../state/lock/cluster-lock.ts";
 import { fromStored } from "../state/stored-spec.ts";
 import { once } from "../util/async/concurrency.ts";
 import { BeltError, isBeltError, messageOf } from "../util/errors.ts";
+import { quoteArgument } from "../util/process/shell.ts";
 import { randomHex } from "../util/random.ts";
 import { clusterOn } from "./cluster.ts";
-import { refuseMoved, renamed } from "./named.ts";
+import type { Target } from "./target.ts";
 import type { Cluster } from "./types.ts";
+
+type FileTarget = Extract<Target, { kind: "file" }>;
+
+/**
+ * Opens the target of a command. A template whose cluster exists means that cluster, which may have its own file by now.
+ *
+ * @throws BeltError `usage.no-cluster`, `usage.renamed`, `usage.invalid`, `spec.invalid`, `state.*`
+ */
+export async function openTarget(
+  home: Home,
+  { target, ...values }: VariableOptions & { readonly target: Target },
+  deps: Dependencies,
+): Promise<Cluster> {
+  if (target.kind === "cluster") return await openNamed(home, target.name, deps, values);
+  if (target.kind === "file") return await openFile(home, target, values, deps);
+  const { name } = await loadSpec(target, values.sets, quietly(deps));
+  if ((await clusterNames(home)).includes(name)) return await openNamed(home, name, deps, values);
+  const own = { kind: "file", path: clusterFolder(home, name).ownFile } as const;
+  const source = (await deps.store.specs.read(own.path)) === undefined ? target : own;
+  return await openDescribed(home, { ...(await readGiven(source, values, nothingGiven, deps)), source }, deps);
+}
+
+async function openFile(home: Home, target: FileTarget, values: VariableOptions, deps: Dependencies): Promise<Cluster> {
+  const source = { kind: "file", path: target.path } as const;
+  const name = await ownerOf(home, target, values.sets, deps);
+  const journal = name === undefined ? undefined : (await recallNamed(home, name, deps)).journal;
+  const read = await readGiven(source, values, journal?.state.given ?? nothingGiven, deps);
+  if (name !== undefined && read.spec.name !== name)
+    throw await renamedIn(home, { name, now: read.spec.name, source }, deps);
+  return await openDescribed(home, { ...read, source, journal }, deps);
+}
+
+/**
+ * The name of a file's cluster. If the file cannot be read, the cluster that was brought up from it.
+ *
+ * @throws BeltError `usage.no-cluster` if that cluster was never brought up, `usage.renamed`, `spec.invalid`
+ */
+export async function clusterOfFile(home: Home, target: FileTarget, deps: Dependencies): Promise<string> {
+  const name = await ownerOf(home, target, [], deps);
+  if (name !== undefined) return name;
+  const { name: desired } = await loadSpec(target, [], quietly(deps));
+  const file = path.relative(deps.cwd, target.path);
+  throw new BeltError("usage.no-cluster", `the cluster ${desired} of ${file} does not exist yet`, {
+    hint: "Create it: belt up; or select another cluster with --cluster",
+  });
+}
+
+/**
+ * The existing cluster of a file: the one with the name in the file; else, unless the user named the file to create another
+ * cluster, the one that was brought up from it. `undefined` if the file is for a new cluster.
+ *
+ * @throws BeltError `usage.renamed` if other clusters were brought up from the file, and the one that it names has its own file.
+ */
+async function ownerOf(
+  home: Home,
+  target: FileTarget,
+  sets: readonly string[],
+  deps: Dependencies,
+): Promise<string | undefined> {
+  const name = await nameOf(target, sets, deps);
+  const names = await clusterNames(home);
+  const isThere = name !== undefined && names.includes(name);
+  if (isThere && names.length === 1) return name;
+  if (name !== undefined && !isThere && !target.found) return undefined;
+  const made = await madeFrom(home, target.path, deps);
+  const [only, ...others] = made;
+  if (isThere && (only === undefined || made.includes(name))) return name;
+  if (!isThere && (only === undefined || others.length === 0)) return only;
+  if (only === undefined || name === undefined) return undefined;
+  throw await renamedIn(home, { name: only, now: name, source: { kind: "file", path: target.path } }, deps);
+}
+
+/** The clusters that were brought up from a file. */
+async function madeFrom(home: Home, file: string, deps: Dependencies): Promise<readonly string[]> {
+  const names = await clusterNames(home);
+  const sources = await Promise.all(names.map(async (name) => (await recallNamed(home, name, deps)).source));
+  return names.filter((_, index) => sources[index]?.kind === "file" && sources[index].path === file);
+}
+
+function quietly(deps: Dependencies): Dependencies {
+  return { ...deps, emit: () => {} };
+}
 
 /** A cluster file that was read, and from where. */
 interface Described {
@@ -47,14 +131,14 @@ export async function openDescribed(home: Home, described: Described, deps: Depe
 
 /** The file of an open cluster as it is now. A cluster from a template may have got its own file since. */
 async function readAgain(
-  { source: before, folder, given, spec }: ClusterContext,
+  { source: before, folder, given, spec, home }: ClusterContext,
   deps: Dependencies,
 ): Promise<Described> {
   const hasOwn = before.kind === "template" && (await deps.store.specs.read(folder.ownFile)) !== undefined;
   const source: SpecSource = hasOwn ? { kind: "file", path: folder.ownFile } : before;
   const read = await readGiven(source, { sets: [] }, given, deps);
   if (read.spec.name === spec.name) return { ...read, source };
-  throw renamed({ name: spec.name, now: read.spec.name, source, isThere: false }, deps);
+  throw await renamedIn(home, { name: spec.name, now: read.spec.name, source }, deps);
 }
 
 /**
@@ -67,9 +151,9 @@ export async function openNamed(
   home: Home,
   name: string,
   deps: Dependencies,
-  wishes: VariableOptions = { sets: [] },
+  values: VariableOptions = { sets: [] },
 ): Promise<Cluster> {
-  return await openDescribed(home, await describeNamed(home, name, deps, wishes), deps);
+  return await openDescribed(home, await describeNamed(home, name, deps, values), deps);
 }
 
 /** Reads what is known of a cluster by its name. @throws BeltError `usage.no-cluster`, `usage.renamed` */
@@ -77,67 +161,44 @@ export async function describeNamed(
   home: Home,
   name: string,
   deps: Dependencies,
-  wishes: VariableOptions = { sets: [] },
-): Promise<Described> {
+  values: VariableOptions = { sets: [] },
+): Promise<Described & { readonly journal: Journal }> {
   const { journal, source } = await recallNamed(home, name, deps);
-  const described = await readNamed(name, { home, journal, source, wishes }, deps);
-  if (described.spec.name === name) return { ...described, journal };
-  const isThere = (await clusterNames(home)).includes(described.spec.name);
-  throw renamed({ name, now: described.spec.name, source, isThere }, deps);
-}
-
-async function readNamed(
-  name: string,
-  { home, journal: { state }, source, wishes }: Recalled & { readonly home: Home; readonly wishes: VariableOptions },
-  deps: Dependencies,
-): Promise<Described> {
-  try {
-    return { ...(await readGiven(source, wishes, state.given ?? nothingGiven, deps)), source };
-  } catch (error) {
-    if (wishes.sets.length > 0 || (wishes.unset ?? []).length > 0) throw error;
+  const { state } = journal;
+  const read = await readGiven(source, values, state.given ?? nothingGiven, deps).catch((error: unknown) => {
+    if (values.sets.length > 0 || (values.unset ?? []).length > 0) throw error;
     if (isBeltError(error, "usage.invalid") && state.clusterId === undefined) throw journalLost(home, name, error);
-    return remembered(name, state, { source, error });
-  }
+    const spec = fromStored(state.spec);
+    if (!spec) throw error;
+    return { spec, stale: unreadable(name, error) };
+  });
+  if (read.spec.name === name) return { ...read, source, journal };
+  throw await renamedIn(home, { name, now: read.spec.name, source }, deps);
 }
 
-/** The source of a cluster's description, which is not read. @throws BeltError `usage.no-cluster` */
-export async function sourceOfNamed(home: Home, name: string, deps: Dependencies): Promise<SpecSource> {
-  return (await recallNamed(home, name, deps)).source;
+function unreadable(name: string, cause: unknown): BeltError {
+  if (isBeltError(cause, "spec.invalid")) return cause;
+  return new BeltError("spec.invalid", `the cluster file of ${name} cannot be read: ${messageOf(cause)}`, {
+    cause,
+    hint: "Fix the file. You can still inspect or remove the cluster without it.",
+  });
 }
 
-/** The journal of an existing cluster. @throws BeltError `usage.no-cluster` */
-export async function journalOf(home: Home, name: string, deps: Dependencies): Promise<Journal> {
-  return (await recallNamed(home, name, deps)).journal;
-}
-
-/** The journal of a cluster, and the source of its description. */
-interface Recalled {
-  readonly journal: Journal;
-  readonly source: SpecSource;
-}
-
-async function recallNamed(home: Home, name: string, deps: Dependencies): Promise<Recalled> {
+/** The journal of an existing cluster, and the source of its description, which is not read. @throws BeltError `usage.no-cluster` */
+export async function recallNamed(
+  home: Home,
+  name: string,
+  deps: Dependencies,
+): Promise<{ readonly journal: Journal; readonly source: SpecSource }> {
   const names = await clusterNames(home);
   if (!names.includes(name)) throw noCluster(home, name, names);
   const folder = clusterFolder(home, name);
   const journal = await openJournal(deps.store.journal(folder.journal), deps.clock, journalViews);
-  return { journal, source: sourceFrom(home, journal.state) ?? { kind: "file", path: folder.ownFile } };
-}
-
-function sourceFrom(home: Home, { source }: JournalState): SpecSource | undefined {
-  return source?.kind === "file" ? { kind: "file", path: path.resolve(home.path, source.path) } : source;
-}
-
-function remembered(name: string, state: JournalState, why: { source: SpecSource; error: unknown }): Described {
-  const spec = fromStored(state.spec);
-  if (!spec) throw why.error;
-  const stale = isBeltError(why.error, "spec.invalid")
-    ? why.error
-    : new BeltError("spec.invalid", `the cluster file of ${name} cannot be read: ${messageOf(why.error)}`, {
-        cause: why.error,
-        hint: "Fix the file. You can still inspect or remove the cluster without it.",
-      });
-  return { spec, source: why.source, stale };
+  const { source = { kind: "file", path: path.resolve(folder.ownFile) } } = journal.state;
+  return {
+    journal,
+    source: source.kind === "file" ? { kind: "file", path: path.resolve(home.path, source.path) } : source,
+  };
 }
 
 async function contextFor(home: Home, described: Described, outside: Dependencies): Promise<ClusterContext> {
@@ -153,7 +214,10 @@ async function contextFor(home: Home, described: Described, outside: Dependencie
     if (journal.state.met.size > 0) await requireSshKey(folder, spec.name);
     return await ensureSshKey(folder, spec.name, vault);
   });
-  const ofOperators = once(() => operatorsKeys({ spec, source, folder }, deps));
+  const keysFolder = source.kind === "file" ? path.dirname(source.path) : folder.path;
+  const ofOperators = once(() =>
+    readPublicKeys(spec.ssh.authorizedKeys, { homeFolder: deps.homeFolder, folder: keysFolder }),
+  );
   const knownHosts = openKnownHosts(folder.knownHosts);
   const sessions = new Sessions({
     reach: reachWith(deps),
@@ -196,14 +260,6 @@ async function contextFor(home: Home, described: Described, outside: Dependencie
   };
 }
 
-async function operatorsKeys(
-  { spec, source, folder }: { spec: ClusterSpec; source: SpecSource; folder: ClusterFolder },
-  deps: Dependencies,
-): Promise<readonly string[]> {
-  const from = source.kind === "file" ? path.dirname(source.path) : folder.path;
-  return await readPublicKeys(spec.ssh.authorizedKeys, { homeFolder: deps.homeFolder, folder: from });
-}
-
 /** The journal of an existing cluster is empty or missing, and with it the place of its file. */
 function journalLost(home: Home, name: string, cause: unknown): BeltError {
   const { journal } = clusterFolder(home, name);
@@ -232,4 +288,33 @@ export function journalViews(records: readonly JournalRecord[]): unknown {
     }),
   );
   return { last: lastRollout(records), undoable: findUndoable(records), durations };
+}
+
+/** The error for a cluster whose file now has another name: it is unclear which of the two to act on. */
+async function renamedIn(
+  home: Home,
+  { name, now, source }: { readonly name: string; readonly now: string; readonly source: SpecSource },
+  { cwd }: Dependencies,
+): Promise<BeltError> {
+  const isThere = (await clusterNames(home)).includes(now);
+  const from = source.kind === "file" ? path.relative(cwd, source.path) : source.name;
+  const argument = quoteArgument(source.kind === "template" || /[./]/.test(from) ? from : `./${from}`);
+  const other = isThere
+    ? `to act on ${now}, name it: --cluster ${now}`
+    : `to create ${now} beside it: belt up ${argument}`;
+  return new BeltError("usage.renamed", `the file of cluster ${name} names the cluster ${now}: ${from}`, {
+    hint: `To act on ${name}, make the file say "name: ${name}" again; ${other}`,
+  });
+}
+
+/**
+ * Refuses a folder that was copied or moved by hand: it would act on the machines of the original cluster.
+ *
+ * @throws BeltError `usage.renamed`
+ */
+function refuseMoved(folder: ClusterFolder, name: string, { clusterName }: JournalState): void {
+  if (clusterName === undefined || clusterName === name) return;
+  throw new BeltError("usage.renamed", `${folder.path} holds the cluster ${clusterName}, not ${name}`, {
+    hint: `Move the folder back to ${path.join(path.dirname(folder.path), clusterName)}, or remove the copy.`,
+  });
 }

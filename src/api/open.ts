@@ -66,7 +66,7 @@ async function targetOf(
   if ("template" in options) return { kind: "template", name: options.template };
   const templates = async () => (await workspace.templates()).map(({ name }) => name);
   const around = { ...workspace, cwd, env, exists: pathExists, templates };
-  return (await resolveTargetAround({ word: options.target }, around, true)).target;
+  return (await resolveTargetAround({ argument: options.target }, around, true)).target;
 }
 
 /** Where a workspace is, and what it may use. */
@@ -99,7 +99,7 @@ export async function importCluster(
 }
 
 /**
- * Opens a place for backups: a folder, or `s3://bucket/folder`. A name that ends with `.age` is one file in its place.
+ * Opens a store for backups: a folder, or `s3://bucket/folder`. A name that ends with `.age` is one file in its store.
  *
  * @throws BeltError `usage.invalid`
  */
@@ -108,10 +108,10 @@ export function openBackupStore(location: string, options: Pick<OpenOptions, "cw
 }
 
 function workspaceFor(options: WorkspaceOptions): Workspace & ClusterOpener {
-  const { providers: given = {}, trust = [], trustFolder = false } = options;
+  const { providers: own = {}, trust = [], trustFolder = false } = options;
   const parts = {
     run: runProcess,
-    providers: withGiven(providers, given),
+    providers: withGiven(providers, own),
     connect: createConnect({ clock: systemClock }),
   };
   return workspaceOn(surroundingsOf(options), async () => parts, {

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { changeActions, countActions } from "../core/plan/plan.ts";
-import type { Change, Plan } from "../core/plan/planned.ts";
+import type { Plan } from "../core/plan/planned.ts";
 import { digest } from "../util/digest.ts";
 import { BeltError } from "../util/errors.ts";
 import { type Agreement, agreementTo } from "./approvals.ts";
@@ -80,11 +80,7 @@ export function readPlan({ file, text }: WrittenPlan, cluster: Cluster, now: Pla
         hint: `Name that cluster: belt up --cluster ${planned.cluster} --plan ${file}`,
       },
     );
-  const keyOf = ({
-    action,
-    machine,
-    reason,
-  }: Pick<Change, "machine" | "reason"> & { readonly action: string }): string =>
+  const keyOf = ({ action, machine, reason }: (typeof planned.changes)[number]): string =>
     JSON.stringify([action, machine, reason]);
   const known = new Set(planned.changes.map(keyOf));
   const more = now.changes.filter((change) => !known.has(keyOf(change)));
@@ -103,12 +99,12 @@ function parse(file: string, text: string): z.infer<typeof schema> {
     const { digest: stated, ...document } = z.looseObject({ digest: z.string() }).parse(JSON.parse(text));
     if (stated === digest(document)) return schema.parse({ ...document, digest: stated });
   } catch (cause) {
-    throw strange(file, cause);
+    throw notAPlan(file, cause);
   }
-  throw strange(file);
+  throw notAPlan(file);
 }
 
-function strange(file: string, cause?: unknown): BeltError {
+function notAPlan(file: string, cause?: unknown): BeltError {
   return new BeltError("usage.invalid", `${file} is not an unedited plan from belt plan --out`, {
     hint: again(file),
     cause,

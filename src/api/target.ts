@@ -8,28 +8,15 @@ export type Target =
   | { readonly kind: "template"; readonly name: string }
   | { readonly kind: "cluster"; readonly name: string };
 
-/** The words of a command that select its cluster. */
-interface Given {
+/** The arguments of a command that select its cluster. */
+interface Selector {
   /** A file, a template or a cluster. */
-  readonly word?: string | undefined;
+  readonly argument?: string | undefined;
   /** The value of `--cluster`. */
   readonly cluster?: string | undefined;
 }
 
-/** The files, clusters and templates that exist. */
-interface Surrounding {
-  readonly cwd: string;
-  /** The folder of all clusters, `.belt`. */
-  readonly home: string;
-  /** The cluster file in the working folder, or next to the `.belt` folder in use; `undefined` if there is none. */
-  readonly file: string | undefined;
-  readonly clusters: readonly string[];
-  /** The selected cluster, or the only one. */
-  readonly inUse: string | undefined;
-  readonly templates: readonly string[];
-}
-
-/** The cluster that a command acts on. `why` it was chosen is shown to the user; absent if he named it, or there are no others. */
+/** The cluster that a command acts on. `why` it was chosen is shown to the user; absent if it was named, or there are no others. */
 export interface ResolvedTarget {
   readonly target: Target;
   readonly why: string | undefined;
@@ -38,43 +25,12 @@ export interface ResolvedTarget {
 /** The template for a first command without arguments. */
 const firstTemplate = "quickstart";
 
-/**
- * Selects the cluster that a command acts on: the named one; else that of the cluster file here, or next to the `.belt` folder;
- * else the one in use, or the only one. If there is no cluster, a command that can start from a template uses the first one.
- *
- * @throws BeltError `usage.no-cluster` if no cluster can be selected.
- */
-function aim({ word, cluster }: Given, around: Surrounding, canBegin: boolean): ResolvedTarget {
-  if (word !== undefined) {
-    const target = named(word, around);
-    if (target.kind === "cluster") refuseTwoClusters(word, cluster);
-    return { target, why: undefined };
-  }
-  if (cluster !== undefined) return { target: { kind: "cluster", name: cluster }, why: undefined };
-  const { file, inUse, clusters, home } = around;
-  const because = (why: string): string | undefined => (clusters.length > 1 ? why : undefined);
-  if (file !== undefined) {
-    const isHere = path.dirname(file) === around.cwd;
-    return {
-      target: { kind: "file", path: file, found: true },
-      why: because(isHere ? "its file is here" : "its file is beside .belt"),
-    };
-  }
-  if (inUse !== undefined) return { target: { kind: "cluster", name: inUse }, why: because("in use") };
-  if (clusters.length > 0)
-    throw new BeltError("usage.no-cluster", `there are several clusters: ${clusters.join(", ")}`, {
-      hint: `Choose one: belt use ${clusters[0]}, or name it with --cluster`,
-    });
-  if (canBegin) return { target: { kind: "template", name: firstTemplate }, why: undefined };
-  throw new BeltError("usage.no-cluster", `there is no cluster in ${home} yet`, {
-    hint: "Create one: belt up, or belt cluster new --driver local NAME",
-  });
-}
-
 /** Refuses a command whose argument names another cluster than `--cluster`. @throws BeltError `usage.invalid` */
-export function refuseTwoClusters(word: string, cluster: string | undefined): void {
-  if (cluster === undefined || cluster === word) return;
-  throw new BeltError("usage.invalid", `two clusters are named: ${word} and ${cluster}`, { hint: "Name only one." });
+export function refuseTwoClusters(argument: string, cluster: string | undefined): void {
+  if (cluster === undefined || cluster === argument) return;
+  throw new BeltError("usage.invalid", `two clusters are named: ${argument} and ${cluster}`, {
+    hint: "Name only one.",
+  });
 }
 
 /** Where {@link resolveTargetAround} looks for clusters, files and templates. */
@@ -92,32 +48,58 @@ export interface Around {
 }
 
 /**
- * {@link aim} at what exists around a working folder.
+ * Selects the cluster that a command acts on: the named one; else that of the cluster file here, or next to the `.belt` folder;
+ * else the one in use, or the only one. If there is no cluster, a command that can start from a template uses the first one.
  *
- * @throws BeltError `usage.no-cluster`; `usage.invalid` for a mistyped template or cluster.
+ * @throws BeltError `usage.no-cluster` if no cluster can be selected; `usage.invalid` for a mistyped template or cluster.
  */
-export async function resolveTargetAround(given: Given, around: Around, canBegin: boolean): Promise<ResolvedTarget> {
+export async function resolveTargetAround(
+  { argument, cluster }: Selector,
+  around: Around,
+  canBegin: boolean,
+): Promise<ResolvedTarget> {
   const { cwd, env } = around;
   const home = await around.home();
-  const [clusters, inUse, templates, file] = await Promise.all([
+  const folders = new Set(env["BELT_HOME"] ? [cwd] : [cwd, path.dirname(home)]);
+  const [clusters, inUse, file] = await Promise.all([
     around.clusterNames(),
     around.currentCluster(),
-    given.word === undefined ? [] : around.templates(),
-    clusterFile(fileFolders(cwd, home, env), around),
+    clusterFile([...folders], around),
   ]);
-  const found = aim(given, { cwd, home, clusters, inUse, templates, file }, canBegin);
-  const { word = "" } = given;
+  if (argument !== undefined) {
+    const target = await targetNamed(argument, clusters, around);
+    if (target.kind === "cluster") refuseTwoClusters(argument, cluster);
+    return { target, why: undefined };
+  }
+  if (cluster !== undefined) return { target: { kind: "cluster", name: cluster }, why: undefined };
+  const because = (why: string): string | undefined => (clusters.length > 1 ? why : undefined);
+  if (file !== undefined) {
+    const why = because(path.dirname(file) === cwd ? "its file is here" : "its file is beside .belt");
+    return { target: { kind: "file", path: file, found: true }, why };
+  }
+  if (inUse !== undefined) return { target: { kind: "cluster", name: inUse }, why: because("in use") };
+  if (clusters.length > 0)
+    throw new BeltError("usage.no-cluster", `there are several clusters: ${clusters.join(", ")}`, {
+      hint: `Choose one: belt use ${clusters[0]}, or name it with --cluster`,
+    });
+  if (canBegin) return { target: { kind: "template", name: firstTemplate }, why: undefined };
+  throw new BeltError("usage.no-cluster", `there is no cluster in ${home} yet`, {
+    hint: "Create one: belt up, or belt cluster new --driver local NAME",
+  });
+}
+
+/** A path or a file name means a file. A template has priority over a cluster, because it leads to its cluster anyway. */
+async function targetNamed(name: string, clusters: readonly string[], around: Around): Promise<Target> {
+  const templates = await around.templates();
+  const isPath = name.includes("/") || /\.ya?ml$/.test(name);
+  if (!isPath && templates.includes(name)) return { kind: "template", name };
+  if (!isPath && clusters.includes(name)) return { kind: "cluster", name };
+  const file = path.resolve(around.cwd, name);
   const known = [...templates, ...clusters];
-  // A word that names a template or a cluster is no file; only a mistyped one gets here.
-  if (
-    word === "" ||
-    nearest(word, known) === undefined ||
-    found.target.kind !== "file" ||
-    (await around.exists(found.target.path))
-  )
-    return found;
-  const near = nearestName(word, known);
-  throw new BeltError("usage.invalid", `there is no file, template or cluster ${word}`, {
+  const mayBeTypo = name !== "" && nearest(name, known) !== undefined;
+  if (!mayBeTypo || (await around.exists(file))) return { kind: "file", path: file };
+  const near = nearestName(name, known);
+  throw new BeltError("usage.invalid", `there is no file, template or cluster ${name}`, {
     hint: `${near === undefined ? "" : `Did you mean ${near}? `}Templates: ${templates.join(", ")}; clusters: ${clusters.join(", ") || "none"}.`,
   });
 }
@@ -141,18 +123,4 @@ export async function clusterFile(
     if (isThere || isOtherThere) return isThere ? file : other;
   }
   return undefined;
-}
-
-/** A path or a file name means a file. A template has priority over a cluster, because it leads to its cluster anyway. */
-function named(word: string, { cwd, clusters, templates }: Surrounding): Target {
-  const file = { kind: "file", path: path.resolve(cwd, word) } as const;
-  if (word.includes("/") || /\.ya?ml$/.test(word)) return file;
-  if (templates.includes(word)) return { kind: "template", name: word };
-  return clusters.includes(word) ? { kind: "cluster", name: word } : file;
-}
-
-/** Where to look for a cluster file: in the working folder, then next to `.belt` unless `BELT_HOME` is set. */
-function fileFolders(cwd: string, home: string, env: Readonly<Record<string, string | undefined>>): readonly string[] {
-  const folders = env["BELT_HOME"] ? [cwd] : [cwd, path.dirname(home)];
-  return [...new Set(folders)];
 }

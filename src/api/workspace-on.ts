@@ -1,10 +1,8 @@
-import type { ProviderPlugin } from "../providers/provider.ts";
-import type { Dependencies, ProviderRegistry } from "../state/dependencies.ts";
+import type { Dependencies } from "../state/dependencies.ts";
 import type { Emit } from "../state/events.ts";
 import type { TrustFolder } from "../state/home/foreign.ts";
 import type { Home } from "../state/home/home.ts";
 import type { Trust } from "../state/offered-provider.ts";
-import { hostsOn } from "./hosts.ts";
 import type { ClusterOpener, Description, Workspace } from "./workspace.ts";
 
 /** The parts with outside effects. */
@@ -25,20 +23,29 @@ export function workspaceOn(
   parts: () => Promise<Parts>,
   { trust = () => false, trustFolder = () => false, ...prompts }: Prompts = {},
 ): Workspace & ClusterOpener {
-  const home = homeOf(surroundings, trustFolder);
+  const { cwd, env, uid } = surroundings;
+  const homes = () => import("../state/home/home.ts");
+  let found: Promise<Home> | undefined; // the user is asked about it once
+  const home = (): Promise<Home> => {
+    found ??= Promise.all([homes(), import("../state/home/foreign.ts")]).then(async ([{ findHome }, { admitted }]) =>
+      admitted(await findHome(cwd, env, uid), trustFolder, env),
+    );
+    return found;
+  };
   const deps = async (emit: Emit = () => {}): Promise<Dependencies> => {
     const { pluginSource } = await import("../core/plugins/plugin-source.ts");
     const { folderStore } = await import("../state/folder-store.ts");
     const plugins = pluginSource({ home, clock: surroundings.clock, trust });
     return { ...surroundings, ...(await parts()), ...prompts, plugins, store: folderStore, emit };
   };
-  const homes = () => import("../state/home/home.ts");
+  const hosts = () => import("./hosts.ts");
+  const providers = () => import("./providers.ts");
   const clusters = () => import("./clusters.ts");
-  const named = () => import("./open-cluster.ts");
-  const targets = () => import("./open-target.ts");
+  const opening = () => import("./open-cluster.ts");
+
   const templates = () => import("../config/templates.ts");
   const openDescribed = async (description: Description, emit?: Emit) =>
-    (await targets()).openTarget(await home(), description, await deps(emit));
+    (await opening()).openTarget(await home(), description, await deps(emit));
   const described = async (description: Description) => {
     await using cluster = await openDescribed(description);
     return { spec: cluster.spec, source: cluster.source };
@@ -48,13 +55,13 @@ export function workspaceOn(
     clusterNames: async () => (await homes()).clusterNames(await home()),
     currentCluster: async () => (await homes()).currentCluster(await home()),
     useCluster: async (name) => (await homes()).useCluster(await home(), name),
-    open: async (name, emit) => (await named()).openNamed(await home(), name, await deps(emit)),
+    open: async (name, emit) => (await opening()).openNamed(await home(), name, await deps(emit)),
     openDescribed,
     newCluster: async (cluster) => (await clusters()).newCluster(await home(), cluster, await deps()),
-    clusterOfFile: async (target) => (await targets()).clusterOfFile(await home(), target, await deps()),
+    clusterOfFile: async (target) => (await opening()).clusterOfFile(await home(), target, await deps()),
     knownNames: async (name) => (await clusters()).knownNames(await home(), name, await deps()),
     clusterFile: async (name) => {
-      const { source } = await (await named()).describeNamed(await home(), name, await deps());
+      const { source } = await (await opening()).describeNamed(await home(), name, await deps());
       const { text } = await (await import("../core/load-spec.ts")).readSpecText(source, await deps());
       return { path: source.kind === "file" ? source.path : `template ${source.name}`, text };
     },
@@ -68,60 +75,33 @@ export function workspaceOn(
     },
     clusterOfBackup: async (restored) =>
       (await import("../ops/backup/cluster-of-backup.ts")).clusterOfBackup(await home(), restored, await deps()),
-    ...hostsOn(deps, async (description) => (await described(description)).spec),
+    probeHosts: async (names, { description, jump, hostKeys = "strict" }, signal) => {
+      const { probeHosts } = await import("../core/hosts/adopt/probe-hosts.ts");
+      const spec = description && (await described(description)).spec;
+      return await probeHosts(names, { jump, hostKeys, spec }, await deps(), signal);
+    },
+    hostsFile: async (from) => (await hosts()).hostsFile(from, await deps()),
+    swarmFile: async (manager, options, signal) => (await hosts()).swarmFile(manager, options, await deps(), signal),
     templates: async () =>
       (await templates()).listTemplates().map(({ name, description }) => ({ name, summary: description })),
     templateText: async (name) => (await templates()).readTemplate(name).text,
-    providers: async () => Object.keys(await registryHere(await deps())),
-    policy: async (provider) =>
-      (await (await import("../core/fleet.ts")).loadPlugin(provider, await registryHere(await deps()))).policy,
+    providers: async () => Object.keys(await (await providers()).registryHere(await deps())),
+    policy: async (provider) => (await providers()).policyOf(provider, await deps()),
     listProviders: async (target) => {
       const source =
         target.kind === "cluster"
-          ? await (await named()).sourceOfNamed(await home(), target.name, await deps())
+          ? (await (await opening()).recallNamed(await home(), target.name, await deps())).source
           : target;
-      return await (await import("./list-providers.ts")).listProviders(source, await deps());
+      return await (await providers()).listProviders(source, await deps());
     },
-    schema: async () => await schemaHere(await deps()),
+    schema: async () => (await providers()).schemaHere(await deps()),
     openImages: async (provider, emit) =>
       (await import("../core/machines/images.ts")).openImages(provider, await deps(emit)),
     checkHost: async () => {
       const { checkHost } = await import("../ops/doctor/check-host.ts");
       const { thisHost } = await import("../util/process/this-host.ts");
-      const providers = async () => (await clusters()).providersHere(await home(), await deps());
-      return await checkHost({ host: thisHost(), env: surroundings.env, home, providers });
+      const inUse = async () => (await clusters()).providersHere(await home(), await deps());
+      return await checkHost({ host: thisHost(), env, home, providers: inUse });
     },
   };
-}
-
-/** Finds the home folder at first use, and asks about it once. */
-function homeOf({ cwd, env, uid }: Surroundings, trust: TrustFolder): () => Promise<Home> {
-  const find = async (): Promise<Home> => {
-    const { findHome } = await import("../state/home/home.ts");
-    const { admitted } = await import("../state/home/foreign.ts");
-    return await admitted(await findHome(cwd, env, uid), trust, env);
-  };
-  let found: Promise<Home> | undefined;
-  return () => {
-    found ??= find();
-    return found;
-  };
-}
-
-/** The providers of the working folder, including third-party ones. */
-async function registryHere(deps: Dependencies): Promise<ProviderRegistry> {
-  const { registryFor } = await import("../core/plugins/registry-for.ts");
-  return await registryFor(deps, { folder: deps.cwd, paths: {} });
-}
-
-/** Includes the options of trusted third-party providers; the others' are unknown until they are trusted. */
-async function schemaHere(deps: Dependencies): Promise<unknown> {
-  const { fullSchema } = await import("../core/load-spec.ts");
-  const { isUsed } = await import("../core/plugins/registry-for.ts");
-  const offered = (await deps.plugins?.find({ folder: deps.cwd, paths: {} })) ?? [];
-  const trusted: Record<string, () => Promise<ProviderPlugin>> = {};
-  for (const one of offered)
-    if ((await isUsed(one, deps.providers)) && (await one.standing()) === "trusted")
-      trusted[one.name] = () => one.load();
-  return await fullSchema({ ...deps.providers, ...trusted });
 }

@@ -6,7 +6,7 @@ import type { Restored } from "../ops/backup/cluster-of-backup.ts";
 import type { Emit } from "../state/events.ts";
 import type { Secret } from "../util/secret.ts";
 import type { KnownNames, NewCluster } from "./clusters.ts";
-import type { ListedProvider } from "./list-providers.ts";
+import type { ListedProvider } from "./providers.ts";
 import type { Target } from "./target.ts";
 import type { Cluster } from "./types.ts";
 

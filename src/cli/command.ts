@@ -6,12 +6,12 @@ export interface CliCommand {
   readonly usage: string;
   /** Details beyond the summary, if any: whole sentences, wrapped by the help. */
   readonly details?: string;
-  readonly options: readonly OptionSpec[];
+  readonly options?: readonly OptionSpec[];
   /** Whole command lines, quoted for a shell, with what they do. */
   readonly examples: readonly (readonly [command: string, does: string])[];
   /** `document` for one JSON document, `lines` for JSON lines, `none` where `--json` makes no sense. */
   readonly json: "document" | "lines" | "none";
-  /** Which words belong to another program: all after `--`, or all after the verb. */
+  /** Which words belong to another program: all after `--`, or all after the command. */
   readonly rest?: "after-dashes" | "everything";
   /** What to type for all machines, if it takes machines and there is a way: "`belt up` starts all that are off". */
   readonly forAll?: string;
@@ -47,9 +47,9 @@ export interface OptionSpec {
   readonly onlyWarns?: true;
 }
 
-/** The parsed command line of one verb. */
+/** The parsed command line of one command. */
 export interface Call {
-  readonly words: readonly string[];
+  readonly args: readonly string[];
   /** The words after `--`; `undefined` without `--`. If all words belong to another program: all of them. */
   readonly rest: readonly string[] | undefined;
   /** Whether a flag was given. */

@@ -24,7 +24,7 @@ export interface Io {
   readonly cwd: string;
   readonly clock: Clock;
   /** Like the clock's `sleep`, for a report beside the work: it does not keep the program running. */
-  sleepAside(ms: number, signal: AbortSignal): Promise<void>;
+  sleepInBackground(ms: number, signal: AbortSignal): Promise<void>;
   /** How long the user has waited, in milliseconds: since the program was started, without the time that he took for answers. */
   waitedMs(): number;
   /** The terminal for interactive sessions. */

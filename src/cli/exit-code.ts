@@ -44,39 +44,27 @@ export const exitMeanings: readonly {
   },
 ];
 
+const bySubject: Readonly<Record<string, number>> = {
+  usage: exitCodes.usage,
+  spec: exitCodes.usage,
+  guard: exitCodes.guard,
+  firewall: exitCodes.guard,
+  provider: exitCodes.provider,
+  partial: exitCodes.partial,
+  interrupted: exitCodes.interrupted,
+};
+
 /** The exit code for anything thrown: it depends on the part of the error's code before the dot. */
 export function exitCodeOf(error: unknown): number {
   if (error instanceof AggregateError) return shared(error.errors);
   if (!(error instanceof BeltError)) return exitCodes.failed;
-  switch (error.code.split(".")[0]) {
-    case "usage":
-    case "spec":
-      return exitCodes.usage;
-    case "guard":
-    case "firewall":
-      return exitCodes.guard;
-    case "provider":
-      return exitCodes.provider;
-    case "partial":
-      return exitCodes.partial;
-    case "interrupted":
-      return exitCodes.interrupted;
-    default:
-      return exitCodes.failed;
-  }
+  return bySubject[error.code.split(".")[0] ?? ""] ?? exitCodes.failed;
 }
 
 /** The exit code of work that ended without throwing. */
 export function exitCodeOfOutcome(outcome: Outcome): number {
-  switch (outcome.kind) {
-    case "done":
-    case "unchanged":
-      return exitCodes.done;
-    case "partial":
-      return exitCodes.partial;
-    case "failed":
-      return shared(outcome.failures.map((failure) => failure.error));
-  }
+  if (outcome.kind === "failed") return shared(outcome.failures.map(({ error }) => error));
+  return outcome.kind === "partial" ? exitCodes.partial : exitCodes.done;
 }
 
 /** Several errors share an exit code if it is the same for all; otherwise it is the general one. */

@@ -9,7 +9,7 @@ import type { CliContext, Io } from "./context.ts";
 import { exitCodeOf, exitCodes } from "./exit-code.ts";
 import { type Entry, findCommand, membersOf, topCommands } from "./program.ts";
 import { errorJson, renderError } from "./render/error.ts";
-import { colorWanted, painter } from "./render/paint.ts";
+import { painter, usesColor } from "./render/paint.ts";
 
 /** Runs one command line (without `node` and the script) and resolves with the exit code. It never rejects. */
 export async function main(argv: readonly string[], io: Io): Promise<number> {
@@ -21,7 +21,7 @@ export async function main(argv: readonly string[], io: Io): Promise<number> {
     const cause: unknown = io.interrupted.aborted ? io.interrupted.reason : error;
     if (isOwnArgument("--json", argv) && !failing.end.isPrinted) await printFailure(io, failing.json, cause);
     const debug = wantsDebug(argv, io);
-    const paint = painter(colorWanted(io.terminal.stderr, io.env, argv));
+    const paint = painter(usesColor(io.terminal.stderr, io.env, argv));
     const width = io.screen?.drawn.columns;
     if (!failing.isLogged) io.stderr.write(renderError(cause, { paint, debug, cluster: clusterIn(argv), width }));
     return exitCodeOf(cause);
@@ -46,27 +46,27 @@ const completion: Entry = {
 
 async function dispatch(argv: readonly string[], io: Io, failing: Failing): Promise<number> {
   const leading = withHelpCommand(splitLeading(argv));
-  const { words } = leading;
+  const { args } = leading;
   if (leading.wantsVersion) return await dispatch(["version"], io, failing);
-  if (words.length === 0) return print(io, mainHelp(io.columns));
-  if (words[0] === completion.name)
-    return await runCommand(completion, { ...leading, words: words.slice(1) }, { argv, io, failing });
-  const match = findCommand(words);
+  if (args.length === 0) return print(io, mainHelp(io.columns));
+  if (args[0] === completion.name)
+    return await runCommand(completion, { ...leading, args: args.slice(1) }, { argv, io, failing });
+  const match = findCommand(args);
   switch (match.kind) {
     case "unknown":
-      throw unknownCommand(match.word, match.known, words.slice(1));
+      throw unknownCommand(match.word, match.known, args.slice(1));
     case "family":
       return familyAlone(match.family, leading, match.rest, io);
     case "command": {
       const rest = leading.wantsHelp ? ["--help"] : match.rest;
-      return await runCommand(match.entry, { ...leading, words: rest }, { argv, io, failing });
+      return await runCommand(match.entry, { ...leading, args: rest }, { argv, io, failing });
     }
   }
 }
 
 /** `belt help up` is `belt up --help`. */
 function withHelpCommand(leading: Leading): Leading {
-  return leading.words[0] === "help" ? { ...leading, words: leading.words.slice(1), wantsHelp: true } : leading;
+  return leading.args[0] === "help" ? { ...leading, args: leading.args.slice(1), wantsHelp: true } : leading;
 }
 
 async function runCommand(
@@ -74,19 +74,19 @@ async function runCommand(
   leading: Leading,
   { argv, io, failing }: { readonly argv: readonly string[]; readonly io: Io; readonly failing: Failing },
 ): Promise<number> {
-  const verb = await entry.load();
-  failing.json = verb.json;
+  const definition = await entry.load();
+  failing.json = definition.json;
   const { parseCall } = await import("./arguments/parse.ts");
   // Docker gets all words after it, except a lone --help: its own help is `belt docker help`.
-  const [first = "", ...more] = leading.words;
-  const ownHelp = verb.rest === "everything" && more.length === 0 && ["--help", "-h"].includes(first);
-  const { options, hosts, words } = leading;
+  const [first = "", ...more] = leading.args;
+  const ownHelp = definition.rest === "everything" && more.length === 0 && ["--help", "-h"].includes(first);
+  const { options, hosts, args } = leading;
   const parsed = parseCall({
     entry,
-    verb,
+    definition,
     leading: ownHelp ? ["--help"] : options,
     hosts: ownHelp ? [] : hosts,
-    words,
+    args,
     width: io.columns,
   });
   if (parsed.kind === "help") return print(io, parsed.text);
@@ -104,15 +104,15 @@ async function runCommand(
     signal: io.interrupted,
     jsonEnd: failing.end,
     paint: {
-      stdout: painter(colorWanted(io.terminal.stdout, io.env, argv)),
-      stderr: painter(colorWanted(io.terminal.stderr, io.env, argv)),
+      stdout: painter(usesColor(io.terminal.stdout, io.env, argv)),
+      stderr: painter(usesColor(io.terminal.stderr, io.env, argv)),
     },
   };
-  const changes = verb.changes?.(parsed.call);
+  const changes = definition.changes?.(parsed.call);
   const { withHeartbeat } = await import("./render/progress/heartbeat.ts");
   const run = (outer: CliContext) =>
-    withHeartbeat(outer, async (inner) => (await verb.run(parsed.call, inner)) ?? exitCodes.done);
-  if (!leavesLog(verb) || changes === false) return await run(context);
+    withHeartbeat(outer, async (inner) => (await definition.run(parsed.call, inner)) ?? exitCodes.done);
+  if (!leavesLog(definition) || changes === false) return await run(context);
   failing.isLogged = parsed.globals.log !== undefined;
   const { logged } = await import("./log/logged.ts");
   return await logged({ name: entry.name, changes: changes === true }, context, run);
@@ -126,7 +126,7 @@ async function printFailure(io: Io, json: CliCommand["json"], error: unknown): P
     write(`${JSON.stringify({ version: 1, error: errorJson(error) }, undefined, 2)}\n`);
     return;
   }
-  const { jsonLines } = await import("./render/progress/json-lines.ts");
+  const { jsonLines } = await import("./render/progress/renderer.ts");
   await jsonLines(write, io.clock).close({ kind: "threw", error });
 }
 

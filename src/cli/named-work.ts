@@ -2,16 +2,16 @@ import type { Cluster } from "../api/types.ts";
 import type { JudgedChange } from "../core/plan/guards.ts";
 import type { GuardReport } from "../core/plan/planned.ts";
 import type { Leniency } from "../core/run/overrides.ts";
-import { selectNames } from "./arguments/select-machines.ts";
+import type { Move } from "../swarm/tasks/moves.ts";
+import type { Announcement } from "./announcement.ts";
 import { count } from "./arguments/units.ts";
-import type { Announcement } from "./commands/machines/announcement.ts";
+import { selectNames } from "./arguments/values.ts";
 import type { CliContext } from "./context.ts";
 import { exitCodes } from "./exit-code.ts";
 import { say } from "./output.ts";
 import { type Performed, perform } from "./perform.ts";
 import { confirm } from "./prompts/prompt.ts";
-import { guardLines } from "./render/guard.ts";
-import { shortageLines } from "./render/shortages.ts";
+import { guardLines, moveLines, shortageLines } from "./render/forecast.ts";
 
 /** Work on existing machines that the user named. */
 export interface NamedWork {
@@ -22,8 +22,8 @@ export interface NamedWork {
   readonly doing: string;
   /** What the quorum guard checks beforehand: the user decides on changes after which no manager may fail. */
   readonly guard?: JudgedChange;
-  /** Asks any further questions once the machines are known, after it told the announcement; `false` if the user does not agree. */
-  agree?(cluster: Cluster, names: readonly string[], intro: Pick<Announcement, "tell">): Promise<boolean>;
+  /** Asks any further questions once the machines are known, after it printed the announcement; `false` if the user does not agree. */
+  agree?(cluster: Cluster, names: readonly string[], intro: Pick<Announcement, "print">): Promise<boolean>;
   /** Whether tasks leave the machines: services that will be short of replicas are listed beforehand. */
   readonly movesTasks?: boolean;
   /** More lines to announce. */
@@ -68,7 +68,7 @@ export async function settleGuard(
   if (guard === undefined) return { acceptNoSpare: false };
   const report = await cluster.nodes.judge(names, guard, context.signal);
   intro.add(...guardLines(report));
-  if (report.verdict === "ask") intro.tell();
+  if (report.verdict === "ask") intro.print();
   return (await acceptNoSpare(context, report)) ? acceptedBy(report) : undefined;
 }
 
@@ -78,7 +78,7 @@ export function acceptedBy({ verdict }: GuardReport): Accepted {
 }
 
 /** Shows the guard's verdict, and asks as {@link acceptNoSpare} does. */
-export async function askGuard(context: CliContext, report: GuardReport): Promise<boolean> {
+export async function confirmGuard(context: CliContext, report: GuardReport): Promise<boolean> {
   for (const line of guardLines(report)) say(context, line);
   return await acceptNoSpare(context, report);
 }
@@ -94,4 +94,27 @@ export async function acceptNoSpare(context: CliContext, { verdict, isOutage }: 
 /** Asks if all services may stop. */
 export async function acceptOutage(context: CliContext): Promise<boolean> {
   return await confirm(context, { text: "Stop all services?", what: "stopping all services" });
+}
+
+/**
+ * For commands that empty nodes: announces what happens to each service there, and asks if no other node takes tasks. `asDone` adapts the
+ * moves of an evacuation to how the command does it.
+ */
+export function emptying(
+  context: CliContext,
+  asDone: (moves: readonly Move[], cluster: Cluster) => readonly Move[] = (moves) => moves,
+): Pick<NamedWork, "foresee" | "agree"> {
+  let isOutage = false;
+  return {
+    foresee: async (cluster, names) => {
+      const plan = await cluster.nodes.planEvacuation(names, context.signal);
+      ({ isOutage } = plan);
+      return moveLines(asDone(plan.moves, cluster));
+    },
+    agree: async (_cluster, _names, intro) => {
+      if (!isOutage) return true;
+      intro.print();
+      return await acceptOutage(context);
+    },
+  };
 }

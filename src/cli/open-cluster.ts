@@ -1,11 +1,27 @@
-import { refuseTwoClusters } from "../api/target.ts";
+import { type ResolvedTarget, refuseTwoClusters, resolveTargetAround } from "../api/target.ts";
 import type { Cluster } from "../api/types.ts";
 import type { Emit } from "../state/events.ts";
-import { resolveTargetAt } from "./arguments/target.ts";
 import type { Call } from "./command.ts";
 import type { CliContext } from "./context.ts";
 import { say } from "./output.ts";
-import { waitingText } from "./render/progress/waiting.ts";
+import { waitingText } from "./render/progress/texts.ts";
+
+/**
+ * The cluster, file or template that a command acts on, by the rule in `api/target.ts`.
+ *
+ * @param canBegin whether the command can start from a template if there is no cluster yet.
+ * @throws BeltError `usage.no-cluster`
+ */
+export async function resolveTargetAt(
+  context: CliContext,
+  argument: string | undefined,
+  canBegin: boolean,
+): Promise<ResolvedTarget> {
+  const { io, globals, library } = context;
+  const templates = async () => (await library.templates()).map(({ name }) => name);
+  const around = { ...library, cwd: io.cwd, env: io.env, exists: io.host.exists, templates };
+  return await resolveTargetAround({ argument, cluster: globals.cluster }, around, canBegin);
+}
 
 /** Ignores events: for read-only commands. */
 export const quiet: Emit = () => {};
@@ -19,7 +35,7 @@ function waitsTo(context: CliContext): Emit {
 }
 
 /**
- * The name of the cluster that a command acts on, by the rule in `cluster/aim.ts`, for commands that accept no template.
+ * The name of the cluster that a command acts on, by the rule in `api/target.ts`, for commands that accept no template.
  *
  * @throws BeltError `usage.no-cluster` if none is selected, or it does not exist yet; `usage.renamed`.
  */
@@ -34,7 +50,7 @@ export async function clusterName(context: CliContext): Promise<string> {
  *
  * @throws BeltError `usage.invalid` if it names two.
  */
-export function clusterNamed({ words: [word] }: Call, { globals: { cluster } }: CliContext): string | undefined {
+export function clusterNamed({ args: [word] }: Call, { globals: { cluster } }: CliContext): string | undefined {
   if (word !== undefined) refuseTwoClusters(word, cluster);
   return word ?? cluster;
 }

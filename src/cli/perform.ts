@@ -1,7 +1,7 @@
 import type { Cluster } from "../api/types.ts";
 import type { Description } from "../api/workspace.ts";
 import type { Outcome } from "../state/result.ts";
-import { type Announcement, announcement } from "./commands/machines/announcement.ts";
+import { type Announcement, announcement } from "./announcement.ts";
 import type { CliContext } from "./context.ts";
 import { followManager } from "./docker/context.ts";
 import { exitCodeOfOutcome, exitCodes } from "./exit-code.ts";
@@ -41,7 +41,7 @@ export async function perform(
       : library.openDescribed(target, intro.emit));
     result = await work(cluster, intro);
     if (typeof result !== "number") {
-      intro.tell();
+      intro.print();
       if (!result.isGone) await followManager(context, cluster);
     }
   } catch (error) {

@@ -1,4 +1,4 @@
-import { placeOf } from "../api/backup-store.ts";
+import { storeOf } from "../api/backup-store.ts";
 import type { Cluster } from "../api/types.ts";
 import type { Observed } from "../core/observe/observed.ts";
 import { backupsIn } from "../ops/backup/store.ts";
@@ -10,7 +10,7 @@ import type { CliContext, Io } from "./context.ts";
 const grace = 1.2;
 
 /** How long the place of the backups may take to answer, in milliseconds: whoever lost a cluster is waiting. */
-const lookMs = 3000;
+const listMs = 3000;
 
 /**
  * What would make a loss worse or likelier, in words: a backup that is overdue, and whatever endangers the managers. Measuring their
@@ -38,10 +38,10 @@ async function overdueBackup(
 ): Promise<string | undefined> {
   const { name, backup } = cluster.spec;
   if (backup?.everyMs === undefined) return undefined;
-  const { place } = placeOf(cluster, io);
+  const { place } = storeOf(cluster, io);
   let newest: Awaited<ReturnType<typeof backupsIn>>[number] | undefined;
   try {
-    const late = { ms: lookMs, what: "no answer" };
+    const late = { ms: listMs, what: "no answer" };
     [newest] = await withDeadline(late, io.clock, signal, (inner) => backupsIn(place, name, inner));
   } catch (error) {
     signal.throwIfAborted();

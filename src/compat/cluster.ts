@@ -56,7 +56,7 @@ interface MachineAliases {
     signal: AbortSignal,
   ): Promise<Outcome>;
   /** @deprecated Use `machines.resize(names, { size, ...overrides, file }, signal)`. */
-  resize(wanted: Resizing, file: EditedFile | undefined, signal: AbortSignal): Promise<Outcome>;
+  resize(resizing: Resizing, file: EditedFile | undefined, signal: AbortSignal): Promise<Outcome>;
   /** @deprecated Use `machines.power(names, { action }, signal)`, or `machines.restart(names, { atOnce: true }, signal)`. */
   power(
     action: "start" | "stop" | "restart",
@@ -123,24 +123,13 @@ export async function openCluster(options: OpenOptions = {}): Promise<Cluster> {
 
 /** Adds the deprecated methods and argument forms to a cluster. */
 export function withAliases(cluster: CurrentCluster): Cluster {
+  const { nodes, state, file, access } = cluster;
   const machines: Machines = {
     ...cluster.machines,
     engine: async (name, signal) => withEngineAliases(await cluster.machines.engine(name, signal)),
   };
   return {
     ...cluster,
-    ...machineAliases(cluster, machines),
-    ...nodeAliases(cluster),
-    ...stateAliases(cluster),
-    machines,
-    reopen: async () => withAliases(await cluster.reopen()),
-    down: (...args: [AbortSignal] | [DownOptions, AbortSignal]) =>
-      args.length === 1 ? cluster.down({}, ...args) : cluster.down(...args),
-  };
-}
-
-function machineAliases(cluster: CurrentCluster, machines: Machines): MachineAliases {
-  return {
     create: (names, options, signal) => machines.create(names, options, signal),
     bootstrap: (names, signal) => machines.bootstrap(names, {}, signal),
     remove: (names, overrides, file, signal) => machines.remove(names, { ...overrides, file }, signal),
@@ -153,11 +142,6 @@ function machineAliases(cluster: CurrentCluster, machines: Machines): MachineAli
     engine: (name, signal) => machines.engine(name, signal),
     standing: (view) => machines.standing(view),
     images: async () => (await cluster.provider()).images,
-  };
-}
-
-function nodeAliases({ nodes }: CurrentCluster): NodeAliases {
-  return {
     swarmInit: (name, signal) => nodes.init(name, signal),
     swarmJoin: (leader, names, role, signal) => nodes.join(names, { leader, role }, signal),
     changeNodes: (change, names, overrides, signal) => nodes.change(names, { ...overrides, change }, signal),
@@ -167,11 +151,6 @@ function nodeAliases({ nodes }: CurrentCluster): NodeAliases {
     },
     activeNode: (signal) => nodes.active(signal),
     setActiveNode: (name) => nodes.setActive(name),
-  };
-}
-
-function stateAliases({ state, file, access }: CurrentCluster): StateAliases {
-  return {
     journal: () => state.journal(),
     refresh: (signal) => state.refresh(signal),
     lockState: (signal) => state.lock(signal),
@@ -179,5 +158,9 @@ function stateAliases({ state, file, access }: CurrentCluster): StateAliases {
     editFile: (edit) => file.edit(edit),
     writeFile: (edited) => file.write(edited, new AbortController().signal),
     clientCertificates: async () => (await access.clientCertificates()).folder,
+    machines,
+    reopen: async () => withAliases(await cluster.reopen()),
+    down: (...args: [AbortSignal] | [DownOptions, AbortSignal]) =>
+      args.length === 1 ? cluster.down({}, ...args) : cluster.down(...args),
   };
 }

@@ -17,8 +17,8 @@ export interface ConvertedConfig {
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-/** The keys that mean the same today, by their place in a cluster file. */
-const places = { region: "digitalocean", image: "digitalocean", ssh_user: "ssh" } as const;
+/** The keys that mean the same today, with their block in a cluster file. */
+const blocks = { region: "digitalocean", image: "digitalocean", ssh_user: "ssh" } as const;
 
 /** The environment variable with the token, which DigitalOcean's own tools use too. */
 const tokenVariable = "DIGITALOCEAN_ACCESS_TOKEN";
@@ -44,14 +44,14 @@ export function convertBeltConfig(name: string, text: string, env: Environment):
  */
 export function readBeltSettings(text: string, env: Environment): BeltSettings {
   const config = readConfig(text);
-  for (const key of Object.keys(places)) {
+  for (const key of Object.keys(blocks)) {
     const value = env[`DIGITALOCEAN_${key.toUpperCase()}`];
     if (value) config.set(key, value);
   }
   return {
     lines: ["digitalocean", "ssh"].flatMap((block) => {
-      const own = Object.entries(places).flatMap(([key, place]) => {
-        const value = place === block ? config.get(key) : undefined;
+      const own = Object.entries(blocks).flatMap(([key, its]) => {
+        const value = its === block ? config.get(key) : undefined;
         return value === undefined ? [] : [`${key.replace("ssh_", "")}: ${quote(value)}`];
       });
       return own.length === 0 ? [] : [`${block}: { ${own.join(", ")} }`];
@@ -94,7 +94,7 @@ function notesOf(config: ReadonlyMap<string, string>, env: Environment): readonl
     notes.push(
       `The SSH key ${key} is not used: belt makes a key for each cluster. To log in with your own key too, name its public half in ssh.authorizedKeys.`,
     );
-  const known = new Set([...Object.keys(places), "access_token", "ssh_key_fingerprint"]);
+  const known = new Set([...Object.keys(blocks), "access_token", "ssh_key_fingerprint"]);
   const others = [...config.keys()].filter((one) => !known.has(one));
   if (others.length > 0) notes.push(`These settings have no meaning anymore: ${others.join(", ")}.`);
   return notes;

@@ -1,8 +1,8 @@
 import type { Duplex } from "node:stream";
 import type { Client, ClientChannel } from "ssh2";
 import type { Clock } from "../util/async/clock.ts";
+import { Semaphore } from "../util/async/concurrency.ts";
 import { type Deadline, withDeadline } from "../util/async/deadline.ts";
-import { Semaphore } from "../util/async/semaphore.ts";
 import { isBeltError } from "../util/errors.ts";
 import type { Target } from "./connection.ts";
 import { connectionClosed, doesNotWait } from "./failures.ts";

@@ -1,14 +1,9 @@
 import { expect, it } from "vitest";
-import { hostsOn } from "../../src/api/hosts.ts";
+import { hostsFile as hostsFileWith } from "../../src/api/hosts.ts";
 import type { HostsFrom } from "../../src/api/workspace.ts";
 import { testDependencies } from "../support/dependencies.ts";
 
-const { hostsFile } = hostsOn(
-  async () => testDependencies("/"),
-  async () => {
-    throw new Error("no cluster is opened");
-  },
-);
+const hostsFile = (from: HostsFrom) => hostsFileWith(from, testDependencies("/"));
 
 async function managersOf(words: readonly string[], managers?: HostsFrom["managers"]): Promise<readonly string[]> {
   const { text } = await hostsFile({ name: "shop", hosts: words, input: undefined, managers, jump: undefined });

@@ -1,8 +1,7 @@
 import { mkdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { openDescribed } from "../../src/api/open-cluster.ts";
-import { openTarget } from "../../src/api/open-target.ts";
+import { openDescribed, openTarget } from "../../src/api/open-cluster.ts";
 import { loadSpec } from "../../src/core/load-spec.ts";
 import { findHome } from "../../src/state/home/home.ts";
 import { FakeClock } from "../support/clock.ts";

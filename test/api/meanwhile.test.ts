@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { mkdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { openTarget } from "../../src/api/open-target.ts";
+import { openTarget } from "../../src/api/open-cluster.ts";
 import type { Cluster } from "../../src/api/types.ts";
 import { findHome } from "../../src/state/home/home.ts";
 import { FakeClock } from "../support/clock.ts";

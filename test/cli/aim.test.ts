@@ -187,7 +187,7 @@ async function aimed({ files = [], home, env = {}, clusters = [], inUse }: Situa
     templates: async () => ["ha", "quickstart"],
   };
   try {
-    return textOf((await resolveTargetAround({ word }, around, true)).target);
+    return textOf((await resolveTargetAround({ argument: word }, around, true)).target);
   } catch (error) {
     return error instanceof BeltError ? error.code : String(error);
   }

@@ -38,7 +38,7 @@ test.each([
 
 test("options exclude and need only options of the same command", async () => {
   for (const { name, load } of program) {
-    const { options } = await load();
+    const { options = [] } = await load();
     const known = ["--json", ...options.map(({ flags }) => /--[a-z-]+/.exec(flags)?.[0])];
     for (const { excludes = [], needs } of options)
       expect(known, name).toEqual(expect.arrayContaining([...excludes, ...(needs === undefined ? [] : [needs])]));

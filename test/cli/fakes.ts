@@ -86,7 +86,7 @@ export function fakeIo(stdout: Captured, stderr: Captured, setting: Setting): Io
     env: { NO_COLOR: "1", ...setting.env },
     cwd: setting.cwd ?? "/home/me",
     clock: setting.clock ?? new FakeClock(),
-    sleepAside: (ms, signal) =>
+    sleepInBackground: (ms, signal) =>
       setting.clock instanceof JumpingClock ? setting.clock.sleep(ms, signal, true) : new Promise(() => {}),
     waitedMs: () => 4200,
     streams: {

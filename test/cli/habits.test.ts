@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { contextArguments } from "../../src/cli/docker/context.ts";
 import { aMachine } from "../support/world.ts";
-import { aView, belt, fakeCluster, libraryOf, observed, type Setting } from "./fakes.ts";
+import { anOutcome, aView, belt, fakeCluster, libraryOf, observed, type Setting } from "./fakes.ts";
 
 /** Programs that are found and run, and the files that are written for them. */
 function scene(found: readonly string[], codes: (argv: readonly string[]) => number = () => 0) {
@@ -181,16 +181,18 @@ describe("belt context", () => {
         Metadata: { Description: "mg0 of the cluster shop" },
         Endpoints: { docker: { Host: `tcp://${host}:2376` } },
       });
-    const status = async (host: string, answering: string) => {
+    const status = async (host: string, answering: string, argv = ["status"]) => {
       const setting = {
-        library: libraryOf(fakeCluster({ spec, observe: async () => observed(machines) })),
+        library: libraryOf(
+          fakeCluster({ spec, observe: async () => observed(machines), nodes: { rollback: async () => anOutcome() } }),
+        ),
         host: {
           ...all.setting.host,
           readText: async (file: string) => (file.endsWith("/meta.json") ? stored(host) : undefined),
           answersAt: async (address: string) => address === answering,
         },
       };
-      return await belt(["status"], setting);
+      return await belt(argv, setting);
     };
     expect((await status("10.0.0.1", "10.0.0.1")).stderr).toBe("");
     expect(all.ran).toEqual([]);
@@ -198,6 +200,7 @@ describe("belt context", () => {
     expect(stderr).toContain("docker --context shop talks to mg1 now: mg0 did not answer");
     expect(all.ran.at(-1)?.slice(0, 4)).toEqual(["context", "update", "--description", "mg1 of the cluster shop"]);
     expect((await status("10.0.0.1", "none")).code).toBe(0);
+    expect((await status("10.0.0.1", "10.0.0.2", ["rollback", "web"])).stderr).toContain("talks to mg1 now");
   });
 
   it("wants docker's client", async () => {

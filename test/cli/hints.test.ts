@@ -33,10 +33,10 @@ function split(command: string): readonly string[] {
 
 async function parsed(command: string): Promise<void> {
   const leading = splitLeading(split(command).slice(1));
-  const match = findCommand(leading.words);
+  const match = findCommand(leading.args);
   if (match.kind !== "command") throw new BeltError("usage.invalid", `no command: ${command}`);
   const { options, hosts } = leading;
-  parseCall({ entry: match.entry, verb: await match.entry.load(), leading: options, hosts, words: match.rest });
+  parseCall({ entry: match.entry, definition: await match.entry.load(), leading: options, hosts, args: match.rest });
 }
 
 async function textsIn(folder: string, ending: string): Promise<readonly (readonly [file: string, text: string])[]> {

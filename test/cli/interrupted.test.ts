@@ -40,19 +40,19 @@ async function interrupted(line: string, at: string, then = "status") {
 
 it("belt status names an interrupted command with its arguments", async () => {
   const { output } = await interrupted("scale workers=1 --force --yes", "POST /swarm/leave");
-  expect(output).toContain("Go on with it: belt scale workers=1 --force\n");
+  expect(output).toContain("To resume it: belt scale workers=1 --force\n");
 });
 
 it("belt status after an interrupted down names down, and mends nothing", async () => {
   const { output } = await interrupted("down shop --yes", "remove mg1");
   expect(output).toMatch(
-    /^STATUS .*\nmissing .*\n`belt down` of .* has not removed everything\. Go on with it: belt down shop\n$/,
+    /^STATUS .*\nmissing .*\n`belt down` of .* has not removed everything\. To resume it: belt down shop\n$/,
   );
 });
 
 it.each([
-  ["create 1gb extra --yes", "Go on with it: belt create 1gb extra"],
-  ["up --allow-remove --yes", "Go on with it: belt up --allow-remove"],
+  ["create 1gb extra --yes", "To resume it: belt create 1gb extra"],
+  ["up --allow-remove --yes", "To resume it: belt up --allow-remove"],
   ["up --set COUNT=2 --yes", "Run the same command again"], // its value may be a secret
 ])("belt status after a kill before anything was changed names the command as typed: %s", async (line, how) => {
   await using folder = await temporaryFolder();

@@ -189,7 +189,7 @@ describe("belt status", () => {
   });
 
   test.each([
-    ["belt up", "Go on with it: belt up"],
+    ["belt up", "To resume it: belt up"],
     [undefined, "Run the same command again"],
   ])("tells what was interrupted, and that %s goes on, with the exit code of the swarm", async (next, how) => {
     const interrupted = async () => ({ command: "belt up", user: "anna", host: "laptop", next });
@@ -208,14 +208,14 @@ describe("belt status", () => {
       expect(JSON.parse(stdout).rollout).toEqual({ ...rollout, state: given[0] });
       return (await belt(["status"], setting(...given))).stderr;
     };
-    const rest = "still to do: mg0,node[1:2]. Go on with it: belt rollout resume\n";
+    const rest = "still to do: mg0,node[1:2]. To resume it: belt rollout resume\n";
     expect(await told("paused")).toBe(`\`belt up\` of anna on laptop is paused; ${rest}`);
     expect(await told("failed")).toBe(`\`belt up\` of anna on laptop has failed on node1; ${rest}`);
     const elsewhere = await belt(["status", "--cluster", "shop"], setting("paused"));
     expect(elsewhere.stderr).toMatch(/^`belt up` .*: belt --cluster shop rollout resume\n$/);
     const interrupted = async () => ({ ...by, next: "belt up" });
     expect(await told("interrupted", { interrupted })).toBe(
-      "`belt up` of anna on laptop was interrupted. Go on with it: belt up\n",
+      "`belt up` of anna on laptop was interrupted. To resume it: belt up\n",
     );
   });
 
@@ -223,7 +223,7 @@ describe("belt status", () => {
     const leftovers = { nodes: ["node1", "node2"], services: ["web"], next: "belt up" };
     const setting = { library: libraryOf(fakeCluster({ state: { leftovers: async () => leftovers } })) };
     expect((await belt(["status"], setting)).stderr).toBe(
-      "An interrupted command still keeps new tasks off node[1:2], and web off some nodes. This ends it: belt up\n",
+      "An interrupted command left node[1:2] closed to new tasks and restricted where web may run. To revert that: belt up\n",
     );
     expect(JSON.parse((await belt(["status", "--json"], setting)).stdout)).toMatchObject({ leftovers });
   });
@@ -236,11 +236,11 @@ describe("belt status", () => {
     const cut = { ...paused, interrupted: async () => by };
     for (const state of [paused, cut])
       expect((await belt(["status"], { library: libraryOf(fakeCluster({ state })) })).stderr).toMatch(
-        /^`belt upgrade engine` .* Go on with it: belt rollout resume\nUntil then, the swarm keeps new tasks off node1\n$/,
+        /^`belt upgrade engine` .* To resume it: belt rollout resume\nIt has left node1 closed to new tasks; resuming reverts that\.\n$/,
       );
     const other = { ...paused, leftovers: async () => ({ nodes: ["node3"], services: [], next: "belt up" }) };
     expect((await belt(["status"], { library: libraryOf(fakeCluster({ state: other })) })).stderr).toMatch(
-      /: belt rollout resume\nAn interrupted command still keeps new tasks off node3\. This ends it: belt up\n$/,
+      /: belt rollout resume\nAn interrupted command left node3 closed to new tasks\. To revert that: belt up\n$/,
     );
   });
 

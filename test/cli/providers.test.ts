@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { ListedProvider } from "../../src/api/list-providers.ts";
+import type { ListedProvider } from "../../src/api/providers.ts";
 import type { Library } from "../../src/cli/context.ts";
 import type { UntrustedProvider } from "../../src/state/offered-provider.ts";
 import { BeltError } from "../../src/util/errors.ts";

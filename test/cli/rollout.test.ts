@@ -68,7 +68,7 @@ describe("belt rollout status", () => {
     const told = await belt(["rollout", "status"], { ...setting, host });
     expect(told.stdout).toContain(": failed, node2 is back, but web runs 1 of 2 tasks\n");
     expect(told.stdout).toMatch(/^done +node1\nbegun +none\nfailed +node2\nleft +mg0$/m);
-    expect(told.stdout).toMatch(/Next: belt rollout resume, .*\nOr back to what was before: belt rollout undo\n$/);
+    expect(told.stdout).toMatch(/Next: belt rollout resume, .*\nTo go back: belt rollout undo\n$/);
     const hosts = await belt(["rollout", "status"], withRollout({ ...state, command: "belt upgrade hosts" }));
     expect(hosts.stdout).not.toContain("undo");
     const { stdout } = await belt(["rollout", "status", "--json"], { ...setting, host });
@@ -91,7 +91,7 @@ describe("belt rollout status", () => {
     const undo = { command: "belt up", startedAt: "2026-12-16T06:00:00.000Z", machines: ["mg0"] };
     const done = withRollout({ state: "done", left: [], stop: undefined, next: undefined, undo });
     expect((await belt(["rollout", "status"], done)).stdout).toMatch(
-      /^Back to what was before `belt up`, started at 2026-12-16T06:00:00.000Z and not finished: belt rollout undo$/m,
+      /^To go back to before `belt up`, started at 2026-12-16T06:00:00.000Z and not finished: belt rollout undo$/m,
     );
   });
 

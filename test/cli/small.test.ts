@@ -4,7 +4,7 @@ import { shellLines, shellOf } from "../../src/cli/docker/shell-env.ts";
 import { createInterrupts } from "../../src/cli/host/interrupts.ts";
 import { renderError } from "../../src/cli/render/error.ts";
 import { lineDiff } from "../../src/cli/render/file-change.ts";
-import { colorWanted, painter } from "../../src/cli/render/paint.ts";
+import { painter, usesColor } from "../../src/cli/render/paint.ts";
 import { table } from "../../src/cli/render/table.ts";
 import { BeltError } from "../../src/util/errors.ts";
 import { bytesText } from "../../src/util/text/bytes-text.ts";
@@ -135,7 +135,7 @@ describe("color", () => {
     [true, {}, ["--no-color"], false],
     [true, { TERM: "dumb" }, [], false],
   ])("on a terminal %s with %j and %j: %s", (isTerminal, env, argv, wanted) => {
-    expect(colorWanted(isTerminal, env, argv)).toBe(wanted);
+    expect(usesColor(isTerminal, env, argv)).toBe(wanted);
   });
 
   test("is put around text and taken off after it", () => {

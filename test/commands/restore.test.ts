@@ -27,7 +27,7 @@ it("changes nothing after an interrupted restore, whose managers would join thos
   all.news();
   await expect(all.up()).rejects.toMatchObject({
     code: "guard.quorum",
-    hint: `Go on with it: ${again}. Or remove the cluster: belt down sweep`,
+    hint: `To resume it: ${again}. Or remove the cluster: belt down sweep`,
   });
   await expect(all.with((cluster) => cluster.planRecovery([], signal))).rejects.toMatchObject({ code: "guard.quorum" });
   expect(all.news()).toEqual([]);
@@ -51,7 +51,7 @@ it("refuses to start a second swarm while a manager may have the first, and touc
   const restore = () => all.with((cluster) => cluster.backups.restore(aBackup(), watching, signal));
   await expect(restore()).rejects.toMatchObject({
     code: "guard.quorum",
-    message: "mg[1:3] still has the swarm; a restore would start a second one",
+    message: "mg[1:3] still have the swarm; a restore would start a second one",
   });
   expect(all.news()).toEqual([]);
   all.change(({ machines }) => {
@@ -70,6 +70,14 @@ it("refuses to start a second swarm while a manager may have the first, and touc
   await expect(restore()).rejects.toMatchObject({
     code: "guard.quorum",
     hint: expect.stringMatching(/^Switch it on\. If it is lost, .* --lost mg3$/),
+  });
+  all.change(({ machines }) => {
+    const mg2 = mustHave(machines, "mg2");
+    return { machines: { ...machines, mg2: { ...mg2, machine: { ...mg2.machine, state: { kind: "stopped" } } } } };
+  });
+  await expect(restore()).rejects.toMatchObject({
+    message: "mg[2:3] are off and may still have the swarm",
+    hint: expect.stringMatching(/^Switch them on\. If they are lost, make sure that they stay off/),
   });
   expect(all.news()).toEqual([]);
 });

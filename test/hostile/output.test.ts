@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { renderError } from "../../src/cli/render/error.ts";
-import { prefixLines } from "../../src/cli/render/ordered-output.ts";
+import { prefixLines } from "../../src/cli/render/machine-output.ts";
 import { painter } from "../../src/cli/render/paint.ts";
 import { table } from "../../src/cli/render/table.ts";
 import type { BeltEvent, Emit } from "../../src/state/events.ts";

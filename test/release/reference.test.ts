@@ -54,12 +54,12 @@ describe("the reference of commands", () => {
     "its example parses: %s",
     (line) => {
       const words = (line.match(/(?:'[^']*'|"[^"]*"|\S)+/g) ?? []).map((word) => word.replace(/['"]/g, ""));
-      const { options, hosts, words: own } = splitLeading(words.slice(1));
+      const { options, hosts, args: own } = splitLeading(words.slice(1));
       const match = findCommand(own);
       const command = commands.find(({ name }) => match.kind === "command" && name === match.entry.name);
       expect(command).toBeDefined();
       if (match.kind !== "command" || !command) return;
-      const typed = { entry: match.entry, verb: command.verb, leading: options, hosts, words: match.rest };
+      const typed = { entry: match.entry, definition: command.verb, leading: options, hosts, args: match.rest };
       expect(parseCall(typed).kind).toBe("call");
     },
   );

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { Semaphore } from "../../src/util/async/semaphore.ts";
+import { Semaphore } from "../../src/util/async/concurrency.ts";
 
 const { signal } = new AbortController();
 

@@ -3,7 +3,7 @@ import { nearest } from "../../util/text/nearest.ts";
 import type { OptionSpec } from "../command.ts";
 import { levels } from "../log/levels.ts";
 
-/** The options that every command takes, before or after the verb. */
+/** The options that every command takes, before or after the command. */
 export const globalOptions: readonly OptionSpec[] = [
   { flags: "--cluster <name>", summary: "Act on this cluster (default: that of ./cluster.yml, else the one in use)" },
   { flags: "-y, --yes", summary: "Answer yes to prompts (up also needs --allow-remove to remove machines)" },
@@ -46,11 +46,11 @@ export const logOptions: readonly OptionSpec[] = [
   },
 ];
 
-/** The options before the verb, and the words from the verb on. */
+/** The options before the command, and the words from the command on. */
 export interface Leading {
   readonly options: readonly string[];
   readonly hosts: readonly string[];
-  readonly words: readonly string[];
+  readonly args: readonly string[];
   readonly wantsHelp: boolean;
   readonly wantsVersion: boolean;
 }
@@ -66,13 +66,13 @@ export const leadingOptions: readonly OptionSpec[] = [
 
 const namesOf = ({ flags }: OptionSpec): readonly string[] => flags.match(/-[\w-]+/g) ?? [];
 const plain = leadingOptions.filter(({ flags }) => !flags.includes("<")).flatMap(namesOf);
-/** The options before the verb that take a value. */
+/** The options before the command that take a value. */
 export const optionsWithValue = leadingOptions.filter(({ flags }) => flags.includes("<")).flatMap(namesOf);
 const help = ["--help", "-h"];
 const version = ["--version", "-V", "-v"];
 
 /**
- * Separates the options before the verb from the rest of a command line.
+ * Separates the options before the command from the rest of a command line.
  *
  * @throws BeltError `usage.invalid` for an unknown option, or one without its value.
  */
@@ -95,7 +95,7 @@ export function splitLeading(argv: readonly string[]): Leading {
       else options.push(`${name}=${value}`);
     } else throw unknownOption(name);
   }
-  return { options, hosts, words: argv.slice(index), ...seen };
+  return { options, hosts, args: argv.slice(index), ...seen };
 }
 
 function splitInline(word: string): readonly [name: string, value: string | undefined] {

@@ -23,14 +23,14 @@ export type Parsed =
       readonly typed: string | undefined;
     };
 
-/** What is parsed: a verb with its entry in the table, and the words that the user typed. */
+/** What is parsed: a command with its entry in the table, and the words that the user typed. */
 export interface Typed {
   readonly entry: Entry;
-  readonly verb: CliCommand;
-  /** Options given before the verb. */
+  readonly definition: CliCommand;
+  /** Options typed before the command. */
   readonly leading: readonly string[];
   readonly hosts: readonly string[];
-  readonly words: readonly string[];
+  readonly args: readonly string[];
   /** The characters of a line, for help; absent unless it is printed on a terminal. */
   readonly width?: number | undefined;
 }
@@ -41,9 +41,9 @@ export interface Typed {
  * @throws BeltError `usage.invalid`, with the nearest known option if there is one.
  */
 export function parseCall(typed: Typed): Parsed {
-  const { own, rest } = takeRest(typed.verb, typed.words);
-  if (rest === undefined && typed.verb.usage.includes("-- CMD")) refuseAmbiguous(typed);
-  const command = buildCommand(typed.entry, typed.verb, typed.width);
+  const { own, rest } = takeRest(typed.definition, typed.args);
+  if (rest === undefined && typed.definition.usage.includes("-- CMD")) refuseAmbiguous(typed);
+  const command = buildCommand(typed.entry, typed.definition, typed.width);
   let help = "";
   command.exitOverride().configureOutput({
     writeOut: (text) => {
@@ -59,41 +59,43 @@ export function parseCall(typed: Typed): Parsed {
   }
   const globals = globalsOf(command, typed.hosts);
   refuseMisplaced(typed, globals);
-  const warnings = checkContradictions(command, typed.verb);
+  const warnings = checkContradictions(command, typed.definition);
   const call = callOf(command, rest);
-  const line = typedLine(command, { name: typed.entry.name, verb: typed.verb }, call);
+  const line = typedLine(command, { name: typed.entry.name, definition: typed.definition }, call);
   return { kind: "call", call, globals, warnings, typed: line };
 }
 
 function takeRest(
-  verb: CliCommand,
-  words: readonly string[],
+  definition: CliCommand,
+  args: readonly string[],
 ): { own: readonly string[]; rest: readonly string[] | undefined } {
-  if (verb.rest === "everything") return { own: [], rest: words };
-  const dashes = verb.rest === "after-dashes" ? words.indexOf("--") : -1;
-  return dashes < 0 ? { own: words, rest: undefined } : { own: words.slice(0, dashes), rest: words.slice(dashes + 1) };
+  if (definition.rest === "everything") return { own: [], rest: args };
+  const dashes = definition.rest === "after-dashes" ? args.indexOf("--") : -1;
+  return dashes < 0 ? { own: args, rest: undefined } : { own: args.slice(0, dashes), rest: args.slice(dashes + 1) };
 }
 
 /** Refuses to take an option away from a remote command, as in `belt ssh node1 apt-get upgrade -y`. */
-function refuseAmbiguous({ entry, words }: Typed): void {
-  const [, second] = words.flatMap((word, index) =>
-    word.startsWith("-") || optionsWithValue.includes(words[index - 1] ?? "") ? [] : [index],
+function refuseAmbiguous({ entry, args }: Typed): void {
+  const [, second] = args.flatMap((word, index) =>
+    word.startsWith("-") || optionsWithValue.includes(args[index - 1] ?? "") ? [] : [index],
   );
-  const option = second === undefined ? undefined : words.slice(second).find((word) => word.startsWith("-"));
+  const option = second === undefined ? undefined : args.slice(second).find((word) => word.startsWith("-"));
   if (option === undefined) return;
   throw new BeltError("usage.invalid", `${option} could be an option of belt or of the command`, {
-    hint: quoteCommand(["belt", entry.name, ...words.slice(0, second), "--", ...words.slice(second)]),
+    hint: quoteCommand(["belt", entry.name, ...args.slice(0, second), "--", ...args.slice(second)]),
   });
 }
 
 const globalGroup = "Global options:";
 
-function buildCommand(entry: Entry, verb: CliCommand, columns: number | undefined): Command {
+function buildCommand(entry: Entry, definition: CliCommand, columns: number | undefined): Command {
   const width = helpWidth(columns);
   const command = new Command(`belt ${entry.name}`).description(
-    `${entry.summary}.${verb.details ? `\n\n${verb.details}` : ""}`,
+    `${entry.summary}.${definition.details ? `\n\n${definition.details}` : ""}`,
   );
-  const usage = `${verb.options.length > 0 || verb.rest !== "everything" ? "[options] " : ""}${verb.usage}`.trim();
+  const { options = [] } = definition;
+  const usage =
+    `${options.length > 0 || definition.rest !== "everything" ? "[options] " : ""}${definition.usage}`.trim();
   command.configureHelp({
     helpWidth: width,
     minWidthToWrap: 0,
@@ -103,14 +105,14 @@ function buildCommand(entry: Entry, verb: CliCommand, columns: number | undefine
       explainedTerm(`  ${term.padEnd(termWidth)}  `, meaning, termWidth + 4, width),
   });
   command.addHelpOption(new Option("-h, --help", "Show help").helpGroup(globalGroup));
-  const operands = verb.rest === "everything" ? "" : verb.usage.replace(/ ?\[?-- .*$/, "");
+  const operands = definition.rest === "everything" ? "" : definition.usage.replace(/ ?\[?-- .*$/, "");
   if (operands !== "") command.arguments(operands);
-  for (const spec of verb.options) command.addOption(optionOf(spec));
+  for (const spec of options) command.addOption(optionOf(spec));
   for (const spec of globalOptions) {
-    if (!spec.flags.includes("--help")) command.addOption(globalOptionOf(spec, verb));
+    if (!spec.flags.includes("--help")) command.addOption(globalOptionOf(spec, definition));
   }
   for (const spec of [trustOption, trustFolderOption, ...logOptions]) command.addOption(optionOf(spec).hideHelp());
-  command.addHelpText("after", `\nExamples:\n${listed(verb.examples, columns)}`);
+  command.addHelpText("after", `\nExamples:\n${listed(definition.examples, columns)}`);
   return command.action(() => {});
 }
 
@@ -123,15 +125,16 @@ function optionOf(spec: OptionSpec): Option {
   return option;
 }
 
-function globalOptionOf(spec: OptionSpec, verb: CliCommand): Option {
+function globalOptionOf(spec: OptionSpec, definition: CliCommand): Option {
   const option = optionOf(spec).helpGroup(globalGroup);
-  if (spec.flags === "--json" && verb.json === "none") option.hideHelp();
+  if (spec.flags === "--json" && definition.json === "none") option.hideHelp();
   return option;
 }
 
-function wrongArguments(error: unknown, { entry, verb }: Typed): unknown {
+function wrongArguments(error: unknown, { entry, definition }: Typed): unknown {
   if (!(error instanceof CommanderError)) return error;
-  if (error.code === "commander.missingArgument" && verb.usage.startsWith("<range...>")) return unnamed(entry, verb);
+  if (error.code === "commander.missingArgument" && definition.usage.startsWith("<range...>"))
+    return unnamed(entry, definition);
   const message = error.message.replace(/^error: /, "").replaceAll("\n", " ");
   return new BeltError("usage.invalid", message, { hint: `belt ${entry.name} --help`, cause: error });
 }
@@ -154,17 +157,17 @@ function globalsOf(command: Command, hosts: readonly string[]): Globals {
 }
 
 function refuseMisplaced(typed: Typed, globals: Globals): void {
-  if (globals.hosts.length > 0 && typed.verb.rest !== "everything") {
+  if (globals.hosts.length > 0 && typed.definition.rest !== "everything") {
     throw new BeltError("usage.invalid", "--host works only with docker", {
       hint: `${quoteCommand(["belt", "--host", ...globals.hosts.slice(0, 1), "docker", "version"])}; other commands take machines as arguments.`,
     });
   }
-  if (globals.log !== undefined && !leavesLog(typed.verb)) {
+  if (globals.log !== undefined && !leavesLog(typed.definition)) {
     throw new BeltError("usage.invalid", `belt ${typed.entry.name} leaves no log`, {
       hint: "Leave --log-format and --log-level out: they are for commands that change a cluster.",
     });
   }
-  if (globals.json && typed.verb.json === "none") {
+  if (globals.json && typed.definition.json === "none") {
     throw new BeltError("usage.invalid", `belt ${typed.entry.name} has no JSON output`, {
       hint: "Leave --json out.",
     });
@@ -178,9 +181,9 @@ function callOf(command: Command, rest: readonly string[] | undefined): Call {
     return command.getOptionValue(option.attributeName());
   };
   return {
-    words: command.args,
+    args: command.args,
     rest,
-    // Commander stores --no-… under its positive name: true by default, false if given.
+    // Commander stores --no-… under its positive name: true by default, false if typed.
     flag: (name) => optionValue(name) === !name.startsWith("--no-"),
     text: optionValue,
     list: (name) => optionValue(name) ?? [],
@@ -188,7 +191,7 @@ function callOf(command: Command, rest: readonly string[] | undefined): Call {
 }
 
 /** An option as the user typed it. */
-interface Given extends OptionSpec {
+interface TypedOption extends OptionSpec {
   readonly name: string;
   /** Its values; none for a flag. */
   readonly values: readonly string[];
@@ -199,10 +202,10 @@ interface Given extends OptionSpec {
  *
  * @throws BeltError `usage.invalid`
  */
-export function checkContradictions(command: Command, verb: CliCommand): readonly string[] {
-  const isGiven = (name: string): boolean => command.options.some((one) => one.long === name && isTyped(command, one));
-  return givenOptions(command, verb).flatMap((option) => {
-    const found = contradictionOf(option, isGiven);
+export function checkContradictions(command: Command, definition: CliCommand): readonly string[] {
+  const isSet = (name: string): boolean => command.options.some((one) => one.long === name && isTyped(command, one));
+  return typedOptions(command, definition).flatMap((option) => {
+    const found = contradictionOf(option, isSet);
     if (!found) return [];
     if (option.onlyWarns) return [`warning: ${found.message}. ${found.hint}`];
     throw new BeltError("usage.invalid", found.message, { hint: found.hint });
@@ -210,33 +213,34 @@ export function checkContradictions(command: Command, verb: CliCommand): readonl
 }
 
 function contradictionOf(
-  { name, excludes = [], needs }: Given,
-  isGiven: (name: string) => boolean,
+  { name, excludes = [], needs }: TypedOption,
+  isSet: (name: string) => boolean,
 ): { readonly message: string; readonly hint: string } | undefined {
-  const other = excludes.find(isGiven);
+  const other = excludes.find(isSet);
   if (other !== undefined)
     return { message: `${name} and ${other} exclude each other`, hint: "Leave one of them out." };
-  if (needs === undefined || isGiven(needs)) return undefined;
+  if (needs === undefined || isSet(needs)) return undefined;
   return { message: `${name} needs ${needs}`, hint: `Add ${needs}, or leave ${name} out.` };
 }
 
 /** The command line again, without the options that all commands take; `undefined` if an argument may be a secret. */
 export function typedLine(
   command: Command,
-  { name, verb }: { readonly name: string; readonly verb: CliCommand },
-  { words, rest = [] }: Pick<Call, "words" | "rest">,
+  { name, definition }: { readonly name: string; readonly definition: CliCommand },
+  { args, rest = [] }: Pick<Call, "args" | "rest">,
 ): string | undefined {
-  const given = givenOptions(command, verb);
-  if ([verb.usage, ...given.map(({ flags }) => flags)].some((text) => text.includes("key=value"))) return undefined;
-  const options = given.flatMap((one) =>
+  const typed = typedOptions(command, definition);
+  if ([definition.usage, ...typed.map(({ flags }) => flags)].some((text) => text.includes("key=value")))
+    return undefined;
+  const options = typed.flatMap((one) =>
     one.values.length > 0 ? one.values.flatMap((value) => [one.name, value]) : one.name,
   );
-  const all = [...words, ...options, ...(rest.length > 0 ? ["--", ...rest] : [])];
+  const all = [...args, ...options, ...(rest.length > 0 ? ["--", ...rest] : [])];
   return all.some(mayBeSecret) ? undefined : quoteCommand(["belt", ...name.split(" "), ...all]);
 }
 
-function givenOptions(command: Command, verb: CliCommand): readonly Given[] {
-  return verb.options.flatMap((spec) => {
+function typedOptions(command: Command, { options = [] }: CliCommand): readonly TypedOption[] {
+  return options.flatMap((spec) => {
     const option = command.options.find(({ flags }) => flags === spec.flags);
     if (!option?.long || !isTyped(command, option)) return [];
     const value: unknown = command.getOptionValue(option.attributeName());

@@ -1,5 +1,5 @@
 import { BeltError } from "../../util/errors.ts";
-import { compressNames } from "../../util/ranges/ranges.ts";
+import { subject } from "../../util/ranges/ranges.ts";
 
 /** A duration for people: `0.4 s`, `12.3 s`, `3 min 5 s`. */
 export function durationText(ms: number): string {
@@ -15,7 +15,7 @@ export function count(number: number, word: string, plural = `${word}s`): string
 
 /** The state that machines were already in: `node2 is already drained`, `node[1:2] are already workers`. */
 export function alreadyText(names: readonly string[], one: string, several = one): string {
-  return `${compressNames(names)} ${names.length === 1 ? `is already ${one}` : `are already ${several}`}`;
+  return subject(names, `is already ${one}`, `are already ${several}`);
 }
 
 /**

@@ -1,9 +1,8 @@
-import type { KnownNames } from "../../api/clusters.ts";
 import { globalOptions, hostOption, leadingOptions, logOptions, optionsWithValue } from "../arguments/globals.ts";
 import { type CliCommand, leavesLog, type OptionSpec } from "../command.ts";
 import type { CliContext } from "../context.ts";
 import { logsOf } from "../log/logs-of.ts";
-import { clusterName } from "../open-cluster.ts";
+import { clusterName, quiet } from "../open-cluster.ts";
 import { type Entry, findCommand, membersOf, topCommands } from "../program.ts";
 import { completionShells } from "./scripts.ts";
 
@@ -15,95 +14,89 @@ export async function candidates(context: CliContext, words: readonly string[]):
   return all.filter((candidate) => candidate.startsWith(typed));
 }
 
-interface Place {
+interface Cursor {
   readonly typed: string;
   readonly previous: string;
   readonly clusterName: string | undefined;
 }
 
-async function allCandidates(context: CliContext, before: readonly string[], place: Place): Promise<readonly string[]> {
-  if (before.length === 0) return (await valuesAt(context, leadingOptions, place)) ?? topCandidates(place.typed);
+async function allCandidates(
+  context: CliContext,
+  before: readonly string[],
+  cursor: Cursor,
+): Promise<readonly string[]> {
+  if (before.length === 0)
+    return (
+      (await valuesAt(context, leadingOptions, cursor)) ??
+      (cursor.typed.startsWith("-") ? flagsOf([...globalOptions, hostOption]) : topCommands())
+    );
   const match = findCommand(before);
   if (match.kind === "family") return membersOf(match.family).map((entry) => entry.name.split(" ")[1] ?? "");
   if (match.kind === "unknown") return [];
-  return await commandCandidates(context, match.entry, { ...place, rest: match.rest });
-}
-
-function topCandidates(typed: string): readonly string[] {
-  return typed.startsWith("-") ? flagsOf([...globalOptions, hostOption]) : topCommands();
+  return await commandCandidates(context, match.entry, { ...cursor, rest: match.rest });
 }
 
 async function commandCandidates(
   context: CliContext,
   entry: Entry,
-  place: Place & { readonly rest: readonly string[] },
+  cursor: Cursor & { readonly rest: readonly string[] },
 ): Promise<readonly string[]> {
-  const verb = await entry.load();
-  if (verb.rest === "everything" || place.rest.includes("--")) return [];
-  const options = [...verb.options, ...globalOptions, ...(leavesLog(verb) ? logOptions : [])];
-  const values = await valuesAt(context, options, place);
+  const definition = await entry.load();
+  if (definition.rest === "everything" || cursor.rest.includes("--")) return [];
+  const options = [...(definition.options ?? []), ...globalOptions, ...(leavesLog(definition) ? logOptions : [])];
+  const values = await valuesAt(context, options, cursor);
   if (values) return values;
-  return place.typed.startsWith("-") ? flagsOf(options) : await namesFor(context, verb, place.clusterName);
+  return cursor.typed.startsWith("-")
+    ? flagsOf(options)
+    : await namesOf(context, definition.completes, cursor.clusterName);
 }
 
 /** What the option before the cursor takes, as in `--driver local` or `--driver=local`; `undefined` if no value is typed there. */
 async function valuesAt(
   context: CliContext,
   options: readonly OptionSpec[],
-  { typed, previous, clusterName }: Place,
+  { typed, previous, clusterName }: Cursor,
 ): Promise<readonly string[] | undefined> {
   const [, inline] = /^(--[a-z-]+)=/.exec(typed) ?? [];
   const name = inline ?? previous;
   const option = options.find(({ flags }) => flags.startsWith(`${name} <`));
   if (!option) return undefined;
-  const values = option.choices ?? (await valuesOf(context, name, clusterName));
+  const values = option.choices ?? (await namesOf(context, optionValues.get(name), clusterName));
   return inline === undefined ? values : values.map((value) => `${inline}=${value}`);
 }
 
-/** None for files: the shell completes them. */
-async function valuesOf(context: CliContext, option: string, named: string | undefined): Promise<readonly string[]> {
-  if (option === "--cluster") return await context.library.clusterNames();
-  if (option === "--host" || option === "--lost") return (await namesIn(context, named)).machines;
-  return option === "--driver" ? await context.library.providers() : [];
-}
+/** What options take. Files are left to the shell. */
+const optionValues = new Map<string, CliCommand["completes"]>([
+  ["--cluster", "clusters"],
+  ["--host", "machines"],
+  ["--lost", "machines"],
+  ["--driver", "providers"],
+]);
 
-async function namesFor(context: CliContext, verb: CliCommand, named: string | undefined): Promise<readonly string[]> {
-  switch (verb.completes) {
-    case "machines":
-      return (await namesIn(context, named)).machines;
-    case "groups":
-      return (await namesIn(context, named)).groups.map((group) => `${group}=`);
-    case "clusters":
-      return await context.library.clusterNames();
-    case "templates":
-      return (await context.library.templates()).map((template) => template.name);
-    case "shells":
-      return completionShells;
-    case "providers":
-      return await context.library.providers();
-    case "operators":
-      return await operatorNames(context, named);
-    case "logs":
-      return await logsOf(context, named ?? (await clusterName(context)));
-    default:
-      return [];
-  }
-}
-
-async function namesIn(context: CliContext, named: string | undefined): Promise<KnownNames> {
-  return await context.library.knownNames(named ?? (await clusterName(context)));
-}
-
-async function operatorNames(context: CliContext, named: string | undefined): Promise<readonly string[]> {
-  await using cluster = await context.library.open(named ?? (await clusterName(context)), () => {});
-  return (await cluster.access.list()).map(({ name }) => name);
+async function namesOf(
+  context: CliContext,
+  kind: CliCommand["completes"],
+  named: string | undefined,
+): Promise<readonly string[]> {
+  const { library } = context;
+  if (kind === undefined) return [];
+  if (kind === "shells") return completionShells;
+  if (kind === "clusters") return await library.clusterNames();
+  if (kind === "providers") return await library.providers();
+  if (kind === "templates") return (await library.templates()).map(({ name }) => name);
+  const name = named ?? (await clusterName(context));
+  if (kind === "logs") return await logsOf(context, name);
+  if (kind === "machines") return (await library.knownNames(name)).machines;
+  if (kind === "groups") return (await library.knownNames(name)).groups.map((group) => `${group}=`);
+  await using cluster = await library.open(name, quiet);
+  return (await cluster.access.list()).map((operator) => operator.name);
 }
 
 function flagsOf(options: readonly OptionSpec[]): readonly string[] {
   return options.flatMap((option) => option.flags.match(/--[a-z-]+/g) ?? []);
 }
 
-/** The words without belt's own options before the verb, and the cluster named by those options. */
+/** The words without belt's own options before the command, and the cluster named by those options. */
 function withoutGlobals(words: readonly string[]): {
   readonly before: readonly string[];
   readonly clusterName: string | undefined;

@@ -2,7 +2,7 @@
  * Completion for bash. It divides words at equals signs and colons, too, and replaces only what follows the last one: words are put
  * together again for belt, and its answers cut. Where belt has nothing to offer, files are completed.
  */
-export const bashScript = `# Completion of belt for bash. To load it: source <(belt completion bash)
+const bash = `# Completion of belt for bash. To load it: source <(belt completion bash)
 _belt() {
   local IFS=$'\\n' part glue= count=0 words=()
   for part in "\${COMP_WORDS[@]:1:COMP_CWORD}"; do
@@ -25,7 +25,7 @@ complete -F _belt belt
 `;
 
 /** Completion for zsh. The alias turns off globbing for belt, so that \`belt rm node[1:4]\` needs no quotes there. */
-export const zshScript = `#compdef belt
+const zsh = `#compdef belt
 # Completion of belt for zsh. To load it: source <(belt completion zsh)
 alias belt='noglob belt'
 _belt() {
@@ -49,7 +49,7 @@ fi
 `;
 
 /** Completion for fish. \`commandline\` gives the words before the cursor and the one being typed. */
-export const fishScript = `# Completion of belt for fish. To load it: belt completion fish | source
+const fish = `# Completion of belt for fish. To load it: belt completion fish | source
 function __belt_complete
     set -l words (commandline -opc) (commandline -ct)
     belt __complete -- $words[2..-1] 2>/dev/null
@@ -61,8 +61,4 @@ complete -c belt -a '(__belt_complete)'
 export const completionShells = ["bash", "zsh", "fish"] as const;
 
 /** The completion script of each shell. Each asks `belt __complete` with the words typed so far. */
-export const completionScripts: Readonly<Record<(typeof completionShells)[number], string>> = {
-  bash: bashScript,
-  zsh: zshScript,
-  fish: fishScript,
-};
+export const completionScripts: Readonly<Record<(typeof completionShells)[number], string>> = { bash, zsh, fish };

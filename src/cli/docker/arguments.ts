@@ -1,3 +1,4 @@
+import { parseArgs } from "node:util";
 import { BeltError } from "../../util/errors.ts";
 import { Secret } from "../../util/secret.ts";
 
@@ -25,7 +26,7 @@ const globalsWithValue = [
   "--tlskey",
 ];
 /** Options of `docker swarm join` (`docker swarm join --help`). */
-const joinOptions = ["--token", "--advertise-addr", "--data-path-addr", "--listen-addr", "--availability"];
+const joinOptions = ["token", "advertise-addr", "data-path-addr", "listen-addr", "availability"];
 
 /**
  * Recognizes `swarm join --token T ADDRESS` among docker's arguments, because the token must not appear in any process's
@@ -36,9 +37,17 @@ const joinOptions = ["--token", "--advertise-addr", "--data-path-addr", "--liste
 export function findSwarmJoin(args: readonly string[]): TypedJoin | undefined {
   const start = commandStart(args);
   if (args[start] !== "swarm" || args[start + 1] !== "join") return undefined;
-  const words = args.slice(start + 2);
-  if (words.includes("--help") || words.includes("-h")) return undefined;
-  const { values, operands } = readOptions(words);
+  const rest = args.slice(start + 2);
+  if (rest.includes("--help") || rest.includes("-h")) return undefined;
+  const options = Object.fromEntries(joinOptions.map((name) => [name, { type: "string" } as const]));
+  const { tokens, positionals: operands } = parseArgs({ args: rest, options, strict: false, tokens: true });
+  const typed = tokens.filter((one) => one.kind === "option");
+  const unknown = typed.find(({ name }) => !joinOptions.includes(name));
+  if (unknown)
+    throw new BeltError("usage.invalid", `unknown option ${unknown.rawName} for swarm join`, {
+      hint: "belt docker swarm join --help",
+    });
+  const values = new Map(typed.map(({ rawName, value = "" }) => [rawName, value]));
   const token = values.get("--token");
   if (token === undefined) return undefined;
   if (args.slice(0, start).some((word) => /^(-H|--host|-c|--context)/.test(word))) {
@@ -75,35 +84,6 @@ function commandStart(args: readonly string[]): number {
   let index = 0;
   while (args[index]?.startsWith("-")) index += globalsWithValue.includes(args[index] ?? "") ? 2 : 1;
   return index;
-}
-
-interface ReadOptions {
-  readonly values: ReadonlyMap<string, string>;
-  readonly operands: readonly string[];
-}
-
-function readOptions(words: readonly string[]): ReadOptions {
-  const values = new Map<string, string>();
-  const operands: string[] = [];
-  for (let index = 0; index < words.length; index += 1) {
-    const word = words[index] ?? "";
-    const equals = word.indexOf("=");
-    const name = equals > 0 ? word.slice(0, equals) : word;
-    if (!word.startsWith("-")) operands.push(word);
-    else if (!joinOptions.includes(name)) throw unknownOption(name);
-    else if (equals > 0) values.set(name, word.slice(equals + 1));
-    else {
-      index += 1;
-      values.set(name, words[index] ?? "");
-    }
-  }
-  return { values, operands };
-}
-
-function unknownOption(name: string): BeltError {
-  return new BeltError("usage.invalid", `unknown option ${name} for swarm join`, {
-    hint: "belt docker swarm join --help",
-  });
 }
 
 function withPort(address: string): string {

@@ -4,11 +4,11 @@ import type { Engine, JoinRequest } from "../../swarm/engine.ts";
 import { hostAndPort, managementPort } from "../../swarm/ports.ts";
 import { waitFor } from "../../util/async/wait.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
-import { pickMachines } from "../arguments/select-machines.ts";
+import { pickMachines } from "../arguments/values.ts";
 import type { CliContext } from "../context.ts";
 import { exitCodeOf, exitCodes } from "../exit-code.ts";
 import { renderError } from "../render/error.ts";
-import { prefixLines, widest } from "../render/ordered-output.ts";
+import { prefixLines, widest } from "../render/machine-output.ts";
 import type { TypedJoin } from "./arguments.ts";
 
 /** How long to watch a join that the engine continues in the background, in milliseconds. */

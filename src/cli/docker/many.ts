@@ -3,7 +3,7 @@ import { LineSplitter } from "../../ssh/lines.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import type { CliContext } from "../context.ts";
 import { exitCodes } from "../exit-code.ts";
-import { prefixLines, reportOn, widest } from "../render/ordered-output.ts";
+import { prefixLines, reportOn, widest } from "../render/machine-output.ts";
 import { openTunnel } from "./tunnel.ts";
 
 /** How many docker commands run in parallel. */

@@ -3,11 +3,10 @@ import type { Cluster } from "../../api/types.ts";
 import type { MachineView } from "../../core/observe/observed.ts";
 import { engineTlsPort, hostAndPort } from "../../swarm/ports.ts";
 import { BeltError } from "../../util/errors.ts";
-import { selectMachines } from "../arguments/select-machines.ts";
+import { exactlyOne, selectMachines } from "../arguments/values.ts";
 import type { CliContext } from "../context.ts";
 import { say } from "../output.ts";
 import { refuseLocked } from "../plain-ssh.ts";
-import { exactlyOne } from "../render/plurals.ts";
 
 /** Where the plain docker command reaches an engine, and with which certificates. */
 export interface TlsEndpoint {

@@ -17,7 +17,7 @@ import { realLibrary, realParts } from "./real-library.ts";
 export function realIo(umask = process.umask()): Io {
   const { stdout, stderr, env } = process;
   const own = surroundings();
-  const ownCommand = [process.execPath, process.argv[1] ?? ""];
+
   const interrupts = listenForSignals();
   const terminal = { stdin: isatty(0), stdout: isatty(1), stderr: isatty(2) };
   let stdinUsed = false;
@@ -26,7 +26,7 @@ export function realIo(umask = process.umask()): Io {
     stdinUsed = true;
     return process.stdin;
   };
-  const isTerminal = terminal.stdin && terminal.stdout;
+
   let answeringMs = 0;
   const timed = async <T>(answer: Promise<T>): Promise<T> => {
     const from = systemClock.elapsed();
@@ -48,10 +48,10 @@ export function realIo(umask = process.umask()): Io {
     env,
     cwd: own.cwd,
     clock: systemClock,
-    sleepAside: (ms, signal) => delay(ms, undefined, { signal, ref: false }),
+    sleepInBackground: (ms, signal) => delay(ms, undefined, { signal, ref: false }),
     waitedMs: () => systemClock.elapsed() - answeringMs, // Node counts from the start of the process
     get streams() {
-      return terminalStreams({ stdin: stdin(), stdout, stderr, isTerminal, term: env["TERM"] });
+      return terminalStreams(stdin(), terminal.stdin && terminal.stdout);
     },
     interrupted: interrupts.signal,
     outputClosed: watchOutputs(),
@@ -65,7 +65,7 @@ export function realIo(umask = process.umask()): Io {
       const setRawMode = (raw: boolean): void => void stdin().setRawMode(raw);
       return await timed(askHidden({ input: stdin(), output: stderr, setRawMode }, question, signal));
     },
-    host: realHost({ ...own, nodeVersion: process.version, ownCommand, searchPath: env["PATH"] ?? "", umask }),
+    host: realHost(own, umask),
     library: realLibrary({ ...own, clock: systemClock, random: Math.random }, () =>
       realParts({ clock: systemClock, env }),
     ),
@@ -106,18 +106,9 @@ function watchOutputs(): AbortSignal {
   return controller.signal;
 }
 
-/** The streams of this process. */
-export interface ProcessStreams {
-  readonly stdin: NodeJS.ReadStream;
-  readonly stdout: NodeJS.WriteStream;
-  readonly stderr: NodeJS.WriteStream;
-  /** Whether input and output are a terminal, so that a remote session can have one too. */
-  readonly isTerminal: boolean;
-  readonly term: string | undefined;
-}
-
 /** This process's terminal for an interactive session. */
-export function terminalStreams({ stdin, stdout, stderr, isTerminal, term }: ProcessStreams): TerminalStreams {
+function terminalStreams(stdin: NodeJS.ReadStream, isTerminal: boolean): TerminalStreams {
+  const { stdout, stderr, env } = process;
   return {
     stdin,
     stdout,
@@ -130,28 +121,22 @@ export function terminalStreams({ stdin, stdout, stderr, isTerminal, term }: Pro
     setRawMode: (raw) => {
       if (isTerminal) stdin.setRawMode(raw);
     },
-    term: term ?? "xterm",
+    term: env["TERM"] ?? "xterm",
   };
 }
 
-/** Facts about this host that the process knows. */
-export type HostFacts = Pick<Host, "uid" | "pid" | "hostname" | "platform" | "nodeVersion" | "ownCommand"> & {
-  /** The value of PATH. */
-  readonly searchPath: string;
-  /** For files written by programs that belt runs for the user. */
-  readonly umask: number;
-};
-
 /** This host. Its parts are loaded at first use, since help needs none of them. */
-export function realHost({ searchPath, umask, ...facts }: HostFacts): Host {
-  const folders = searchPath.split(path.delimiter).filter((folder) => folder !== "");
+function realHost({ uid, pid, hostname, platform, env }: ReturnType<typeof surroundings>, umask: number): Host {
+  const folders = (env["PATH"] ?? "").split(path.delimiter).filter((folder) => folder !== "");
   return {
-    ...facts,
+    uid,
+    pid,
+    hostname,
+    platform,
+    nodeVersion: process.version,
+    ownCommand: [process.execPath, process.argv[1] ?? ""],
     beltVersion: async () => (await import("../../util/own-files.ts")).version,
-    findProgram: async (name) => {
-      const { findProgram } = await import("../../util/fs/host-files.ts");
-      return await findProgram(name, folders);
-    },
+    findProgram: async (name) => (await import("../../util/fs/host-files.ts")).findProgram(name, folders),
     runAttached: async (argv, env) =>
       (await import("../../util/process/child-processes.ts")).runAttached({ argv, env, umask }),
     runStreaming: async (argv, env, output, signal) =>
@@ -159,10 +144,9 @@ export function realHost({ searchPath, umask, ...facts }: HostFacts): Host {
     serveSocket: async (onConnection) => (await import("../../util/net/unix-socket.ts")).serveUnixSocket(onConnection),
     answersAt: async (address, port, signal) =>
       (await import("../../util/net/answering.ts")).answersAt(address, port, signal),
-    writeFile: async (file, text, mode) =>
-      (await import("../../util/fs/output-file.ts")).writeOutputFile(file, text, mode),
+    writeFile: async (file, text, mode) => (await import("../../util/fs/files.ts")).writeOutputFile(file, text, mode),
     makeFolder: async (folder) => (await import("../../util/fs/files.ts")).makeFolder(folder),
-    openLog: async (...words) => (await import("../../util/fs/log-folder.ts")).openLog(...words),
+    openLog: async (...args) => (await import("../../util/fs/log-folder.ts")).openLog(...args),
     logsIn: async (folder) => (await import("../../util/fs/log-folder.ts")).logsIn(folder),
     readText: async (file) => (await import("../../util/process/this-host.ts")).readTextIfReadable(file),
     exists: async (file) => (await import("../../util/fs/host-files.ts")).pathExists(file),

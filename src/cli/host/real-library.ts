@@ -10,9 +10,9 @@ export async function realParts({ clock, env }: Pick<Dependencies, "clock" | "en
   const { readPage } = await import("../../util/net/read-page.ts");
   await fetchThroughProxy(env);
   let opening: Promise<Parts["connect"]> | undefined;
-  const connect: Parts["connect"] = async (...words) => {
+  const connect: Parts["connect"] = async (...args) => {
     opening ??= import("../../ssh/connect.ts").then(({ createConnect }) => createConnect({ clock }));
-    return await (await opening)(...words);
+    return await (await opening)(...args);
   };
   return { run: runProcess, providers, connect, readPage };
 }

@@ -1,7 +1,7 @@
 import type { Emit } from "../../state/events.ts";
 import type { Library } from "../context.ts";
 
-/** The same library, whose events are also heard by `hear`. `named` is told which cluster is meant, before it is opened if possible. */
+/** The same library, whose events are also heard by `hear`. `named` gets the name of the cluster, before it is opened if possible. */
 export function listening(library: Library, hear: Emit, named: (cluster: string) => void = () => {}): Library {
   const both =
     (emit: Emit): Emit =>
@@ -21,13 +21,13 @@ export function listening(library: Library, hear: Emit, named: (cluster: string)
       named(cluster.name);
       return cluster;
     },
-    newCluster: async (wish) => {
-      const made = await library.newCluster(wish);
-      named(wish.name);
+    newCluster: async (cluster) => {
+      const made = await library.newCluster(cluster);
+      named(cluster.name);
       return made;
     },
-    importCluster: async (...words) => {
-      const imported = await library.importCluster(...words);
+    importCluster: async (...args) => {
+      const imported = await library.importCluster(...args);
       named(imported.name);
       return imported;
     },

@@ -11,9 +11,8 @@ import type { CliContext, Io } from "../context.ts";
 import { exitCodeOf, exitCodes } from "../exit-code.ts";
 import { say } from "../output.ts";
 import { errorJson, stackLines } from "../render/error.ts";
-import { failureText } from "../render/progress/failure.ts";
 import { verifiedLine } from "../render/progress/plain-lines.ts";
-import { waitingText } from "../render/progress/waiting.ts";
+import { failureText, waitingText } from "../render/progress/texts.ts";
 import { type Level, levels } from "./levels.ts";
 import { listening } from "./listening.ts";
 
@@ -172,7 +171,7 @@ export interface LogEntry {
 /** An event as a line: all its fields, and a sentence. */
 export function entryOf(event: BeltEvent): LogEntry {
   const { at: time, ...fields } = event;
-  const [level, msg] = told(event);
+  const [level, msg] = describe(event);
   return { level, time, msg, fields };
 }
 
@@ -181,15 +180,11 @@ export function endOf({ name, code, error, time, durationMs }: End): LogEntry {
   const isMild = code === exitCodes.partial || code === exitCodes.interrupted;
   const level = code === exitCodes.done ? "info" : isMild ? "warn" : "error";
   const msg = `belt ${name} ended after ${durationText(durationMs)} with exit code ${code}`;
-  if (error === undefined) return { level, time, msg, fields: { exitCode: code, durationMs: Math.round(durationMs) } };
+  const fields = { exitCode: code, durationMs: Math.round(durationMs) };
+  if (error === undefined) return { level, time, msg, fields };
   const all = error instanceof AggregateError ? error.errors : [error];
   const err = { ...errorJson(error), message: all.map(messageOf).join("\n"), stack: stackLines(error).join("\n") };
-  return {
-    level,
-    time,
-    msg: `${msg}: ${err.message}`,
-    fields: { exitCode: code, durationMs: Math.round(durationMs), err },
-  };
+  return { level, time, msg: `${msg}: ${err.message}`, fields: { ...fields, err } };
 }
 
 interface End {
@@ -200,7 +195,7 @@ interface End {
   readonly durationMs: number;
 }
 
-function told(event: BeltEvent): readonly [Level, string] {
+function describe(event: BeltEvent): readonly [Level, string] {
   switch (event.event) {
     case "started":
       return ["info", `cluster ${event.cluster} on ${event.provider}, from ${event.source}`];

@@ -1,8 +1,8 @@
 import { BeltError } from "../../util/errors.ts";
 import { Secret } from "../../util/secret.ts";
+import { readNamedFile } from "../arguments/values.ts";
 import type { Call } from "../command.ts";
 import type { CliContext } from "../context.ts";
-import { readNamedFile } from "../render/plurals.ts";
 import { canAsk } from "./prompt.ts";
 
 /** The option that names a file with the passphrase. */
@@ -21,8 +21,8 @@ const leastLength = 10;
  */
 export async function readPassphrase(context: CliContext, call: Call, isNew: boolean): Promise<Secret> {
   const file = call.text("--passphrase-file");
-  const given = file === undefined ? context.io.env["BELT_PASSPHRASE"] : await fromFile(context, file);
-  const passphrase = given ?? (await typed(context, isNew));
+  const supplied = file === undefined ? context.io.env["BELT_PASSPHRASE"] : await fromFile(context, file);
+  const passphrase = supplied ?? (await typed(context, isNew));
   if (isNew && passphrase.length < leastLength)
     throw new BeltError("usage.invalid", `the passphrase is too short: at least ${leastLength} characters`, {
       hint: "Several words are easy to remember and hard to guess.",

@@ -1,4 +1,4 @@
-import { BeltError, messageOf } from "../../util/errors.ts";
+import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { visible, visibleLines } from "../../util/text/visible.ts";
 import { forCluster } from "../for-cluster.ts";
 import type { Paint } from "./paint.ts";
@@ -30,15 +30,11 @@ export function renderError(error: unknown, style: ErrorStyle, message = message
     `${style.paint(color, title)}${text.slice(title.length)}`;
   const lines = [titled("belt:", "red", wrapText(`belt: ${show(message)}`, style.width))];
   const hint = hintOf(error, style.debug);
-  const isMissing = error instanceof BeltError && error.code === "usage.no-cluster"; // to name it again would fail again
-  if (hint !== undefined)
-    lines.push(
-      titled(
-        "next:",
-        "cyan",
-        wrapAdvice(`next: ${visibleLines(isMissing ? hint : forCluster(hint, style.cluster))}`, style.width),
-      ),
-    );
+  if (hint !== undefined) {
+    const isMissing = isBeltError(error, "usage.no-cluster"); // to name it again would fail again
+    const advice = visibleLines(isMissing ? hint : forCluster(hint, style.cluster));
+    lines.push(titled("next:", "cyan", wrapAdvice(`next: ${advice}`, style.width)));
+  }
   if (style.debug) lines.push(...stackLines(error).map((line) => style.paint("dim", `  ${visible(line)}`)));
   return `${lines.join("\n")}\n`;
 }
@@ -46,11 +42,8 @@ export function renderError(error: unknown, style: ErrorStyle, message = message
 /** An error as part of a JSON document. */
 export function errorJson(error: unknown): { readonly code: string; readonly message: string; readonly hint?: string } {
   if (!(error instanceof BeltError)) return { code: "internal", message: messageOf(error) };
-  return {
-    code: error.code,
-    message: error.message,
-    ...(error.hint === undefined ? {} : { hint: error.hint }),
-  };
+  const { code, message, hint } = error;
+  return hint === undefined ? { code, message } : { code, message, hint };
 }
 
 function hintOf(error: unknown, debug: boolean): string | undefined {
@@ -63,10 +56,9 @@ export function stackLines(error: unknown): string[] {
   if (!(error instanceof Error)) return [];
   const code = error instanceof BeltError ? [`code ${error.code}`] : [];
   const own = (error.stack ?? error.message).split("\n");
-  const cause = error.cause === undefined ? [] : ["caused by:", ...causeLines(error.cause)];
+  const cause =
+    error.cause === undefined
+      ? []
+      : ["caused by:", ...(error.cause instanceof Error ? stackLines(error.cause) : [String(error.cause)])];
   return [...code, ...own, ...cause];
-}
-
-function causeLines(cause: unknown): string[] {
-  return cause instanceof Error ? stackLines(cause) : [String(cause)];
 }

@@ -25,7 +25,7 @@ export function painter(enabled: boolean): Paint {
 }
 
 /** Whether color may be used on a stream: a terminal, no `--no-color`, no NO_COLOR (https://no-color.org), and not TERM=dumb. */
-export function colorWanted(
+export function usesColor(
   isTerminal: boolean,
   env: Readonly<Record<string, string | undefined>>,
   argv: readonly string[],

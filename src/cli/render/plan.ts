@@ -2,6 +2,7 @@ import { amount } from "../../core/machines/price.ts";
 import type { Blocker, Change, Finding, Plan, PlannedEngine, PlannedImage, Price } from "../../core/plan/planned.ts";
 import { healthLine, isHealthy } from "../../core/plan/swarm-health.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
+import { count } from "../arguments/units.ts";
 import { table } from "./table.ts";
 
 /**
@@ -52,7 +53,7 @@ function isShown({ message }: Blocker, findings: readonly Finding[]): boolean {
 
 /** Whether machines are made or adopted that are to have an engine. */
 function getEngines(changes: readonly Change[]): boolean {
-  const has = (wanted: Change["action"]): boolean => changes.some(({ action }) => action === wanted);
+  const has = (kind: Change["action"]): boolean => changes.some(({ action }) => action === kind);
   return has("replace") || (has("create") && has("bootstrap"));
 }
 
@@ -108,25 +109,26 @@ function actionText({ action, adopts, releases }: Change): string {
 
 /** One row for each kind of change with its machines, then the counts. */
 export function changesText(changes: readonly Change[], width?: number): string {
-  const groups = new Map<string, { readonly change: Change; readonly machines: string[] }>();
-  for (const change of changes) {
-    const key = JSON.stringify([actionText(change), change.group, change.reason, change.risk]);
-    const group = groups.get(key) ?? { change, machines: [] };
-    group.machines.push(change.machine);
-    groups.set(key, group);
-  }
-  const rows = [...groups.values()].map(({ change, machines }) => [
-    actionText(change),
-    compressNames(machines),
-    String(machines.length),
-    change.group,
-    change.risk,
-    change.reason,
-  ]);
+  const groups = Map.groupBy(changes, (one) => JSON.stringify([actionText(one), one.group, one.reason, one.risk]));
+  const rows = [...groups.values()].flatMap((same) => {
+    const [first] = same;
+    const machines = compressNames(same.map(({ machine }) => machine));
+    return first ? [[actionText(first), machines, String(same.length), first.group, first.risk, first.reason]] : [];
+  });
   return `${table(["ACTION", "MACHINES", "#", "GROUP", "RISK", "REASON"], rows, width)}${countsText(changes)}\n`;
 }
 
+/** The actions whose names are no verbs: what they change, and what is done to that. */
+const objects: Readonly<Record<string, readonly [noun: string, verb: string]>> = {
+  "restart-engine": ["engine", "restart"],
+  firewall: ["firewall", "update"],
+  availability: ["node", "activate, pause or drain"],
+};
+
 function countsText(changes: readonly Change[]): string {
-  const counts = Map.groupBy(changes, actionText);
-  return `${[...counts].map(([word, { length }]) => `${length} to ${word}`).join(", ")}.`;
+  const parts = [...Map.groupBy(changes, actionText)].map(([action, { length }]) => {
+    const [noun, verb = action] = objects[action] ?? [];
+    return `${noun === undefined ? length : count(length, noun)} to ${verb}`;
+  });
+  return `${parts.join(", ")}.`;
 }

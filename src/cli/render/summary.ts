@@ -1,7 +1,7 @@
 import type { Machine } from "../../providers/provider.ts";
 import { phases } from "../../state/events.ts";
 import type { Outcome } from "../../state/result.ts";
-import type { BeltError } from "../../util/errors.ts";
+import { messageOf } from "../../util/errors.ts";
 import { naturalCompare } from "../../util/ranges/natural-compare.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { durationText } from "../arguments/units.ts";
@@ -23,7 +23,7 @@ export interface SummaryTexts {
   readonly next?: string;
 }
 
-interface Told extends SummaryTexts {
+interface Summary extends SummaryTexts {
   /** How long the user has waited for the command, in milliseconds. */
   readonly waitedMs: number;
   /** The characters of a line, on a terminal. */
@@ -37,15 +37,15 @@ const listedMachines = 12;
 const longMs = 60_000;
 
 /** The result of work: how it ended, addresses, the time of each phase, and the next command to type. Empty if all failed. */
-export function renderSummary(outcome: Outcome, words: Told, paint: Paint, cluster?: string): string {
+export function renderSummary(outcome: Outcome, texts: Summary, paint: Paint, cluster?: string): string {
   if (outcome.kind === "failed") return "";
-  const lines = [headline(outcome, words, paint)];
-  if (words.detailed && outcome.kind !== "unchanged")
+  const lines = [headline(outcome, texts, paint)];
+  if (texts.detailed && outcome.kind !== "unchanged")
     lines.push(
-      ...machineLines(outcome.machines, words.width),
-      ...phaseLine(outcome, words.waitedMs).map((line) => wrapText(line, words.width)),
+      ...machineLines(outcome.machines, texts.width),
+      ...phaseLine(outcome, texts.waitedMs).map((line) => wrapText(line, texts.width)),
     );
-  const next = outcome.next ?? words.next;
+  const next = outcome.next ?? texts.next;
   if (outcome.kind !== "partial" && next) lines.push(`Next: ${forCluster(next, cluster)}`);
   return `${lines.join("\n")}\n`;
 }
@@ -53,14 +53,11 @@ export function renderSummary(outcome: Outcome, words: Told, paint: Paint, clust
 /** Each distinct failure with its machines, and the command to continue with. Empty if nothing failed. */
 export function renderFailures(outcome: Outcome, style: ErrorStyle): string {
   if (outcome.failures.length === 0) return "";
-  const groups = new Map<string, { readonly machines: string[]; readonly error: BeltError }>();
-  for (const { machine, error } of outcome.failures) {
-    const key = `${error.code} ${error.message.replaceAll(machine, "")}`;
-    const group = groups.get(key) ?? { machines: [], error };
-    group.machines.push(machine);
-    groups.set(key, group);
-  }
-  const shown = [...groups.values()].map(({ machines, error }) => failureText(machines, error, style));
+  const groups = Map.groupBy(
+    outcome.failures,
+    ({ machine, error }) => `${error.code} ${error.message.replaceAll(machine, "")}`,
+  );
+  const shown = [...groups.values()].map((same) => failureText(same, style));
   const next = outcome.next ? `${style.paint("cyan", "then:")} ${forCluster(outcome.next, style.cluster)}\n` : "";
   const back = outcome.back
     ? `${style.paint("cyan", "or:")} ${forCluster(outcome.back, style.cluster)}, which returns engines to what they were\n`
@@ -68,18 +65,18 @@ export function renderFailures(outcome: Outcome, style: ErrorStyle): string {
   return `${shown.join("")}${next}${back}`;
 }
 
-function failureText(machines: readonly string[], error: BeltError, style: ErrorStyle): string {
-  const { message } = error;
-  const [first = ""] = machines;
+function failureText(same: Outcome["failures"], style: ErrorStyle): string {
+  const [machines, error] = [same.map(({ machine }) => machine), same[0]?.error];
+  const [first = "", message] = [machines[0], messageOf(error)];
   if (machines.length === 1 && message.includes(first)) return renderError(error, style);
   const own = [`${first}: `, `${first} `].find((name) => message.startsWith(name)) ?? "";
   return renderError(error, style, `${compressNames(machines)}: ${message.slice(own.length)}`);
 }
 
-function headline(outcome: Outcome, words: Told, paint: Paint): string {
-  const time = durationText(words.waitedMs);
-  if (outcome.kind === "unchanged") return `${words.unchanged} (${time}).`;
-  if (outcome.kind === "done") return `${paint("green", words.done)} (${time}).`;
+function headline(outcome: Outcome, texts: Summary, paint: Paint): string {
+  const time = durationText(texts.waitedMs);
+  if (outcome.kind === "unchanged") return `${texts.unchanged} (${time}).`;
+  if (outcome.kind === "done") return `${paint("green", texts.done)} (${time}).`;
   const left = compressNames(outcome.failures.map((failure) => failure.machine));
   return `${paint("yellow", "Partly done")} (${time}). Still to do: ${left}`;
 }

@@ -11,25 +11,25 @@ export interface Unfinished {
   readonly leftovers: Leftovers | undefined;
 }
 
-/** What commands have not finished, each with the command that goes on with it. `cluster` is the one that the user named. */
+/** What commands have not finished, each with the command that resumes it. `cluster` is the one that the user named. */
 export function unfinishedLines(
   { interrupted, rollout, leftovers }: Unfinished,
   cluster: string | undefined,
 ): readonly string[] {
-  const isTold = rollout?.command === interrupted?.command;
-  // Going on with a rollout also ends what commands left on its machines.
+  const isSame = rollout?.command === interrupted?.command;
+  // Resuming a rollout also ends what commands left on its machines.
   const isEnded =
     leftovers?.next === interrupted?.next ||
     (rollout && leftovers?.nodes.every((name) => rollout.machines.includes(name)));
   return [
     ...(interrupted ? [interruptedText(interrupted, cluster)] : []),
-    ...(rollout && !isTold ? [`${rolloutText(rollout)}: ${forCluster(rollout.next, cluster)}`] : []),
+    ...(rollout && !isSame ? [`${rolloutText(rollout)}: ${forCluster(rollout.next, cluster)}`] : []),
     ...(leftovers ? [leftoversText(leftovers, isEnded ? undefined : forCluster(leftovers.next, cluster))] : []),
   ];
 }
 
 function interruptedText({ command, user, host, next }: Interrupted, cluster: string | undefined): string {
-  const how = next === undefined ? "Run the same command again" : `Go on with it: ${forCluster(next, cluster)}`;
+  const how = next === undefined ? "Run the same command again" : `To resume it: ${forCluster(next, cluster)}`;
   const state = isEnding({ command }) ? "has not removed everything" : "was interrupted";
   return `\`${command}\` of ${user} on ${host} ${state}. ${how}`;
 }
@@ -41,18 +41,18 @@ function rolloutText({ command, user, host, state, machines, failed }: Unfinishe
     interrupted: "is not finished",
     "under way": "is under way",
   };
-  const then = state === "under way" ? "See how far it is" : "Go on with it";
+  const then = state === "under way" ? "See how far it is" : "To resume it";
   return `\`${command}\` of ${user} on ${host} ${how[state]}; still to do: ${compressNames(machines)}. ${then}`;
 }
 
-/** `ending` is the command that ends it; `undefined` if the advice before does that, too. */
-function leftoversText({ nodes, services }: Leftovers, ending: string | undefined): string {
+/** `repair` is the command that undoes them; `undefined` if the advice before does that, too. */
+function leftoversText({ nodes, services }: Leftovers, repair: string | undefined): string {
   const parts = [
-    ...(nodes.length > 0 ? [`new tasks off ${compressNames(nodes)}`] : []),
-    ...(services.length > 0 ? [`${services.join(", ")} off some nodes`] : []),
+    ...(nodes.length > 0 ? [`left ${compressNames(nodes)} closed to new tasks`] : []),
+    ...(services.length > 0 ? [`restricted where ${services.join(", ")} may run`] : []),
   ];
-  const what = parts.join(", and ");
-  return ending === undefined
-    ? `Until then, the swarm keeps ${what}`
-    : `An interrupted command still keeps ${what}. This ends it: ${ending}`;
+  const what = parts.join(" and ");
+  return repair === undefined
+    ? `It has ${what}; resuming reverts that.`
+    : `An interrupted command ${what}. To revert that: ${repair}`;
 }

@@ -1,6 +1,5 @@
 import { digest } from "../../util/digest.ts";
-import type { Run } from "./run.ts";
-import type { Span } from "./spans.ts";
+import type { Run, Span } from "./run.ts";
 
 /** `Status.code` of an OTLP span. */
 const failed = 2;

@@ -2,7 +2,6 @@ import { z } from "zod";
 import { type BeltEvent, phases } from "../../state/events.ts";
 import { BeltError } from "../../util/errors.ts";
 import { parseJson } from "../../util/text/json.ts";
-import { readTrace } from "./read-trace.ts";
 import { type Run, type RunEnd, runOf } from "./run.ts";
 
 const text = z.string();
@@ -65,4 +64,59 @@ function readLog(content: string): Run | undefined {
 function endIn(last: unknown): RunEnd | undefined {
   const end = lastSchema.safeParse(last).data;
   return end && { exitCode: end.exitCode, error: end.err && { ...end.err, hint: end.err.hint } };
+}
+
+const args = z.object({
+  name: optional,
+  effect: effect.exactOptional(),
+  detail: optional,
+  failed: optional,
+  message: optional,
+  hint: optional,
+  unfinished: z.literal(true).exactOptional(),
+});
+const traceSchema = z.object({
+  otherData: z.object({
+    startedAt: z.iso.datetime(),
+    command: text.optional(),
+    cluster: text.optional(),
+    provider: text.optional(),
+  }),
+  traceEvents: z.array(
+    z.object({
+      name: text,
+      cat: text.optional(),
+      ph: text,
+      tid: z.number(),
+      ts: z.number().default(0),
+      dur: z.number().default(0),
+      args: args.default({}),
+    }),
+  ),
+});
+
+/** Reads a run from the document of `--trace`; `undefined` if it is none.  */
+function readTrace(document: unknown): Run | undefined {
+  const trace = traceSchema.safeParse(document).data;
+  if (!trace) return undefined;
+  const { otherData, traceEvents } = trace;
+  const { startedAt, command, cluster, provider } = otherData;
+  const from = Date.parse(startedAt);
+  const names = new Map(
+    traceEvents.flatMap(({ name, tid, args }) => (name === "thread_name" ? [[tid, args.name]] : [])),
+  );
+  const events = traceEvents
+    .map(({ name, cat: category, tid, ts, dur, args }) => {
+      const start = from + ts / 1000;
+      return { thread: String(names.get(tid)), name, category, start, end: start + dur / 1000, args };
+    })
+    .sort((a, b) => a.start - b.start);
+  const spans = events.flatMap(({ category, ...span }) =>
+    category === "phase" || category === "work" ? [{ ...span, category } as const] : [],
+  );
+  const notes = events
+    .filter(({ category }) => category === "note")
+    .map(({ start, thread, name }) => ({ at: start, machine: thread === "cluster" ? undefined : thread, text: name }));
+  const to = events.reduce((last, { end }) => Math.max(last, end), from);
+  return { command: command ?? "", cluster, provider, from, to, spans, notes, end: undefined };
 }

@@ -1,5 +1,5 @@
 import type { BeltEvent } from "../../state/events.ts";
-import { boundsOf, type Span, spansOf } from "./spans.ts";
+import { boundsOf, type Span, spansOf } from "./run.ts";
 
 /**
  * One event of Chrome's trace-event format (https://docs.google.com/document/d/1CvAClvFfyA5R-PhYUmn5OOQtYMH4h6I0nSsKchNAySU):
@@ -25,21 +25,26 @@ export function traceText(events: readonly BeltEvent[], endMs: number): string {
   const { from: zero, to } = boundsOf(events, endMs);
   const spans = spansOf(events, to);
   const all = [...machineSpans(spans), ...spans];
+  // The cluster's threads come first; machines keep the order in which they started.
+  const rank = (thread: string): number => (thread.startsWith("cluster") ? 0 : 1);
   const threads = [...new Set(all.map((span) => span.thread))].sort((a, b) => rank(a) - rank(b));
   const tidOf = new Map(threads.map((thread, index) => [thread, index + 1]));
   const traceEvents = [
     ...nameThreads(tidOf),
-    ...all.map((span) => complete(span, tidOf.get(span.thread) ?? 0, zero)),
+    ...all.map(({ name, category: cat, thread, start, end, args }): TraceEvent => {
+      const [ts, dur] = [(start - zero) * 1000, Math.max(0, end - start) * 1000];
+      return { name, cat, ph: "X", pid: 1, tid: tidOf.get(thread) ?? 0, ts, dur, args };
+    }),
     ...instants(events, tidOf, zero),
   ];
-  return `${JSON.stringify({ displayTimeUnit: "ms", otherData: { ...describe(events), startedAt: new Date(zero).toISOString() }, traceEvents })}\n`;
+  const { command, cluster, provider } = events.find((event) => event.event === "started") ?? {};
+  const otherData = { command, cluster, provider, startedAt: new Date(zero).toISOString() };
+  return `${JSON.stringify({ displayTimeUnit: "ms", otherData, traceEvents })}\n`;
 }
 
 function machineSpans(spans: readonly Span[]): Span[] {
-  const byMachine = new Map<string, Span[]>();
-  for (const span of spans) {
-    if (span.category === "phase") byMachine.set(span.thread, [...(byMachine.get(span.thread) ?? []), span]);
-  }
+  const phases = spans.filter(({ category }) => category === "phase");
+  const byMachine = Map.groupBy(phases, ({ thread }) => thread);
   return [...byMachine].map(([machine, own]) => ({
     thread: machine,
     name: machine,
@@ -59,33 +64,10 @@ function nameThreads(tidOf: ReadonlyMap<string, number>): TraceEvent[] {
   return [program, ...threads];
 }
 
-function complete(span: Span, tid: number, zero: number): TraceEvent {
-  return {
-    name: span.name,
-    cat: span.category,
-    ph: "X",
-    pid: 1,
-    tid,
-    ts: (span.start - zero) * 1000,
-    dur: Math.max(0, span.end - span.start) * 1000,
-    args: span.args,
-  };
-}
-
 function instants(events: readonly BeltEvent[], tidOf: ReadonlyMap<string, number>, zero: number): TraceEvent[] {
   return events.flatMap((event): TraceEvent[] => {
     if (event.event !== "note") return [];
     const tid = tidOf.get(event.machine ?? "cluster") ?? 0;
     return [{ name: event.message, cat: "note", ph: "i", s: "t", pid: 1, tid, ts: (event.at - zero) * 1000 }];
   });
-}
-
-function describe(events: readonly BeltEvent[]): Readonly<Record<string, unknown>> {
-  const started = events.find((event) => event.event === "started");
-  return started ? { command: started.command, cluster: started.cluster, provider: started.provider } : {};
-}
-
-/** The cluster's threads come first; machines keep the order in which they started. */
-function rank(thread: string): number {
-  return thread.startsWith("cluster") ? 0 : 1;
 }

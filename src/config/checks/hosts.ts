@@ -1,12 +1,12 @@
 import {
   type Entry,
   entriesOf,
-  entryAt,
+  keyProblemIn,
   lookUp,
   type MapTree,
-  type Path,
   placeOf,
   problemAt,
+  providerOf,
   textOf,
 } from "../read/tree.ts";
 import type { SpecProblem } from "../types.ts";
@@ -19,23 +19,14 @@ export const hostProvider = "ssh";
  * group with neither, and two machines on the same host.
  */
 export function checkHosts(tree: MapTree): readonly SpecProblem[] {
-  const usual = textOf(lookUp(tree, ["provider"]));
   const groups = entriesOf(lookUp(tree, ["groups"])).filter(([, { node }]) => node.kind === "map");
-  return [...groups.flatMap(([name, entry]) => checkGroup(tree, name, { entry, usual })), ...checkTwice(tree, groups)];
+  return [...groups.flatMap(([name, entry]) => checkGroup(tree, name, entry)), ...checkTwice(tree, groups)];
 }
 
-function checkGroup(
-  tree: MapTree,
-  name: string,
-  { entry, usual }: { readonly entry: Entry; readonly usual: string | undefined },
-): readonly SpecProblem[] {
-  const provider = textOf(lookUp(entry.node, ["provider"])) ?? usual;
-  const group: Path = ["groups", name];
+function checkGroup(tree: MapTree, name: string, entry: Entry): readonly SpecProblem[] {
+  const provider = providerOf(tree, name);
   const [machines, hosts] = [lookUp(entry.node, ["machines"]), lookUp(entry.node, ["hosts"])];
-  const at = (key: string, message: string): readonly SpecProblem[] => {
-    const path = [...group, key];
-    return [problemAt(entryAt(tree, path)?.keyPlace ?? placeOf(tree, path), path, message)];
-  };
+  const at = (key: string, message: string) => [keyProblemIn(tree, ["groups", name, key], message)];
   if (hosts !== undefined && provider !== undefined && provider !== hostProvider)
     return at("hosts", `existing hosts need the provider ${hostProvider}, but this group uses ${provider}`);
   if (hosts !== undefined && machines !== undefined)
@@ -47,7 +38,7 @@ function checkGroup(
     : at("machines", `the provider ${hostProvider} does not create machines: list the hosts under hosts instead`);
 }
 
-const words = { address: "address", privateAddress: "private address", node: "node" } as const;
+const nouns = { address: "address", privateAddress: "private address", node: "node" } as const;
 
 interface Claim {
   readonly name: string;
@@ -70,7 +61,7 @@ function checkTwice(tree: MapTree, groups: readonly (readonly [string, Entry])[]
         claims.set(claim, earlier ?? { name, line: place.line });
         if (!earlier) return [];
         return [
-          problemAt(place, path, `${value} is already the ${words[key]} of ${earlier.name} (line ${earlier.line})`),
+          problemAt(place, path, `${value} is already the ${nouns[key]} of ${earlier.name} (line ${earlier.line})`),
         ];
       }),
     ),

@@ -1,8 +1,10 @@
 import { RangeFault } from "../../util/ranges/fault.ts";
-import { compressNames, parseNewNames } from "../../util/ranges/ranges.ts";
+import { parseNewNames, subject } from "../../util/ranges/ranges.ts";
+import { describeIssues } from "../read/issues.ts";
 import {
   type Entry,
   entriesOf,
+  groupNames,
   lookUp,
   type MapTree,
   type Path,
@@ -10,6 +12,8 @@ import {
   placeInText,
   placeOf,
   problemAt,
+  problemIn,
+  providerOf,
   type ScalarTree,
   textOf,
 } from "../read/tree.ts";
@@ -89,7 +93,7 @@ function sharedMachines(groups: readonly Group[]): readonly SpecProblem[] {
       problemAt(
         machinesPlace(group),
         ["groups", group.name, "machines"],
-        `${compressNames(names)} ${names.length === 1 ? "is" : "are"} already in the group "${owner.name}" (line ${machinesPlace(owner).line})`,
+        `${subject(names, "is", "are")} already in the group "${owner.name}" (line ${machinesPlace(owner).line})`,
       ),
     );
   });
@@ -102,27 +106,15 @@ function checkOverrides(group: Group): readonly SpecProblem[] {
     const start = entry.keyTextPlace;
     const read = readRange(key, (offset) => ({ ...start, column: start.column + offset }), path);
     if (read.kind === "problem") return [read.problem];
-    const strangers = read.names.filter((name) => group.valid && !group.names.includes(name));
+    const outside = read.names.filter((name) => group.valid && !group.names.includes(name));
     const twice = read.names.filter((name) => seen.has(name));
     for (const name of read.names) seen.set(name, key);
-    const problems: SpecProblem[] = [];
-    if (strangers.length > 0)
-      problems.push(
-        problemAt(
-          start,
-          path,
-          `${compressNames(strangers)} ${strangers.length === 1 ? "is" : "are"} not in the group "${group.name}"`,
-        ),
-      );
-    if (twice.length > 0)
-      problems.push(
-        problemAt(
-          start,
-          path,
-          `${compressNames(twice)} ${twice.length === 1 ? "is" : "are"} already in another override of this group`,
-        ),
-      );
-    return problems;
+    const report = (names: readonly string[], what: string) =>
+      names.length === 0 ? [] : [problemAt(start, path, `${subject(names, "is", "are")} ${what}`)];
+    return [
+      ...report(outside, `not in the group "${group.name}"`),
+      ...report(twice, "already in another override of this group"),
+    ];
   });
 }
 
@@ -131,15 +123,10 @@ function missingManagers(tree: MapTree, groups: readonly Group[]): readonly Spec
   const needed = groups.some((group) => group.role === "worker" && (!group.valid || group.names.length > 0));
   const there = groups.some((group) => group.role === "manager" && (!group.valid || group.names.length > 0));
   if (!known || !needed || there) return [];
-  return [
-    problemAt(
-      placeOf(tree, ["groups"]),
-      ["groups"],
-      groups.some((group) => group.role === "manager")
-        ? "the groups of managers are empty: a swarm needs at least one manager"
-        : "no group has the role manager: a swarm needs at least one manager",
-    ),
-  ];
+  const why = groups.some((group) => group.role === "manager")
+    ? "the groups of managers are empty"
+    : "no group has the role manager";
+  return [problemIn(tree, ["groups"], `${why}: a swarm needs at least one manager`)];
 }
 
 function isRole(role: string): boolean {
@@ -164,11 +151,63 @@ function machinesPlace(group: Group): Place {
 
 /** Reports zones of groups whose provider has none. */
 export function checkZones(tree: MapTree, { zoneless }: Pick<ProviderBlocks, "zoneless">): readonly SpecProblem[] {
-  const usual = textOf(lookUp(tree, ["provider"])) ?? "";
-  return entriesOf(lookUp(tree, ["groups"])).flatMap(([name, { node }]) => {
-    const provider = textOf(lookUp(node, ["provider"])) ?? usual;
-    if (lookUp(node, ["zones"]) === undefined || !zoneless.has(provider)) return [];
+  return groupNames(tree).flatMap((name) => {
+    const provider = providerOf(tree, name) ?? "";
+    if (lookUp(tree, ["groups", name, "zones"]) === undefined || !zoneless.has(provider)) return [];
     const path = ["groups", name, "zones"];
-    return [problemAt(placeOf(tree, path), path, `the provider ${provider} has no zones; remove them`)];
+    return [problemIn(tree, path, `the provider ${provider} has no zones; remove them`)];
+  });
+}
+
+/** Reports what a provider can never create from the file: unknown sizes, or more machines than its options allow. */
+export function checkProviderLimits(
+  tree: MapTree,
+  groups: readonly GroupMachines[],
+  { faults, values }: Pick<ProviderBlocks, "faults" | "values">,
+): readonly SpecProblem[] {
+  return [...faults].flatMap(([provider, faultsOf]) => {
+    if (!(provider in values)) return []; // the block's own problems are reported elsewhere
+    const own = groups.filter(({ name }) => providerOf(tree, name) === provider);
+    const sizes = own.flatMap(({ name }) => valuesIn(tree, name, "size"));
+    const desired = {
+      sizes: [...new Set(sizes.map(({ value }) => value))],
+      machineCount: own.reduce((sum, { names }) => sum + names.length, 0),
+      options: values[provider],
+    };
+    return faultsOf(desired).flatMap((fault) => {
+      const paths =
+        "option" in fault
+          ? [[provider, fault.option]]
+          : sizes.filter(({ value }) => value === fault.size).map(({ path }) => path);
+      return paths.map((path) => problemIn(tree, path, fault.message));
+    });
+  });
+}
+
+/** The values of a key in a group and in its overrides. */
+function valuesIn(tree: MapTree, group: string, key: "size" | "image"): readonly { path: Path; value: string }[] {
+  const overrides = entriesOf(lookUp(tree, ["groups", group, "overrides"])).map(([range]) => ["overrides", range]);
+  return [[], ...overrides].flatMap((below) => {
+    const path = ["groups", group, ...below, key];
+    const value = textOf(lookUp(tree, path));
+    return value === undefined ? [] : [{ path, value }];
+  });
+}
+
+/** Checks the images of groups and overrides against the `image` option of their provider. */
+export function checkImages(
+  tree: MapTree,
+  { values, options }: Pick<ProviderBlocks, "values" | "options">,
+): readonly SpecProblem[] {
+  const images = groupNames(tree).flatMap((group) => valuesIn(tree, group, "image").map((one) => ({ ...one, group })));
+  return images.flatMap(({ path, group, value: image }) => {
+    const provider = providerOf(tree, group) ?? "";
+    const block = values[provider];
+    if (typeof block !== "object" || block === null) return []; // the block's own problems are reported elsewhere
+    const result = options[provider]?.safeParse({ ...block, image });
+    if (result === undefined || result.success) return [];
+    const issues = result.error.issues.filter((issue) => issue.path[0] === "image");
+    if (issues.length === 0) return [problemIn(tree, path, `the provider ${provider} has no images to choose from`)];
+    return describeIssues(issues, { tree, options, base: path.slice(0, -1) });
   });
 }

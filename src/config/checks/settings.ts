@@ -1,6 +1,17 @@
 import { type Ipv4Network, networksOverlap, parseIpv4Network } from "../../util/net/ipv4-network.ts";
 import { nearest } from "../../util/text/nearest.ts";
-import { entriesOf, lookUp, type MapTree, type Path, placeOf, problemAt, type Tree, textOf } from "../read/tree.ts";
+import {
+  groupNames,
+  itemsOf,
+  lookUp,
+  type MapTree,
+  type Path,
+  placeOf,
+  problemAt,
+  problemIn,
+  type Tree,
+  textOf,
+} from "../read/tree.ts";
 import { parsePorts } from "../schema/firewall.ts";
 import type { ProviderBlocks } from "../schema/provider-blocks.ts";
 import type { SpecProblem } from "../types.ts";
@@ -19,22 +30,21 @@ interface Pool {
 }
 
 function checkPools(tree: MapTree): readonly SpecProblem[] {
-  const list = lookUp(tree, POOLS);
-  const pools = list?.kind === "list" ? list.items.flatMap((item, index) => readPool(item, [...POOLS, index])) : [];
+  const pools = itemsOf(lookUp(tree, POOLS)).flatMap((item, index) => readPool(item, [...POOLS, index]));
   return pools.flatMap((pool, index) => {
     const problems: SpecProblem[] = [];
     const overlapping = pools.slice(0, index).find((other) => networksOverlap(pool.network, other.network));
     if (overlapping !== undefined) {
       const message = `${pool.network.canonical} overlaps ${overlapping.network.canonical}`;
-      problems.push(at(tree, [...pool.path, "base"], message));
+      problems.push(problemIn(tree, [...pool.path, "base"], message));
     }
     const first = pools[0]?.size;
     if (pool.size !== undefined && pool.size < pool.network.prefix) {
       const message = `subnets of /${pool.size} do not fit into ${pool.network.canonical}`;
-      problems.push(at(tree, [...pool.path, "size"], message));
+      problems.push(problemIn(tree, [...pool.path, "size"], message));
     } else if (pool.size !== undefined && first !== undefined && pool.size !== first) {
       problems.push(
-        at(tree, [...pool.path, "size"], `must be ${first} too: a swarm has one subnet size for all its pools`),
+        problemIn(tree, [...pool.path, "size"], `must be ${first} too: a swarm has one subnet size for all its pools`),
       );
     }
     return problems;
@@ -55,11 +65,7 @@ function checkEngine(tree: MapTree): readonly SpecProblem[] {
   if (version === undefined || install !== "distro") return [];
   const message =
     "version and install: distro cannot be combined: only Docker's repository offers a choice of versions";
-  return [at(tree, ["engine", "version"], message)];
-}
-
-function at(tree: MapTree, path: Path, message: string): SpecProblem {
-  return problemAt(placeOf(tree, path), path, message);
+  return [problemIn(tree, ["engine", "version"], message)];
 }
 
 /**
@@ -87,15 +93,14 @@ function unenforced(tree: MapTree, firewalls: ProviderBlocks["firewalls"]): read
   if (firewalls.size === 0 || [...firewalls.values()].some((firewall) => firewall !== "none")) return [];
   const names = [...firewalls.keys()].join(" and ");
   const message = `machines of ${names} cannot be reached from outside and have no firewall; remove this block`;
-  return [problemAt(placeOf(tree, ["firewall"]), ["firewall"], message)];
+  return [problemIn(tree, ["firewall"], message)];
 }
 
 function unknownGroups(tree: MapTree): readonly SpecProblem[] {
-  const known = entriesOf(lookUp(tree, ["groups"])).map(([name]) => name);
+  const known = groupNames(tree);
   return publications(tree).flatMap((path) => {
-    const groups = lookUp(tree, [...path, "groups"]);
-    if (groups?.kind !== "list") return [];
-    return groups.items.flatMap((item, index) => {
+    const groups = itemsOf(lookUp(tree, [...path, "groups"]));
+    return groups.flatMap((item, index) => {
       const name = textOf(item);
       if (name === undefined || known.includes(name)) return [];
       const near = nearest(name, known);
@@ -118,9 +123,8 @@ function openEngines(tree: MapTree): readonly SpecProblem[] {
   const dataPath = Number(textOf(lookUp(tree, ["swarm", "dataPathPort"])));
   const closed = [...ownPorts, [dataPath, "the overlay networks, which have no authentication"] as const];
   return publications(tree).flatMap((path) => {
-    const ports = lookUp(tree, [...path, "ports"]);
-    if (ports?.kind !== "list") return [];
-    return ports.items.flatMap((item, index) => {
+    const ports = itemsOf(lookUp(tree, [...path, "ports"]));
+    return ports.flatMap((item, index) => {
       const range = parsePorts(textOf(item) ?? "");
       const own = range && closed.find(([port]) => range.from <= port && port <= range.to);
       if (!own) return [];
@@ -133,14 +137,12 @@ function openEngines(tree: MapTree): readonly SpecProblem[] {
 
 function openToOperators(tree: MapTree): readonly SpecProblem[] {
   const path = ["engine", "api"];
-  const operators = lookUp(tree, ["firewall", "operators"]);
-  if (textOf(lookUp(tree, path)) !== "operators" || (operators?.kind === "list" && operators.items.length > 0))
-    return [];
+  const operators = itemsOf(lookUp(tree, ["firewall", "operators"]));
+  if (textOf(lookUp(tree, path)) !== "operators" || operators.length > 0) return [];
   const message = "operators needs firewall.operators; otherwise use members, loopback or off";
-  return [problemAt(placeOf(tree, path), path, message)];
+  return [problemIn(tree, path, message)];
 }
 
 function publications(tree: MapTree): readonly Path[] {
-  const list = lookUp(tree, ["firewall", "publish"]);
-  return list?.kind === "list" ? list.items.map((_, index) => ["firewall", "publish", index]) : [];
+  return itemsOf(lookUp(tree, ["firewall", "publish"])).map((_, index) => ["firewall", "publish", index]);
 }

@@ -1,7 +1,11 @@
 import { isMap, isScalar, isSeq, parseDocument } from "yaml";
+import { saysCredential } from "../../util/credentials.ts";
 import { BeltError, messageOf } from "../../util/errors.ts";
-import { guardVariables } from "../read/guard-variables.ts";
-import type { Scalar } from "../read/tree.ts";
+import { nearest } from "../../util/text/nearest.ts";
+import { guardVariables } from "../read/read-document.ts";
+import { splitKeys } from "../read/sets.ts";
+import { type Scalar, typedScalar } from "../read/tree.ts";
+import { type JsonSchema, knownKeys, schemasAt } from "../schema/json-schema.ts";
 import { adding, entryInLines, overwriting, pairOf, setting, spliced } from "./splices.ts";
 
 /** A value, and its path from the top of the file. */
@@ -53,4 +57,46 @@ function refuseObstacle(parent: readonly string[]): never {
   throw new BeltError("usage.invalid", `${where} is not a map of keys, so nothing can be set in it`, {
     hint: "edit the cluster file by hand",
   });
+}
+
+/**
+ * Resolves `key=word` of `belt cluster update` to a change in the cluster file. The key is a path such as `engine.version`, or a
+ * single key of the provider's block, such as `region`. The schema decides whether the word is text or a number.
+ *
+ * @throws BeltError `usage.invalid` for an unknown key; the hint names the nearest one.
+ */
+export function resolveSetting(
+  schema: JsonSchema,
+  provider: string,
+  setting: { readonly key: string; readonly word: string },
+): KeyChange {
+  const keys = splitKeys(setting.key);
+  const own = knownKeys(schema, []);
+  const inBlock =
+    keys.length === 1 && !own.includes(setting.key) && knownKeys(schema, [provider]).includes(setting.key);
+  const path = inBlock ? [provider, ...keys] : keys;
+  const targets = schemasAt(schema, path);
+  if (keys.includes("") || targets.length === 0) throw unknownKey(schema, provider, keys);
+  const isTextKey = targets.some(isText);
+  return [path, isTextKey ? setting.word : typedScalar(setting.word)];
+}
+
+function isText(schema: JsonSchema): boolean {
+  return schema.type === "string";
+}
+
+function unknownKey(schema: JsonSchema, provider: string, keys: readonly string[]): BeltError {
+  const depth = Math.max(
+    0,
+    keys.findIndex((_, index) => schemasAt(schema, keys.slice(0, index + 1)).length === 0),
+  );
+  const parent = keys.slice(0, depth);
+  const candidates =
+    depth === 0 ? [...knownKeys(schema, []), ...knownKeys(schema, [provider])] : knownKeys(schema, parent);
+  const near = nearest(keys[depth] ?? "", candidates);
+  const other = saysCredential(keys.join("."))
+    ? "credentials are not kept there: set them in the environment, such as DIGITALOCEAN_ACCESS_TOKEN"
+    : "belt schema lists the keys";
+  const hint = near === undefined ? other : `did you mean ${[...parent, near].join(".")}?`;
+  return new BeltError("usage.invalid", `the cluster file has no key "${keys.join(".")}"`, { hint });
 }

@@ -1,10 +1,9 @@
 import { type Document, isMap, isScalar, type Pair, parseDocument } from "yaml";
 import { BeltError } from "../../util/errors.ts";
 import { compressNames, parseRange } from "../../util/ranges/ranges.ts";
-import { guardVariables } from "../read/guard-variables.ts";
 import { hostsInRange, isHostRange } from "../read/host-ranges.ts";
-import type { GroupRole } from "../types.ts";
-import { ungroupedMachines } from "../types.ts";
+import { guardVariables } from "../read/read-document.ts";
+import { type GroupRole, ungroupedMachines } from "../types.ts";
 import { setInClusterFile } from "./edit.ts";
 import { type EntryInText, keyOf, pairOf, renaming, replacing, setting, spliced } from "./splices.ts";
 

@@ -1,6 +1,5 @@
 import { isCollection, isMap, isNode, isPair, isScalar, type Pair, type YAMLMap } from "yaml";
-import type { Scalar } from "../read/tree.ts";
-import { typedScalar } from "../read/typed-scalar.ts";
+import { type Scalar, typedScalar } from "../read/tree.ts";
 
 /** A part of a text, and what takes its place. All other characters stay. */
 export interface Splice {

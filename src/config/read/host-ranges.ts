@@ -3,7 +3,7 @@ import { expandAddresses } from "../../util/net/address-range.ts";
 import { RangeFault } from "../../util/ranges/fault.ts";
 import { parseNewNames } from "../../util/ranges/ranges.ts";
 import type { SpecProblem } from "../types.ts";
-import { type Entry, entriesOf, entryAt, type MapTree, problemAt, type Tree, textOf } from "./tree.ts";
+import { changedAt, type Entry, groupNames, lookUp, type MapTree, problemAt, textOf } from "./tree.ts";
 
 /** The keys of a host that differ for every host of a range. */
 const addressKeys = ["address", "privateAddress"] as const;
@@ -20,7 +20,7 @@ export function isHostRange(key: string): boolean {
 }
 
 /**
- * The hosts that a range stands for, as in `node[1:3]: { address: "10.0.0.[11:13]" }`: its addresses are taken in turn.
+ * The hosts that a range stands for, as in `node[1:3]: { address: "10.0.0.[11:13]" }`: its addresses are taken in order.
  *
  * @throws BeltError `usage.invalid` for an invalid range, or more or fewer addresses than names.
  */
@@ -45,63 +45,44 @@ export function hostsInRange(key: string, textAt: (key: string) => string | unde
 /** Replaces each range in the `hosts` of the file's groups by its hosts, which have the place of the range. */
 export function expandHosts(tree: MapTree): { readonly tree: MapTree; readonly problems: readonly SpecProblem[] } {
   const problems: SpecProblem[] = [];
-  const expanded = changed(tree, "groups", (groups) =>
-    entriesOf(groups).reduce<Tree>(
-      (all, [group]) =>
-        changed(all, group, (one) =>
-          changed(one, "hosts", (hosts) => {
-            if (hosts.kind !== "map" || ![...hosts.entries.keys()].some(isHostRange)) return hosts;
-            return { ...hosts, entries: expandedEntries(hosts, group, problems) };
-          }),
-        ),
-      groups,
-    ),
-  );
-  return { tree: expanded.kind === "map" ? expanded : tree, problems };
+  let expanded = tree;
+  for (const group of groupNames(tree))
+    expanded = changedAt(expanded, ["groups", group, "hosts"], (hosts) =>
+      hosts.kind === "map" ? { ...hosts, entries: expandedEntries(hosts, group, problems) } : hosts,
+    );
+  return { tree: expanded, problems };
 }
 
 function expandedEntries(hosts: MapTree, group: string, problems: SpecProblem[]): ReadonlyMap<string, Entry> {
   const all = new Map<string, Entry>();
   for (const [key, entry] of hosts.entries) {
-    const tell = (message: string, offset = 0): void => {
+    const report = (message: string, offset = 0): void => {
       const place = { ...entry.keyTextPlace, column: entry.keyTextPlace.column + offset };
       problems.push(problemAt(place, ["groups", group, "hosts", key], message));
     };
     try {
-      const some = isHostRange(key)
-        ? hostsInRange(key, (which) => textOf(entryAt(entry.node, [which])?.node))
-        : undefined;
-      for (const [name, one] of some
-        ? some.map((host) => [host.name, entryOf(entry, host)] as const)
-        : [[key, entry] as const]) {
+      const textAt = (which: string) => textOf(lookUp(entry.node, [which]));
+      const named = isHostRange(key) ? hostsInRange(key, textAt) : [{ name: key, own: new Map() }];
+      for (const host of named) {
+        const { name } = host;
         const earlier = all.get(name);
-        if (earlier) tell(`${name} is already in line ${earlier.keyPlace.line}`);
-        all.set(name, one);
+        if (earlier) report(`${name} is already in line ${earlier.keyPlace.line}`);
+        all.set(name, entryOf(entry, host));
       }
     } catch (error) {
       if (!isBeltError(error, "usage.invalid")) throw error;
       const says = error instanceof RangeFault ? error.says : error.message;
-      tell(error.hint === undefined ? says : `${says}: ${error.hint}`, error instanceof RangeFault ? error.at : 0);
+      report(error.hint === undefined ? says : `${says}: ${error.hint}`, error instanceof RangeFault ? error.at : 0);
     }
   }
   return all;
 }
 
 function entryOf(entry: Entry, { own }: HostInRange): Entry {
-  const node = [...own].reduce<Tree>(
-    (all, [key, text]) =>
-      changed(all, key, (value) =>
-        value.kind === "scalar" ? { ...value, value: text, text, textPlace: undefined } : value,
-      ),
-    entry.node,
-  );
+  let { node } = entry;
+  for (const [key, text] of own)
+    node = changedAt(node, [key], (old) =>
+      old.kind === "scalar" ? { ...old, value: text, text, textPlace: undefined } : old,
+    );
   return { ...entry, node };
-}
-
-/** A map with another value for a key; anything else, and a map without the key, as it is. */
-function changed(tree: Tree, key: string, change: (value: Tree) => Tree): Tree {
-  const entry = entryAt(tree, [key]);
-  if (tree.kind !== "map" || !entry) return tree;
-  const node = change(entry.node);
-  return node === entry.node ? tree : { ...tree, entries: new Map(tree.entries).set(key, { ...entry, node }) };
 }

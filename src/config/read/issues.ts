@@ -1,14 +1,47 @@
 import type { z } from "zod";
 import { nearest } from "../../util/text/nearest.ts";
-import { type JsonSchema, knownKeys } from "../schema/json-schema.ts";
+import { clusterFileJsonSchema, knownKeys } from "../schema/json-schema.ts";
 import type { SpecProblem } from "../types.ts";
-import { type Entry, entryAt, lookUp, type MapTree, type Path, placeOf, problemAt, type Tree } from "./tree.ts";
+import { formatPath, keyProblemIn, lookUp, type MapTree, type Path, problemIn, type Tree } from "./tree.ts";
+
+/**
+ * Parses a tree with a schema. A soft scalar (from a variable or a `--set` without quotes) is first parsed with its YAML type,
+ * and as text if the schema refuses that type: `29.10` is a version, `5` a number.
+ */
+export function parseTree<T extends z.ZodType>(schema: T, tree: Tree | undefined): z.ZodSafeParseResult<z.output<T>> {
+  const first = schema.safeParse(toPlain(tree, new Set()));
+  if (first.success) return first;
+  const asText = new Set(
+    first.error.issues.flatMap((issue) => {
+      const path = issue.path.map((step) => (typeof step === "number" ? step : String(step)));
+      return isTypeIssue(issue) && isSoft(lookUp(tree, path)) ? [formatPath(path)] : [];
+    }),
+  );
+  return asText.size === 0 ? first : schema.safeParse(toPlain(tree, asText));
+}
+
+function isTypeIssue(issue: z.core.$ZodIssue): boolean {
+  return issue.code === "invalid_type" || issue.code === "invalid_union";
+}
+
+function isSoft(tree: Tree | undefined): boolean {
+  return tree?.kind === "scalar" && tree.soft && typeof tree.value !== "string";
+}
+
+function toPlain(tree: Tree | undefined, asText: ReadonlySet<string>, path: Path = []): unknown {
+  if (tree === undefined) return undefined;
+  if (tree.kind === "scalar") return tree.soft && asText.has(formatPath(path)) ? tree.text : tree.value;
+  if (tree.kind === "list") return tree.items.map((item, index) => toPlain(item, asText, [...path, index]));
+  return Object.fromEntries(
+    [...tree.entries].map(([key, entry]) => [key, toPlain(entry.node, asText, [...path, key])]),
+  );
+}
 
 /** The context for describing an issue. */
 export interface IssueContext {
   readonly tree: MapTree;
-  /** The JSON Schema of the whole file, to suggest the nearest known key; called only if a key is unknown. */
-  readonly schema: () => JsonSchema;
+  /** The schemas of the providers' blocks, to suggest the nearest known key. */
+  readonly options: Readonly<Record<string, z.ZodType>>;
   /** The base path of the issues. */
   readonly base: Path;
 }
@@ -25,10 +58,11 @@ function describeIssue(issue: Issue, context: IssueContext): readonly SpecProble
   const meant = issue.code === "invalid_union" ? issue.errors.find(isOfItsKind) : undefined;
   if (meant) return meant.flatMap((one) => describeIssue({ ...one, path: [...issue.path, ...one.path] }, context));
   if (issue.code === "unrecognized_keys") return issue.keys.flatMap((key) => describeUnknownKey(key, path, context));
-  if (issue.code === "invalid_key") return [describeBadKey(issue, path, context)];
+  if (issue.code === "invalid_key")
+    return [keyProblemIn(context.tree, path, `the key ${issue.issues[0]?.message ?? issue.message}`)];
   const missing = lookUp(context.tree, path) === undefined;
   const message = missing ? describeMissing(issue, path) : describeValue(issue, lookUp(context.tree, path));
-  return [problemAt(placeOf(context.tree, path), path, message)];
+  return [problemIn(context.tree, path, message)];
 }
 
 /** Whether a value has the right type for one of several alternatives: then its problems are those that count. */
@@ -38,23 +72,15 @@ function isOfItsKind(issues: readonly Issue[]): boolean {
 
 function describeUnknownKey(key: string, parent: Path, context: IssueContext): readonly SpecProblem[] {
   const path = [...parent, key];
-  const near = nearest(key, knownKeys(context.schema(), parent));
+  const near = nearest(key, knownKeys(clusterFileJsonSchema(context.options), parent));
   const message =
     near === undefined ? "is not a known key" : `is not a known key; did you mean ${JSON.stringify(near)}?`;
-  return [problemAt(keyPlaceOf(context.tree, path), path, message)];
-}
-
-function describeBadKey(issue: z.core.$ZodIssueInvalidKey, path: Path, context: IssueContext): SpecProblem {
-  return problemAt(keyPlaceOf(context.tree, path), path, `the key ${issue.issues[0]?.message ?? issue.message}`);
-}
-
-function keyPlaceOf(tree: MapTree, path: Path): Entry["keyPlace"] {
-  return entryAt(tree, path)?.keyPlace ?? placeOf(tree, path);
+  return [keyProblemIn(context.tree, path, message)];
 }
 
 function describeMissing(issue: Issue, path: Path): string {
   const name = path.at(-1);
-  if (issue.code === "invalid_value") return `${name} is missing: write ${listOf(issue.values)}`;
+  if (issue.code === "invalid_value") return `${name} is missing: write ${issue.values.map(String).join(" or ")}`;
   return `${name} is missing`;
 }
 
@@ -63,28 +89,28 @@ function describeValue(issue: Issue, node: Tree | undefined): string {
   if (issue.code === "invalid_value") return describeChoice(issue.values, value?.text ?? "this");
   if (issue.code === "invalid_type") return describeType(issue.expected, node);
   if (issue.code === "too_small" || issue.code === "too_big") return describeBound(issue);
-  const said =
+  const quoted =
     value === undefined || value.text === "" || value.text.length > 60 ? "" : `${JSON.stringify(value.text)} `;
-  return `${said}${lowerFirst(issue.message)}`;
+  return `${quoted}${lowerFirst(issue.message)}`;
 }
 
 function describeBound(issue: z.core.$ZodIssueTooSmall | z.core.$ZodIssueTooBig): string {
-  const [word, bound] = issue.code === "too_small" ? ["at least", issue.minimum] : ["at most", issue.maximum];
+  const [limit, bound] = issue.code === "too_small" ? ["at least", issue.minimum] : ["at most", issue.maximum];
   if (issue.origin === "string" && issue.code === "too_small" && bound === 1) return "must not be empty";
   const unit = issue.origin === "string" ? " characters" : issue.origin === "array" ? " items" : "";
   const verb = unit === "" ? "must be" : "must have";
-  return `${verb} ${word} ${bound}${unit}`;
+  return `${verb} ${limit} ${bound}${unit}`;
 }
 
-function describeChoice(values: readonly unknown[], given: string): string {
-  const words = values.map(String);
-  const near = nearest(given, words);
+function describeChoice(values: readonly unknown[], written: string): string {
+  const choices = values.map(String);
+  const near = nearest(written, choices);
   const only =
-    words.length === 1 ? `must be ${words[0]}, not ${given}` : `"${given}" is not one of ${words.join(", ")}`;
-  return near === undefined || words.length === 1 ? only : `${only}; did you mean "${near}"?`;
+    choices.length === 1 ? `must be ${choices[0]}, not ${written}` : `"${written}" is not one of ${choices.join(", ")}`;
+  return near === undefined || choices.length === 1 ? only : `${only}; did you mean "${near}"?`;
 }
 
-const WANTED: Readonly<Record<string, string>> = {
+const typeNames: Readonly<Record<string, string>> = {
   string: "text",
   number: "a number",
   int: "a whole number",
@@ -95,15 +121,11 @@ const WANTED: Readonly<Record<string, string>> = {
 };
 
 function describeType(expected: string, node: Tree | undefined): string {
-  const wanted = WANTED[expected] ?? expected;
-  if (node === undefined || node.kind !== "scalar") return `must be ${wanted}, not a ${node?.kind ?? "map"}`;
-  if (node.value === null) return `has no value: it must be ${wanted}`;
+  const type = typeNames[expected] ?? expected;
+  if (node === undefined || node.kind !== "scalar") return `must be ${type}, not a ${node?.kind ?? "map"}`;
+  if (node.value === null) return `has no value: it must be ${type}`;
   if (expected === "string" && node.plain) return `must be text, so put it in quotes: "${node.text}"`;
-  return `must be ${wanted}, not ${JSON.stringify(node.text)}`;
-}
-
-function listOf(values: readonly unknown[]): string {
-  return values.map(String).join(" or ");
+  return `must be ${type}, not ${JSON.stringify(node.text)}`;
 }
 
 function lowerFirst(text: string): string {

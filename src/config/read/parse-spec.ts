@@ -1,26 +1,19 @@
-import type { z } from "zod";
 import { nearest } from "../../util/text/nearest.ts";
 import { checkHosts } from "../checks/hosts.ts";
-import { checkMachines, checkZones } from "../checks/machines.ts";
-import { checkImages, checkProviderLimits } from "../checks/provider-limits.ts";
+import { checkImages, checkMachines, checkProviderLimits, checkZones } from "../checks/machines.ts";
 import { checkFirewall, checkSettings } from "../checks/settings.ts";
-import { clusterFileJsonSchema } from "../schema/json-schema.ts";
-import { type PluginOptions, readProviders } from "../schema/provider-blocks.ts";
-import { readProviderPaths } from "../schema/provider-paths.ts";
+import { type Plugins, readProviderPaths, readProviders } from "../schema/provider-blocks.ts";
 import { clusterFile } from "../schema/schema.ts";
 import type { ClusterSpec, SpecProblem } from "../types.ts";
 import { fillFiles } from "./fill-files.ts";
 import { expandHosts } from "./host-ranges.ts";
-import { describeIssues } from "./issues.ts";
-import { parseTree } from "./parse-tree.ts";
+import { describeIssues, parseTree } from "./issues.ts";
 import { sortProblems } from "./problems.ts";
 import { readDocument } from "./read-document.ts";
 import { applySets, parseSets, type Sets } from "./sets.ts";
 import { toSpec } from "./to-spec.ts";
 import { lookUp, type MapTree, problemAt, textOf } from "./tree.ts";
 import { substitute } from "./variables.ts";
-
-type Plugins = Readonly<Record<string, () => Promise<PluginOptions>>>;
 
 /** A cluster file, and the inputs for reading it. */
 export interface SpecInput {
@@ -78,13 +71,13 @@ async function readFilled(input: SpecInput, filled: Filled): Promise<ParsedSpec>
   const copied = input.readBeside
     ? await fillFiles(blocks.rest, input.readBeside)
     : { tree: blocks.rest, problems: [] };
-  const read = readFile(copied.tree, blocks.options);
+  const read = parseTree(clusterFile, copied.tree);
   const machines = checkMachines(filled.tree);
   const later = [
     ...declared.problems,
     ...blocks.problems,
     ...copied.problems,
-    ...read.problems,
+    ...describeIssues(read.error?.issues ?? [], { tree: copied.tree, options: blocks.options, base: [] }),
     ...machines.problems,
     ...checkHosts(filled.tree),
     ...checkSettings(filled.tree),
@@ -95,8 +88,8 @@ async function readFilled(input: SpecInput, filled: Filled): Promise<ParsedSpec>
   ];
   const unfilled = new Set(filled.problems.map(({ key }) => key).filter((key) => key !== ""));
   const problems = [...filled.problems, ...later.filter(({ key }) => !unfilled.has(key))];
-  if (problems.length > 0 || read.file === undefined) return refused(problems);
-  return { kind: "spec", spec: toSpec(read.file, blocks), asked: filled.asked, passwords: filled.passwords };
+  if (problems.length > 0 || !read.success) return refused(problems);
+  return { kind: "spec", spec: toSpec(read.data, blocks), asked: filled.asked, passwords: filled.passwords };
 }
 
 function refused(problems: readonly SpecProblem[]): ParsedSpec {
@@ -119,7 +112,7 @@ function fillIn(input: Omit<SpecInput, "providers">): Filled {
   const changed = applySets(read.tree, sets.paths);
   const typed = new Set(sets.paths.map(({ value }) => value));
   const filled = substitute(changed.tree, {
-    given: sets.variables,
+    typed: sets.variables,
     env: input.env,
     isTyped: (scalar) => input.onlyChecked === true || typed.has(scalar),
   });
@@ -149,18 +142,6 @@ function unusedVariables(sets: Sets, asked: ReadonlySet<string>, file: string): 
     const meant = near === undefined ? "" : `; did you mean ${near}?`;
     return [problemAt(place, [], `${file} has no \${${name}}${meant}`)];
   });
-}
-
-interface ReadFile {
-  readonly file: z.output<typeof clusterFile> | undefined;
-  readonly problems: readonly SpecProblem[];
-}
-
-function readFile(tree: MapTree, options: Readonly<Record<string, z.ZodType>>): ReadFile {
-  const result = parseTree(clusterFile, tree);
-  if (result.success) return { file: result.data, problems: [] };
-  const context = { tree, schema: () => clusterFileJsonSchema(options), base: [] };
-  return { file: undefined, problems: describeIssues(result.error.issues, context) };
 }
 
 /** Shorter values such as `true`, `3` or `nyc3` are not secrets, and occur inside many words. */

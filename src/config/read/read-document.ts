@@ -13,7 +13,6 @@ import {
 } from "yaml";
 import { messageOf } from "../../util/errors.ts";
 import type { SpecProblem } from "../types.ts";
-import { guardVariables } from "./guard-variables.ts";
 import {
   type Entry,
   type MapTree,
@@ -69,7 +68,7 @@ function readNew(file: string, text: string): ReadDocument {
     const places = placesOf(file, text, lines);
     const exhausted = document.errors.filter(({ code }) => code === "RESOURCE_EXHAUSTION").map(({ pos }) => pos[0]);
     if (exhausted.length > 0) return refusal(places(Math.min(...exhausted)), tooDeep);
-    const faults = [...worthTelling(document.errors), ...document.warnings];
+    const faults = [...worthReporting(document.errors), ...document.warnings];
     const problems = faults.map((fault) => problemAt(places(fault.pos[0]), [], guarded.restore(describeSyntax(fault))));
     if (faults.length > 0) return { tree: undefined, problems };
     const walked = walkDocument({ document, text, places, restore: guarded.restore, problems: [], nodes: 0 }, top);
@@ -84,10 +83,10 @@ function readNew(file: string, text: string): ReadDocument {
 const misleading: ReadonlySet<string> = new Set(["UNEXPECTED_TOKEN", "TAB_AS_INDENT"]);
 
 /** Drops follow-up errors. */
-function worthTelling(errors: readonly YAMLParseError[]): readonly YAMLParseError[] {
+function worthReporting(errors: readonly YAMLParseError[]): readonly YAMLParseError[] {
   const lostAt = Math.min(...errors.filter(({ code }) => misleading.has(code)).map(({ pos }) => pos[0]));
-  const told = errors.filter((error) => error.pos[0] <= lostAt);
-  return told.filter((error, index) => told.findIndex(({ pos }) => pos[0] === error.pos[0]) === index);
+  const reported = errors.filter((error) => error.pos[0] <= lostAt);
+  return reported.filter((error, index) => reported.findIndex(({ pos }) => pos[0] === error.pos[0]) === index);
 }
 
 function refusal(place: Place, message: string): ReadDocument {
@@ -240,4 +239,33 @@ function scalarOf(value: unknown): Scalar {
 
 function startOf(node: unknown): number {
   return isScalar(node) || isMap(node) || isSeq(node) || isAlias(node) ? (node.range?.[0] ?? 0) : 0;
+}
+
+/** A text in which no `${…}` can break YAML's grammar, and the function that restores values read from it. */
+export interface GuardedText {
+  readonly text: string;
+  readonly restore: (text: string) => string;
+}
+
+/** Unicode's private-use area, to which ASCII characters are shifted. */
+const OFFSET = 0xe000;
+
+/**
+ * Makes `{ password: ${VAR} }` valid YAML, where a brace would otherwise start a map: the characters of each `${…}` are replaced
+ * one for one with private-use characters, so that offsets stay the same. References with quotes or backslashes are left to
+ * YAML's own quoting.
+ */
+export function guardVariables(text: string): GuardedText {
+  if (/[\uE000-\uE07F]/.test(text)) return { text, restore: (same) => same };
+  const guarded = text.replace(/\$\{[^}"'\\\r\n]*\}/g, (reference) => shift(reference, OFFSET));
+  return { text: guarded, restore: (read) => read.replace(/[\uE000-\uE07F]+/g, (letters) => shift(letters, -OFFSET)) };
+}
+
+function shift(text: string, by: number): string {
+  return [...text].map((char) => (isShiftable(char) ? String.fromCharCode(char.charCodeAt(0) + by) : char)).join("");
+}
+
+function isShiftable(char: string): boolean {
+  const code = char.charCodeAt(0);
+  return code < 0x80 || (code >= OFFSET && code < OFFSET + 0x80);
 }

@@ -9,8 +9,8 @@ import {
   problemAt,
   type ScalarTree,
   type Tree,
+  typedScalar,
 } from "./tree.ts";
-import { typedScalar } from "./typed-scalar.ts";
 
 /** One value for one path of the cluster file, from the command line. */
 export interface PathSet {
@@ -19,7 +19,7 @@ export interface PathSet {
   readonly keyPlace: Place;
 }
 
-/** All `--set` words, parsed. */
+/** All `--set` arguments, parsed. */
 export interface Sets {
   readonly paths: readonly PathSet[];
   readonly variables: ReadonlyMap<string, string>;
@@ -34,23 +34,23 @@ export interface Sets {
  * capitals. A dot inside a key is written `\.`. The value of a path is one YAML scalar: `5`, `true`, `"5"`; without quotes, the
  * schema decides between number and text.
  */
-export function parseSets(words: readonly string[]): Sets {
+export function parseSets(args: readonly string[]): Sets {
   const paths: PathSet[] = [];
   const problems: SpecProblem[] = [];
   const variables = new Map<string, string>();
   const variablePlaces = new Map<string, Place>();
-  for (const word of words) {
-    const place: Place = { file: "--set", line: 1, column: 1, lineText: word };
-    const equals = word.indexOf("=");
-    const name = equals < 0 ? word : word.slice(0, equals);
+  for (const argument of args) {
+    const place: Place = { file: "--set", line: 1, column: 1, lineText: argument };
+    const equals = argument.indexOf("=");
+    const name = equals < 0 ? argument : argument.slice(0, equals);
     const path = splitKeys(name);
     if (equals < 0) problems.push(problemAt(place, [], "needs a value: write --set key=value"));
     else if (path.includes(""))
       problems.push(problemAt(place, [], "needs a key before the equals sign, with no empty part"));
     else if (isVariable(name)) {
-      variables.set(name, word.slice(equals + 1));
+      variables.set(name, argument.slice(equals + 1));
       variablePlaces.set(name, place);
-    } else paths.push({ path, keyPlace: place, value: readValue(word, equals + 1, place) });
+    } else paths.push({ path, keyPlace: place, value: readValue(argument, equals + 1, place) });
   }
   return { paths, variables, variablePlaces, problems };
 }
@@ -80,8 +80,8 @@ export function isVariable(name: string): boolean {
   return /^[A-Z_][A-Z0-9_]*$/.test(name);
 }
 
-function readValue(word: string, from: number, place: Place): ScalarTree {
-  const text = word.slice(from);
+function readValue(argument: string, from: number, place: Place): ScalarTree {
+  const text = argument.slice(from);
   const textPlace = { ...place, column: from + 1 };
   const document = /^["']/.test(text) ? parseDocument(text, { prettyErrors: false }) : undefined;
   const quoted = document?.contents;

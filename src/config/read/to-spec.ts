@@ -75,8 +75,8 @@ function rolloutsOf({ rollout, groups }: ClusterFile): Pick<ClusterSpec, "rollou
 }
 
 function rolloutOf({ hold, ...rollout }: NonNullable<ClusterFile["rollout"]>): Partial<RolloutSpec> {
-  const given = Object.entries(rollout).filter(([, value]) => value !== undefined);
-  return { ...Object.fromEntries(given), ...(hold === undefined ? {} : { holdMs: parseDurationMs(hold) ?? 0 }) };
+  const written = Object.entries(rollout).filter(([, value]) => value !== undefined);
+  return { ...Object.fromEntries(written), ...(hold === undefined ? {} : { holdMs: parseDurationMs(hold) ?? 0 }) };
 }
 
 function backupOf({ every, ...backup }: NonNullable<ClusterFile["backup"]>): ClusterSpec["backup"] {

@@ -110,3 +110,50 @@ function childOf(node: Tree | undefined, step: string | number): Tree | undefine
   if (node?.kind === "list") return node.items[Number(step)];
   return undefined;
 }
+
+/** A problem with the value at a path. */
+export function problemIn(tree: Tree, path: Path, message: string): SpecProblem {
+  return problemAt(placeOf(tree, path), path, message);
+}
+
+/** A problem with the key at a path. */
+export function keyProblemIn(tree: Tree, path: Path, message: string): SpecProblem {
+  return problemAt(entryAt(tree, path)?.keyPlace ?? placeOf(tree, path), path, message);
+}
+
+/** The items of a list; empty for anything else. */
+export function itemsOf(tree: Tree | undefined): readonly Tree[] {
+  return tree?.kind === "list" ? tree.items : [];
+}
+
+/** The names of the file's groups. */
+export function groupNames(tree: Tree): readonly string[] {
+  return entriesOf(lookUp(tree, ["groups"])).map(([name]) => name);
+}
+
+/** The provider of a group: its own, or else the cluster's. */
+export function providerOf(tree: Tree, group: string): string | undefined {
+  return textOf(lookUp(tree, ["groups", group, "provider"])) ?? textOf(lookUp(tree, ["provider"]));
+}
+
+/** A map with another value at a path of keys; as it is if there is nothing. */
+export function changedAt<T extends Tree>(
+  tree: T,
+  [key, ...rest]: readonly string[],
+  change: (value: Tree) => Tree,
+): T {
+  const entry = key === undefined ? undefined : entryAt(tree, [key]);
+  if (tree.kind !== "map" || key === undefined || !entry) return tree;
+  const node = rest.length === 0 ? change(entry.node) : changedAt(entry.node, rest, change);
+  return { ...tree, entries: new Map(tree.entries).set(key, { ...entry, node }) };
+}
+
+/** The value of an unquoted word in YAML 1.2's core schema: null, a boolean, a number, or else the word itself. */
+export function typedScalar(text: string): Scalar {
+  if (/^(?:|~|null|Null|NULL)$/.test(text)) return null;
+  if (/^(?:true|True|TRUE)$/.test(text)) return true;
+  if (/^(?:false|False|FALSE)$/.test(text)) return false;
+  if (/^[-+]?(?:[0-9]+(?:\.[0-9]*)?|\.[0-9]+)(?:[eE][-+]?[0-9]+)?$/.test(text)) return Number(text);
+  if (/^0o[0-7]+$|^0x[0-9a-fA-F]+$/.test(text)) return Number(text);
+  return text;
+}

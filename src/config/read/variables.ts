@@ -1,13 +1,12 @@
 import { isCredential } from "../../util/credentials.ts";
 import { quoteArgument } from "../../util/process/shell.ts";
 import type { SpecProblem } from "../types.ts";
-import { type Entry, type Path, placeInText, problemAt, type ScalarTree, type Tree } from "./tree.ts";
-import { typedScalar } from "./typed-scalar.ts";
+import { type Entry, type Path, placeInText, problemAt, type ScalarTree, type Tree, typedScalar } from "./tree.ts";
 
 /** Where the values of `${VAR}` come from. */
 export interface Variables {
   /** The values of `--set VAR=value`; they have priority over the environment. */
-  readonly given: ReadonlyMap<string, string>;
+  readonly typed: ReadonlyMap<string, string>;
   readonly env: Readonly<Record<string, string | undefined>>;
   /** Whether this value came from `--set`, so that the user named its variables. */
   readonly isTyped: (scalar: ScalarTree) => boolean;
@@ -59,48 +58,38 @@ function fillScalar(work: Work, scalar: ScalarTree, path: Path): ScalarTree {
   const text = scalar.text.replace(REFERENCE, (found: string, body: string | undefined, offset: number) => {
     if (found === "$${") return "${";
     const result = resolve(work, body, { scalar, path });
-    if (result.kind === "value") return result.text;
-    work.problems.push(problemAt(placeInText(scalar, offset), path, result.message));
+    if (typeof result === "string") return result;
+    work.problems.push(problemAt(placeInText(scalar, offset), path, result.problem));
     return "";
   });
   const value = scalar.plain ? typedScalar(text) : text;
   return { ...scalar, value, text, soft: scalar.plain, textPlace: undefined };
 }
 
-type Resolved =
-  | { readonly kind: "value"; readonly text: string }
-  | { readonly kind: "problem"; readonly message: string };
-
 interface Spot {
   readonly scalar: ScalarTree;
   readonly path: Path;
 }
 
-function resolve(work: Work, body: string | undefined, spot: Spot): Resolved {
-  if (body === undefined) return { kind: "problem", message: "this ${ is never closed; $${ stands for ${ itself" };
+function resolve(work: Work, body: string | undefined, spot: Spot): string | { readonly problem: string } {
+  if (body === undefined) return { problem: "this ${ is never closed; $${ stands for ${ itself" };
   const match = /^([A-Za-z_][A-Za-z0-9_]*)(?::-([\s\S]*))?$/.exec(body);
   const name = match?.[1];
   if (name === undefined) {
-    return {
-      kind: "problem",
-      message: `\${${body}} is not a variable: write \${VAR} or \${VAR:-default}; $\${ stands for \${ itself`,
-    };
+    return { problem: `\${${body}} is not a variable: write \${VAR} or \${VAR:-default}; $\${ stands for \${ itself` };
   }
   work.asked.add(name);
   if (isPassword(spot.path)) work.passwords.add(name);
-  const { given, env } = work.variables;
-  const set = given.get(name) ?? env[name];
+  const { typed, env } = work.variables;
+  const set = typed.get(name) ?? env[name];
   const fallback = match?.[2];
-  if (fallback !== undefined && (set === undefined || set === "")) return { kind: "value", text: fallback };
+  if (fallback !== undefined && (set === undefined || set === "")) return fallback;
   if (set !== undefined) {
-    const isTyped = given.has(name) || work.variables.isTyped(spot.scalar);
+    const isTyped = typed.has(name) || work.variables.isTyped(spot.scalar);
     const fault = credentialFault({ name, value: set, isTyped, env }, spot);
-    return fault === undefined ? { kind: "value", text: set } : { kind: "problem", message: fault };
+    return fault === undefined ? set : { problem: fault };
   }
-  return {
-    kind: "problem",
-    message: `${name} is not set: export it, give --set ${name}=…, or write \${${name}:-default}`,
-  };
+  return { problem: `${name} is not set: export it, give --set ${name}=…, or write \${${name}:-default}` };
 }
 
 /** A variable in a cluster file, and its value. */

@@ -135,16 +135,16 @@ export interface HostFile {
   readonly mode: string;
 }
 
-type Given = z.output<typeof hostSettings>;
+type Written = z.output<typeof hostSettings>;
 
 /** The settings of a valid file, in an order that does not depend on the file's. Of several, the later ones win. */
-export function hostSpecOf(...given: readonly Given[]): HostSpec {
-  const values = given.flatMap(({ sysctl }) => Object.entries(sysctl === "large-swarm" ? largeSwarm : sysctl));
-  const hooks = given.flatMap((one) => Object.entries(one.hooks)).filter(([, text]) => text !== undefined);
-  const files = new Map(given.flatMap((one) => one.files.map((file) => [file.path, file] as const)));
+export function hostSpecOf(...written: readonly Written[]): HostSpec {
+  const values = written.flatMap(({ sysctl }) => Object.entries(sysctl === "large-swarm" ? largeSwarm : sysctl));
+  const hooks = written.flatMap((one) => Object.entries(one.hooks)).filter(([, text]) => text !== undefined);
+  const files = new Map(written.flatMap((one) => one.files.map((file) => [file.path, file] as const)));
   return {
     sysctl: Object.fromEntries(sorted(new Map(values.map(([key, value]) => [key, String(value)])))),
-    packages: [...new Set(given.flatMap(({ packages }) => packages))].sort(),
+    packages: [...new Set(written.flatMap(({ packages }) => packages))].sort(),
     hooks: Object.fromEntries(hooks.map(([name, text]) => [name, new Secret(text)])),
     files: sorted(files).map(([path, { content = "", mode }]) => ({
       path,

@@ -2,11 +2,19 @@ import { z } from "zod";
 import type { ProviderPlugin } from "../../providers/provider.ts";
 import { saysCredential } from "../../util/credentials.ts";
 import { nearest } from "../../util/text/nearest.ts";
-import { describeIssues } from "../read/issues.ts";
-import { parseTree } from "../read/parse-tree.ts";
-import { entriesOf, lookUp, type MapTree, type Path, problemAt, type ScalarTree } from "../read/tree.ts";
+import { describeIssues, parseTree } from "../read/issues.ts";
+import {
+  entriesOf,
+  groupNames,
+  lookUp,
+  type MapTree,
+  type Path,
+  problemAt,
+  type ScalarTree,
+  textOf,
+} from "../read/tree.ts";
 import type { SpecProblem } from "../types.ts";
-import { clusterFileJsonSchema, keysWithDefault } from "./json-schema.ts";
+import { keysWithDefault } from "./json-schema.ts";
 import { clusterFile } from "./schema.ts";
 
 /**
@@ -38,7 +46,8 @@ export interface ProviderBlocks {
   readonly problems: readonly SpecProblem[];
 }
 
-type Plugins = Readonly<Record<string, () => Promise<PluginOptions>>>;
+/** Loads each provider's plugin, by its name. */
+export type Plugins = Readonly<Record<string, () => Promise<PluginOptions>>>;
 
 /** Reads the block of every provider that a cluster file names, each with its plugin's schema. */
 export async function readProviders(tree: MapTree, plugins: Plugins): Promise<ProviderBlocks> {
@@ -65,11 +74,20 @@ export async function readProviders(tree: MapTree, plugins: Plugins): Promise<Pr
   const defaultKeys: Record<string, readonly string[]> = {};
   const problems = uses.flatMap(({ path, node }) => unknownProvider(path, node, plugins));
   for (const name of new Set([...used, ...blockNames].filter((name) => Object.hasOwn(plugins, name)))) {
-    const block = readBlock(own.has(name) ? withoutBlocks(tree, [name]) : tree, name, options);
-    if (block.kind === "problems") problems.push(...block.problems);
+    const node = own.has(name) ? undefined : lookUp(tree, [name]);
+    const isEmpty = node === undefined || (node.kind === "scalar" && node.value === null);
+    const block = parseTree(options[name] ?? z.unknown(), isEmpty ? { ...tree, entries: new Map() } : node);
+    if (!block.success)
+      problems.push(
+        ...describeIssues(block.error.issues, {
+          tree: own.has(name) ? withoutBlocks(tree, [name]) : tree,
+          options,
+          base: [name],
+        }),
+      );
     else {
-      values[name] = block.value;
-      const image = lookUp(tree, [name, "image"]) === undefined ? imageIn(block.value) : undefined;
+      values[name] = block.data;
+      const image = lookUp(tree, [name, "image"]) === undefined ? imageIn(block.data) : undefined;
       if (image !== undefined) defaultImages[name] = image;
       const open = keysWithDefault(options[name] ?? z.unknown()).filter(
         (key) => lookUp(tree, [name, key]) === undefined && !saysCredential(key),
@@ -98,7 +116,7 @@ interface Use {
 
 /** Every value that names a provider. */
 function findUses(tree: MapTree): readonly Use[] {
-  const groups = entriesOf(lookUp(tree, ["groups"])).map(([name]) => ["groups", name, "provider"]);
+  const groups = groupNames(tree).map((name) => ["groups", name, "provider"]);
   return [["provider"], ...groups].flatMap((path) => {
     const node = lookUp(tree, path);
     return node?.kind === "scalar" && typeof node.value === "string" ? [{ path, node }] : [];
@@ -116,20 +134,6 @@ function unknownProvider(path: Path, node: ScalarTree, plugins: Plugins): readon
   return [problemAt(node.place, path, `"${node.text}" is not a provider; ${hint}`)];
 }
 
-type Block =
-  | { readonly kind: "value"; readonly value: unknown }
-  | { readonly kind: "problems"; readonly problems: readonly SpecProblem[] };
-
-function readBlock(tree: MapTree, name: string, options: Readonly<Record<string, z.ZodType>>): Block {
-  const node = tree.entries.get(name)?.node;
-  const block = node?.kind === "scalar" && node.value === null ? undefined : node;
-  const empty: MapTree = { kind: "map", entries: new Map(), place: tree.place };
-  const result = parseTree(options[name] ?? z.unknown(), block ?? empty);
-  if (result.success) return { kind: "value", value: result.data };
-  const context = { tree, schema: () => clusterFileJsonSchema(options), base: [name] };
-  return { kind: "problems", problems: describeIssues(result.error.issues, context) };
-}
-
 function imageIn(options: unknown): string | undefined {
   return z.object({ image: z.string() }).safeParse(options).data?.image;
 }
@@ -141,4 +145,31 @@ function withoutBlocks(tree: MapTree, blockNames: readonly string[]): MapTree {
     return !empty && !blockNames.includes(key);
   });
   return { ...tree, entries: new Map(entries) };
+}
+
+/** The third-party providers that a cluster file names by path. */
+export interface ProviderPaths {
+  readonly paths: Readonly<Record<string, string>>;
+  readonly problems: readonly SpecProblem[];
+}
+
+/** Whether a name is a key of the cluster file. A provider's options are under its name, so a third-party one cannot have it. */
+export function isFileKey(name: string): boolean {
+  return Object.hasOwn(clusterFile.shape, name);
+}
+
+/** Reads the key `providers`. A provider in `builtIn` can be replaced, unless its name is a key of the file, as `ssh` is. */
+export function readProviderPaths(tree: MapTree, builtIn: readonly string[]): ProviderPaths {
+  const paths: Record<string, string> = {};
+  const problems: SpecProblem[] = [];
+  for (const [name, { keyPlace, node }] of entriesOf(lookUp(tree, ["providers"]))) {
+    const text = textOf(node);
+    const isPath = text !== undefined && /^(?:\.{1,2})?\//.test(text);
+    if (builtIn.includes(name) && isFileKey(name))
+      problems.push(problemAt(keyPlace, ["providers", name], `${name} is built in and cannot be replaced`));
+    else if (isPath) paths[name] = text;
+    else if (text !== undefined)
+      problems.push(problemAt(node.place, ["providers", name], `"${text}" is not a path: begin it with ./ or /`));
+  }
+  return { paths, problems };
 }

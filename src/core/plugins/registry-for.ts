@@ -1,5 +1,5 @@
 import path from "node:path";
-import { isFileKey } from "../../config/schema/provider-paths.ts";
+import { isFileKey } from "../../config/schema/provider-blocks.ts";
 import type { ProviderPlugin } from "../../providers/provider.ts";
 import { providers as builtIn } from "../../providers/registry.ts";
 import type { Dependencies, ProviderRegistry, SpecSource } from "../../state/dependencies.ts";

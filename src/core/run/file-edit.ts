@@ -1,10 +1,8 @@
 import path from "node:path";
-import { setInClusterFile } from "../../config/edit/edit.ts";
+import { resolveSetting, setInClusterFile } from "../../config/edit/edit.ts";
 import { addMachines, type GroupNames, removeMachines, setGroupMachines, setSize } from "../../config/edit/machines.ts";
-import { resolveSetting } from "../../config/edit/settings.ts";
 import { readTemplate } from "../../config/templates.ts";
-import type { ClusterSpec } from "../../config/types.ts";
-import { ungroupedMachines } from "../../config/types.ts";
+import { type ClusterSpec, ungroupedMachines } from "../../config/types.ts";
 import type { Dependencies } from "../../state/dependencies.ts";
 import { BeltError } from "../../util/errors.ts";
 import { quoteArgument } from "../../util/process/shell.ts";

@@ -101,7 +101,7 @@ export function refuseHalfRestored({ open }: Pick<JournalState, "open">, name: s
     "guard.quorum",
     `the restore of ${name} was interrupted, and nothing else is done before it ends`,
     {
-      hint: `Go on with it: ${restore.on}. Or remove the cluster: ${quoteCommand(["belt", "down", name])}`,
+      hint: `To resume it: ${restore.on}. Or remove the cluster: ${quoteCommand(["belt", "down", name])}`,
     },
   );
 }

@@ -10,8 +10,7 @@ import type { Given } from "../../state/journal/state.ts";
 import { seal } from "../../state/seal.ts";
 import { BeltError } from "../../util/errors.ts";
 import { kindOf } from "../../util/fs/file-contents.ts";
-import { readTextIfThere } from "../../util/fs/files.ts";
-import { readPrivateFile } from "../../util/fs/private-file.ts";
+import { readPrivateFile, readTextIfThere } from "../../util/fs/files.ts";
 import type { Secret } from "../../util/secret.ts";
 
 /** What is exported of a cluster. */

@@ -21,9 +21,16 @@ import { journalVersion } from "../../state/journal/records.ts";
 import { writeClientFiles } from "../../state/keys/keys.ts";
 import { unseal } from "../../state/seal.ts";
 import { BeltError } from "../../util/errors.ts";
-import { makeFolder, movePath, ownerOf, readTextIfThere, removePath, writeFileAtomic } from "../../util/fs/files.ts";
+import {
+  makeFolder,
+  movePath,
+  ownerOf,
+  readPrivateFile,
+  readTextIfThere,
+  removePath,
+  writeFileAtomic,
+} from "../../util/fs/files.ts";
 import { linkOnce } from "../../util/fs/host-files.ts";
-import { readPrivateFile } from "../../util/fs/private-file.ts";
 import { randomHex } from "../../util/random.ts";
 import type { Secret } from "../../util/secret.ts";
 

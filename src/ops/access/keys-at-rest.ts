@@ -1,7 +1,7 @@
 import type { ClusterContext } from "../../core/context.ts";
 import { sshKeyFile } from "../../state/keys/keys.ts";
 import { BeltError } from "../../util/errors.ts";
-import { readPrivateFile } from "../../util/fs/private-file.ts";
+import { readPrivateFile } from "../../util/fs/files.ts";
 import type { Secret } from "../../util/secret.ts";
 
 /** The cluster's private keys on this disk: in files that only their owner can read, optionally encrypted. */

@@ -28,7 +28,7 @@ import { despiteConflicts } from "../../swarm/conflict.ts";
 import { clusterLabel } from "../../swarm/identity.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
-import { compressNames } from "../../util/ranges/ranges.ts";
+import { compressNames, subject } from "../../util/ranges/ranges.ts";
 import { Secret } from "../../util/secret.ts";
 import { makeNamed } from "../apply/ad-hoc.ts";
 import { applyFile } from "../apply/up.ts";
@@ -236,19 +236,21 @@ async function findBegun(
   const others = inspected.filter((one) => one !== ours && one.isIn).map(({ machine }) => machine.name);
   if (ours) return { machine: ours.machine, hasOthers: others.length > 0 };
   if (others.length === 0) return undefined;
-  const message = `${compressNames(others)} still has the swarm; a restore would start a second one`;
+  const message = `${subject(others, "still has", "still have")} the swarm; a restore would start a second one`;
   throw new BeltError("guard.quorum", message, {
     hint: "See what is wrong with belt status. To try the backup beside this cluster: belt restore FILE --as NAME",
   });
 }
 
 function mayHaveSwarm(off: readonly Machine[], again: string): BeltError {
-  const names = compressNames(off.map(({ name }) => name));
+  const all = off.map(({ name }) => name);
+  const names = compressNames(all);
+  const [it, itIs, itStays] = all.length === 1 ? ["it", "it is", "it stays"] : ["them", "they are", "they stay"];
   // An adopted host has no provider that could start it.
   const canStart = off.every(({ given, state }) => !given && state.kind !== "running");
-  const start = canStart ? `Start it: ${quoteCommand(["belt", "start", names])}.` : "Switch it on.";
-  return new BeltError("guard.quorum", `${names} is off and may still have the swarm`, {
-    hint: `${start} If it is lost, make sure that it stays off, and then: ${again} ${quoteCommand(["--lost", names])}`,
+  const start = canStart ? `Start ${it}: ${quoteCommand(["belt", "start", names])}.` : `Switch ${it} on.`;
+  return new BeltError("guard.quorum", `${subject(all, "is", "are")} off and may still have the swarm`, {
+    hint: `${start} If ${itIs} lost, make sure that ${itStays} off, and then: ${again} ${quoteCommand(["--lost", names])}`,
   });
 }
 

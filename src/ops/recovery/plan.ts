@@ -6,7 +6,7 @@ import type { LocalSwarm } from "../../swarm/engine.ts";
 import { majorityOf } from "../../swarm/quorum.ts";
 import { BeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
-import { compressNames } from "../../util/ranges/ranges.ts";
+import { compressNames, subject } from "../../util/ranges/ranges.ts";
 
 /** The end of a manager's log: a later term counts more than a higher index. */
 export interface RaftPosition {
@@ -297,8 +297,9 @@ function nothingLeft(missing: readonly ManagerProbe[]): BeltError {
 }
 
 function allGivenUp(alive: readonly ManagerProbe[]): BeltError {
-  const names = compressNames(alive.map(({ name }) => name));
-  return new BeltError("usage.invalid", `${names} runs and has the swarm, but --lost gives it up`, {
+  const names = alive.map(({ name }) => name);
+  const message = `${subject(names, "runs and has", "run and have")} the swarm, but --lost gives ${names.length === 1 ? "it" : "them"} up`;
+  return new BeltError("usage.invalid", message, {
     hint: "Name only managers that are lost.",
   });
 }

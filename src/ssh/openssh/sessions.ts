@@ -1,5 +1,5 @@
 import type { Clock } from "../../util/async/clock.ts";
-import { Semaphore } from "../../util/async/semaphore.ts";
+import { Semaphore } from "../../util/async/concurrency.ts";
 import type { PipedProcess } from "../../util/process/child-processes.ts";
 import { sessionRefused } from "../channels.ts";
 import { KeptStreams } from "../kept-streams.ts";

@@ -1,8 +1,7 @@
 import path from "node:path";
 import { BeltError, isBeltError } from "../../util/errors.ts";
-import { ownerOf, readTextIfThere, removePath, writeFileAtomic } from "../../util/fs/files.ts";
+import { ownerOf, readPrivateFile, readTextIfThere, removePath, writeFileAtomic } from "../../util/fs/files.ts";
 import { isLink, namesIn } from "../../util/fs/host-files.ts";
-import { readPrivateFile } from "../../util/fs/private-file.ts";
 import { processStartTime } from "../../util/process/liveness.ts";
 import { Secret } from "../../util/secret.ts";
 import type { Dependencies } from "../dependencies.ts";

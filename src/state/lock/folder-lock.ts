@@ -5,13 +5,14 @@ import {
   changedAt,
   createFileOnce,
   fileIdentity,
+  type HeldFile,
+  holdNewFile,
   movePath,
   nameOnce,
   readTextIfThere,
   removePath,
   untouchedFor,
 } from "../../util/fs/files.ts";
-import { type HeldFile, holdNewFile } from "../../util/fs/held-file.ts";
 import { pathExists } from "../../util/fs/host-files.ts";
 import { bootId, processStartTime } from "../../util/process/liveness.ts";
 import { jsonOrNothing } from "../json.ts";

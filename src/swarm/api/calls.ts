@@ -1,7 +1,7 @@
 import { z } from "zod";
 import type { Clock } from "../../util/async/clock.ts";
+import { Semaphore } from "../../util/async/concurrency.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
-import { Semaphore } from "../../util/async/semaphore.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { parseExactly } from "../../util/text/json.ts";
 import type { Dial } from "./dial.ts";

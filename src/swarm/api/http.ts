@@ -1,6 +1,6 @@
 import { Agent, type IncomingHttpHeaders, type IncomingMessage, request } from "node:http";
 import type { Duplex } from "node:stream";
-import { Semaphore } from "../../util/async/semaphore.ts";
+import { Semaphore } from "../../util/async/concurrency.ts";
 import { BoundedBytes } from "../../util/text/bounded-bytes.ts";
 import type { Dial } from "./dial.ts";
 

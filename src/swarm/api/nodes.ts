@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { sharedRead } from "../../util/async/shared-read.ts";
+import { sharedRead } from "../../util/async/concurrency.ts";
 import { isBeltError } from "../../util/errors.ts";
 import type { EngineNodes, NodeUpdate, SwarmNode } from "../engine.ts";
 import type { EngineCalls } from "./calls.ts";

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { sharedRead } from "../../util/async/shared-read.ts";
+import { sharedRead } from "../../util/async/concurrency.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { Secret } from "../../util/secret.ts";
 import { despiteConflicts } from "../conflict.ts";

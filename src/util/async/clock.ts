@@ -16,7 +16,7 @@ const LONGEST_MS = 2 ** 31 - 1;
 /** The system clock. Sleeps are limited to 24.8 days. */
 export const systemClock: Clock = {
   now: () => Date.now(),
-  elapsed: () => performance.now(),
+  elapsed: () => process.uptime() * 1000, // `performance` would load ten more modules at each start
   sleep: async (ms, signal) => {
     signal.throwIfAborted();
     try {

@@ -82,3 +82,85 @@ export function once<T>(make: () => Promise<T>): () => Promise<T> {
     return made;
   };
 }
+
+/** A limited number of slots: callers wait for a free one, in the order of asking, and may give up. */
+export class Semaphore {
+  readonly #waiting: (() => void)[] = [];
+  #free: number;
+
+  constructor(slots: number) {
+    this.#free = slots;
+  }
+
+  /** Runs `work` in a slot. Rejects with the signal's reason if it aborts before a slot is free. */
+  async run<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
+    const leave = await this.acquire(signal);
+    try {
+      return await work();
+    } finally {
+      leave();
+    }
+  }
+
+  /** Takes a slot and resolves with the function that releases it; further calls of that do nothing. Rejects like `run`. */
+  async acquire(signal: AbortSignal): Promise<() => void> {
+    await this.#enter(signal);
+    let inside = true;
+    return () => {
+      if (inside) this.#leave();
+      inside = false;
+    };
+  }
+
+  #enter(signal: AbortSignal): Promise<void> {
+    signal.throwIfAborted();
+    if (this.#free > 0) {
+      this.#free -= 1;
+      return Promise.resolve();
+    }
+    return new Promise((resolve, reject) => {
+      const onAbort = (): void => {
+        this.#waiting.splice(this.#waiting.indexOf(enter), 1);
+        reject(signal.reason);
+      };
+      const enter = (): void => {
+        signal.removeEventListener("abort", onAbort);
+        resolve();
+      };
+      this.#waiting.push(enter);
+      signal.addEventListener("abort", onAbort, { once: true });
+    });
+  }
+
+  #leave(): void {
+    const next = this.#waiting.shift();
+    if (next) next();
+    else this.#free += 1;
+  }
+}
+
+type Read<T> = (signal: AbortSignal) => Promise<T>;
+
+/** Two, so that one read that hangs holds up nobody. */
+const parallel = 2;
+
+/**
+ * Lets many callers share few reads. This is no cache: each caller gets the value or the error of a read that began after it asked.
+ * A caller that gives up does not affect the others.
+ */
+export function sharedRead<T>(read: Read<T>): Read<T> {
+  const slots = new Semaphore(parallel);
+  let begun = 0;
+  let newest: { readonly number: number; readonly outcome: Promise<T> } | undefined;
+  return async (signal) => {
+    const begunBefore = begun;
+    return await slots.run(signal, async () => {
+      if (newest && newest.number > begunBefore) return await newest.outcome;
+      begun += 1;
+      const own = { number: begun, outcome: read(signal) };
+      return await own.outcome.finally(() => {
+        if (!signal.aborted && own.number > (newest?.number ?? 0)) newest = own;
+      });
+    });
+  };
+}

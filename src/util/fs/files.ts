@@ -1,7 +1,8 @@
-import { chmod, link, mkdir, open, readdir, rename, rm, stat, truncate } from "node:fs/promises";
+import { chmod, link, lstat, mkdir, open, readdir, rename, rm, stat, truncate } from "node:fs/promises";
 import path from "node:path";
-import { hasErrno } from "../errors.ts";
-import { onDisk } from "./disk-faults.ts";
+import { BeltError, hasErrno } from "../errors.ts";
+import { quoteArgument } from "../process/shell.ts";
+import { diskFault, onDisk } from "./disk-faults.ts";
 import { readText } from "./read-text.ts";
 
 /**
@@ -196,4 +197,94 @@ export function unlessMissing<T>(work: Promise<T>): Promise<T | undefined> {
 /** An unused name beside a file, which {@link revokeReplacements} recognizes. */
 export function temporaryName(file: string): string {
   return `${file}.${process.pid}.${Math.random().toString(36).slice(2, 8)}.tmp`;
+}
+
+/**
+ * Writes a file that the user has named, atomically. That replaces whatever has the name, which for root could be /dev/null or
+ * /dev/stdout: devices, their links in /dev, pipes and sockets are refused.
+ *
+ * @throws BeltError `disk.full`, `disk.refused`
+ */
+export async function writeOutputFile(file: string, content: string | Uint8Array, mode?: number): Promise<void> {
+  const found = await lstat(file).catch(() => undefined); // the write tells what is wrong
+  const isUsersLink = found?.isSymbolicLink() && !path.resolve(file).startsWith("/dev/");
+  if (found && !found.isFile() && !found.isDirectory() && !isUsersLink)
+    throw new BeltError("disk.refused", `cannot write ${file}: it is not a regular file`, {
+      hint: "Name another file.",
+    });
+  await writeFileAtomic(file, content, mode);
+}
+
+/**
+ * The text of a file that holds a private key, or `undefined` if it does not exist. Like OpenSSH, it refuses a key that others
+ * can read, and also one owned by another user, who could replace it.
+ *
+ * @param uid our numeric user id; `undefined` if the system has none, and then nothing is checked.
+ * @throws BeltError `state.exposed`, with the command that fixes it.
+ */
+export async function readPrivateFile(
+  file: string,
+  uid: number | undefined = process.getuid?.(),
+): Promise<string | undefined> {
+  try {
+    await using handle = await open(file);
+    const { mode, uid: owner } = await handle.stat();
+    if (uid !== undefined && owner !== uid)
+      throw new BeltError("state.exposed", `the private key ${file} belongs to another user (id ${owner})`, {
+        hint: `If it is yours, take ownership: sudo chown ${uid} ${quoteArgument(file)}`,
+      });
+    if (uid !== undefined && (mode & 0o077) !== 0)
+      throw new BeltError("state.exposed", `others can read the private key ${file} (mode ${octal(mode)})`, {
+        hint: `Restrict it: chmod 600 ${quoteArgument(file)}`,
+      });
+    return await handle.readFile("utf8");
+  } catch (error) {
+    if (isMissing(error)) return undefined;
+    throw error instanceof BeltError ? error : diskFault("read", file, error);
+  }
+}
+
+function octal(mode: number): string {
+  return (mode & 0o777).toString(8).padStart(4, "0");
+}
+
+/** A file that this process created and keeps open, identified by the file itself, not by its name. */
+export interface HeldFile {
+  /** Sets its modification time, in milliseconds since the epoch. Harmless if another file has its name by now. */
+  touch(atMs: number): Promise<void>;
+  /** Whether the name still refers to this file. */
+  isInPlace(): Promise<boolean>;
+  close(): Promise<void>;
+}
+
+/**
+ * Creates a file with this content and keeps it open; `undefined` if the name is taken. It is never visible empty. @throws
+ * BeltError `disk.full`, `disk.refused`
+ */
+export async function holdNewFile(file: string, content: string, atMs: number): Promise<HeldFile | undefined> {
+  const temporary = temporaryName(file);
+  const handle = await onDisk("write", file, async () => {
+    await mkdir(path.dirname(file), { recursive: true });
+    return await open(temporary, "wx", 0o600);
+  });
+  try {
+    await handle.writeFile(content);
+    await handle.utimes(atMs / 1000, atMs / 1000);
+    await handle.sync();
+    await link(temporary, file);
+  } catch (error) {
+    await handle.close();
+    if (hasErrno(error, "EEXIST")) return undefined;
+    throw diskFault("write", file, error);
+  } finally {
+    await rm(temporary, { force: true });
+  }
+  return {
+    touch: (ms) => handle.utimes(ms / 1000, ms / 1000),
+    isInPlace: async () => {
+      const [own, there] = await Promise.all([handle.stat(), unlessMissing(stat(file))]);
+      return there !== undefined && own.ino === there.ino && own.dev === there.dev;
+    },
+    close: () => handle.close(),
+  };
 }

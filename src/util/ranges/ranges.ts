@@ -211,3 +211,8 @@ function sum(values: readonly number[]): number {
 function longest(lengths: readonly number[]): number {
   return lengths.reduce((most, length) => Math.max(most, length), 0);
 }
+
+/** The beginning of a sentence about machines, in the right number: `mg1 is`, `mg[1:3] are`. */
+export function subject(names: readonly string[], one: string, several: string): string {
+  return `${compressNames(names)} ${new Set(names).size === 1 ? one : several}`;
+}

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { painter } from "../../../src/cli/render/paint.ts";
 import { plainLines } from "../../../src/cli/render/progress/plain-lines.ts";
-import { createRows } from "../../../src/cli/render/progress/rows.ts";
+import { Rows } from "../../../src/cli/render/progress/rows.ts";
 import { type BeltEvent, phases } from "../../../src/state/events.ts";
 import { FakeClock } from "../../support/clock.ts";
 
@@ -132,7 +132,7 @@ describe("plain lines", () => {
 
 describe("live rows", () => {
   test("a hundred machines take a screenful: a row for each phase begun, and the machines worth naming", () => {
-    const rows = createRows();
+    const rows = new Rows();
     rows.apply({
       event: "started",
       at: 0,
@@ -154,7 +154,7 @@ describe("live rows", () => {
   });
 
   test("work that is cut off is stopped, not done; hosts that keep running are released", () => {
-    const rows = createRows();
+    const rows = new Rows();
     const names = ["a", "b", "c"];
     const from = { cluster: "shop", provider: "local", source: "cluster.yml" };
     rows.apply({ event: "started", at: 0, command: "up", machines: names, ...from });
@@ -165,7 +165,7 @@ describe("live rows", () => {
       rows.apply({ event: "phase-started", at: 2, machine, phase: "reach" });
     }
     expect([rows.phaseTitle("reach"), rows.phaseStopped("reach")]).toEqual(["reach         0/3, 2 at work", false]);
-    rows.stop();
+    rows.isStopped = true;
     expect([rows.phaseTitle("reach"), rows.phaseStopped("reach")]).toEqual(["reach         0/3, 2 stopped", true]);
     expect([rows.phaseStopped("create"), rows.phaseStopped("join")]).toEqual([false, false]);
     rows.apply({ event: "machine-removed", at: 3, machine: "a" });
@@ -174,7 +174,7 @@ describe("live rows", () => {
   });
 
   test("the slowest machines come first, and failures never push all of them out", () => {
-    const rows = createRows();
+    const rows = new Rows();
     for (let index = 0; index < 20; index += 1) {
       const machine = `node${index}`;
       rows.apply({ event: "phase-started", at: 1000 - index, machine, phase: "reach" });
@@ -194,7 +194,7 @@ describe("live rows", () => {
   });
 
   test("a machine that belt waits for is shown with what it owes, until that time is over", () => {
-    const rows = createRows();
+    const rows = new Rows();
     rows.apply({ event: "phase-started", at: 1000, machine: "node1", phase: "reach" });
     rows.apply({ event: "waiting", at: 4000, machine: "node1", owes: "finish the key exchange", until: 20_000 });
     expect(rows.machineLines(5000, 6)[0]).toMatch(/^node1 {2}reach {2}4\.0 s {2}has yet to finish the key exchange; /);
@@ -202,7 +202,7 @@ describe("live rows", () => {
   });
 
   test("work of the whole cluster is named with the time it takes", () => {
-    const rows = createRows();
+    const rows = new Rows();
     rows.apply({ event: "work-started", at: 1000, work: "make the image debian-13" });
     expect(rows.clusterTitle(32_000)).toBe("make the image debian-13 (31.0 s)");
     rows.apply({ event: "work-finished", at: 33_000, work: "make the image debian-13", effect: "changed" });

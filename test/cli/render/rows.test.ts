@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { createRows, type Rows } from "../../../src/cli/render/progress/rows.ts";
+import { Rows } from "../../../src/cli/render/progress/rows.ts";
 import { phases } from "../../../src/state/events.ts";
 import { groupsOf, openInWorld } from "../../support/in-world.ts";
 
@@ -16,7 +16,7 @@ it("counts in each phase of up only the machines that go through it, and never m
   await all.describe(groupsOf("mg1", "node[1:2]"));
   await all.up(true);
   const shown = (from: number, to?: number) => {
-    const rows = createRows();
+    const rows = new Rows();
     for (const event of all.events.slice(from, to)) {
       rows.apply(event);
       for (const [done = 0, total = 0] of Object.values(countsIn(rows)).map((count) => count.split("/").map(Number))) {

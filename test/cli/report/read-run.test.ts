@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { readRun } from "../../../src/cli/report/read-run.ts";
-import { slowestPath } from "../../../src/cli/report/slowest-path.ts";
+import { slowestPath } from "../../../src/cli/report/run.ts";
 import { traceText } from "../../../src/cli/report/trace.ts";
 import { BeltError } from "../../../src/util/errors.ts";
 import { logOf, phaseOf, sampleEvents, start } from "./sample-log.ts";

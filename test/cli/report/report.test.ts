@@ -126,9 +126,9 @@ describe("the page", () => {
     expect(reportPage(readRun("up.log", logOf(events)))).toMatch(/<h3>node2 failed.*<h3>mg0 failed/s);
   });
 
-  test("of a killed run says how to go on", () => {
+  test("of a killed run says how to resume", () => {
     const cut = log.split("\n").slice(0, 5).join("\n");
-    expect(reportPage(readRun("up.log", cut))).toContain("belt status says how to go on");
+    expect(reportPage(readRun("up.log", cut))).toContain("belt status says how to resume");
   });
 
   test("takes no text of a log for a tag, an attribute or a direction", () => {

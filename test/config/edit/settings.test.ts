@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { resolveSetting } from "../../../src/config/edit/settings.ts";
+import { resolveSetting } from "../../../src/config/edit/edit.ts";
 import { clusterFileJsonSchema } from "../../../src/config/schema/json-schema.ts";
 import { localOptions } from "../read.ts";
 

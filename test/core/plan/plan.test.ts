@@ -229,6 +229,18 @@ describe("the plan for what the file does not name", () => {
     );
   });
 
+  it("counts what is changed where an action's name is no verb", () => {
+    const [change] = plan(aSpec([]), observed([view("box", aMachine("box", { kind: "running" }))]));
+    if (!change) throw new Error("nothing is planned");
+    const changes = (["restart-engine", "restart-engine", "firewall", "join"] as const).map((action) => ({
+      ...change,
+      action,
+    }));
+    expect(planText({ changes, findings: [], prices: [], swarmError: undefined, swarm: { kind: "none" } })).toContain(
+      "\n2 engines to restart, 1 firewall to update, 1 to join.\n",
+    );
+  });
+
   it("forgets a node that is down and whose machine is gone, a manager only after its demotion", () => {
     const ghost = aManagerNode("mg2", { status: "down", labels: { "belt.machine": "m-gone" } });
     expect(words(plan(aSpec([]), observed([], [ghost])))).toEqual([

@@ -1,8 +1,8 @@
 import { mkdir, readFile, rename, symlink, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { describe, expect, test } from "vitest";
-import { listProviders } from "../../../src/api/list-providers.ts";
 import { importCluster, type OpenOptions, openCluster } from "../../../src/api/open.ts";
+import { listProviders } from "../../../src/api/providers.ts";
 import { pluginSource } from "../../../src/core/plugins/plugin-source.ts";
 import { registryFor } from "../../../src/core/plugins/registry-for.ts";
 import type { Provider, ProviderPlugin } from "../../../src/providers/provider.ts";

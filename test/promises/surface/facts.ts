@@ -18,7 +18,7 @@ function keysNamedBy(fact: string): readonly string[] {
 }
 
 /** How many arguments a command takes, its options in all their spellings, and its kind of JSON. */
-export function commandFacts({ name, usage, options, json, rest }: Command): readonly string[] {
+export function commandFacts({ name, usage, options = [], json, rest }: Command): readonly string[] {
   const operands = usage.replace(/ ?\[?-- .*$/, "").match(/\S+/g) ?? [];
   const least = operands.filter((one) => one.startsWith("<")).length;
   const most = operands.some((one) => one.includes("...")) ? Number.POSITIVE_INFINITY : operands.length;
@@ -37,7 +37,7 @@ export function commandFacts({ name, usage, options, json, rest }: Command): rea
 }
 
 /** The combinations of options that a command refuses: `belt up --plan with --dry-run`, `belt create --no-wait without --bare`. */
-export function refusedCombinations({ name, options }: Command): readonly string[] {
+export function refusedCombinations({ name, options = [] }: Command): readonly string[] {
   return options.flatMap(({ flags, excludes = [], needs, onlyWarns }) => {
     const others = [...excludes.map((other) => `with ${other}`), ...(needs ? [`without ${needs}`] : [])];
     return onlyWarns ? [] : others.map((other) => `belt ${name} ${/--[\w-]+/.exec(flags)?.[0]} ${other}`);

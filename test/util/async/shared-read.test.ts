@@ -1,7 +1,7 @@
 import { setImmediate as tick } from "node:timers/promises";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { sharedRead } from "../../../src/util/async/shared-read.ts";
+import { sharedRead } from "../../../src/util/async/concurrency.ts";
 
 const never = new AbortController().signal;
 

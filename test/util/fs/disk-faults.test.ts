@@ -6,11 +6,11 @@ import { diskFault, onDisk } from "../../../src/util/fs/disk-faults.ts";
 import {
   appendLines,
   createFileOnce,
+  holdNewFile,
   makeFolder,
   readTextIfThere,
   writeFileAtomic,
 } from "../../../src/util/fs/files.ts";
-import { holdNewFile } from "../../../src/util/fs/held-file.ts";
 import { makePrivateFolder } from "../../../src/util/fs/private-folder.ts";
 import { temporaryFolder } from "../../support/temporary.ts";
 

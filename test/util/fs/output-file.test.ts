@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { lstat, readFile } from "node:fs/promises";
 import path from "node:path";
 import { expect, test } from "vitest";
-import { writeOutputFile } from "../../../src/util/fs/output-file.ts";
+import { writeOutputFile } from "../../../src/util/fs/files.ts";
 import { temporaryFolder } from "../../support/temporary.ts";
 
 test("output replaces a regular file, and no special one", async () => {

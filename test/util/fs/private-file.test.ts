@@ -1,7 +1,7 @@
 import { chmod, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { expect, it } from "vitest";
-import { readPrivateFile } from "../../../src/util/fs/private-file.ts";
+import { readPrivateFile } from "../../../src/util/fs/files.ts";
 import { temporaryFolder } from "../../support/temporary.ts";
 
 const uid = process.getuid?.() ?? 0;

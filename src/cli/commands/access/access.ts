@@ -1,14 +1,14 @@
 import type { Cluster } from "../../../api/types.ts";
 import type { Operator } from "../../../ops/access/operators.ts";
 import { BeltError } from "../../../util/errors.ts";
+import { firstArgument, readNamedFile } from "../../arguments/values.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { clusterName, openCluster } from "../../open-cluster.ts";
 import { printJson, printTable, printText, say } from "../../output.ts";
 import { perform } from "../../perform.ts";
 import { passphraseFile, readPassphrase } from "../../prompts/passphrase.ts";
-import { firstWord, readNamedFile } from "../../render/plurals.ts";
-import { refuseOverwriting } from "./export.ts";
+import { refuseOverwriting } from "./share.ts";
 
 /** Gives an operator their own access. */
 export const accessAdd: CliCommand = {
@@ -27,11 +27,11 @@ export const accessAdd: CliCommand = {
   ],
   json: "lines",
   run: async (call, context) => {
-    const name = firstWord(call);
+    const name = firstArgument(call);
     const days = daysIn(call);
     const publicKey = await keyIn(context, call);
     const cluster = await clusterName(context);
-    const file = call.words[1] ?? `${cluster}-${name}.age`;
+    const file = call.args[1] ?? `${cluster}-${name}.age`;
     await refuseOverwriting(context, call, file);
     const passphrase = await readPassphrase(context, call, true);
     return await perform(context, async (open) => {
@@ -50,7 +50,6 @@ export const accessLs: CliCommand = {
   usage: "",
   details:
     "Lists operators who were given access from this folder. The cluster's own key, which belt export includes, belongs to no operator.",
-  options: [],
   examples: [["belt access ls", "Who, since when, and until when"]],
   json: "document",
   run: async (_call, context) => {
@@ -69,12 +68,11 @@ export const accessRm: CliCommand = {
   usage: "<name>",
   details:
     "Removes the key from all machines; if a machine does not answer, the next up removes it there. The certificate stays valid until it expires, because Docker cannot revoke certificates. To end it at once, delete ca.pem and ca-key.pem in the cluster's folder .belt/NAME/keys and run belt up: engines restart one at a time, and other operators need new certificates. An operator was root on the machines and may have left other ways in.",
-  options: [],
   examples: [["belt access rm anna", "Anna's key no longer works"]],
   json: "lines",
   completes: "operators",
   run: async (call, context) => {
-    const name = firstWord(call);
+    const name = firstArgument(call);
     let left: string | undefined;
     const code = await perform(context, async (open) => {
       const operator = (await open.access.list()).find((one) => one.name === name);

@@ -6,7 +6,7 @@ import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printText, say } from "../../output.ts";
 import { passphraseFile, readPassphrase } from "../../prompts/passphrase.ts";
-import { hasDockerContext } from "../remote/docker-context.ts";
+import { hasDockerContext } from "../remote/endpoint.ts";
 
 /** Encrypts the cluster's private keys on this disk. */
 export const keysEncrypt: CliCommand = {
@@ -33,7 +33,6 @@ export const keysEncrypt: CliCommand = {
 /** Decrypts the keys on this disk. */
 export const keysDecrypt: CliCommand = {
   usage: "",
-  options: [],
   examples: [["belt keys decrypt", "ssh and docker can read the key files again"]],
   json: "none",
   changes: () => true,

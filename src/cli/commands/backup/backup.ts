@@ -1,15 +1,22 @@
-import { type NamedStore, placeOf, storeNamed } from "../../../api/backup-store.ts";
+import { type NamedStore, storeNamed, storeOf } from "../../../api/backup-store.ts";
 import type { Cluster } from "../../../api/types.ts";
+import type { Backups } from "../../../ops/backup/backups.ts";
+import { type BackupKey, openBackup } from "../../../ops/backup/open-backup.ts";
 import type { BackupProof } from "../../../ops/backup/prove-backup.ts";
+import { parseKeep, superfluous } from "../../../ops/backup/retention.ts";
+import { backupsIn, type StoredBackup } from "../../../ops/backup/store.ts";
 import type { BackupReaders } from "../../../ops/backup/take-backup.ts";
+import type { Backup } from "../../../state/bundle.ts";
 import { countsText } from "../../../swarm/inventory.ts";
-import { BeltError } from "../../../util/errors.ts";
+import { BeltError, isBeltError, messageOf } from "../../../util/errors.ts";
+import { Secret } from "../../../util/secret.ts";
 import { bytesText } from "../../../util/text/bytes-text.ts";
-import type { Call, CliCommand } from "../../command.ts";
+import { count } from "../../arguments/units.ts";
+import type { Call, CliCommand, OptionSpec } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
-import { openCluster } from "../../open-cluster.ts";
-import { printJson, printText, say } from "../../output.ts";
+import { openCluster, quiet } from "../../open-cluster.ts";
+import { printJson, printTable, printText, say } from "../../output.ts";
 import { passphraseFile, readPassphrase } from "../../prompts/passphrase.ts";
 import { confirm } from "../../prompts/prompt.ts";
 
@@ -47,7 +54,7 @@ export const backup: CliCommand = {
   run: async (call, context) => {
     await using cluster = await openCluster(context);
     const to = call.text("--to");
-    const target = to === undefined ? placeOf(cluster, context.io) : storeNamed(to, context.io);
+    const target = to === undefined ? storeOf(cluster, context.io) : storeNamed(to, context.io);
     if (!call.flag("--force")) await refuseExisting(target, context.signal);
     const readers = await readersFor(context, call, cluster);
     const { view, report } = await cluster.backups.source(context.signal);
@@ -67,7 +74,7 @@ export const backup: CliCommand = {
 };
 
 /** What an engine found in a backup, as a line. */
-export function proofText({ machine, counts, durationMs, lacks }: BackupProof): string {
+function proofText({ machine, counts, durationMs, lacks }: BackupProof): string {
   const but = lacks === undefined ? "" : `; it lacks ${lacks}, which was made last`;
   return `An engine on ${machine} opened it in ${(durationMs / 1000).toFixed(1)} s: ${countsText(counts)}${but}\n`;
 }
@@ -80,9 +87,9 @@ async function refuseExisting({ place, file }: NamedStore, signal: AbortSignal):
 }
 
 async function readersFor(context: CliContext, call: Call, { spec }: Cluster): Promise<BackupReaders> {
-  const given = call.list("--recipient");
+  const supplied = call.list("--recipient");
   const isTyped = call.text("--passphrase-file") !== undefined;
-  const recipients = given.length > 0 || isTyped ? given : (spec.backup?.recipients ?? []);
+  const recipients = supplied.length > 0 || isTyped ? supplied : (spec.backup?.recipients ?? []);
   return recipients.length > 0 ? { recipients } : { passphrase: await readPassphrase(context, call, true) };
 }
 
@@ -90,4 +97,146 @@ async function agreeToPause(context: CliContext, name: string, reasons: readonly
   for (const reason of reasons) say(context, reason);
   const text = `Pause the engine of ${name} for about a second?`;
   return await confirm(context, { text, what: `pausing the engine of ${name}` });
+}
+
+/** The option with what opens backups that were encrypted for recipients. */
+export const identityFile: OptionSpec = {
+  flags: "--identity <file>",
+  summary: "The age identity file of a recipient, if the backup has no passphrase",
+  excludes: ["--passphrase-file"],
+};
+
+/** Lists backups. */
+export const backupLs: CliCommand = {
+  usage: "[place]",
+  details: "If a folder is named, the backups of all clusters in it are listed.",
+  examples: [
+    ["belt backup ls", "The backups of this cluster, the newest first"],
+    ["belt backup ls /srv/backups", "Works without the cluster's .belt folder"],
+  ],
+  json: "document",
+  run: async (call, context) => {
+    const { store, backups } = await find(context, call.args[0]);
+    const place = store.name;
+    const rows = backups.map((one) => [one.cluster, time(one), bytesText(one.size), one.name]);
+    if (context.globals.json)
+      printJson(context, { place, backups: backups.map((one) => ({ ...one, at: new Date(one.at).toISOString() })) });
+    else if (rows.length > 0) printTable(context, ["CLUSTER", "MADE (UTC)", "SIZE", "FILE"], rows);
+    else printText(context, `There are no backups in ${place}.\n`);
+  },
+};
+
+/** Opens a backup and checks it. */
+export const backupVerify: CliCommand = {
+  usage: "[file]",
+  details:
+    "Checks the newest backup of the cluster, unless a file is named. If a manager of its cluster answers, a throwaway engine there loads the state of the swarm and counts what it holds. Otherwise only the file is checked, and belt says so.",
+  options: [passphraseFile, identityFile],
+  examples: [
+    ["belt backup verify", "The newest backup of this cluster"],
+    ["belt backup verify shop-20261217T060000Z.age", "Any backup, also without the cluster's .belt folder"],
+  ],
+  json: "document",
+  run: async (call, context) => {
+    const { place, file } = await fileToOpen(context, call.args[0]);
+    const sealed = await place.read(file, context.signal);
+    const backup = await openBackup(sealed, await backupKey(context, call));
+    const { name, swarm, made } = backup;
+    const { at, machine, engineVersion } = swarm;
+    const proof = await prove(context, backup);
+    const isTried = "counts" in proof;
+    if (context.globals.json) {
+      const checked = isTried ? { checked: "engine", proof } : { checked: "file", ...proof };
+      printJson(context, { file, cluster: name, at, machine, engineVersion, machines: made, ...checked });
+    } else {
+      const more = isTried
+        ? proofText(proof)
+        : `Only the file was checked; no engine has opened it: ${proof.untried}\n`;
+      printText(
+        context,
+        `${file} is whole: cluster ${name} with ${count(made.length, "machine")}, copied from ${machine} (engine ${engineVersion}) at ${at}\n${more}`,
+      );
+    }
+  },
+};
+
+/** Tries a backup on the machines of its own cluster, if that is here. @throws BeltError `swarm.damaged` */
+async function prove(context: CliContext, backup: Backup): ReturnType<Backups["prove"]> {
+  try {
+    await using cluster = await context.library.open(backup.name, quiet);
+    return await cluster.backups.prove(backup, context.signal);
+  } catch (error) {
+    if (context.signal.aborted || isBeltError(error, "swarm.damaged")) throw error;
+    return { untried: messageOf(error) };
+  }
+}
+
+/** Removes old backups. */
+export const backupPrune: CliCommand = {
+  usage: "[place]",
+  details:
+    "Keeps the newest backup of each hour (h), day (d) or week (w), for as many of them as you say, and always the newest of all. Hours, days and weeks without a backup do not count.",
+  options: [{ flags: "--keep <rules>", summary: "Such as 7d,4w (default: backup.keep in the cluster file)" }],
+  examples: [["belt backup prune --keep 7d,4w", "One a day for seven days, and one a week for four weeks"]],
+  json: "document",
+  changes: () => true,
+  run: async (call, context) => {
+    const found = await find(context, call.args[0]);
+    const rules = parseKeep(call.text("--keep") ?? found.keep ?? "");
+    const clusters = Map.groupBy(found.backups, ({ cluster }) => cluster);
+    const going = [...clusters.values()].flatMap((backups) => superfluous(backups, rules));
+    const text = `Remove ${count(going.length, "backup")} of ${found.backups.length}?`;
+    if (!context.globals.json) printText(context, going.map(({ name }) => `${name}\n`).join(""));
+    const what = { text, what: `removing ${count(going.length, "backup")}` };
+    if (going.length > 0 && !(await confirm(context, what))) return exitCodes.declined;
+    for (const { name } of going) await found.store.remove(name, context.signal);
+    if (context.globals.json) printJson(context, { place: found.store.name, removed: going.map(({ name }) => name) });
+    else printText(context, `Removed ${count(going.length, "backup")}, kept ${found.backups.length - going.length}.\n`);
+    return exitCodes.done;
+  },
+};
+
+/** What opens a backup. @throws BeltError `usage.invalid` for a file without an identity. */
+export async function backupKey(context: CliContext, call: Call): Promise<BackupKey> {
+  const file = call.text("--identity");
+  if (file === undefined) return { passphrase: await readPassphrase(context, call, false) };
+  const text = (await context.io.host.readText(file)) ?? "";
+  const identity = /^AGE-SECRET-KEY-[0-9A-Z-]+$/m.exec(text)?.[0];
+  if (identity !== undefined) return { identity: new Secret(identity) };
+  throw new BeltError("usage.invalid", `${file} has no age identity`, {
+    hint: "Give the file that age-keygen wrote, with a line that begins with AGE-SECRET-KEY-1.",
+  });
+}
+
+/** The named backup, or the newest in a place. @throws BeltError `usage.invalid` if there is none. */
+export async function fileToOpen(
+  context: CliContext,
+  word: string | undefined,
+): Promise<Required<NamedStore> & { readonly file: string }> {
+  if (word !== undefined) {
+    const { place, file } = storeNamed(word, context.io);
+    if (file !== undefined) return { place, file };
+  }
+  const { store, backups } = await find(context, word);
+  const [newest] = backups;
+  if (newest) return { place: store, file: newest.name };
+  throw new BeltError("usage.invalid", `there are no backups in ${store.name}`, { hint: "Make one: belt backup" });
+}
+
+interface Found {
+  readonly store: NamedStore["place"];
+  readonly keep?: string | undefined;
+  readonly backups: readonly StoredBackup[];
+}
+
+/** The backups in a place, or those of the cluster where its file keeps them. */
+async function find(context: CliContext, word: string | undefined): Promise<Found> {
+  const { io, signal } = context;
+  await using cluster = word === undefined ? await openCluster(context) : undefined;
+  const { place: store } = cluster ? storeOf(cluster, io) : storeNamed(word ?? "", io);
+  return { store, backups: await backupsIn(store, cluster?.name, signal), keep: cluster?.spec.backup?.keep };
+}
+
+function time({ at }: StoredBackup): string {
+  return new Date(at).toISOString().slice(0, 16).replace("T", " ");
 }

@@ -1,9 +1,14 @@
 import { isIP } from "node:net";
 import type { Cluster } from "../../../api/types.ts";
 import type { Recovery } from "../../../ops/recovery/plan.ts";
+import type { Watching } from "../../../ops/recovery/watch-swarm.ts";
+import type { Emit } from "../../../state/events.ts";
 import { compressNames, parseRanges } from "../../../util/ranges/ranges.ts";
-import { allowBadEngine, trace } from "../../arguments/overrides.ts";
-import type { CliCommand } from "../../command.ts";
+import type { Announcement } from "../../announcement.ts";
+import { allowBadEngine, trace } from "../../arguments/options.ts";
+import { parseDuration } from "../../arguments/units.ts";
+import type { Call, CliCommand, OptionSpec } from "../../command.ts";
+import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { clusterName, clusterNamed, notesTo } from "../../open-cluster.ts";
 import { printJson, printText, say } from "../../output.ts";
@@ -11,8 +16,31 @@ import { type Performed, perform } from "../../perform.ts";
 import { confirm } from "../../prompts/prompt.ts";
 import type { SummaryTexts } from "../../render/summary.ts";
 import { table } from "../../render/table.ts";
-import type { Announcement } from "../machines/announcement.ts";
-import { watchingOf, watchingOptions } from "./watching.ts";
+
+/** The options of commands that end by watching the whole swarm. */
+export const watchingOptions: readonly OptionSpec[] = [
+  { flags: "--verify <time>", summary: "How long to wait at the end for the complete swarm (default: 2m)" },
+  { flags: "--steady <time>", summary: "How long it must then stay complete (default: 1m; 0 skips this)" },
+];
+
+/** How the end of a command is watched. Ctrl-C then ends only the watching. */
+export function watchingOf(call: Call, { io }: Pick<CliContext, "io">, emit: Emit): Watching {
+  const verifyMs = parseDuration(call.text("--verify") ?? "2m", "--verify");
+  const steadyMs = parseDuration(call.text("--steady") ?? "1m", "--steady");
+  const onComplete = () => {
+    const work = `watch for ${steadyMs / 1000} seconds whether all nodes stay ready; Ctrl-C ends only that`;
+    emit({ event: "work-started", at: io.clock.now(), work });
+    const held = io.holdInterrupts();
+    return {
+      signal: held.signal,
+      [Symbol.dispose]: () => {
+        held[Symbol.dispose]();
+        emit({ event: "work-finished", at: io.clock.now(), work, effect: "unchanged" });
+      },
+    };
+  };
+  return { verifyMs, steadyMs, onComplete };
+}
 
 /** Brings a lost swarm back. */
 export const recover: CliCommand = {
@@ -64,7 +92,7 @@ export const recover: CliCommand = {
       );
       const rebalances = call.flag("--rebalance");
       const isUneven = outcome.kind === "done" && (await couldSpread(cluster, rebalances, context.signal));
-      const texts = wordsFor(name, recovery, isUneven ? "belt rebalance" : "belt status");
+      const texts = summaryOf(name, recovery, isUneven ? "belt rebalance" : "belt status");
       if (!isUneven || !rebalances) return { outcome, ...texts };
       const balanced = await cluster.nodes.rebalance({ services: [], atOnce: 1 }, context.signal);
       return { outcome: balanced, ...texts, next: "belt status" };
@@ -74,11 +102,11 @@ export const recover: CliCommand = {
 };
 
 /** Whether tasks could be spread better. If that was not asked for, no failure to tell hides that the swarm was recovered. */
-async function couldSpread({ nodes }: Cluster, isWanted: boolean, signal: AbortSignal): Promise<boolean> {
+async function couldSpread({ nodes }: Cluster, isRequested: boolean, signal: AbortSignal): Promise<boolean> {
   try {
     return (await nodes.shifts([], signal)).length > 0;
   } catch (error) {
-    if (isWanted) throw error;
+    if (isRequested) throw error;
     return false;
   }
 }
@@ -89,7 +117,7 @@ function lostIn(texts: readonly string[]): readonly string[] {
   return [...words.filter((word) => isIP(word)), ...parseRanges(words.filter((word) => !isIP(word)))];
 }
 
-function wordsFor(name: string, { situation }: Recovery, next: string): SummaryTexts {
+function summaryOf(name: string, { situation }: Recovery, next: string): SummaryTexts {
   return {
     done:
       situation === "rebuild" || situation === "rebuilt"

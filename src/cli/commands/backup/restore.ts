@@ -4,7 +4,9 @@ import { openBackup } from "../../../ops/backup/open-backup.ts";
 import { removePath } from "../../../util/fs/files.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
 import { compressNames, parseRanges } from "../../../util/ranges/ranges.ts";
-import { allowBadEngine } from "../../arguments/overrides.ts";
+import type { Announcement } from "../../announcement.ts";
+import { allowBadEngine } from "../../arguments/options.ts";
+import { firstArgument } from "../../arguments/values.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
@@ -13,10 +15,8 @@ import { say } from "../../output.ts";
 import { type Performed, perform } from "../../perform.ts";
 import { passphraseFile } from "../../prompts/passphrase.ts";
 import { confirm } from "../../prompts/prompt.ts";
-import { firstWord } from "../../render/plurals.ts";
-import type { Announcement } from "../machines/announcement.ts";
-import { backupKey, fileToOpen, identityFile } from "./backups.ts";
-import { watchingOf, watchingOptions } from "./watching.ts";
+import { backupKey, fileToOpen, identityFile } from "./backup.ts";
+import { watchingOf, watchingOptions } from "./recover.ts";
 
 /** Restores a cluster from a backup. */
 export const restore: CliCommand = {
@@ -50,7 +50,7 @@ export const restore: CliCommand = {
   json: "lines",
   run: async (call, context) => {
     const lost = parseRanges(call.list("--lost"));
-    const { place, file } = await fileToOpen(context, firstWord(call));
+    const { place, file } = await fileToOpen(context, firstArgument(call));
     const backup = await openBackup(await place.read(file, context.signal), await backupKey(context, call));
     const copy = await copyFor(context, call);
     const name = copy.as ?? backup.name;
@@ -62,7 +62,7 @@ export const restore: CliCommand = {
     const { target = { kind: "cluster", name } as const } = copy;
     const work = async (cluster: Cluster, intro: Announcement): Promise<Performed> => {
       const without = lost.length > 0 ? ["--lost", compressNames(lost)] : [];
-      const again = quoteCommand(["belt", "restore", `${place.name}/${file}`, ...copy.words, ...without]);
+      const again = quoteCommand(["belt", "restore", `${place.name}/${file}`, ...copy.flags, ...without]);
       const options = {
         ...watchingOf(call, context, intro.emit),
         allowBadEngine: call.flag("--allow-bad-engine"),
@@ -99,16 +99,16 @@ interface Copy {
   /** Its cluster file, if it is not that of the backup. */
   readonly target?: { readonly kind: "file"; readonly path: string };
   readonly clusterFile?: string | undefined;
-  /** The words that ask for it. */
-  readonly words: readonly string[];
+  /** The options that ask for it. */
+  readonly flags: readonly string[];
 }
 
 /** @throws BeltError `spec.invalid` */
 async function copyFor(context: CliContext, call: Call): Promise<Copy> {
   const [as, file] = [call.text("--as"), call.text("--onto")];
-  if (file === undefined) return as === undefined ? { words: [] } : { as, words: ["--as", as] };
+  if (file === undefined) return as === undefined ? { flags: [] } : { as, flags: ["--as", as] };
   const target = { kind: "file", path: path.resolve(context.io.cwd, file) } as const;
   await using cluster = await context.library.openDescribed({ target, sets: [], unset: [] }, notesTo(context));
   const clusterFile = await context.io.host.readText(target.path);
-  return { as: cluster.name, target, clusterFile, words: ["--onto", file] };
+  return { as: cluster.name, target, clusterFile, flags: ["--onto", file] };
 }

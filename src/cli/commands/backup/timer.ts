@@ -17,7 +17,6 @@ export const backupTimer: CliCommand = {
   usage: "",
   details:
     "Prints a shell script that installs a service and a timer of systemd on this host, for backup.every and backup.to in the cluster file. Nothing is changed until you run it. The service runs as you. Tokens of clouds and keys of buckets go to /etc/beltkit/backup-environment, as VARIABLE=value.",
-  options: [],
   examples: [
     ["belt backup timer", "Read it first"],
     ["belt backup timer | sudo sh", "Install it"],

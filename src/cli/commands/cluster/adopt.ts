@@ -3,16 +3,16 @@ import type { Description, InspectedHost } from "../../../api/workspace.ts";
 import type { HostReport } from "../../../core/hosts/adopt/probe-hosts.ts";
 import type { Blocker, Finding } from "../../../core/plan/planned.ts";
 import { isBeltError } from "../../../util/errors.ts";
-import { resolveTargetAt } from "../../arguments/target.ts";
 import { count } from "../../arguments/units.ts";
+import { exactlyOne } from "../../arguments/values.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodeOf, exitCodes } from "../../exit-code.ts";
+import { resolveTargetAt } from "../../open-cluster.ts";
 import { printJson, printText, say } from "../../output.ts";
 import { confirm } from "../../prompts/prompt.ts";
 import { renderError } from "../../render/error.ts";
 import { blockerText } from "../../render/plan.ts";
-import { exactlyOne } from "../../render/plurals.ts";
 import { nameFrom } from "./init.ts";
 
 /** Inspects existing hosts without changing them. */
@@ -46,44 +46,46 @@ export const adopt: CliCommand = {
   ],
   json: "document",
   completes: "machines",
-  run: async (call, context) => (call.flag("--swarm") ? await adoptSwarm(call, context) : await look(call, context)),
+  run: async (call, context) =>
+    call.flag("--swarm") ? await adoptSwarm(call, context) : await inspectHosts(call, context),
 };
 
 async function adoptSwarm(call: Call, context: CliContext): Promise<number> {
   const options = { name: call.text("--name") ?? nameFrom(context.io.cwd), jump: call.text("--jump") };
-  const text = await context.library.swarmFile(exactlyOne(call.words, "adopt --swarm"), options, context.signal);
+  const text = await context.library.swarmFile(exactlyOne(call.args, "adopt --swarm"), options, context.signal);
   if (context.globals.json) printJson(context, { clusterFile: text });
   else printText(context, text);
   return exitCodes.done;
 }
 
-async function look(call: Call, context: CliContext): Promise<number> {
+async function inspectHosts(call: Call, context: CliContext): Promise<number> {
   const description = await descriptionFor(context);
-  const ask = (hostKeys: "strict" | "accept-new") =>
-    context.library.probeHosts(call.words, { description, jump: call.text("--jump"), hostKeys }, context.signal);
-  const first = await ask("strict");
-  const looked = call.flag("--accept-new") && (await agreesToKeys(context, first)) ? await ask("accept-new") : first;
-  const blockers = description ? await blockersFor(context, description, looked) : [];
+  const probe = (hostKeys: "strict" | "accept-new") =>
+    context.library.probeHosts(call.args, { description, jump: call.text("--jump"), hostKeys }, context.signal);
+  const first = await probe("strict");
+  const inspected =
+    call.flag("--accept-new") && (await agreesToKeys(context, first)) ? await probe("accept-new") : first;
+  const blockers = description ? await blockersFor(context, description, inspected) : [];
   for (const blocker of blockers) say(context, blockerText(blocker));
   if (context.globals.json)
     printJson(context, {
       blockers,
-      hosts: looked.flatMap((one) => (one.kind === "seen" ? [hostJson(one.report)] : [])),
-      failed: looked.flatMap((one) => (one.kind === "failed" ? [{ name: one.name, error: String(one.error) }] : [])),
+      hosts: inspected.flatMap((one) => (one.kind === "seen" ? [hostJson(one.report)] : [])),
+      failed: inspected.flatMap((one) => (one.kind === "failed" ? [{ name: one.name, error: String(one.error) }] : [])),
     });
-  else printText(context, looked.flatMap((one) => (one.kind === "seen" ? [hostText(one.report)] : [])).join("\n"));
-  return conclude(context, looked);
+  else printText(context, inspected.flatMap((one) => (one.kind === "seen" ? [hostText(one.report)] : [])).join("\n"));
+  return conclude(context, inspected);
 }
 
 /** Why `up` would refuse the cluster file, if it has one of these hosts. */
 async function blockersFor(
   context: CliContext,
   description: Description,
-  looked: readonly InspectedHost[],
+  inspected: readonly InspectedHost[],
 ): Promise<readonly Blocker[]> {
   try {
     await using cluster = await context.library.openDescribed(description, () => {});
-    const names = new Set(looked.flatMap((one) => (one.kind === "seen" ? [one.name] : [])));
+    const names = new Set(inspected.flatMap((one) => (one.kind === "seen" ? [one.name] : [])));
     if (!cluster.spec.machines.some(({ name }) => names.has(name))) return [];
     return await cluster.blockers(await cluster.observe({ swarm: true }, context.signal), context.signal);
   } catch (error) {
@@ -94,8 +96,8 @@ async function blockersFor(
 }
 
 /** Shows the unknown host keys and asks whether they are right. */
-async function agreesToKeys(context: CliContext, looked: readonly InspectedHost[]): Promise<boolean> {
-  const unknown = looked.flatMap((one) =>
+async function agreesToKeys(context: CliContext, inspected: readonly InspectedHost[]): Promise<boolean> {
+  const unknown = inspected.flatMap((one) =>
     one.kind === "failed" && isBeltError(one.error, "ssh.host-key") ? [one.error] : [],
   );
   if (unknown.length === 0) return false;
@@ -104,12 +106,12 @@ async function agreesToKeys(context: CliContext, looked: readonly InspectedHost[
   return await confirm(context, { text, what: "saving host keys" });
 }
 
-function conclude(context: CliContext, looked: readonly InspectedHost[]): number {
-  const errors = looked.flatMap((one) => (one.kind === "failed" ? [one.error] : []));
+function conclude(context: CliContext, inspected: readonly InspectedHost[]): number {
+  const errors = inspected.flatMap((one) => (one.kind === "failed" ? [one.error] : []));
   for (const error of errors)
     context.io.stderr.write(renderError(error, { paint: context.paint.stderr, debug: context.globals.debug }));
   if (errors.length > 0) return exitCodeOf(new AggregateError(errors));
-  const blocked = looked.some((one) => one.kind === "seen" && one.report.obstacles.length > 0);
+  const blocked = inspected.some((one) => one.kind === "seen" && one.report.obstacles.length > 0);
   return blocked ? exitCodes.failed : exitCodes.done;
 }
 

@@ -4,12 +4,11 @@ import { BeltError } from "../../../util/errors.ts";
 import { count } from "../../arguments/units.ts";
 import type { Call } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
-import { askGuard } from "../../named-work.ts";
+import { confirmGuard } from "../../named-work.ts";
 import { say } from "../../output.ts";
 import { canAsk, confirm } from "../../prompts/prompt.ts";
-import { guardLines } from "../../render/guard.ts";
+import { guardLines, upTimeLines } from "../../render/forecast.ts";
 import { changesText } from "../../render/plan.ts";
-import { upTimeLines } from "../../render/step-time.ts";
 
 /** Refuses before any question, since a yes would not help. A name conflict has a question of its own. @throws BeltError */
 export function refuseBlocked({ blockers = [] }: Pick<Plan, "blockers">): void {
@@ -35,11 +34,11 @@ export async function approveName(context: CliContext, call: Call, name: string,
 /** Shows the changes that destroy machines, and asks. It also asks if no manager may fail afterwards. */
 export async function approveRemovals(context: CliContext, { changes, disturbs }: Plan): Promise<boolean> {
   const going = changes.filter(({ action }) => action === "destroy" || action === "replace");
-  if (going.length === 0) return await askGuard(context, disturbs.guard);
+  if (going.length === 0) return await confirmGuard(context, disturbs.guard);
   say(context, changesText(going).trimEnd());
   const machines = count(going.length, "machine");
   const question = { text: `Remove or replace ${machines}?`, what: `removing ${machines}` };
-  return (await confirm(context, question)) && (await askGuard(context, disturbs.guard));
+  return (await confirm(context, question)) && (await confirmGuard(context, disturbs.guard));
 }
 
 /** Shows planned engine restarts with the quorum guard's verdict, and asks. @throws BeltError `guard.quorum` if that blocks them. */
@@ -57,7 +56,7 @@ export async function approveRestarts(
   const reasons = report.verdict === "refused" ? report.reasons : guardLines(report);
   for (const line of [...reasons, ...upTimeLines(cluster.state.journal(), planned)]) say(context, line);
   const engines = count(names.length, "engine");
-  const text = names.length === 1 ? `Restart the engine of ${names[0]}?` : `Restart ${engines} in turn?`;
+  const text = names.length === 1 ? `Restart the engine of ${names[0]}?` : `Restart ${engines} one after another?`;
   return await confirm(context, { text, what: `restarting ${engines}` });
 }
 

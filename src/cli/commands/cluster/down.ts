@@ -5,7 +5,7 @@ import type { MachineView } from "../../../core/observe/observed.ts";
 import { refuseProtected } from "../../../ops/apply/protection.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
-import { trace } from "../../arguments/overrides.ts";
+import { trace } from "../../arguments/options.ts";
 import { count } from "../../arguments/units.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
@@ -39,13 +39,13 @@ export const down: CliCommand = {
         present.length === 0 || (await confirmDown(context, cluster, { present, named: named !== undefined }));
       if (!agreed) return exitCodes.declined;
       const outcome = await cluster.down({ shown: idsOf(present), forget: call.flag("--forget") }, context.signal);
-      return { outcome, ...wordsFor(name, present), isGone: true };
+      return { outcome, ...summaryOf(name, present), isGone: true };
     };
     return await perform(context, remove, name);
   },
 };
 
-function wordsFor(name: string, present: readonly MachineView[]): SummaryTexts {
+function summaryOf(name: string, present: readonly MachineView[]): SummaryTexts {
   const hosts = present.filter(({ provider }) => provider === hostProvider).length;
   const machines = hosts === present.length ? "" : "its machines were removed, and ";
   const what = hosts === 0 ? "everything was removed" : `${machines}its hosts were released and keep running`;

@@ -29,10 +29,10 @@ export const init: CliCommand = {
   ],
   json: "none",
   run: async (call, context) => {
-    const input = await inputOf(call.words, context);
+    const input = await inputOf(call.args, context);
     const { text, understood } = await context.library.hostsFile({
       name: call.text("--name") ?? nameFrom(context.io.cwd),
-      hosts: input === undefined ? call.words : [],
+      hosts: input === undefined ? call.args : [],
       input,
       managers: managersOf(call),
       jump: call.text("--jump"),
@@ -63,12 +63,12 @@ function managersOf(call: Call): HostsFrom["managers"] {
 }
 
 /** The document with the hosts, from standard input or a file; `undefined` if the words are the hosts. */
-async function inputOf(words: readonly string[], context: CliContext): Promise<HostsFrom["input"]> {
-  const [word = "-", ...others] = words;
+async function inputOf(args: readonly string[], context: CliContext): Promise<HostsFrom["input"]> {
+  const [word = "-", ...others] = args;
   if (others.length > 0) {
-    const file = words.find(isFileName);
+    const file = args.find(isFileName);
     if (file === undefined) return undefined;
-    throw new BeltError("usage.invalid", `${file} is a file name among other words`, {
+    throw new BeltError("usage.invalid", `${file} is a file name among other arguments`, {
       hint: "Name one file by itself, or only hosts.",
     });
   }

@@ -3,7 +3,7 @@ import type { MachineView } from "../../../core/observe/observed.ts";
 import type { JournalRecord } from "../../../state/journal/records.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { compressNames, parseRanges } from "../../../util/ranges/ranges.ts";
-import { pickMachines } from "../../arguments/select-machines.ts";
+import { pickMachines } from "../../arguments/values.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
@@ -23,13 +23,13 @@ export const inspect: CliCommand = {
   json: "document",
   completes: "machines",
   run: async (call, context) => {
-    if (call.flag("--journal") && call.words.length > 0)
+    if (call.flag("--journal") && call.args.length > 0)
       say(context, "warning: --journal is about the whole cluster, and takes no machines. Leave them out.");
     await using cluster = await openCluster(context);
     if (call.flag("--journal")) return showJournal(context, cluster);
-    if (call.words.length === 0) throw nothingNamed();
+    if (call.args.length === 0) throw nothingNamed();
     const { machines, swarmError } = await cluster.observe({ swarm: true }, context.signal);
-    const views = pickMachines(cluster.name, machines, parseRanges(call.words));
+    const views = pickMachines(cluster.name, machines, parseRanges(call.args));
     const limits = await Promise.all(views.map((view) => cluster.machines.limits(view, context.signal)));
     const details = views.map((view, index) => ({
       ...machineJson(view),

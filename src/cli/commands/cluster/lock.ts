@@ -13,7 +13,6 @@ export const lockShow: CliCommand = {
   usage: "",
   details:
     "Only one command at a time can change a cluster. The lock is a file in the cluster's folder and, once there is a swarm, a label on the swarm, so it covers other folders and hosts too. Commands that only read take no lock.",
-  options: [],
   examples: [["belt lock show", "Who holds it, since when, and for what"]],
   json: "document",
   run: async (_call, context) => {

@@ -1,16 +1,20 @@
-import { planJson } from "../../../api/plan-document.ts";
+import path from "node:path";
+import type { Agreement } from "../../../api/approvals.ts";
+import { planJson, readPlan, writePlan } from "../../../api/plan-document.ts";
+import type { Cluster } from "../../../api/types.ts";
 import type { Plan } from "../../../core/plan/planned.ts";
-import { setValue } from "../../arguments/overrides.ts";
-import { resolveTargetAt } from "../../arguments/target.ts";
+import type { SpecSource } from "../../../state/dependencies.ts";
+import { BeltError } from "../../../util/errors.ts";
+import { compressNames } from "../../../util/ranges/ranges.ts";
+import { setValue } from "../../arguments/options.ts";
+import { count } from "../../arguments/units.ts";
 import type { CliCommand } from "../../command.ts";
+import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
-import { notesTo } from "../../open-cluster.ts";
+import { notesTo, resolveTargetAt } from "../../open-cluster.ts";
 import { printJson, printText, say } from "../../output.ts";
-import { guardLines } from "../../render/guard.ts";
+import { guardLines, upTimeLines } from "../../render/forecast.ts";
 import { planText } from "../../render/plan.ts";
-import { upTimeLines } from "../../render/step-time.ts";
-import { describeCluster } from "./describe-cluster.ts";
-import { writePlanFile } from "./plan-file.ts";
 
 /** Shows what `up` would do, and changes nothing. */
 export const plan: CliCommand = {
@@ -30,7 +34,7 @@ export const plan: CliCommand = {
   json: "document",
   completes: "templates",
   run: async (call, context) => {
-    const { target, why } = await resolveTargetAt(context, call.words[0], true);
+    const { target, why } = await resolveTargetAt(context, call.args[0], true);
     const description = { target, sets: call.list("--set") };
     await using cluster = await context.library.openDescribed(description, notesTo(context));
     say(context, describeCluster(cluster, why));
@@ -55,4 +59,31 @@ function isUnknown({ swarm: { kind } }: Plan): boolean {
 /** Also true if `up` would first prepare a host for machines. */
 function hasChanges({ changes, findings }: Plan): boolean {
   return changes.length > 0 || findings.some(({ byUp }) => byUp);
+}
+
+/** Writes a plan to a file that only this user can read. */
+export async function writePlanFile({ io }: CliContext, file: string, cluster: Cluster, plan: Plan): Promise<void> {
+  await io.host.writeFile(path.resolve(io.cwd, file), writePlan(cluster, plan), 0o600);
+}
+
+/** Reads the agreement from a plan file. @throws BeltError `usage.invalid` if it is not there, and as {@link readPlan}. */
+export async function readPlanFile({ io }: CliContext, file: string, cluster: Cluster, now: Plan): Promise<Agreement> {
+  const text = await io.host.readText(path.resolve(io.cwd, file));
+  if (text !== undefined) return readPlan({ file, text }, cluster, now);
+  throw new BeltError("usage.invalid", `there is no file ${file}`, { hint: `belt plan --out ${file}` });
+}
+
+/** The line that describes a command's cluster: its name, why it was chosen, provider, machines and file. */
+export function describeCluster(cluster: Cluster, why: string | undefined): string {
+  const names = cluster.spec.machines.map((machine) => machine.name);
+  const providers = [...new Set(cluster.spec.machines.map((machine) => machine.provider))];
+  const on = providers.length === 0 ? cluster.spec.provider : providers.join(" and ");
+  const none = cluster.spec.groups.length === 0 ? "the file has no groups" : "its groups are empty";
+  const which = ` (${names.length === 0 ? none : compressNames(names)})`;
+  const name = why === undefined ? cluster.name : `${cluster.name} (${why})`;
+  return `Cluster ${name} on ${on}: ${count(names.length, "machine")}${which}, from ${sourceText(cluster.source)}`;
+}
+
+function sourceText(source: SpecSource): string {
+  return source.kind === "file" ? source.path : `the built-in template ${source.name}`;
 }

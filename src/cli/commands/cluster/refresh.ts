@@ -1,14 +1,13 @@
 import type { Cluster } from "../../../api/types.ts";
 import { healthLine, isHealthy } from "../../../core/plan/swarm-health.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
-import { resolveTargetAt } from "../../arguments/target.ts";
 import { count } from "../../arguments/units.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
-import { notesTo } from "../../open-cluster.ts";
+import { notesTo, resolveTargetAt } from "../../open-cluster.ts";
 import { printJson, printText, say } from "../../output.ts";
 import { findingsText } from "../../render/plan.ts";
-import { describeCluster } from "./describe-cluster.ts";
+import { describeCluster } from "./plan.ts";
 
 /** Rebuilds the journal from what exists. */
 export const refresh: CliCommand = {
@@ -24,7 +23,7 @@ export const refresh: CliCommand = {
   completes: "templates",
   changes: () => true,
   run: async (call, context) => {
-    const { target, why } = await resolveTargetAt(context, call.words[0], true);
+    const { target, why } = await resolveTargetAt(context, call.args[0], true);
     const description = { target, sets: [] };
     await context.library.findLostId(description, call.text("--id"), context.signal);
     await using cluster = await context.library.openDescribed(description, notesTo(context));

@@ -10,7 +10,7 @@ import {
   noFile,
   refuseLeavingData,
   trace,
-} from "../../arguments/overrides.ts";
+} from "../../arguments/options.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
@@ -21,7 +21,7 @@ import { type Performed, perform } from "../../perform.ts";
 import { confirm } from "../../prompts/prompt.ts";
 import { meetRequirements } from "../../prompts/requirements.ts";
 import { showFileChange } from "../../render/file-change.ts";
-import { scaleJson, scaleLines } from "../../render/scale.ts";
+import { scaleJson, scaleLines } from "../../render/forecast.ts";
 
 /** Grows or shrinks groups. */
 export const scale: CliCommand = {
@@ -46,7 +46,7 @@ export const scale: CliCommand = {
   json: "lines",
   completes: "groups",
   run: async (call, context) => {
-    const targets = readTargets(call.words);
+    const targets = readTargets(call.args);
     if (call.flag("--dry-run")) {
       await using cluster = await openCluster(context);
       return await dryRun(context, call, cluster.name, await planTo(context, cluster, targets));
@@ -124,8 +124,8 @@ async function refuse(call: Call, plan: ScalePlan): Promise<void> {
   await refuseLeavingData(call, plan);
 }
 
-function readTargets(words: readonly string[]): readonly ScaleTarget[] {
-  const targets = words.map(readTarget);
+function readTargets(args: readonly string[]): readonly ScaleTarget[] {
+  const targets = args.map(readTarget);
   const twice = targets.find(({ group }, index) => targets.findIndex((other) => other.group === group) < index);
   if (twice !== undefined)
     throw new BeltError("usage.invalid", `the group ${twice.group} is given twice`, {

@@ -15,7 +15,7 @@ import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printJson, printText, say } from "../../output.ts";
 import { heldText, statusText } from "../../render/machine-json.ts";
-import { foldedLines } from "../../render/progress/notes.ts";
+import { foldedLines } from "../../render/progress/texts.ts";
 import { table } from "../../render/table.ts";
 import { unfinishedLines } from "../../render/unfinished.ts";
 import { warningsOf } from "../../warnings.ts";
@@ -32,7 +32,7 @@ const electionMs = 3000;
 export const status: CliCommand = {
   usage: "",
   details:
-    "Machines are active, stopped, creating, removing, failed, silent (a host that did not answer in time) or missing; nodes of the swarm are ready, down, disconnected or unknown. Nodes that get no new tasks are listed again as drained or paused. --wait returns when at least that many machines are active, or nodes are ready. Without --wait, the exit code is 6 if a manager does not answer, a node is not ready, a running machine has not joined, or the managers have formed no swarm yet, and 0 otherwise. If a command was interrupted or a rollout is not finished, it says how to go on, and what was left in the swarm.",
+    "Machines are active, stopped, creating, removing, failed, silent (a host that did not answer in time) or missing; nodes of the swarm are ready, down, disconnected or unknown. Nodes that get no new tasks are listed again as drained or paused. --wait returns when at least that many machines are active, or nodes are ready. Without --wait, the exit code is 6 if a manager does not answer, a node is not ready, a running machine has not joined, or the managers have formed no swarm yet, and 0 otherwise. If a command was interrupted or a rollout is not finished, it says how to resume, and what was left in the swarm.",
   options: [
     {
       flags: "--wait <status=count>",
@@ -100,7 +100,7 @@ export const status: CliCommand = {
       for (const line of unfinishedLines({ interrupted, rollout, leftovers }, context.globals.cluster))
         say(context, line);
       const open = exposed.map(({ name, what }) => ({ name, message: `${what}; ${closingThem(cluster.spec)}` }));
-      const found = [...silentHosts(observed), ...outside(observed), ...open, ...faults.map(faultFound)];
+      const found = [...unreachableHosts(observed), ...outside(observed), ...open, ...faults.map(faultFound)];
       for (const line of foldedLines(found)) say(context, line);
       for (const warning of warnings) say(context, warning);
     }
@@ -133,8 +133,8 @@ interface Goal {
   readonly count: number;
 }
 
-function parseGoals(words: readonly string[]): readonly Goal[] {
-  return words
+function parseGoals(args: readonly string[]): readonly Goal[] {
+  return args
     .flatMap((word) => word.split(","))
     .map((word) => {
       const match = /^(active|ready)=(\d+)$/.exec(word);
@@ -155,7 +155,7 @@ async function observeSoon(context: CliContext, cluster: Cluster, isGoing: boole
   const { io, signal } = context;
   const done = new AbortController();
   const report = () => say(context, "Not all machines have answered yet; one may be unreachable.");
-  io.sleepAside(firstMs.report, done.signal).then(report, () => {});
+  io.sleepInBackground(firstMs.report, done.signal).then(report, () => {});
   const first = await cluster.observe({ swarm: true, timeoutMs: firstMs.answer }, signal).finally(() => done.abort());
   if (isGoing || isConclusive(first)) return first;
   const leaderless = first.trouble?.kind === "no-quorum" ? first.trouble.machines : [];
@@ -230,7 +230,7 @@ interface Found {
 }
 
 /** Existing hosts that do not answer: only their owner knows where they are now. */
-function silentHosts({ machines }: Observed): readonly Found[] {
+function unreachableHosts({ machines }: Observed): readonly Found[] {
   const moved = "if it has another address now, write that into the cluster file";
   return machines.flatMap(({ name, machine }) => {
     if (!machine?.given || machine.state.kind !== "failed") return [];

@@ -13,19 +13,17 @@ import {
   now,
   setValue,
   trace,
-} from "../../arguments/overrides.ts";
-import { resolveTargetAt } from "../../arguments/target.ts";
+} from "../../arguments/options.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
-import { notesTo } from "../../open-cluster.ts";
+import { notesTo, resolveTargetAt } from "../../open-cluster.ts";
 import { printJson, printText, say } from "../../output.ts";
 import { type Performed, perform } from "../../perform.ts";
 import { meetRequirements } from "../../prompts/requirements.ts";
 import { findingsText, planText } from "../../render/plan.ts";
 import { approveCreations, approveName, approveRemovals, approveRestarts, refuseBlocked } from "./approve.ts";
-import { describeCluster } from "./describe-cluster.ts";
-import { readPlanFile } from "./plan-file.ts";
+import { describeCluster, readPlanFile } from "./plan.ts";
 
 /** The one command: from a cluster file, or from nothing, to a verified swarm. */
 export const up: CliCommand = {
@@ -64,7 +62,7 @@ export const up: CliCommand = {
   json: "lines",
   completes: "templates",
   run: async (call, context) => {
-    const { target, why } = await resolveTargetAt(context, call.words[0], true);
+    const { target, why } = await resolveTargetAt(context, call.args[0], true);
     const description = { target, sets: call.list("--set"), unset: call.list("--unset") };
     if (call.flag("--dry-run")) {
       await using cluster = await context.library.openDescribed(description, notesTo(context));

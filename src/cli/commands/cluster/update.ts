@@ -1,7 +1,8 @@
 import { agreementTo } from "../../../api/approvals.ts";
 import type { Cluster } from "../../../api/types.ts";
 import type { EditedFile } from "../../../core/run/file-edit.ts";
-import { agreed, allowBadEngine, allowRemove, moveLocalVolumes } from "../../arguments/overrides.ts";
+import { agreed, allowBadEngine, allowRemove, moveLocalVolumes } from "../../arguments/options.ts";
+import { parseSettings } from "../../arguments/values.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
@@ -10,7 +11,6 @@ import { type Performed, perform } from "../../perform.ts";
 import { confirm } from "../../prompts/prompt.ts";
 import { showFileChange } from "../../render/file-change.ts";
 import { planText } from "../../render/plan.ts";
-import { parseSettings } from "../../render/plurals.ts";
 import { approveRemovals, refuseBlocked } from "./approve.ts";
 
 /** Changes settings in the cluster's file and applies them. */
@@ -35,7 +35,7 @@ export const clusterUpdate: CliCommand = {
   ],
   json: "lines",
   run: async (call, context) => {
-    const settings = parseSettings(call.words, "belt cluster update");
+    const settings = parseSettings(call.args, "belt cluster update");
     return await perform(context, async (cluster) => {
       const file = await cluster.file.edit({ kind: "set", settings });
       const { path, before, after } = file.change;

@@ -2,16 +2,18 @@ import type { Cluster } from "../../../api/types.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
 import { parseNewArgument } from "../../../util/ranges/ranges.ts";
-import { noFile, trace } from "../../arguments/overrides.ts";
-import { quotedNames } from "../../arguments/select-machines.ts";
+import { noFile, trace } from "../../arguments/options.ts";
 import { count } from "../../arguments/units.ts";
+import { quotedNames } from "../../arguments/values.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
+import { workOnNamed } from "../../named-work.ts";
 import { perform } from "../../perform.ts";
 import { confirm } from "../../prompts/prompt.ts";
 import { meetRequirements } from "../../prompts/requirements.ts";
 import { fileChangeLines } from "../../render/file-change.ts";
+import { approveRestarts } from "../cluster/approve.ts";
 
 /** More machines than this in one command need confirmation. */
 const manyMachines = 100;
@@ -33,16 +35,16 @@ export const create: CliCommand = {
   ],
   json: "lines",
   run: async (call, context) => {
-    const [size, ...ranges] = call.words;
+    const [size, ...ranges] = call.args;
     const names = [...new Set(ranges.flatMap(parseNewArgument))];
-    if (size === undefined || looksLikeRange(size)) throw noSize(size ?? "", call.words);
+    if (size === undefined || looksLikeRange(size)) throw noSize(size ?? "", call.args);
     const options = { size, bare: call.flag("--bare"), noWait: call.flag("--no-wait") };
 
     return await perform(context, async (cluster, intro) => {
       const file = call.flag("--no-file") ? undefined : await cluster.file.edit({ kind: "add", names, ...options });
       const machines = `${count(names.length, "machine")} of ${size} (${quotedNames(names)})`;
       intro.add(`Cluster ${cluster.name} on ${cluster.spec.provider}: ${machines}`);
-      intro.tellWhoIsAsked();
+      intro.printIfAsking();
       if (!(await agreedTo(context, cluster, names))) return exitCodes.declined;
       if (file) intro.add(...fileChangeLines(file.change));
       const outcome = await cluster.machines.create(names, { ...options, file }, context.signal);
@@ -65,9 +67,40 @@ function looksLikeRange(size: string): boolean {
   return size.includes("[") || size.includes("..") || size.includes("{");
 }
 
-function noSize(size: string, words: readonly string[]): BeltError {
-  const swapped = [...words.slice(1), ...words.slice(0, 1)];
+function noSize(size: string, args: readonly string[]): BeltError {
+  const swapped = [...args.slice(1), ...args.slice(0, 1)];
   return new BeltError("usage.invalid", `"${size}" is a range; the size comes first`, {
     hint: quoteCommand(["belt", "create", ...swapped]),
   });
 }
+
+/** Installs the engine and certificates on existing machines. */
+export const bootstrap: CliCommand = {
+  usage: "<range...>",
+  details:
+    "Each step checks before it acts: a machine that already has everything is not changed. Changes that restart the engines of swarm nodes are shown and need confirmation.",
+  options: [trace],
+  examples: [["belt bootstrap 'node[1:4]'", "Engine and certificates on four machines"]],
+  json: "lines",
+  completes: "machines",
+  forAll: "`belt up` does it for all",
+  run: async (call, context) =>
+    await workOnNamed(context, {
+      ranges: call.args,
+      doing: "Bootstrapping",
+      agree: async (cluster, names, intro) => {
+        intro.print();
+        const plan = await cluster.plan({ patient: true }, context.signal);
+        // For a machine outside the swarm, naming it is the consent: scripts rely on that.
+        const changes = plan.changes.filter(({ machine, role }) => role !== undefined && names.includes(machine));
+        return await approveRestarts(context, cluster, { ...plan, changes });
+      },
+      run: async (cluster, names) => ({
+        outcome: await cluster.machines.bootstrap(names, { acceptPause: true }, context.signal),
+        done: `Bootstrapped ${count(names.length, "machine")}`,
+        unchanged: "Nothing changed: engine and certificates are up to date",
+        detailed: true,
+        next: "belt status",
+      }),
+    }),
+};

@@ -1,7 +1,7 @@
 import type { Cluster } from "../../../api/types.ts";
 import type { Connection } from "../../../ssh/connection.ts";
 import { parseRanges } from "../../../util/ranges/ranges.ts";
-import { selectNames } from "../../arguments/select-machines.ts";
+import { selectNames } from "../../arguments/values.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { findSwarmJoin } from "../../docker/arguments.ts";
@@ -10,14 +10,13 @@ import { dockerOnMany } from "../../docker/many.ts";
 import { openTunnel } from "../../docker/tunnel.ts";
 import { stoppable } from "../../host/stoppable.ts";
 import { openCluster } from "../../open-cluster.ts";
-import { execAttached } from "../../render/ordered-output.ts";
+import { execAttached } from "../../render/machine-output.ts";
 
 /** Runs the docker command on an engine of the cluster. */
 export const docker: CliCommand = {
   usage: "ARGS...",
   details:
     "Runs this host's docker command through a tunnel to the engine, so local files, builds and terminals work as usual. Without a docker command here, the machine's own runs over SSH. Arguments after docker are passed on unchanged. The target is the active node (belt active), or each machine of belt --host RANGE docker. The token of a swarm join is sent only through the Engine API.",
-  options: [],
   examples: [
     ["belt docker node ls", "On the active node"],
     ["belt docker stack deploy -c stack.yml web", "With a local file"],

@@ -2,14 +2,14 @@ import path from "node:path";
 import { mapBounded } from "../../../util/async/concurrency.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { parseRange } from "../../../util/ranges/ranges.ts";
-import { selectMachines } from "../../arguments/select-machines.ts";
+import { selectMachines } from "../../arguments/values.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { stoppable } from "../../host/stoppable.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { plainConfig } from "../../plain-ssh.ts";
-import { prefixLines, widest } from "../../render/ordered-output.ts";
+import { prefixLines, widest } from "../../render/machine-output.ts";
 
 /** How many copies run at a time. */
 const maxAtOnce = 16;
@@ -27,8 +27,8 @@ export const scp: CliCommand = {
   ],
   json: "none",
   run: async (call, context) => {
-    const from = call.words.slice(0, -1).map(readLocation);
-    const to = readLocation(call.words.at(-1) ?? "");
+    const from = call.args.slice(0, -1).map(readLocation);
+    const to = readLocation(call.args.at(-1) ?? "");
     const names = namesOf(from, to);
     await using cluster = await openCluster(context);
     const program = await context.io.host.findProgram("scp");

@@ -5,14 +5,14 @@ import { BeltError, isBeltError } from "../../../util/errors.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
 import { compressNames, parseRange, parseRanges } from "../../../util/ranges/ranges.ts";
 import { nearest } from "../../../util/text/nearest.ts";
-import { pickMachines } from "../../arguments/select-machines.ts";
+import { pickMachines } from "../../arguments/values.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { stoppable } from "../../host/stoppable.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { renderError } from "../../render/error.ts";
-import { execAttached, indentLines, prefixLines, reportOn, widest, writeAll } from "../../render/ordered-output.ts";
+import { execAttached, indentLines, prefixLines, reportOn, widest, writeAll } from "../../render/machine-output.ts";
 
 /** Opens a shell on one machine, or runs a command on one or many. */
 export const ssh: CliCommand = {
@@ -67,14 +67,14 @@ function refuseWithoutCommand(call: Call, names: readonly string[]): void {
 
 /** Without dashes, the command begins at the first word that neither names a machine nor could be a mistyped name of one. */
 function splitArguments(
-  { words, rest }: Call,
+  { args, rest }: Call,
   views: readonly MachineView[],
 ): { readonly ranges: readonly string[]; readonly command: readonly string[] } {
-  if (rest !== undefined) return { ranges: words, command: rest };
+  if (rest !== undefined) return { ranges: args, command: rest };
   const machines = views.map(({ name }) => name);
   const isMeant = (name: string): boolean => machines.includes(name) || nearest(name, machines) !== undefined;
-  const begin = words.findIndex((word, index) => index > 0 && !namesIn(word).some(isMeant));
-  return begin < 0 ? { ranges: words, command: [] } : { ranges: words.slice(0, begin), command: words.slice(begin) };
+  const begin = args.findIndex((word, index) => index > 0 && !namesIn(word).some(isMeant));
+  return begin < 0 ? { ranges: args, command: [] } : { ranges: args.slice(0, begin), command: args.slice(begin) };
 }
 
 /** The names that a word stands for; none if it is no range. */
@@ -88,9 +88,9 @@ function namesIn(word: string): readonly string[] {
 }
 
 /** One word is a line for the remote shell, as with ssh; several words are a command's arguments, run without a shell. */
-function remoteArgv(words: readonly string[]): readonly string[] {
-  const [line] = words;
-  return words.length === 1 && line !== undefined ? ["sh", "-c", line] : words;
+function remoteArgv(args: readonly string[]): readonly string[] {
+  const [line] = args;
+  return args.length === 1 && line !== undefined ? ["sh", "-c", line] : args;
 }
 
 async function openShell(context: CliContext, cluster: Cluster, names: readonly string[]): Promise<number> {

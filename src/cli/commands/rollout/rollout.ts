@@ -6,14 +6,14 @@ import type { RolloutStatus, StoredRollout } from "../../../ops/rollout/status.t
 import { culprit } from "../../../state/journal/rollouts.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
-import { now } from "../../arguments/overrides.ts";
+import { now } from "../../arguments/options.ts";
 import { count } from "../../arguments/units.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { forCluster } from "../../for-cluster.ts";
 import { logsOf } from "../../log/logs-of.ts";
-import { acceptedBy, askGuard } from "../../named-work.ts";
+import { acceptedBy, confirmGuard } from "../../named-work.ts";
 import { notesTo, openCluster } from "../../open-cluster.ts";
 import { printJson, printText, say } from "../../output.ts";
 import { perform } from "../../perform.ts";
@@ -28,15 +28,14 @@ export const rolloutStatus: CliCommand = {
   usage: "",
   details:
     "A rollout changes machines one after another: belt upgrade, belt restart, belt resize, belt rollout undo, or belt up with other engines, settings or machines. Shows who started it, which machines are done, in progress, failed and left, why it stopped, and the commands that resume and undo it. Every operator sees the same rollout while a manager answers.",
-  options: [],
   examples: [["belt rollout status", "Also while it is under way, from another terminal"]],
   json: "document",
   run: async (_call, context) => {
     await using cluster = await openCluster(context, notesTo(context));
     const rollout = await cluster.state.rollout(context.signal);
-    const reported = (rollout?.failed ?? []).map(async (turn) => ({
-      ...turn,
-      message: await failureIn(context, cluster.name, { machine: culprit(turn), at: turn.at }),
+    const reported = (rollout?.failed ?? []).map(async (step) => ({
+      ...step,
+      message: await failureIn(context, cluster.name, { machine: culprit(step), at: step.at }),
     }));
     const failures = await Promise.all(reported);
     if (context.globals.json)
@@ -51,7 +50,6 @@ export const rolloutPause: CliCommand = {
   usage: "",
   details:
     "The rollout ends after the machine that it is on, with exit code 3, in whichever terminal or on whichever host it runs. Its services run then, and no node is left drained.",
-  options: [],
   examples: [["belt rollout pause", "Then continue with belt rollout resume"]],
   json: "none",
   changes: () => true,
@@ -66,7 +64,7 @@ export const rolloutPause: CliCommand = {
 export const rolloutUndo: CliCommand = {
   usage: "",
   details:
-    "Brings the engines that the last rollout changed back to their former version and settings, in turn, as they were upgraded, and at any time. Engines that run no containers come first, and need no manager. If earlier ones were neither finished nor undone, all goes back to what was before the first of them. Packages of hosts and kernels do not go back: belt upgrade hosts cannot be undone. The cluster file stays as it is, so change it before the next belt up. A failure stops it; the same command continues.",
+    "Brings the engines that the last rollout changed back to their former version and settings, in step, as they were upgraded, and at any time. Engines that run no containers come first, and need no manager. If earlier ones were neither finished nor undone, all goes back to what was before the first of them. Packages of hosts and kernels do not go back: belt upgrade hosts cannot be undone. The cluster file stays as it is, so change it before the next belt up. A failure stops it; the same command continues.",
   options: rollingOptions,
   examples: [
     ["belt rollout undo --dry-run", "Show what would go back on which machine"],
@@ -86,7 +84,7 @@ export const rolloutUndo: CliCommand = {
     }
     return await upgrade(
       context,
-      { ...call, words: machines.length > 0 ? [compressNames(machines)] : [] },
+      { ...call, args: machines.length > 0 ? [compressNames(machines)] : [] },
       { what: "undo" },
     );
   },
@@ -144,12 +142,12 @@ async function showRest(
       context.signal,
     );
     say(context, planText(plan, context.io.columns).trimEnd());
-    return (await askGuard(context, plan.disturbs.guard)) ? { agreed: agreementTo(plan) } : undefined;
+    return (await confirmGuard(context, plan.disturbs.guard)) ? { agreed: agreementTo(plan) } : undefined;
   }
   if (change.kind === "restart" || change.kind === "resize") {
     const judged = change.kind === "resize" ? change : change.atOnce ? "restart-at-once" : "restart";
     const report = await cluster.nodes.judge(names, judged, context.signal);
-    return (await askGuard(context, report)) ? acceptedBy(report) : undefined;
+    return (await confirmGuard(context, report)) ? acceptedBy(report) : undefined;
   }
   const { kind: what, ...target } = change;
   await shownPlan(context, cluster, {
@@ -163,8 +161,8 @@ function json(
   { pausing, stop, next, done, left, undo, resumable, ...rollout }: RolloutStatus,
   failures: readonly ReportedFailure[],
 ): object {
-  const words = next && quoteCommand(["belt", ...next]);
-  const failed = failures.map((turn) => ({ ...turn, spare: turn.spare ?? null, message: turn.message ?? null }));
+  const again = next && quoteCommand(["belt", ...next]);
+  const failed = failures.map((step) => ({ ...step, spare: step.spare ?? null, message: step.message ?? null }));
   const why = stop?.kind === "failed" ? { kind: stop.kind, ...failed[0] } : stop;
   return {
     ...rollout,
@@ -174,7 +172,7 @@ function json(
     pausing: pausing ?? null,
     stop: why ?? null,
     undo: undo ?? null,
-    next: words ?? null,
+    next: again ?? null,
     resumable: resumable ?? null,
   };
 }
@@ -205,10 +203,10 @@ export async function failureIn(
   return undefined;
 }
 
-/** A machine that failed, and why in the words of its log, if that is still there. */
+/** A machine that failed, and why as its log says, if that is still there. */
 export type ReportedFailure = RolloutStatus["failed"][number] & { readonly message: string | undefined };
 
-/** A rollout for people: who, how far, why it stopped, and the commands that go on and back. */
+/** A rollout for people: who, how far, why it stopped, and the commands that resume and undo it. */
 export function rolloutText(rollout: RolloutStatus, failures: readonly ReportedFailure[]): string {
   const { command, startedAt, user, host, state, done, underWay, left, next } = rollout;
   const failed = failures.map(culprit);
@@ -229,12 +227,12 @@ export function rolloutText(rollout: RolloutStatus, failures: readonly ReportedF
   return `${lines.join("\n")}\n`;
 }
 
-/** The way back, unless it is what goes on. */
+/** The way back, unless that is the rollout to resume. */
 function undoText({ startedAt, state, next, undo }: RolloutStatus): readonly string[] {
   if (!undo || state === "under way" || next?.join(" ").startsWith("rollout undo")) return [];
   const since =
-    undo.startedAt === startedAt ? "" : ` \`${undo.command}\`, started at ${undo.startedAt} and not finished`;
-  return [`${next ? "Or back" : "Back"} to what was before${since}: belt rollout undo`];
+    undo.startedAt === startedAt ? "" : ` to before \`${undo.command}\`, started at ${undo.startedAt} and not finished`;
+  return [`To go back${since}: belt rollout undo`];
 }
 
 function namesOf(names: readonly string[] | undefined): string {
@@ -247,6 +245,6 @@ function pauseText({ stop, pausing }: RolloutStatus): readonly string[] {
   return stop?.kind === "paused" ? [`as ${stop.by} asked`] : [];
 }
 
-function failureText({ code, message, ...turn }: ReportedFailure): string {
-  return message ?? `${culprit(turn)} with ${code}`;
+function failureText({ code, message, ...step }: ReportedFailure): string {
+  return message ?? `${culprit(step)} with ${code}`;
 }

@@ -5,9 +5,9 @@ import type { Overrides } from "../../../core/run/overrides.ts";
 import type { PlannedUpgrade, UpgradePlan, UpgradeTarget } from "../../../ops/rollout/upgrade.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
-import { agreed, allowBadEngine, moveLocalVolumes, now } from "../../arguments/overrides.ts";
-import { selectMachines } from "../../arguments/select-machines.ts";
+import { agreed, allowBadEngine, moveLocalVolumes, now } from "../../arguments/options.ts";
 import { count, parseDuration } from "../../arguments/units.ts";
+import { selectMachines } from "../../arguments/values.ts";
 import type { Call, CliCommand, OptionSpec } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
@@ -15,8 +15,7 @@ import { openCluster } from "../../open-cluster.ts";
 import { printJson, say } from "../../output.ts";
 import { perform } from "../../perform.ts";
 import { confirm } from "../../prompts/prompt.ts";
-import { guardLines } from "../../render/guard.ts";
-import { stepTimeLines } from "../../render/step-time.ts";
+import { guardLines, stepTimeLines } from "../../render/forecast.ts";
 import { table } from "../../render/table.ts";
 
 /** The flag that waits for `rollout.window`. */
@@ -81,8 +80,8 @@ export const upgradeHosts: CliCommand = {
 
 type Target = Omit<UpgradeTarget, "names"> & Pick<Overrides, "allowBadEngine">;
 
-/** What each kind changes, and the words for it. */
-const words = {
+/** What each kind changes, and the texts about it. */
+const texts = {
   engine: { noun: "engine", ask: "Upgrade", asking: "upgrading", done: "Upgraded", unchanged: "Nothing to upgrade" },
   hosts: { noun: "host", ask: "Upgrade", asking: "upgrading", done: "Upgraded", unchanged: "Nothing to upgrade" },
   undo: { noun: "engine", ask: "Restore", asking: "restoring", done: "Restored", unchanged: "Nothing to undo" },
@@ -90,25 +89,25 @@ const words = {
 
 /** Shows what would be done to the machines of a call, asks, and does it. */
 export async function upgrade(context: CliContext, call: Call, target: Target): Promise<number> {
-  const { noun, ask, asking, done, unchanged } = words[target.what];
+  const { noun, ask, asking, done, unchanged } = texts[target.what];
   const hold = call.text("--hold");
   const holdMs = hold === undefined ? undefined : parseDuration(hold, "--hold");
   if (call.flag("--dry-run")) {
     await using cluster = await openCluster(context);
-    const { views } = await targetsFor(context, cluster, call.words);
+    const { views } = await targetsFor(context, cluster, call.args);
     const names = views.map(({ name }) => name);
     const { upgrades, current, warnings = [] } = await shownPlan(context, cluster, { names, target });
     if (context.globals.json) printJson(context, { cluster: cluster.name, upgrades, current, warnings });
     else if (upgrades.length === 0) say(context, `${unchanged}${currentText(current)}.`);
     return exitCodes.done;
   }
-  if (call.flag("--wait")) await untilWindow(context, call.words);
+  if (call.flag("--wait")) await untilWindow(context, call.args);
   return await perform(context, async (cluster) => {
-    const { views, off } = await targetsFor(context, cluster, call.words);
+    const { views, off } = await targetsFor(context, cluster, call.args);
     const names = views.map(({ name }) => name);
     const { upgrades, current } = await shownPlan(context, cluster, { names, target });
     const what = count(upgrades.length, noun);
-    const text = `${ask} ${what}${upgrades.length === 1 ? "" : " in turn"}?`;
+    const text = `${ask} ${what}${upgrades.length === 1 ? "" : " one after another"}?`;
     if (upgrades.length > 0 && !(await confirm(context, { text, what: `${asking} ${what}` })))
       return exitCodes.declined;
     const shown = views.filter((view) => upgrades.some((one) => one.name === view.name));
@@ -194,7 +193,7 @@ async function closedFor(context: CliContext, ranges: readonly string[]) {
 /** The machines in the order in which they are upgraded, then the services that lack tasks meanwhile. Empty if there are none. */
 export function upgradeLines(upgrades: readonly PlannedUpgrade[]): readonly string[] {
   if (upgrades.length === 0) return [];
-  const rows = upgrades.map(({ name, role = "none", change }) => [`  ${name}`, role, wordsFor(change)]);
+  const rows = upgrades.map(({ name, role = "none", change }) => [`  ${name}`, role, changeText(change)]);
   const short = upgrades.flatMap(({ name, moves }) =>
     moves
       .filter(({ how }) => how !== "starts-first")
@@ -213,7 +212,7 @@ export function currentText(current: UpgradePlan["current"]): string {
   return parts.length === 0 ? "" : `: ${parts.join("; ")}`;
 }
 
-function wordsFor(change: PlannedUpgrade["change"]): string {
+function changeText(change: PlannedUpgrade["change"]): string {
   if (!change) return "finish the last one";
   if ("to" in change) return `${change.from} → ${change.to}`;
   if ("former" in change) return `back to ${change.former}`;

@@ -1,16 +1,15 @@
 import { quoteCommand } from "../../../util/process/shell.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
-import { moveLocalVolumes, refuseLeavingData } from "../../arguments/overrides.ts";
-import { selectNames } from "../../arguments/select-machines.ts";
+import { moveLocalVolumes, refuseLeavingData } from "../../arguments/options.ts";
 import { count, parseDuration } from "../../arguments/units.ts";
+import { selectNames } from "../../arguments/values.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
-import { workOnNamed } from "../../named-work.ts";
+import { emptying, workOnNamed } from "../../named-work.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printJson, say } from "../../output.ts";
-import { moveLines } from "../../render/moves.ts";
-import { emptying } from "./emptying.ts";
+import { moveLines } from "../../render/forecast.ts";
 
 const defaultTimeout = "5m";
 
@@ -39,7 +38,7 @@ export const evacuate: CliCommand = {
     };
     if (call.flag("--dry-run")) return await dryRun(context, call);
     return await workOnNamed(context, {
-      ranges: call.words,
+      ranges: call.args,
       doing: "Evacuating",
       ...emptying(context),
       run: async (cluster, names) => ({
@@ -55,7 +54,7 @@ export const evacuate: CliCommand = {
 /** Shows what would happen. If a guard refuses, it fails as it would without the flag. */
 async function dryRun(context: CliContext, call: Call): Promise<number> {
   await using cluster = await openCluster(context);
-  const names = await selectNames(cluster, call.words, context.signal);
+  const names = await selectNames(cluster, call.args, context.signal);
   const plan = await cluster.nodes.planEvacuation(names, context.signal);
   const { moves, bound } = plan;
   for (const line of moveLines(moves)) say(context, line);

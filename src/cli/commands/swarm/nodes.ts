@@ -4,13 +4,64 @@ import type { NodeChange } from "../../../core/plan/planned.ts";
 import type { Outcome } from "../../../state/result.ts";
 import type { Move } from "../../../swarm/tasks/moves.ts";
 import { BeltError } from "../../../util/errors.ts";
-import { compressNames } from "../../../util/ranges/ranges.ts";
-import { agreed, allowBadEngine, moveLocalVolumes } from "../../arguments/overrides.ts";
+import { parseRanges, subject } from "../../../util/ranges/ranges.ts";
+import { agreed, allowBadEngine, moveLocalVolumes } from "../../arguments/options.ts";
 import { alreadyText, count } from "../../arguments/units.ts";
+import { exactlyOne, firstArgument } from "../../arguments/values.ts";
 import type { CliCommand } from "../../command.ts";
-import { workOnNamed } from "../../named-work.ts";
+import { emptying, workOnNamed } from "../../named-work.ts";
 import type { Performed } from "../../perform.ts";
-import { emptying } from "./emptying.ts";
+
+/** Creates a swarm with one machine as its first manager. */
+export const swarmInit: CliCommand = {
+  usage: "<name>",
+  examples: [["belt swarm init mg0", "A new swarm, led by mg0"]],
+  json: "lines",
+  completes: "machines",
+  run: async (call, context) =>
+    await workOnNamed(context, {
+      ranges: call.args,
+      doing: "Creating a swarm on",
+      run: async (cluster, names) => {
+        const name = exactlyOne(names, "belt swarm init");
+        const outcome = await cluster.nodes.init(name, context.signal);
+        const unchanged = `Nothing changed: ${name} already leads its swarm`;
+        return { outcome, done: `${name} leads a new swarm`, unchanged, next: `belt swarm join ${name} RANGE` };
+      },
+    }),
+};
+
+/** Joins machines to the swarm that another machine leads. */
+export const swarmJoin: CliCommand = {
+  usage: "<leader> <range...>",
+  details: "Workers join all at once, managers one at a time. The join token is sent only through the Engine API.",
+  options: [{ flags: "--manager", summary: "Join them as managers" }, allowBadEngine],
+  examples: [
+    ["belt swarm join node1 'node[2:4]'", "Three workers into the swarm that node1 leads"],
+    ["belt swarm join mg0 'mg[1:2]' --manager", "Two more managers"],
+  ],
+  json: "lines",
+  completes: "machines",
+  run: async (call, context) => {
+    const leader = exactlyOne(parseRanges([firstArgument(call)]), "the leader of belt swarm join");
+    const joining = parseRanges(call.args.slice(1)).filter((name) => name !== leader);
+    if (joining.length === 0) {
+      throw new BeltError("usage.invalid", `${leader} cannot join itself`, { hint: `belt swarm join ${leader} RANGE` });
+    }
+    const role = call.flag("--manager") ? "manager" : "worker";
+    const options = { leader, role, allowBadEngine: call.flag("--allow-bad-engine") } as const;
+    return await workOnNamed(context, {
+      ranges: joining,
+      doing: `Joining to the swarm of ${leader}:`,
+      run: async (cluster, names) => ({
+        outcome: await cluster.nodes.join(names, options, context.signal),
+        done: `Joined ${count(names.length, role)} to the swarm of ${leader}`,
+        unchanged: `Nothing changed: they are already in the swarm of ${leader}`,
+        next: "belt swarm status",
+      }),
+    });
+  },
+};
 
 /** Promotes workers to managers. */
 export const swarmPromote = nodeCommand({
@@ -64,7 +115,6 @@ export const swarmLabel: CliCommand = {
   usage: "<range...>",
   details:
     "After the machines, key=value sets a label, and key- removes it. Labels that start with belt. are reserved.",
-  options: [],
   examples: [
     ["belt swarm label 'node[1:2]' disk=ssd", "Two nodes"],
     ["belt swarm label node1 disk-", "Remove it again"],
@@ -75,12 +125,12 @@ export const swarmLabel: CliCommand = {
   run: async (call, context) => {
     // No machine's name contains an equals sign or ends with a hyphen, so the order does not matter.
     const isLabel = (word: string): boolean => word.includes("=") || word.endsWith("-");
-    const change = labelChange([...call.words.filter(isLabel), ...(call.rest ?? [])]);
+    const change = labelChange([...call.args.filter(isLabel), ...(call.rest ?? [])]);
     return await workOnNamed(context, {
-      ranges: call.words.filter((word) => !isLabel(word)),
+      ranges: call.args.filter((word) => !isLabel(word)),
       doing: "Labeling",
       run: async (cluster, names) => {
-        const already = `${compressNames(names)} already ${names.length === 1 ? "has" : "have"} these labels`;
+        const already = `${subject(names, "already has", "already have")} these labels`;
         return summary(await cluster.nodes.change(names, { change }, context.signal), "Labeled", names, already);
       },
     });
@@ -109,7 +159,7 @@ function nodeCommand({ kind, details, doing, done, already, guard, moves = false
     completes: "machines",
     run: async (call, context) =>
       await workOnNamed(context, {
-        ranges: call.words,
+        ranges: call.args,
         doing,
         movesTasks: moves,
         ...(kind === "drain" ? emptying(context, movesAsDrained) : {}),
@@ -139,10 +189,10 @@ function summary(outcome: Outcome, done: string, names: readonly string[], alrea
   return { outcome, done: `${done} ${count(names.length, "node")}`, unchanged, next: "belt swarm status" };
 }
 
-function labelChange(words: readonly string[]): NodeChange {
+function labelChange(args: readonly string[]): NodeChange {
   const set: Record<string, string> = {};
   const drop: string[] = [];
-  for (const word of words) {
+  for (const word of args) {
     const [, key = "", value] = /^([A-Za-z0-9][A-Za-z0-9._/-]*?)(?:-$|=(.*)$)/.exec(word) ?? [];
     if (key === "" || key.startsWith("belt."))
       throw new BeltError("usage.invalid", `"${word}" is not a label to set or remove`, {
@@ -151,6 +201,6 @@ function labelChange(words: readonly string[]): NodeChange {
     if (value === undefined) drop.push(key);
     else set[key] = value;
   }
-  if (words.length > 0) return { kind: "label", set, drop };
+  if (args.length > 0) return { kind: "label", set, drop };
   throw new BeltError("usage.invalid", "no label given", { hint: "belt swarm label node1 disk=ssd" });
 }

@@ -1,14 +1,20 @@
+import type { Cluster } from "../../../api/types.ts";
+import type { MachineView, Observed } from "../../../core/observe/observed.ts";
+import { noSwarmYet } from "../../../core/plan/no-swarm.ts";
+import { healthLine, swarmHealth } from "../../../core/plan/swarm-health.ts";
+import type { SwarmNode } from "../../../swarm/engine.ts";
+import { BeltError } from "../../../util/errors.ts";
 import { naturalCompare } from "../../../util/ranges/natural-compare.ts";
+import { rotates } from "../../arguments/values.ts";
 import type { CliCommand } from "../../command.ts";
+import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
-import { printJson, printTable } from "../../output.ts";
+import { printJson, printTable, printText, say } from "../../output.ts";
 import { heldText, managerStatus, nodeJson } from "../../render/machine-json.ts";
-import { type SwarmView, viewSwarm } from "./swarm-manager.ts";
 
 /** Lists the nodes as a manager sees them. */
 export const swarmStatus: CliCommand = {
   usage: "",
-  options: [],
   examples: [["belt swarm status", "Every node with its role, status and engine"]],
   json: "document",
   run: async (_call, context) => {
@@ -50,4 +56,67 @@ function rowsOf(swarm: SwarmView): readonly Row[] {
       address: node.address,
     },
   }));
+}
+
+/** Prints the swarm's join tokens, read from a running manager, or replaces them. */
+export const swarmTokens: CliCommand = {
+  usage: "[rotate]",
+  details:
+    "belt's own joins do not need this command: they read the tokens from a manager and send them in the body of an API call.",
+  options: [{ flags: "--quiet", summary: "Print only the worker token" }],
+  examples: [
+    ["belt swarm tokens", "The tokens for workers and managers"],
+    ["belt swarm tokens rotate", "Replace them; nodes that have joined stay"],
+  ],
+  json: "none",
+  changes: ({ args }) => args[0] === "rotate",
+  run: async (call, context) => {
+    const rotate = rotates(call, "belt swarm tokens");
+    await using cluster = await openCluster(context);
+    const { manager } = await viewSwarm(cluster, context.signal);
+    const engine = await cluster.machines.engine(manager, context.signal);
+    if (rotate) {
+      await engine.swarm.rotateTokens(context.signal);
+      say(context, "The old tokens no longer work; nodes that have joined stay. See the new ones: belt swarm tokens");
+      return exitCodes.done;
+    }
+    const { workerToken, managerToken } = await engine.swarm.inspect(context.signal);
+    if (call.flag("--quiet")) printText(context, `${workerToken.reveal()}\n`);
+    else printText(context, `worker   ${workerToken.reveal()}\nmanager  ${managerToken.reveal()}\n`);
+    return exitCodes.done;
+  },
+};
+
+/** A swarm as one of its managers sees it. */
+export interface SwarmView {
+  readonly nodes: readonly SwarmNode[];
+  /** The machine of each node, by the node's id; some nodes may not belong to the cluster. */
+  readonly machineOf: ReadonlyMap<string, MachineView>;
+  /** A machine that is a manager now: the leader, if it belongs to the cluster. */
+  readonly manager: string;
+}
+
+/** Asks the cluster's swarm. @throws BeltError `swarm.no-leader` when no manager answers. */
+export async function viewSwarm(cluster: Cluster, signal: AbortSignal): Promise<SwarmView> {
+  const observed = await cluster.observe({ swarm: true }, signal);
+  const members = observed.machines.filter((view) => view.node !== undefined && view.machine?.state.kind === "running");
+  const managers = members.filter((view) => view.node?.manager?.reachability === "reachable");
+  const chosen = managers.find((view) => view.node?.manager?.leader === true) ?? managers[0];
+  if (!observed.nodes || !chosen) throw noManager(cluster, observed);
+  const machineOf = new Map(members.flatMap((view) => (view.node ? [[view.node.id, view] as const] : [])));
+  return { nodes: observed.nodes, machineOf, manager: chosen.name };
+}
+
+/** The hint must not lead to a second swarm if the first is only unreachable. */
+function noManager({ name }: Cluster, observed: Observed): BeltError {
+  if (observed.swarmless) return noSwarmYet(observed);
+  const line = healthLine(swarmHealth(observed));
+  const why = observed.swarmError === undefined ? "" : `: ${observed.swarmError}`;
+  const message =
+    line?.replace(/^swarm:/, `the swarm of cluster ${name}:`) ?? `no manager of cluster ${name} answers${why}`;
+  const hint = "Check the machines: belt status";
+  return new BeltError("swarm.no-leader", message, {
+    hint: line === undefined ? `${hint}. If there is no swarm yet, create it with belt up.` : hint,
+    retryable: true,
+  });
 }

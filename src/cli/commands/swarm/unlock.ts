@@ -1,17 +1,16 @@
 import { BeltError } from "../../../util/errors.ts";
 import { count } from "../../arguments/units.ts";
+import { rotates } from "../../arguments/values.ts";
 import type { CliCommand } from "../../command.ts";
 import { workOnNamed } from "../../named-work.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printText, say } from "../../output.ts";
-import { rotates } from "../../render/plurals.ts";
 
 /** Unlocks managers that were restarted in a swarm with autolock. */
 export const swarmUnlock: CliCommand = {
   usage: "[range...]",
   details:
     "In a swarm with autolock, a manager that was restarted waits for the unlock key. belt keeps that key with the cluster's other keys, and unlocks the managers that it restarts itself; this command is for restarts by others. Without names, all managers of the cluster file are unlocked.",
-  options: [],
   examples: [
     ["belt swarm unlock", "All managers that wait for the key"],
     ["belt swarm unlock mg2", "One of them"],
@@ -20,7 +19,7 @@ export const swarmUnlock: CliCommand = {
   completes: "machines",
   run: async (call, context) =>
     await workOnNamed(context, {
-      ranges: call.words,
+      ranges: call.args,
       unnamed: ({ spec }) => spec.machines.filter(({ role }) => role === "manager").map(({ name }) => name),
       doing: "Unlocking",
       run: async (cluster, names) => ({
@@ -36,13 +35,12 @@ export const swarmUnlock: CliCommand = {
 export const swarmUnlockKey: CliCommand = {
   usage: "[rotate]",
   details: "belt needs it for nothing: it has the key. Keep a copy where you keep the passphrase of your backups.",
-  options: [],
   examples: [
     ["belt swarm unlock-key", "The key, from a running manager"],
     ["belt swarm unlock-key rotate", "Replace it"],
   ],
   json: "none",
-  changes: ({ words }) => words[0] === "rotate",
+  changes: ({ args }) => args[0] === "rotate",
   run: async (call, context) => {
     const rotate = rotates(call, "belt swarm unlock-key");
     await using cluster = await openCluster(context);

@@ -5,7 +5,6 @@ import { printText } from "../../output.ts";
 /** Called by the completion scripts: prints one candidate per line. It only reads files, connects to nothing and never fails. */
 export const complete: CliCommand = {
   usage: "[-- CMD...]",
-  options: [],
   examples: [["belt __complete -- ssh no", "What can follow"]],
   json: "none",
   rest: "after-dashes",

@@ -1,15 +1,14 @@
 import { BeltError } from "../../../util/errors.ts";
+import { firstArgument } from "../../arguments/values.ts";
 import type { CliCommand } from "../../command.ts";
 import { completionScripts, completionShells } from "../../completion/scripts.ts";
 import { printText } from "../../output.ts";
-import { firstWord } from "../../render/plurals.ts";
 
 /** Prints a shell's completion script. */
 export const completion: CliCommand = {
   usage: "<shell>",
   details:
     "For bash, zsh and fish: commands, options, and the names of machines, clusters and templates. In zsh it also turns off globbing for belt, so that ranges need no quotes.",
-  options: [],
   examples: [
     ["source <(belt completion bash)", "In ~/.bashrc"],
     ["source <(belt completion zsh)", "In ~/.zshrc, after compinit"],
@@ -18,7 +17,7 @@ export const completion: CliCommand = {
   json: "none",
   completes: "shells",
   run: async (call, context) => {
-    const word = firstWord(call);
+    const word = firstArgument(call);
     const shell = completionShells.find((name) => name === word);
     if (!shell) {
       throw new BeltError("usage.invalid", `there is no completion for "${word}"`, {

@@ -16,7 +16,6 @@ export const doctor: CliCommand = {
   usage: "",
   details:
     "Also tells what endangers the managers of the cluster in use, and why belt up would refuse to run. Changes nothing; each manager writes 80 KiB to a file that is removed again, to measure its disk. A manager with another snapshot than the leader's has its state loaded in a throwaway engine and compared. Exits with 1 if there is a problem, and with 0 if there are only warnings or unknowns. What only local machines need is no problem if all clusters are on other providers.",
-  options: [],
   examples: [
     ["belt doctor", "Each finding with the next command"],
     ["belt doctor --json", "The same for a script"],

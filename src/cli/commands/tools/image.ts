@@ -36,7 +36,7 @@ export const imageBake: CliCommand = {
     const progress = openProgress(context, undefined);
     try {
       await using images = await context.library.openImages(imageDriver(call), progress.emit);
-      const names = call.words.length > 0 ? call.words : ["debian-13-docker"];
+      const names = call.args.length > 0 ? call.args : ["debian-13-docker"];
       const isFree = await meetRequirements(context, images);
       if (isFree) for (const name of names) await bakeOne(context, images, name);
       await progress.close({ kind: "stopped", outcome: isFree ? "unchanged" : "declined" });
@@ -96,11 +96,11 @@ export const imageRm: CliCommand = {
   json: "none",
   run: async (call, context) => {
     await using opened = await context.library.openImages(imageDriver(call), quiet);
-    const images = count(call.words.length, "image");
-    say(context, `Removing ${images}: ${call.words.join(" ")}`);
+    const images = count(call.args.length, "image");
+    say(context, `Removing ${images}: ${call.args.join(" ")}`);
     const agreed = await confirm(context, { text: `Remove ${images}?`, what: `removing ${images}` });
     if (!agreed) return exitCodes.declined;
-    for (const image of call.words) await opened.store.remove(image, context.signal);
+    for (const image of call.args) await opened.store.remove(image, context.signal);
     say(context, `Removed ${images}.`);
     return exitCodes.done;
   },

@@ -1,18 +1,17 @@
-import type { ListedProvider } from "../../../api/list-providers.ts";
+import type { ListedProvider } from "../../../api/providers.ts";
 import { BeltError } from "../../../util/errors.ts";
-import { resolveTargetAt } from "../../arguments/target.ts";
+import { firstArgument } from "../../arguments/values.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
+import { resolveTargetAt } from "../../open-cluster.ts";
 import { printJson, printTable, printText, say } from "../../output.ts";
 import { pluginLocation } from "../../prompts/trust.ts";
-import { firstWord } from "../../render/plurals.ts";
 
 /** Lists the providers that a cluster file can name, including third-party ones. */
 export const providerLs: CliCommand = {
   usage: "[file]",
   details:
     "Lists the built-in providers, the packages beltkit-provider-NAME in the nearest node_modules, and those that the cluster file names under providers. Third-party code runs only after you trust it in its current state; until then its title is unknown.",
-  options: [],
   examples: [
     ["belt provider ls", "For ./cluster.yml, or this folder"],
     ["belt provider ls shop/cluster.yml", "For another file"],
@@ -20,7 +19,7 @@ export const providerLs: CliCommand = {
   ],
   json: "document",
   run: async (call, context) => {
-    const { target } = await resolveTargetAt(context, call.words[0], true);
+    const { target } = await resolveTargetAt(context, call.args[0], true);
     const providers = await context.library.listProviders(target);
     if (context.globals.json) printJson(context, { providers: providers.map(document) });
     else printRows(context, providers);
@@ -58,12 +57,11 @@ function trustText({ kind, standing }: ListedProvider): string {
 /** Prints the permissions that a provider's credentials need, in the terms of the provider's own console. */
 export const policy: CliCommand = {
   usage: "<provider>",
-  options: [],
   examples: [["belt policy digitalocean", "The scopes to select when you create a token for belt"]],
   json: "document",
   completes: "providers",
   run: async (call, context) => {
-    const provider = firstWord(call);
+    const provider = firstArgument(call);
     const text = await context.library.policy(provider);
     if (text === undefined)
       throw new BeltError("usage.invalid", `the provider ${provider} takes no credentials`, {

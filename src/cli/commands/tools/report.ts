@@ -8,8 +8,7 @@ import { clusterName } from "../../open-cluster.ts";
 import { printJson, printText, say } from "../../output.ts";
 import { reportPage } from "../../report/page.ts";
 import { readRun } from "../../report/read-run.ts";
-import { failedSpans, type Run } from "../../report/run.ts";
-import { slowestPath } from "../../report/slowest-path.ts";
+import { failedSpans, type Run, slowestPath } from "../../report/run.ts";
 
 /** Writes a page about one run. */
 export const report: CliCommand = {
@@ -33,8 +32,8 @@ export const report: CliCommand = {
   json: "document",
   completes: "logs",
   run: async (call, context) => {
-    const [given] = call.words;
-    const { file, run } = given === undefined ? await lastRun(context) : await runIn(context, given);
+    const [supplied] = call.args;
+    const { file, run } = supplied === undefined ? await lastRun(context) : await runIn(context, supplied);
     if (call.flag("--otlp")) {
       const { otlpText } = await import("../../report/otlp.ts");
       printText(context, otlpText(run));

@@ -53,7 +53,7 @@ export async function withHeartbeat(outer: CliContext, run: (context: CliContext
   };
   const beat = async (): Promise<void> => {
     for (;;) {
-      await io.sleepAside(Math.max(0, lastOutput + silenceMs - clock.elapsed()), ended.signal);
+      await io.sleepInBackground(Math.max(0, lastOutput + silenceMs - clock.elapsed()), ended.signal);
       if (clock.elapsed() - lastOutput < silenceMs) continue;
       const since = durationText(clock.elapsed() - began);
       if (questions === 0) say(outer, lastWait ?? `still waiting (${since}): ${awaited(progress, clock.now())}`);

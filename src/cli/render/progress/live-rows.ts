@@ -40,7 +40,7 @@ export function startLiveRows(rows: Rows, options: TerminalOptions): LiveRows {
   const running = list.run();
   return {
     stop: async (failed) => {
-      if (failed) rows.stop();
+      if (failed) rows.isStopped = true;
       ended.resolve(failed);
       await running;
     },
@@ -82,7 +82,7 @@ function clusterRow(rows: Rows, { clock }: TerminalOptions, drawing: Drawing): L
       drawing.drawers.push(draw);
       const isFailed = await drawing.ended;
       draw();
-      if (isFailed || phases.some(rows.phaseFailed)) throw new Error("not finished");
+      if (isFailed || phases.some((phase) => rows.phaseFailed(phase))) throw new Error("not finished");
     },
   };
 }

@@ -4,11 +4,9 @@ import type { Clock } from "../../../util/async/clock.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
 import { durationText } from "../../arguments/units.ts";
 import type { Paint } from "../paint.ts";
-import { failureText } from "./failure.ts";
 import { isWaitNote } from "./heartbeat.ts";
-import { closingLines } from "./notes.ts";
 import type { Renderer } from "./renderer.ts";
-import { waitingText } from "./waiting.ts";
+import { closingLines, failureText, waitingText } from "./texts.ts";
 
 /** How long the first of several machines waits for others with the same fate: their events come within a few writes to the disk. */
 const gatheringMs = 100;

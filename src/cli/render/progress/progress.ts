@@ -8,12 +8,11 @@ import { traceText } from "../../report/trace.ts";
 import { renderError } from "../error.ts";
 import { wrapText } from "../wrap.ts";
 import { isWaitNote } from "./heartbeat.ts";
-import { jsonLines } from "./json-lines.ts";
 import type { LiveRows } from "./live-rows.ts";
-import { noteLines } from "./notes.ts";
 import { plainLines, verifiedLine } from "./plain-lines.ts";
-import type { Ending, Renderer, TerminalOptions } from "./renderer.ts";
-import { createRows } from "./rows.ts";
+import { type Ending, jsonLines, type Renderer, type TerminalOptions } from "./renderer.ts";
+import { Rows } from "./rows.ts";
+import { noteLines } from "./texts.ts";
 
 /** Chooses the renderer: JSON lines with `--json`, live rows on a terminal, plain lines otherwise; plus a trace if asked. */
 export function openProgress(context: CliContext, traceFile: string | undefined): Renderer {
@@ -44,12 +43,12 @@ async function writeTrace(context: CliContext, file: string, events: readonly Be
 
 /** Shows the same note of the same machine only once. */
 function withoutEchoes({ emit, close }: Renderer): Renderer {
-  const told = new Set<string>();
+  const shown = new Set<string>();
   return {
     emit: (event) => {
       const key = event.event === "note" && !isWaitNote(event) ? `${event.machine ?? ""} ${event.message}` : undefined;
-      if (key !== undefined && told.has(key)) return;
-      if (key !== undefined) told.add(key);
+      if (key !== undefined && shown.has(key)) return;
+      if (key !== undefined) shown.add(key);
       emit(event);
     },
     close,
@@ -90,7 +89,7 @@ const drawnFor: ReadonlySet<BeltEvent["event"]> = new Set(["phase-started", "wor
 
 /** Live rows for a terminal: phases with counts, the slowest machines, and at the end the notes. */
 export function terminalRows(options: TerminalOptions, onDrawing?: () => void): Renderer {
-  const rows = createRows();
+  const rows = new Rows();
   let live: Promise<LiveRows> | undefined;
   return {
     emit: (event) => {
@@ -102,7 +101,7 @@ export function terminalRows(options: TerminalOptions, onDrawing?: () => void): 
     },
     close: async (ending) => {
       await (await live)?.stop(ending.kind === "threw");
-      for (const line of closingLines(rows.progress(), ending))
+      for (const line of closingLines(rows.progress, ending))
         options.drawn.write(`${wrapText(line, options.drawn.columns)}\n`);
     },
   };

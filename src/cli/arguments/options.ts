@@ -52,12 +52,12 @@ export const guardAnswered: Leniency = {
   force: false,
 };
 
-/** The same with the user's choice on volumes, for verbs that have {@link moveLocalVolumes}. */
+/** The same with the user's choice on volumes, for commands that have {@link moveLocalVolumes}. */
 export function agreed(call: Call): Leniency {
   return { ...guardAnswered, moveLocalVolumes: call.flag("--move-local-volumes") };
 }
 
-/** The same, for verbs that have {@link force} too. */
+/** The same, for commands that have {@link force} too. */
 export function agreedByForce(call: Call): Leniency {
   return { ...agreed(call), force: call.flag("--force") };
 }

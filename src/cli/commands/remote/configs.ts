@@ -2,10 +2,30 @@ import type { Cluster } from "../../../api/types.ts";
 import type { MachineView } from "../../../core/observe/observed.ts";
 import { quotedPath, type SshConfigFiles } from "../../../ssh/config.ts";
 import { quoteArgument } from "../../../util/process/shell.ts";
+import { selectMachines } from "../../arguments/values.ts";
 import type { CliCommand } from "../../command.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printText } from "../../output.ts";
-import { plainFiles, plainHost } from "../../plain-ssh.ts";
+import { plainConfig, plainFiles, plainHost } from "../../plain-ssh.ts";
+
+/** Prints what plain ssh, scp and rsync need to reach the machines. */
+export const sshConfig: CliCommand = {
+  usage: "[range...]",
+  examples: [
+    ["belt ssh-config > ssh.conf && ssh -F ssh.conf node2", "Plain ssh, with the cluster's key and pinned host keys"],
+    ["belt ssh-config 'node[1:4]' >> ~/.ssh/config", "For all programs that use ssh"],
+  ],
+  json: "none",
+  completes: "machines",
+  run: async (call, context) => {
+    await using cluster = await openCluster(context);
+    const views =
+      call.args.length > 0
+        ? await selectMachines(cluster, call.args, context.signal)
+        : (await cluster.observe({ swarm: false }, context.signal)).machines;
+    printText(context, await plainConfig(context, cluster, views));
+  },
+};
 
 /** Prints the cluster for Ansible. */
 export const inventory: CliCommand = {

@@ -1,12 +1,53 @@
 import type { Cluster } from "../../../api/types.ts";
 import type { Observed } from "../../../core/observe/observed.ts";
 import { mapBounded } from "../../../util/async/concurrency.ts";
-import { messageOf } from "../../../util/errors.ts";
+import { BeltError, messageOf } from "../../../util/errors.ts";
+import { nearest } from "../../../util/text/nearest.ts";
+import { firstArgument, parseSettings } from "../../arguments/values.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { clusterName, quiet } from "../../open-cluster.ts";
 import { printJson, printTable, printText, say } from "../../output.ts";
+
+/** Creates a cluster without machines and selects it. */
+export const clusterNew: CliCommand = {
+  usage: "<name>",
+  options: [
+    { flags: "--driver <provider>", summary: "The provider of its machines (default: local)" },
+    {
+      flags: "--define <key=value>",
+      summary: "A setting of its file, as for belt cluster update (repeatable)",
+      repeatable: true,
+    },
+  ],
+  examples: [
+    ["belt cluster new --driver local swarm2k", "An empty cluster; later commands act on it"],
+    ["belt cluster new --driver digitalocean --define region=sgp1 swarm2k", "On DigitalOcean, in Singapore"],
+  ],
+  json: "none",
+  changes: () => true,
+  run: async (call, context) => {
+    const provider = call.text("--driver") ?? "local";
+    const providers = await context.library.providers();
+    if (!providers.includes(provider)) throw noProvider(provider, providers);
+    const name = firstArgument(call);
+    const settings = parseSettings(call.list("--define"), "--define");
+    const { file, notes } = await context.library.newCluster({ name, provider, settings });
+    for (const note of notes) say(context, note);
+    printText(
+      context,
+      `Cluster ${name} on ${provider} is in use; its file is ${file}.\nNext: belt create 512mb 'node[1:3]'\n`,
+    );
+  },
+};
+
+function noProvider(provider: string, known: readonly string[]): BeltError {
+  const near = nearest(provider, known);
+  return new BeltError("usage.invalid", `there is no provider "${provider}"`, {
+    hint: near ? `Did you mean ${near}?` : `Providers: ${known.join(", ")}`,
+  });
+}
 
 /** How many clusters are queried at a time. */
 const atOnce = 8;
@@ -97,3 +138,31 @@ function printRows(context: CliContext, rows: readonly Row[]): void {
   printTable(context, ["CLUSTER", "ACTIVE", "LEADER", "MASTERS", "#NODES"], cells);
   for (const row of rows) if (row.error !== null) say(context, `${row.name}: ${row.error}`);
 }
+
+/** Shows or selects the cluster that commands act on. */
+export const use: CliCommand = {
+  usage: "[cluster]",
+  examples: [
+    ["belt use", "Print it"],
+    ["belt use swarm2k", "Select it"],
+  ],
+  json: "none",
+  completes: "clusters",
+  run: async (call, context) => {
+    const [name] = call.args;
+    if (name !== undefined) await context.library.useCluster(name);
+    printText(context, `${name ?? (await clusterName(context))}\n`);
+  },
+};
+
+/** Prints the cluster's file as it is. */
+export const clusterConfig: CliCommand = {
+  usage: "",
+  examples: [["belt cluster config", "The file of the cluster in use"]],
+  json: "none",
+  run: async (_call, context) => {
+    const { path, text } = await context.library.clusterFile(await clusterName(context));
+    say(context, `# ${path}`);
+    printText(context, text);
+  },
+};

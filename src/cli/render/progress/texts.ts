@@ -1,5 +1,21 @@
+import type { BeltEvent } from "../../../state/events.ts";
 import type { Note } from "../../../state/progress.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
+
+/** What a machine has yet to do, and until when belt waits for it, in local time: `has yet to let root in; belt waits until 14:03:20 at most`. */
+export function waitingText({ owes, until }: Pick<Extract<BeltEvent, { event: "waiting" }>, "owes" | "until">): string {
+  return `has yet to ${owes}; belt waits until ${new Date(until).toTimeString().slice(0, 8)} at most`;
+}
+
+/** Where a machine failed and why, after its name: `at reach: no route`. Messages often begin with that name. */
+export function failureText({
+  machine,
+  phase,
+  message,
+}: Pick<Extract<BeltEvent, { event: "phase-failed" }>, "machine" | "phase" | "message">): string {
+  const name = `${machine}: `;
+  return `at ${phase}: ${message.startsWith(name) ? message.slice(name.length) : message}`;
+}
 
 /** {@link noteLines} of single findings. */
 export function foldedLines(found: readonly { readonly name: string; readonly message: string }[]): readonly string[] {

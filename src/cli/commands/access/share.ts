@@ -1,10 +1,10 @@
 import { BeltError } from "../../../util/errors.ts";
+import { firstArgument, readNamedFile } from "../../arguments/values.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { openCluster } from "../../open-cluster.ts";
-import { say } from "../../output.ts";
+import { printText, say } from "../../output.ts";
 import { passphraseFile, readPassphrase } from "../../prompts/passphrase.ts";
-import { firstWord } from "../../render/plurals.ts";
 
 /** @throws BeltError `usage.invalid` if the file exists, unless `--force` was given. */
 export async function refuseOverwriting({ io }: CliContext, call: Call, file: string): Promise<void> {
@@ -29,7 +29,7 @@ export const exportCommand: CliCommand = {
   ],
   json: "none",
   run: async (call, context) => {
-    const file = firstWord(call);
+    const file = firstArgument(call);
     if (file !== "-") await refuseOverwriting(context, call, file);
     await using cluster = await openCluster(context);
     const sealed = await cluster.export(await readPassphrase(context, call, true), {
@@ -46,5 +46,31 @@ export const exportCommand: CliCommand = {
         context,
         "The copy lacks the certificate authority's key: it cannot create machines or issue certificates, so it is not a full backup. To include the key: --with-ca",
       );
+  },
+};
+
+/** Imports an exported cluster. */
+export const importCommand: CliCommand = {
+  usage: "<file>",
+  details:
+    "The cluster works here at once, with the same machines, swarm and keys. Creating machines needs an export that includes the certificate authority's key (--with-ca). Cloud credentials are read from this environment. While the original folder is still used, the lock in the swarm lets only one of the two change the cluster at a time.",
+  options: [
+    passphraseFile,
+    {
+      flags: "--key <file>",
+      summary: "Your own private SSH key, if it was given access; it is not copied",
+    },
+  ],
+  examples: [
+    ["belt import shop.age", "Into the nearest .belt, or a new one here"],
+    ["belt import shop-anna.age --key ~/.ssh/id_ed25519", "Access for your own SSH key"],
+  ],
+  json: "none",
+  changes: () => true,
+  run: async (call, context) => {
+    const sealed = await readNamedFile(context, firstArgument(call), "Create one with: belt export FILE");
+    const passphrase = await readPassphrase(context, call, false);
+    const { name, file: own } = await context.library.importCluster(sealed, passphrase, call.text("--key"));
+    printText(context, `Imported cluster ${name}; its file is ${own}\nNext: belt status --cluster ${name}\n`);
   },
 };

@@ -1,11 +1,63 @@
 import { BeltError } from "../../../util/errors.ts";
+import { quoteCommand } from "../../../util/process/shell.ts";
+import { exactlyOne, selectNames } from "../../arguments/values.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { contextArguments, runDockerContext } from "../../docker/context.ts";
+import { shellLines, shellOf, shellOption } from "../../docker/shell-env.ts";
 import { tlsEndpoint } from "../../docker/tls-endpoint.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
-import { say } from "../../output.ts";
+import { printText, say } from "../../output.ts";
+
+/** Shows or selects the node that `belt docker` and `belt env` talk to. */
+export const active: CliCommand = {
+  usage: "[name]",
+  details: "The default is the leader of the swarm, else the first manager in the file.",
+  examples: [
+    ["belt active", "Print it"],
+    ["belt active mg0", "Select it"],
+  ],
+  json: "none",
+  completes: "machines",
+  run: async (call, context) => {
+    await using cluster = await openCluster(context);
+    if (call.args.length > 0)
+      await cluster.nodes.setActive(exactlyOne(await selectNames(cluster, call.args, context.signal), "belt active"));
+    printText(context, `${await cluster.nodes.active(context.signal)}\n`);
+  },
+};
+
+const names = ["DOCKER_HOST", "DOCKER_TLS_VERIFY", "DOCKER_CERT_PATH"] as const;
+
+/** Prints the variables that let the plain docker command talk to a machine's engine over mutual TLS. */
+export const env: CliCommand = {
+  usage: "[name]",
+  details:
+    "Without a name: the active node. The engine must be reachable at port 2376: at the machine's private address, or at its public one with engine.api: operators.",
+  options: [shellOption, { flags: "--unset", summary: "Unset the variables" }],
+  examples: [
+    ['eval "$(belt env mg0)"', "docker talks to mg0 from now on"],
+    ["belt env mg0 --shell fish | source", "The same in fish"],
+    ['eval "$(belt env --unset)"', "docker talks to its own default again"],
+  ],
+  json: "none",
+  completes: "machines",
+  run: async (call, context) => {
+    const shell = shellOf(call.text("--shell"), context.io.env);
+    const command = quoteCommand(["belt", "env", ...call.args, ...(call.flag("--unset") ? ["--unset"] : [])]);
+    const values = call.flag("--unset") ? [] : await valuesFor(context, call.args[0]);
+    const variables = names.map((name, index) => ({ name, value: values[index] }));
+    printText(context, shellLines(shell, variables, command));
+  },
+};
+
+/** The values of the variables, in their order. */
+async function valuesFor(context: CliContext, machine: string | undefined): Promise<readonly string[]> {
+  await using cluster = await openCluster(context);
+  const { host, certificates } = await tlsEndpoint(context, cluster, machine);
+  return [host, "1", certificates];
+}
 
 /** Whether docker has a context with this name. */
 export async function hasDockerContext(context: CliContext, name: string): Promise<boolean> {
@@ -42,7 +94,7 @@ export const dockerContext: CliCommand = {
       );
       return code;
     }
-    const endpoint = await tlsEndpoint(context, cluster, call.words[0]);
+    const endpoint = await tlsEndpoint(context, cluster, call.args[0]);
     const { name } = endpoint;
     const args = [isThere ? "update" : "create", ...contextArguments(cluster.name, endpoint)];
     const code = await runDockerContext(context, args, (chunk) => void io.stderr.write(chunk));

@@ -1,6 +1,6 @@
-import type { BeltEvent, Emit } from "../../../state/events.ts";
-import type { CliContext } from "../../context.ts";
-import { say } from "../../output.ts";
+import type { BeltEvent, Emit } from "../state/events.ts";
+import type { CliContext } from "./context.ts";
+import { say } from "./output.ts";
 
 /** The events that show that nothing refuses the work any more. */
 const begins: ReadonlySet<BeltEvent["event"]> = new Set(["phase-started", "work-started", "file-changed"]);
@@ -9,9 +9,9 @@ const begins: ReadonlySet<BeltEvent["event"]> = new Set(["phase-started", "work-
 export interface Announcement {
   add(...lines: readonly string[]): void;
   /** Prints it now. */
-  tell(): void;
+  print(): void;
   /** Prints it before a question, unless `--yes` answers that. */
-  tellWhoIsAsked(): void;
+  printIfAsking(): void;
   /** Open the cluster with this: it passes events on, and notices the first work. */
   readonly emit: Emit;
 }
@@ -19,17 +19,17 @@ export interface Announcement {
 /** An empty announcement. */
 export function announcement(context: CliContext, emit: Emit): Announcement {
   const lines: string[] = [];
-  const tell = (): void => {
+  const print = (): void => {
     for (const line of lines.splice(0)) say(context, line);
   };
   return {
     add: (...more) => void lines.push(...more),
-    tell,
-    tellWhoIsAsked: () => {
-      if (!context.globals.yes) tell();
+    print,
+    printIfAsking: () => {
+      if (!context.globals.yes) print();
     },
     emit: (event) => {
-      if (begins.has(event.event)) tell();
+      if (begins.has(event.event)) print();
       emit(event);
     },
   };

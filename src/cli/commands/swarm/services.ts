@@ -1,7 +1,8 @@
 import type { Cluster } from "../../../api/types.ts";
 import type { Shift } from "../../../ops/drain/rebalance-plan.ts";
 import { BeltError } from "../../../util/errors.ts";
-import { count } from "../../arguments/units.ts";
+import { count, parseDuration } from "../../arguments/units.ts";
+import { firstArgument } from "../../arguments/values.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
@@ -29,14 +30,14 @@ export const rebalance: CliCommand = {
       throw new BeltError("usage.invalid", "--at-once must be a whole number above 0");
     if (call.flag("--dry-run")) {
       await using cluster = await openCluster(context);
-      const shifts = await reportMoves(context, cluster, call.words);
+      const shifts = await reportMoves(context, cluster, call.args);
       if (context.globals.json) printJson(context, { cluster: cluster.name, shifts });
       else if (shifts.length === 0) say(context, `Nothing to move: ${even}`);
       return exitCodes.done;
     }
     return await perform(context, async (cluster) => {
-      const shifts = await reportMoves(context, cluster, call.words);
-      const outcome = await cluster.nodes.rebalance({ services: call.words, atOnce }, context.signal);
+      const shifts = await reportMoves(context, cluster, call.args);
+      const outcome = await cluster.nodes.rebalance({ services: call.args, atOnce }, context.signal);
       return {
         outcome,
         done: `Moved ${count(shifts.length, "task")}`,
@@ -59,3 +60,25 @@ async function reportMoves(
   for (const [line, same] of lines) say(context, `${line} (${count(same.length, "task")})`);
   return shifts;
 }
+
+const defaultTimeout = "5m";
+
+/** Returns a service to its owner's previous spec. */
+export const rollback: CliCommand = {
+  usage: "<service>",
+  details:
+    "Undoes the last update of a service, and waits until its tasks run. Unlike docker service rollback, this also works after belt has moved the service's tasks. A second run goes forth again. To undo a change of machines, see belt rollout undo.",
+  options: [{ flags: "--timeout <duration>", summary: `How long to wait for the result (default: ${defaultTimeout})` }],
+  examples: [["belt rollback web", "Undo the last update of the service web"]],
+  json: "lines",
+  run: async (call, context) => {
+    const service = firstArgument(call);
+    const timeoutMs = parseDuration(call.text("--timeout") ?? defaultTimeout, "--timeout");
+    return await perform(context, async ({ nodes }) => ({
+      outcome: await nodes.rollback(service, { timeoutMs }, context.signal),
+      done: `Rolled back ${service}`,
+      unchanged: "Nothing changed",
+      next: `belt docker service ps ${service}`,
+    }));
+  },
+};

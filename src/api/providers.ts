@@ -1,8 +1,10 @@
 import { readDocument } from "../config/read/read-document.ts";
-import { readProviderPaths } from "../config/schema/provider-paths.ts";
-import { readSpecText } from "../core/load-spec.ts";
-import { isUsed, placeOf } from "../core/plugins/registry-for.ts";
-import type { Dependencies, SpecSource } from "../state/dependencies.ts";
+import { readProviderPaths } from "../config/schema/provider-blocks.ts";
+import { loadPlugin } from "../core/fleet.ts";
+import { fullSchema, readSpecText } from "../core/load-spec.ts";
+import { isUsed, placeOf, registryFor } from "../core/plugins/registry-for.ts";
+import type { ProviderPlugin } from "../providers/provider.ts";
+import type { Dependencies, ProviderRegistry, SpecSource } from "../state/dependencies.ts";
 import type { FoundPlugin, OfferedProvider, Standing } from "../state/offered-provider.ts";
 import { messageOf } from "../util/errors.ts";
 import { naturalCompare } from "../util/ranges/natural-compare.ts";
@@ -21,8 +23,8 @@ export interface ListedProvider extends Omit<FoundPlugin, "kind" | "path"> {
 
 /** Every provider that a cluster file, or a template in the working folder, could name. Runs only trusted code. */
 export async function listProviders(source: SpecSource, deps: Dependencies): Promise<readonly ListedProvider[]> {
-  const place = placeOf(source, { providerPaths: await pathsIn(source, deps) }, deps.cwd);
-  const offered = (await deps.plugins?.find(place)) ?? [];
+  const location = placeOf(source, { providerPaths: await pathsIn(source, deps) }, deps.cwd);
+  const offered = (await deps.plugins?.find(location)) ?? [];
   const verdicts = await Promise.all(offered.map((one) => isUsed(one, deps.providers)));
   const used = offered.filter((_, index) => verdicts[index]);
   const builtIn = Object.entries(deps.providers).map(async ([name, load]): Promise<ListedProvider> => {
@@ -61,4 +63,23 @@ async function pathsIn(source: SpecSource, deps: Dependencies): Promise<Readonly
   const { file, text } = await readSpecText(source, deps);
   const { tree } = readDocument(file, text);
   return tree === undefined ? {} : readProviderPaths(tree, []).paths;
+}
+
+/** The providers of the working folder, including third-party ones. */
+export function registryHere(deps: Dependencies): Promise<ProviderRegistry> {
+  return registryFor(deps, { folder: deps.cwd, paths: {} });
+}
+
+/** The minimum permissions for a provider's credentials, if any. */
+export async function policyOf(provider: string, deps: Dependencies): Promise<string | undefined> {
+  return (await loadPlugin(provider, await registryHere(deps))).policy;
+}
+
+/** Includes the options of trusted third-party providers; the others' are unknown until they are trusted. */
+export async function schemaHere(deps: Dependencies): Promise<unknown> {
+  const trusted: Record<string, () => Promise<ProviderPlugin>> = {};
+  for (const one of (await deps.plugins?.find({ folder: deps.cwd, paths: {} })) ?? [])
+    if ((await isUsed(one, deps.providers)) && (await one.standing()) === "trusted")
+      trusted[one.name] = () => one.load();
+  return await fullSchema({ ...deps.providers, ...trusted });
 }

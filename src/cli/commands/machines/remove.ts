@@ -1,0 +1,119 @@
+import { idsOf } from "../../../api/approvals.ts";
+import type { Cluster } from "../../../api/types.ts";
+import type { MachineView } from "../../../core/observe/observed.ts";
+import { BeltError } from "../../../util/errors.ts";
+import { compressNames, parseRanges } from "../../../util/ranges/ranges.ts";
+import { agreedByForce, force, moveLocalVolumes, noFile } from "../../arguments/options.ts";
+import { alreadyText, count } from "../../arguments/units.ts";
+import { pickMachines } from "../../arguments/values.ts";
+import type { Call, CliCommand } from "../../command.ts";
+import type { CliContext } from "../../context.ts";
+import { exitCodes } from "../../exit-code.ts";
+import { acceptedBy, acceptNoSpare, confirmNamed } from "../../named-work.ts";
+import { perform } from "../../perform.ts";
+import { fileChangeLines } from "../../render/file-change.ts";
+import { guardLines, shortageLines } from "../../render/forecast.ts";
+
+/** Removes machines by name. */
+export const rm: CliCommand = {
+  usage: "<range...>",
+  details:
+    "Removes the machines from the cluster file, shows the change, and applies it. Machines in the swarm are drained, demoted if they are managers, and leave the swarm before they are removed. Managers are removed one at a time, the leader last, and only if the quorum does not need them. A machine is not removed while it holds data in volumes or bind mounts, or cannot be asked.",
+  options: [noFile, moveLocalVolumes, force],
+  examples: [
+    ["belt rm 'node[3:4]'", "Two machines, after a confirmation"],
+    ["belt rm node4 --yes", "One machine, without prompts"],
+    ["belt rm node4 --no-file", "The machine only: the next belt up recreates it"],
+  ],
+  json: "lines",
+  completes: "machines",
+  forAll: "`belt down` removes the whole cluster",
+  run: async (call, context) =>
+    await removeByName(call, context, { doing: "Removing", ask: "Remove", done: "Removed", thing: "machine" }),
+};
+
+/** Releases hosts that existed before the cluster. */
+export const release: CliCommand = {
+  usage: "<range...>",
+  details:
+    "Removes the hosts from the cluster file, shows the change, and applies it. Hosts in the swarm leave it first, under the same guards as for rm. Then beltkit undoes its changes: certificates, its keys in daemon.json, the engine's TLS endpoint, the hold on its packages, authorized SSH keys and its marker. Docker Engine stays installed, and so does nftables if the cluster file had a firewall; host names, containers and volumes stay. An engine with running containers is not restarted: it uses its own configuration from its next start.",
+  options: [noFile, moveLocalVolumes, force],
+  examples: [
+    ["belt release box3", "One host, after a confirmation"],
+    ["belt release 'node[3:4]' --yes", "Two hosts, without prompts"],
+  ],
+  json: "lines",
+  completes: "machines",
+  run: async (call, context) =>
+    await removeByName(call, context, {
+      ...releasing,
+      refuse: refuseMade,
+    }),
+};
+
+function refuseMade(views: readonly MachineView[], present: readonly string[]): void {
+  const made = views.filter(({ name, machine }) => present.includes(name) && machine && !machine.given);
+  if (made.length === 0) return;
+  const names = compressNames(made.map(({ name }) => name));
+  throw new BeltError("usage.invalid", `${names} did not exist before the cluster and can only be removed`, {
+    hint: `belt rm ${names}`,
+  });
+}
+
+/** The texts for a removal: machines are removed, hosts are released. */
+export interface RemovalTexts {
+  readonly doing: string;
+  readonly ask: string;
+  readonly done: string;
+  readonly thing: string;
+  /** Refuses machines that the command does not apply to. */
+  readonly refuse?: (views: readonly MachineView[], present: readonly string[]) => void;
+}
+
+/** The texts for hosts that existed before the cluster: they keep running. */
+export const releasing: RemovalTexts = { doing: "Releasing", ask: "Release", done: "Released", thing: "host" };
+
+/** Removes machines by name, after asking and under the guards: from the file, from the swarm, then the machines themselves. */
+export async function removeByName(call: Call, context: CliContext, texts: RemovalTexts): Promise<number> {
+  const named = parseRanges(call.args);
+  return await perform(context, async (cluster, intro) => {
+    const { machines } = await cluster.observe({ swarm: false }, context.signal);
+    const present = presentOf(cluster, machines, named);
+    texts.refuse?.(machines, present);
+    const isKept = ({ name, machine }: MachineView): boolean => !present.includes(name) || machine?.given !== undefined;
+    const { doing, ask, done, thing } = present.length > 0 && machines.every(isKept) ? releasing : texts;
+    const report = await cluster.nodes.judge(present, "remove", context.signal);
+    const { enforce } = await import("../../../core/plan/guards.ts");
+    enforce(report, true); // before any question; and if no valid file would be left, this says more than the file's error
+    const file = call.flag("--no-file") ? undefined : await cluster.file.edit({ kind: "remove", names: named });
+    if (file) intro.add(...fileChangeLines(file.change));
+    if (present.length > 0)
+      intro.add(`${doing} ${count(present.length, thing)} of cluster ${cluster.name}: ${present.join(" ")}`);
+    intro.add(...(await shortageLines(context, cluster, { names: present, emit: intro.emit })));
+    intro.printIfAsking();
+    if (present.length > 0 && !(await confirmNamed(context, ask, present))) return exitCodes.declined;
+    intro.add(...guardLines(report));
+    intro.printIfAsking();
+    if (!(await acceptNoSpare(context, report))) return exitCodes.declined;
+    const overrides = { ...agreedByForce(call), ...acceptedBy(report), shown: idsOf(machines) };
+    const outcome = await cluster.machines.remove(present, { ...overrides, file }, context.signal);
+    return {
+      outcome,
+      done: `${done} ${count(present.length, thing)}`,
+      unchanged: `Nothing changed: ${alreadyText(named, done.toLowerCase())}`,
+      next: "belt ls",
+    };
+  });
+}
+
+/** The named machines that exist. A missing one that is in the file or the journal is not an error: it was removed before. */
+function presentOf(cluster: Cluster, views: readonly MachineView[], named: readonly string[]): readonly string[] {
+  const there = new Set(views.filter(({ machine }) => machine !== undefined).map((view) => view.name));
+  const made = cluster.state
+    .journal()
+    .flatMap((record) => (record.kind === "intent" && record.operation === "create" ? [record.on] : []));
+  const known = new Set([...made, ...cluster.spec.machines.map((machine) => machine.name)]);
+  const unknown = named.filter((name) => !there.has(name) && !known.has(name));
+  if (unknown.length > 0) pickMachines(cluster.name, views, unknown);
+  return named.filter((name) => there.has(name));
+}

@@ -1,0 +1,101 @@
+import type { Cluster } from "../../api/types.ts";
+import type { Change, GuardReport } from "../../core/plan/planned.ts";
+import type { ScalePlan } from "../../ops/apply/scale-plan.ts";
+import { lastStepMs, type StepKind } from "../../ops/rollout/history.ts";
+import type { Emit } from "../../state/events.ts";
+import type { JournalRecord } from "../../state/journal/records.ts";
+import type { Move, Shortage } from "../../swarm/tasks/moves.ts";
+import { jobReason } from "../../swarm/tasks/moving.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+import { count, durationText } from "../arguments/units.ts";
+import type { CliContext } from "../context.ts";
+import { table } from "./table.ts";
+
+/** The guard's reasons, one line for each manager; the library reports refusals itself. */
+export function guardLines({ verdict, reasons, offer }: GuardReport): readonly string[] {
+  if (verdict === "refused") return [];
+  return [...reasons, ...(verdict === "ask" && offer !== undefined ? [`Safer: ${offer}`] : [])];
+}
+
+/** The machines to create, those to finish, those to remove and why, and the guard's verdict on each manager to remove, one per line. */
+export function scaleLines(plan: ScalePlan): readonly string[] {
+  const { coming, unfinished, going, replaced, guard, shortages } = plan;
+  const made = coming.filter((name) => !unfinished.includes(name));
+  return [
+    ...(made.length > 0 ? [`New: ${count(made.length, "machine")} (${compressNames(made)})`] : []),
+    ...(unfinished.length > 0
+      ? [`Set up: ${count(unfinished.length, "existing machine")} (${compressNames(unfinished)})`]
+      : []),
+    ...going.map(({ name, why }) => `Remove: ${name} (${why})`),
+    ...replaced.map((group) => `All machines of ${group} would be replaced by new ones.`),
+    ...shortages.map(shortageLine),
+    ...guardLines(guard),
+  ];
+}
+
+/** What happens to a service when nodes are removed. */
+export function shortageLine({ service, says }: Shortage): string {
+  return `Service ${service} ${says}`;
+}
+
+/** The same as the JSON document of `belt scale --dry-run --json`, without its version. */
+export function scaleJson(cluster: string, plan: ScalePlan): Readonly<Record<string, unknown>> {
+  const { coming, unfinished, going, replaced, guard, bound, shortages, file } = plan;
+  const { verdict, reasons, offer = null } = guard;
+  const { copied: _, ...change } = file.change;
+  const machines = { coming, unfinished, going, replaced };
+  return { cluster, ...machines, bound, shortages, file: change, guard: { verdict, reasons, offer } };
+}
+
+/** The services that will be short of replicas, one per line; with `--json`, they are emitted as notes instead. */
+export async function shortageLines(
+  context: CliContext,
+  cluster: Cluster,
+  { names, emit }: { readonly names: readonly string[]; readonly emit: Emit },
+): Promise<readonly string[]> {
+  const lines = (await cluster.nodes.shortages(names, context.signal)).map(shortageLine);
+  if (!context.globals.json) return lines;
+  for (const message of lines) emit({ event: "note", at: context.io.clock.now(), message });
+  return [];
+}
+
+/** What happens to each service when nodes are evacuated, as a table without a heading. Empty if nothing runs there. */
+export function moveLines(moves: readonly Move[]): readonly string[] {
+  const rows = moves.map(({ service, tasks, of, how, why }) => [
+    `  ${service}`,
+    `${tasks} of ${of}`,
+    why === jobReason ? `run to their end: ${why}` : why === "" ? moveTexts[how] : `${moveTexts[how]}: ${why}`,
+  ]);
+  if (rows.length === 0) return [];
+  const rollbacks = moves
+    .filter(({ endsRollback }) => endsRollback)
+    .map(({ service }) => `  Afterwards, belt rollback ${service} takes the place of docker service rollback.`);
+  return [...table(["  SERVICE", "TASKS", "WHAT HAPPENS"], rows).trimEnd().split("\n"), ...rollbacks];
+}
+
+const moveTexts: Readonly<Record<Move["how"], string>> = {
+  "starts-first": "start elsewhere before they stop",
+  "stops-first": "stop before they start elsewhere",
+  ends: "stop",
+};
+
+/** How long machines will take one after another, going by the last rollout of each kind; no line if one of them is the first. */
+export function stepTimeLines(
+  records: readonly JournalRecord[],
+  kinds: readonly (StepKind & { readonly machines: number })[],
+): readonly string[] {
+  const times = kinds
+    .filter(({ machines }) => machines > 0)
+    .map((kind) => (lastStepMs(records, kind) ?? Number.NaN) * kind.machines);
+  const ms = times.reduce((sum, one) => sum + one, 0);
+  return ms > 0 ? [`This takes about ${durationText(ms)}, going by the last time.`] : [];
+}
+
+/** {@link stepTimeLines} for the machines whose engines `up` restarts, and those that it replaces. */
+export function upTimeLines(records: readonly JournalRecord[], changes: readonly Change[]): readonly string[] {
+  const count = (action: Change["action"]): number => changes.filter((change) => change.action === action).length;
+  return stepTimeLines(records, [
+    { command: "belt up", replaces: false, machines: count("restart-engine") },
+    { command: "belt up", replaces: true, machines: count("replace") },
+  ]);
+}
