@@ -52,7 +52,7 @@ export function requireApproved(
   if (!approval.actions) return;
   const beyond = planned.filter((one) => !isApproved(approval, one));
   const news = [...Map.groupBy(beyond, ({ action }) => action)].map(
-    ([action, some]) => `${verbs[action] ?? action} ${compressNames(some.map(({ name }) => name))}`,
+    ([action, some]) => `${phrases[action] ?? action} ${compressNames(some.map(({ name }) => name))}`,
   );
   if (guard?.verdict === "ask" && !approval.acceptNoSpare)
     news.push(`leave no spare manager (${guard.reasons.at(-1)})`);
@@ -61,4 +61,4 @@ export function requireApproved(
   throw new BeltError("guard.changed", message, { hint: "Run the same command again to see the current plan." });
 }
 
-const verbs: Readonly<Record<string, string>> = { "restart-engine": "restart the engine of", destroy: "remove" };
+const phrases: Readonly<Record<string, string>> = { "restart-engine": "restart the engine of", destroy: "remove" };

@@ -21,8 +21,8 @@ export async function checkSwarmLock(
 ): Promise<SwarmAnswer | undefined> {
   if (context.journal.state.swarmId === undefined) return undefined;
   const deadline = { ms: deadlineMs, what: "no manager answered" };
-  const ask = (inner: AbortSignal): Promise<SwarmAnswer> => querySwarm(context, machines, inner);
-  const answer = await withDeadline(deadline, context.deps.clock, signal, ask).catch(() => {
+  const query = (inner: AbortSignal): Promise<SwarmAnswer> => querySwarm(context, machines, inner);
+  const answer = await withDeadline(deadline, context.deps.clock, signal, query).catch(() => {
     signal.throwIfAborted();
     return undefined;
   });

@@ -1,3 +1,4 @@
+import type { Journal } from "../../state/journal/journal.ts";
 import type { JournalRecord } from "../../state/journal/records.ts";
 import { lastRollout, rolloutState } from "../../state/journal/rollouts.ts";
 import type { JournalState, OpenIntent } from "../../state/journal/state.ts";
@@ -10,7 +11,7 @@ import { quoteCommand } from "../../util/process/shell.ts";
  * remove everything.
  */
 export interface Interrupted extends Pick<Holder, "command" | "user" | "host"> {
-  /** The command that goes on with it; `undefined` for the same one again if its arguments are unknown. */
+  /** The command that resumes it; `undefined` for the same one again if its arguments are unknown. */
   readonly next: string | undefined;
 }
 
@@ -49,12 +50,12 @@ function hasBegun(records: readonly JournalRecord[], fence: number): boolean {
 }
 
 /** What the command with this number has written, and what followed. */
-export function writtenBy(records: readonly JournalRecord[], fence: number): readonly JournalRecord[] {
+function writtenBy(records: readonly JournalRecord[], fence: number): readonly JournalRecord[] {
   const start = records.findLastIndex((one) => one.kind === "command" && one.fence === fence);
   return start < 0 ? [] : records.slice(start);
 }
 
-/** Whether the cluster is being removed: nothing about its swarm is worth mending. */
+/** Whether the cluster is being removed: nothing about its swarm is worth repairing. */
 export function isEnding(interrupted: Pick<Interrupted, "command"> | undefined): boolean {
   return interrupted?.command === "belt down";
 }
@@ -104,4 +105,23 @@ export function refuseHalfRestored({ open }: Pick<JournalState, "open">, name: s
       hint: `To resume it: ${restore.on}. Or remove the cluster: ${quoteCommand(["belt", "down", name])}`,
     },
   );
+}
+
+const intentOn = (command: string): string => `command ${command}`;
+
+/**
+ * Notes in the journal that Ctrl-C ended a command in the middle, if it had changed something, so that `belt status` tells that as it
+ * does after a kill.
+ */
+export async function noteInterrupted(
+  journal: Pick<Journal, "intend" | "records">,
+  { command, fence }: { readonly command: string; readonly fence: number },
+): Promise<void> {
+  if (writtenBy(journal.records, fence).some(({ kind }) => kind === "intent"))
+    await journal.intend("update", intentOn(command));
+}
+
+/** Notes that the same command has completed that work, or that it was undone. */
+export async function forgetInterrupted(journal: Pick<Journal, "closeOpen">, command: string): Promise<void> {
+  await journal.closeOpen(({ on }) => on === intentOn(command));
 }

@@ -14,7 +14,7 @@ export function conclude(
 ): Outcome {
   const kind = outcomeKind(results, machines.length);
   const next = kind === "partial" || kind === "failed" ? resumeCommand : undefined;
-  const failed = [...new Set(results.failures.map(({ machine }) => machine))];
+  const failed = [...results.failed];
   emit(context, { event: "finished", outcome: kind, failed, ...(next === undefined ? {} : { next }) });
   return {
     kind,

@@ -43,6 +43,11 @@ export class RunResults {
     return this.#context.deps.clock.elapsed() - this.#startedAt;
   }
 
+  /** The names of the machines that have failed so far. */
+  get failed(): ReadonlySet<string> {
+    return new Set(this.failures.map(({ machine }) => machine));
+  }
+
   get phasesMs(): Readonly<Record<string, number>> {
     return Object.fromEntries(this.#phasesMs);
   }
@@ -70,6 +75,11 @@ export class RunResults {
     } catch (thrown) {
       throw await this.#fail(machine, phase, thrown);
     }
+  }
+
+  /** Reports a failure that was found outside of any phase. */
+  async fail(machine: string, phase: Phase, error: unknown): Promise<void> {
+    await this.phase(machine, phase, () => Promise.reject(error)).catch(() => {});
   }
 
   /** Marks a machine as ready, and records in the journal that it has recovered if it had failed before. */

@@ -6,10 +6,16 @@ import { upCommand } from "./outcome.ts";
 import type { Explain } from "./results.ts";
 
 /** What a machine without power looks like from here. */
-const silence = new Set<ErrorCode>(["ssh.unreachable", "ssh.closed", "ssh.deadline", "engine.unreachable", "timeout"]);
-const lookMs = 10_000;
+const unreachable = new Set<ErrorCode>([
+  "ssh.unreachable",
+  "ssh.closed",
+  "ssh.deadline",
+  "engine.unreachable",
+  "timeout",
+]);
+const listingMs = 10_000;
 
-interface Look {
+interface Query {
   readonly name: string;
   isStopped?: boolean;
 }
@@ -22,16 +28,16 @@ export function stoppedInstead(
   context: Pick<ClusterContext, "deps" | "fleet" | "id" | "journal" | "source" | "spec">,
   signal: AbortSignal,
 ): Explain {
-  const limit = { ms: lookMs, what: "the provider did not list the machines" };
-  const looks = new Gathering<Look>(async (some) => {
+  const limit = { ms: listingMs, what: "the provider did not list the machines" };
+  const queries = new Gathering<Query>(async (some) => {
     const machines = await withDeadline(limit, context.deps.clock, signal, (inner) => machinesByName(context, inner));
-    for (const look of some) look.isStopped = machines.get(look.name)?.state.kind === "stopped";
+    for (const query of some) query.isStopped = machines.get(query.name)?.state.kind === "stopped";
   });
   return async (name, error) => {
-    if (!silence.has(error.code)) return error;
-    const look: Look = { name };
-    await looks.add([look]).catch(() => {}); // the first error matters more
-    if (!look.isStopped) return error;
+    if (!unreachable.has(error.code)) return error;
+    const query: Query = { name };
+    await queries.add([query]).catch(() => {}); // the first error matters more
+    if (!query.isStopped) return error;
     const hint = `Start it and continue: ${upCommand(context)}`;
     return new BeltError("machine.stopped", `${name} is stopped`, { hint, cause: error });
   };

@@ -10,8 +10,7 @@ import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { makeFolder } from "../../util/fs/files.ts";
 import { type ClusterContext, emit } from "../context.ts";
 import { type EditedFile, invert, withEdited, writeEdited } from "./file-edit.ts";
-import { refuseHalfRestored } from "./interrupted.ts";
-import { forgetInterrupted, noteInterrupted } from "./note-interrupted.ts";
+import { forgetInterrupted, noteInterrupted, refuseHalfRestored } from "./interrupted.ts";
 import { sourceName, upCommand } from "./outcome.ts";
 
 /** A command that changes the cluster, as shown in its first event and in the lock. */

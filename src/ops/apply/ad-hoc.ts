@@ -5,6 +5,7 @@ import { obtainMachines, startStopped } from "../../core/machines/obtain.ts";
 import { refuseUnmakeable } from "../../core/machines/provider-check.ts";
 import type { Task } from "../../core/machines/task.ts";
 import { observe } from "../../core/observe/observe.ts";
+import { machinesIn } from "../../core/observe/observed.ts";
 import { guardCount } from "../../core/plan/guards.ts";
 import type { Allowing } from "../../core/plan/known-bad.ts";
 import { pickViews } from "../../core/plan/pick.ts";
@@ -39,7 +40,7 @@ export async function createNamed(
 ): Promise<Outcome> {
   const results = new RunResults(context);
   const machines = await makeNamed(context, names, { ...options, results }, signal);
-  return conclude(context, results, machines, `belt create ${options.size ?? "SIZE"} ${failedNames(results)}`);
+  return conclude(context, results, machines, `belt create ${options.size ?? "SIZE"} ${[...results.failed].join(" ")}`);
 }
 
 /** Does the work of {@link createNamed} as a part of another command. Resolves with the machines that were made. */
@@ -51,7 +52,7 @@ export async function makeNamed(
 ): Promise<readonly Machine[]> {
   const { spec } = context;
   const inFile = new Map(spec.machines.map((machine) => [machine.name, machine]));
-  const wanted = names.map((name) => ({
+  const desired = names.map((name) => ({
     name,
     group: inFile.get(name)?.group ?? ungroupedMachines(options.bare).group,
     provider: inFile.get(name)?.provider ?? spec.provider,
@@ -66,9 +67,9 @@ export async function makeNamed(
   if (options.size !== undefined) await refuseOtherSize(context, names, existing, options.size);
   if (names.some((name) => !existing.has(name))) await requireAuthority(context.keys);
   await checkSwarmLock(context, existing, signal);
-  await refuseUnmakeable(context, wanted, signal);
+  await refuseUnmakeable(context, desired, signal);
   await options.save();
-  const obtain = await obtainMachines(context, wanted, existing, signal);
+  const obtain = await obtainMachines(context, desired, existing, signal);
   const tasks = names.map(
     (name): Task => ({
       name,
@@ -124,7 +125,7 @@ export async function bootstrapNamed(
   const results = new RunResults(context);
   const tasks = await tasksFor(context, names, () => undefined, signal);
   const { machines } = await bringUp({ context, results, acceptPause, outsideWindow: true }, tasks, signal);
-  return conclude(context, results, machines, `belt bootstrap ${failedNames(results)}`);
+  return conclude(context, results, machines, `belt bootstrap ${[...results.failed].join(" ")}`);
 }
 
 /** Starts a swarm on one machine, whatever its role in the cluster file. */
@@ -185,7 +186,7 @@ async function enter(
   );
   if (result.members.length > 0)
     await verify(context, { members: result.members, leader: await result.formation.leader }, results, signal);
-  return conclude(context, results, result.machines, resumeCommand(failedMachines(results)));
+  return conclude(context, results, result.machines, resumeCommand([...results.failed]));
 }
 
 async function tasksFor(
@@ -194,10 +195,9 @@ async function tasksFor(
   node: (name: string) => NodeSpec | undefined,
   signal: AbortSignal,
 ): Promise<readonly Task[]> {
-  const { machines } = await observe(context, false, signal);
-  const there = machines.flatMap(({ name, machine }) => (machine ? [[name, machine] as const] : []));
-  await checkSwarmLock(context, new Map(there), signal);
-  return pickViews(names, machines).map(({ name, machine }) => ({
+  const observed = await observe(context, false, signal);
+  await checkSwarmLock(context, machinesIn(observed), signal);
+  return pickViews(names, observed.machines).map(({ name, machine }) => ({
     name,
     node: node(name),
     bootstrap: true,
@@ -223,12 +223,4 @@ function nodeSpec({ spec }: Pick<ClusterContext, "spec">, name: string, role: Ro
     availability: "active",
     labels: {},
   };
-}
-
-function failedMachines(results: RunResults): readonly string[] {
-  return [...new Set(results.failures.map(({ machine }) => machine))];
-}
-
-function failedNames(results: RunResults): string {
-  return failedMachines(results).join(" ");
 }

@@ -38,12 +38,12 @@ export interface Work {
 /** Creates or finds these machines of the file and joins them to the swarm in their roles, verified by a manager. */
 export async function bringAbout(
   context: ClusterContext,
-  wanted: readonly MachineSpec[],
+  desired: readonly MachineSpec[],
   { results, overrides, existing, through, readings, ...rest }: Work & Found,
   signal: AbortSignal,
 ): Promise<readonly Machine[]> {
-  const obtain = await obtainMachines(context, wanted, existing, signal);
-  const tasks = wanted.map(
+  const obtain = await obtainMachines(context, desired, existing, signal);
+  const tasks = desired.map(
     (node): Task => ({
       name: node.name,
       node: isNodeSpec(node) ? node : undefined,
@@ -69,16 +69,16 @@ export async function bringAbout(
     }),
   );
   const { nodes: seen } = await reconcileRoles(context, { results, leader, machines, overrides, words }, signal);
-  const failed = new Set(results.failures.map(({ machine }) => machine));
+  const { failed } = results;
   const members = result.members.filter(({ name }) => !failed.has(name));
   const stays = context.spec.machines.some(({ name, role }) => name === leader.name && role === "manager");
-  const speaker = stays ? leader : await leaderAmong(context, machines, signal);
-  const { swarm, isChanged } = await keepSwarmSettings(context, speaker, signal, isInScope(overrides, "swarm"));
-  const hadLeftovers = await endInterrupted(context, { manager: speaker.engine, seen }, signal); // also on nodes that are not in the file
+  const manager = stays ? leader : await leaderAmong(context, machines, signal);
+  const { swarm, isChanged } = await keepSwarmSettings(context, manager, signal, isInScope(overrides, "swarm"));
+  const hadLeftovers = await endInterrupted(context, { manager: manager.engine, seen }, signal); // also on nodes that are not in the file
   if (isChanged || hadLeftovers) results.changed = true;
   if (results.changed) reportClash(context, swarm.settings, result.networks);
-  await verify(context, { members, leader: speaker }, results, signal);
-  await proveOverlay(context, { members, machines, leader: speaker, swarm }, results, signal);
+  await verify(context, { members, leader: manager }, results, signal);
+  await proveOverlay(context, { members, machines, leader: manager, swarm }, results, signal);
   if (result.paused) {
     await closeStarted(context, result.machines, result.paused, signal);
     throw result.paused.error;

@@ -26,7 +26,7 @@ import { Formation, type Why } from "../membership/formation.ts";
 import { requirePoolsBeside } from "../membership/swarm-pools.ts";
 import { faultSinceChange, recheck } from "../rollout/health.ts";
 import { type Paused, type RestartOptions, SettingsRollout } from "../rollout/settings.ts";
-import { type Walls, wallsAround } from "./firewalls.ts";
+import { type Firewalls, firewallsFor } from "./firewalls.ts";
 
 /** The options for bringing machines up. */
 export interface BringUpOptions extends RestartOptions, Allowing {
@@ -58,10 +58,10 @@ const maxPipelines = 64;
  */
 export async function bringUp(
   { context, results, leader, through, allowBadEngine, ...options }: BringUpOptions,
-  given: readonly Task[],
+  requested: readonly Task[],
   signal: AbortSignal,
 ): Promise<BroughtUp> {
-  const { walls, tasks } = await wallsAround(context, results, given);
+  const { firewalls, tasks } = await firewallsFor(context, results, requested);
   const managers = tasks.filter((task) => task.node?.role === "manager");
   await recheck(
     context,
@@ -90,7 +90,7 @@ export async function bringUp(
     context,
     results,
     formation,
-    managersInTurn: new Mutex(),
+    managerJoins: new Mutex(),
     copies: new CopiedHosts(),
     networks: new Map(),
     digests: () => (digests ??= settingsDigests(context)),
@@ -99,7 +99,7 @@ export async function bringUp(
     guardManager: async (name, swarm) => {
       if (hadSwarm) await guardNewManagers(context, { names: [name], swarm }, { allowBadEngine }, signal);
     },
-    walls,
+    firewalls,
     restarts: new SettingsRollout(context, { ...options, results, early: early.map(({ name }) => name) }, signal),
   };
   // Managers first: all other machines wait for one of them.
@@ -124,12 +124,12 @@ interface Shared {
   readonly engineChoice: EngineChoice;
   readonly guardManager: Entry["guardManager"];
   readonly formation: Formation;
-  readonly managersInTurn: Mutex;
+  readonly managerJoins: Mutex;
   readonly copies: CopiedHosts;
   readonly networks: Map<string, readonly string[]>;
   /** Read once, after the first bootstrap: the cluster has its keys by then. */
   readonly digests: () => ReturnType<typeof settingsDigests>;
-  readonly walls: Walls;
+  readonly firewalls: Firewalls;
   readonly restarts: SettingsRollout;
 }
 
@@ -161,21 +161,20 @@ async function runPipeline(shared: Shared, task: Task, signal: AbortSignal): Pro
     const canRecover = task.node?.role === "manager" && wasInSwarm(context, machine);
     const facts = task.bootstrap
       ? await bootstrap(shared, { session, isNew, role: task.node?.role, canRecover, before: reading }, signal)
-      : await shared.walls.keepOnly(session, signal);
+      : await shared.firewalls.keepOnly(session, signal);
     shared.restarts.passed(task.name);
     const { node, existed } = task;
-    if (node) await shared.walls.others(signal);
+    if (node) await shared.firewalls.others(signal);
     const settings = node && facts && (await settingsOf(shared, session, facts));
     const entry = node &&
       facts && { ...shared, session, node, facts, existed, canRecover, settings, before: reading?.outside };
     const membership = entry && (await enterSwarm(entry, signal));
-    await rememberPlace(context, machine);
+    await rememberAddress(context, machine);
     if (!(await faultSinceChange(context, machine, signal))) await results.ready(task.name);
     return { machine, membership };
   } catch (error) {
     // What fails between two phases, such as a manager that stays locked, is the machine's failure, too.
-    if (!signal.aborted && !results.failures.some(({ machine }) => machine === task.name))
-      await results.phase(task.name, "join", () => Promise.reject(error)).catch(() => {});
+    if (!signal.aborted && !results.failed.has(task.name)) await results.fail(task.name, "join", error);
     formation.failed(task.name, error);
     shared.restarts.passed(task.name, error);
     task.failed?.(error);
@@ -192,7 +191,7 @@ function wasInSwarm({ journal }: Pick<ClusterContext, "journal">, { name, given 
 }
 
 /** For a host that may have moved. */
-async function rememberPlace({ fleet }: Pick<ClusterContext, "fleet">, machine: Machine): Promise<void> {
+async function rememberAddress({ fleet }: Pick<ClusterContext, "fleet">, machine: Machine): Promise<void> {
   if (machine.given?.taken) await (await fleet.open(machine.provider)).provider.remember?.(machine);
 }
 
@@ -224,12 +223,12 @@ interface Bootstrapped extends Pick<HostAtWork, "session" | "before" | "canRecov
 }
 
 async function bootstrap(
-  { context, results, walls, restarts, copies, networks, engineChoice }: Shared,
+  { context, results, firewalls, restarts, copies, networks, engineChoice }: Shared,
   { session, isNew, role, canRecover, before }: Bootstrapped,
   signal: AbortSignal,
 ): Promise<HostFacts> {
   const { machine } = session;
-  const wall = walls.around(machine);
+  const wall = firewalls.around(machine);
   let wasActive: boolean | undefined;
   let isPostponed = false;
   const host: HostAtWork = {

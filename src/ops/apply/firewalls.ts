@@ -14,7 +14,7 @@ import type { Session } from "../../core/sessions.ts";
 import type { Machine } from "../../providers/provider.ts";
 
 /** The firewalls that beltkit manages on one command's hosts. */
-export interface Walls {
+export interface Firewalls {
   /** The firewall for a machine's bootstrap; `undefined` if beltkit does not manage one on the machine. */
   around(machine: Machine): HostFirewallSpec | undefined;
   /** Updates only the firewall of a machine. */
@@ -27,14 +27,14 @@ export interface Walls {
  * The firewalls for a command's machines, and its tasks, changed so that each machine is requested only once, however many
  * callers wait for it: a firewall that lists members waits for the addresses of all machines.
  */
-export async function wallsAround(
+export async function firewallsFor(
   context: FirewallKeeper & Pick<ClusterContext, "id">,
   results: RunResults,
-  given: readonly Task[],
-): Promise<{ readonly walls: Walls; readonly tasks: readonly Task[] }> {
-  const walled = await hostFirewallProviders(context);
-  if (walled.size === 0) return { walls: noWalls, tasks: given };
-  const tasks = given.map((task) => ({ ...task, machine: once(task.machine) }));
+  requested: readonly Task[],
+): Promise<{ readonly firewalls: Firewalls; readonly tasks: readonly Task[] }> {
+  const providers = await hostFirewallProviders(context);
+  if (providers.size === 0) return { firewalls: noFirewalls, tasks: requested };
+  const tasks = requested.map((task) => ({ ...task, machine: once(task.machine) }));
   let known: ReturnType<Membership> | undefined;
   const membership: Membership = (signal) => {
     known ??= membersAfter(context, tasks, signal);
@@ -42,8 +42,8 @@ export async function wallsAround(
   };
   let kept: Promise<void> | undefined;
   const around = (machine: Machine) =>
-    hasHostFirewall(machine, walled) ? hostFirewallOf(context, machine, membership) : undefined;
-  const walls: Walls = {
+    hasHostFirewall(machine, providers) ? hostFirewallOf(context, machine, membership) : undefined;
+  const firewalls: Firewalls = {
     around,
     keepOnly: async (session, signal) => {
       const { machine } = session;
@@ -55,10 +55,10 @@ export async function wallsAround(
       return kept;
     },
   };
-  return { walls, tasks };
+  return { firewalls, tasks };
 }
 
-const noWalls: Walls = {
+const noFirewalls: Firewalls = {
   around: () => undefined,
   keepOnly: async () => undefined,
   others: async () => {},

@@ -39,9 +39,9 @@ export async function planFor(
 ): Promise<{ readonly plan: Plan } & Pick<EngineDrift, "readings">> {
   const { spec } = context;
   // The providers are asked while the managers answer. If both fail, the error of the observation says more.
-  const asking = checked ? [] : requirementsOf(context, spec.machines, signal);
-  await Promise.allSettled([observing, asking]);
-  const [seen, requirements] = [await observing, await asking];
+  const checking = checked ? [] : requirementsOf(context, spec.machines, signal);
+  await Promise.allSettled([observing, checking]);
+  const [seen, requirements] = [await observing, await checking];
   const absent = missing(spec, seen);
   const [shared, prices, labelled, engines, advice, images, hosts, alike] = await Promise.all([
     inspectShared(context, signal),
@@ -126,10 +126,12 @@ function unadopted({ machines }: ClusterSpec, observed: Observed): readonly Mach
 }
 
 /** Looks at existing hosts that `up` would adopt, if there are any: most plans have none, and do without the code for it. */
-async function probeNew(...[context, wanted, signal]: Parameters<typeof probeNewHosts>): Promise<NewHosts | undefined> {
-  if (wanted.machines.every(({ host }) => host === undefined)) return undefined;
+async function probeNew(
+  ...[context, desired, signal]: Parameters<typeof probeNewHosts>
+): Promise<NewHosts | undefined> {
+  if (desired.machines.every(({ host }) => host === undefined)) return undefined;
   const { probeNewHosts } = await import("../../core/hosts/adopt/new-hosts.ts");
-  return await probeNewHosts(context, wanted, signal);
+  return await probeNewHosts(context, desired, signal);
 }
 
 /** Warns of an even number of managers if the file is about to lead to it. */

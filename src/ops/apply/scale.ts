@@ -58,9 +58,9 @@ export async function scale(
   const results = new RunResults(context, stoppedInstead(context, signal));
   results.changed = writesFile && file.change.before !== file.change.after;
   const { running, removed } = await execute(context, proposal, { approval, results, save }, signal);
-  const words = targets.map(({ group, to }) => `${group}=${"count" in to ? to.count : to.names.join(",")}`);
+  const sizes = targets.map(({ group, to }) => `${group}=${"count" in to ? to.count : to.names.join(",")}`);
   const flags = [...(replaceAll ? ["--replace-all"] : []), ...flagsOf(overrides, writesFile)];
-  const resumeCommand = quoteCommand(["belt", "scale", ...words, ...flags]);
+  const resumeCommand = quoteCommand(["belt", "scale", ...sizes, ...flags]);
   if (results.failures.length > 0) return conclude(context, results, [...running, ...removed], resumeCommand);
   // Intents that an earlier command left open are done with, except for machines of other groups.
   const others = spec.machines.filter(({ group }) => targets.every((target) => target.group !== group));

@@ -2,7 +2,7 @@ import { type LiveCluster, machinesByName, type SwarmContext } from "../../core/
 import { nodesByMachine } from "../../core/observe/identity.ts";
 import { type MachineView, machinesIn, type Observed } from "../../core/observe/observed.ts";
 import { querySwarm } from "../../core/observe/query-swarm.ts";
-import type { Leniency } from "../../core/run/overrides.ts";
+import type { Overrides } from "../../core/run/overrides.ts";
 import { sawMade } from "../../state/attach-machine.ts";
 import type { Engine, SwarmNode } from "../../swarm/engine.ts";
 import { election } from "../../swarm/managers.ts";
@@ -12,13 +12,13 @@ import { retry } from "../../util/async/retry.ts";
 import { BeltError } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { describeHolding, type Holding, keepsData, titleOf, type User } from "./data.ts";
-import { dataOn, type FoundData, maxAskedAtOnce } from "./local-volumes.ts";
+import { dataOn, type FoundData, maxQueriesAtOnce } from "./local-volumes.ts";
 import { readWorkload } from "./move-tasks.ts";
 
 /** How many volumes and bind mounts of one machine a refusal names. */
 const maxNamed = 30;
 
-type Consent = Pick<Leniency, "moveLocalVolumes">;
+type Consent = Pick<Overrides, "moveLocalVolumes">;
 type Manager = Pick<Engine, "nodes" | "services" | "tasks">;
 
 /** What happens to machines once their tasks have left. By default they stay, without tasks. */
@@ -227,7 +227,7 @@ async function risksOf(context: SwarmContext, question: Question, signal: AbortS
   const { work, targets, removed = false, measures = true } = question;
   const { services } = work;
   const { stopped, moved } = servicesLeaving(question);
-  const results = await mapBounded(targets, maxAskedAtOnce, async (target): Promise<Risk> => {
+  const results = await mapBounded(targets, maxQueriesAtOnce, async (target): Promise<Risk> => {
     const { name, machine, node } = target;
     const isDestroyed = removed && machine?.given === undefined;
     const [stopping, moving] = [stopped.get(node?.id ?? ""), moved.get(node?.id ?? "")];

@@ -1,12 +1,12 @@
 import type { LiveCluster } from "../../core/context.ts";
 import { availabilityLabel, cordonLabel } from "../../core/plan/owned-labels.ts";
-import type { Leniency } from "../../core/run/overrides.ts";
+import type { Overrides } from "../../core/run/overrides.ts";
 import type { NodeUpdate, SwarmNode } from "../../swarm/engine.ts";
 import { guardMove } from "./data-guard.ts";
 import { changeEach, type Evacuation, evacuate } from "./move-tasks.ts";
 
 /** How to drain nodes. */
-interface Emptying extends Pick<Leniency, "force" | "moveLocalVolumes"> {
+interface Emptying extends Pick<Overrides, "force" | "moveLocalVolumes"> {
   /** Whether the nodes get tasks again after the change. */
   readonly returns?: boolean;
   /** What drains a node as it is now; nothing if it can stay as it is. */

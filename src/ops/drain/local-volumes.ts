@@ -21,7 +21,7 @@ import { quoteArgument } from "../../util/process/shell.ts";
 import { describeHolding, type Holding, holdingsOf, isData, keepsData, notOnDisk } from "./data.ts";
 
 /** How many machines are asked at a time. */
-export const maxAskedAtOnce = 32;
+export const maxQueriesAtOnce = 32;
 
 /** How long a machine may search one path and all paths for a first file, and then add up sizes, in seconds. */
 const seconds = { path: 3, search: 20, sizes: 5 };
@@ -140,9 +140,9 @@ async function inspectFiles(
   const numbers = new Map(paths.map((path, index) => [path, index + 1]));
   return holdings.map((holding) => {
     if (holding.path === undefined) return holding;
-    const told = (key: string): string => field(fields, `${key}${numbers.get(holding.path ?? "")}`);
-    const bytes = told("kiB") === "" ? undefined : Number(told("kiB")) * 1024;
-    return { ...holding, fileSystem: told("type"), isEmpty: told("empty") === "yes", bytes };
+    const reported = (key: string): string => field(fields, `${key}${numbers.get(holding.path ?? "")}`);
+    const bytes = reported("kiB") === "" ? undefined : Number(reported("kiB")) * 1024;
+    return { ...holding, fileSystem: reported("type"), isEmpty: reported("empty") === "yes", bytes };
   });
 }
 
@@ -181,10 +181,10 @@ export async function localVolumes(context: LiveCluster, signal: AbortSignal): P
   const machines = [...byName.values()];
   const { nodes, services } = await swarmIfAny(context, byName, signal);
   const nodeOf = nodesByMachine(machines, nodes, new Map());
-  if (machines.length > maxAskedAtOnce)
+  if (machines.length > maxQueriesAtOnce)
     emit(context, { event: "note", message: `asking ${machines.length} machines for their data` });
   const end = clock.elapsed() + listingMs;
-  const results = await mapBounded(machines, maxAskedAtOnce, async (machine): Promise<FoundData> => {
+  const results = await mapBounded(machines, maxQueriesAtOnce, async (machine): Promise<FoundData> => {
     if (clock.elapsed() >= end) return { data: [], unknown: "there was no time to ask it" };
     const query = { machine, node: nodeOf.get(machine.id), services, deadlineMs: 2 * readingDeadlineMs };
     return await dataOn(context, query, signal);

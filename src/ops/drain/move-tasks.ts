@@ -6,7 +6,7 @@ import type { Engine, NodeUpdate, SwarmNode, SwarmService } from "../../swarm/en
 import { election } from "../../swarm/managers.ts";
 import { lackingSince, lackText } from "../../swarm/tasks/missing-tasks.ts";
 import { movesOf } from "../../swarm/tasks/moves.ts";
-import { isOwnersTurn, type SwarmWork, type TaskData, withData } from "../../swarm/tasks/moving.ts";
+import { isOwnerUpdating, type SwarmWork, type TaskData, withData } from "../../swarm/tasks/moving.ts";
 import { retry } from "../../util/async/retry.ts";
 import { poll } from "../../util/async/wait.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
@@ -46,12 +46,12 @@ export interface Evacuation {
  *
  * @throws BeltError `timeout` if new tasks do not start: then their old ones run on, and the nodes are as before.
  */
-export async function evacuate(context: Recorder, wanted: Evacuation, signal: AbortSignal): Promise<void> {
-  const { manager, force, deadlineMs = startDeadlineMs, drain } = wanted;
-  const nodes = wanted.nodes.filter(({ status, availability }) => status !== "down" && availability !== "drain");
+export async function evacuate(context: Recorder, evacuation: Evacuation, signal: AbortSignal): Promise<void> {
+  const { manager, force, deadlineMs = startDeadlineMs, drain } = evacuation;
+  const nodes = evacuation.nodes.filter(({ status, availability }) => status !== "down" && availability !== "drain");
   try {
     await restoreSpecs(context, { manager, deadlineMs }, signal); // left by an interrupted command
-    if (nodes.length > 0) await moveTasks(context, { ...wanted, nodes, deadlineMs }, signal);
+    if (nodes.length > 0) await moveTasks(context, { ...evacuation, nodes, deadlineMs }, signal);
     await restoreSpecs(context, { manager }, signal); // the nodes are paused, so no task comes back
   } catch (error) {
     if (signal.aborted || !isBeltError(error, "timeout")) throw error;
@@ -59,7 +59,7 @@ export async function evacuate(context: Recorder, wanted: Evacuation, signal: Ab
       await reopen(context, { manager, nodes }, signal).catch(() => signal.throwIfAborted());
       throw error;
     }
-    const consequence = wanted.returns ? "they stop until their machine is back" : "continuing anyway";
+    const consequence = evacuation.returns ? "they stop until their machine is back" : "continuing anyway";
     emit(context, { event: "note", message: `${error.message}; ${consequence}` });
     await drain();
     await restoreSpecs(context, { manager }, signal);
@@ -154,7 +154,7 @@ async function moveTasks(
   const isDue = (service: SwarmService): boolean => {
     const { id, note, update, version, isOwnersUpdate, updateDelayMs = 0 } = service;
     const tasks = work.tasks.filter(({ serviceId, isEnding }) => serviceId === id && !isEnding);
-    const isCalm = !isOwnersTurn(service) && tasks.every(({ state }) => state === "running");
+    const isCalm = !isOwnerUpdating(service) && tasks.every(({ state }) => state === "running");
     const there = tasks.filter(({ nodeId }) => leaving.has(nodeId)).length;
     const calmMs = lasted(`calm ${id} ${version} ${tasks.length} ${there}`, isCalm);
     if (note === "none" && !sent.has(id)) return update === "none";
@@ -177,7 +177,7 @@ async function moveTasks(
     const stuck = moving.filter((service) => {
       const { id, update, note, isRollback } = service;
       const waits = work.tasks.some((task) => task.serviceId === id && task.state === "pending" && task.nodeId === "");
-      const isPending = lasted(`pending ${id}`, waits && !isOwnersTurn(service)) >= pendingMs;
+      const isPending = lasted(`pending ${id}`, waits && !isOwnerUpdating(service)) >= pendingMs;
       return sent.has(id) && (update === "paused" || (note === "current" ? isPending : isRollback));
     });
     if (stuck.length > 0) throw await failure(stuck, "do not start elsewhere");
@@ -210,7 +210,7 @@ export async function readWorkload(
   manager: Evacuation["manager"],
   signal: AbortSignal,
 ): Promise<Omit<SwarmWork, "nodes"> & { readonly nodes: readonly SwarmNode[] }> {
-  const look = async () => {
+  const read = async () => {
     const [services, tasks, nodes] = await Promise.all([
       manager.services.list(signal),
       manager.tasks.list(undefined, signal),
@@ -220,7 +220,7 @@ export async function readWorkload(
   };
   return await onceClear(
     context,
-    () => retry(election, context.deps, signal, look),
+    () => retry(election, context.deps, signal, read),
     ({ nodes }) => nodes,
     signal,
   );
@@ -243,7 +243,7 @@ async function notStarted(
     const error = await manager.tasks.lastError(service.id, signal);
     const state = service.update === "paused" ? "failed" : "is running";
     const facts = [
-      isOwnersTurn(service) && service.isOwnersUpdate && `an update by someone else ${state}`,
+      isOwnerUpdating(service) && service.isOwnersUpdate && `an update by someone else ${state}`,
       error,
     ].filter(Boolean);
     return facts.length === 0 ? service.name : `${service.name} (${facts.join(": ")})`;

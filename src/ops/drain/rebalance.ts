@@ -94,7 +94,7 @@ export async function movesFor(
   services: readonly string[],
   signal: AbortSignal,
 ): Promise<readonly Shift[]> {
-  const manager = await managerAmong(context, await machinesByName(context, signal), "", signal);
+  const manager = await managerNow(context, signal);
   return (await planNow(context, { manager, services, data: new Map() }, signal)).shifts;
 }
 
@@ -121,12 +121,12 @@ async function planNow(
     const due = new Set(shifts.flatMap(({ fromId }, index) => (index === 0 || !data.has(fromId) ? [fromId] : [])));
     const nodes = work.nodes.filter(({ id }) => due.has(id) && !fresh.has(id));
     if (nodes.length === 0) return { shifts, staying: stayingOf(work, data, only) };
-    const told = await dataOfTasks(context, { work, nodes }, signal);
+    const reported = await dataOfTasks(context, { work, nodes }, signal);
     for (const { id } of nodes) {
       const unknown = work.tasks
         .filter(({ nodeId }) => nodeId === id)
         .map(({ serviceId }) => ({ serviceId, name: "" }));
-      data.set(id, told.get(id) ?? unknown);
+      data.set(id, reported.get(id) ?? unknown);
       fresh.add(id);
     }
   }

@@ -1,7 +1,7 @@
 import { type ClusterContext, emit } from "../../core/context.ts";
 import type { Engine, RawObject, ServiceSpecs, SwarmNode, SwarmService } from "../../swarm/engine.ts";
 import { election } from "../../swarm/managers.ts";
-import { isHalfway, isOwnersTurn } from "../../swarm/tasks/moving.ts";
+import { isHalfway, isOwnerUpdating } from "../../swarm/tasks/moving.ts";
 import {
   type Away,
   awaySpec,
@@ -117,12 +117,12 @@ export async function restoreSpecs(
   await poll(context.deps, wait, signal, async () => {
     noted = (await answered(() => manager.services.list(signal))).filter(({ note }) => note !== "none");
     starting = [];
-    if (noted.every((one) => isOwnersTurn(one) && one.update === "paused")) return true;
+    if (noted.every((one) => isOwnerUpdating(one) && one.update === "paused")) return true;
     const all = await answered(() => manager.tasks.list(undefined, signal));
     const tasks = Map.groupBy(all, ({ serviceId }) => serviceId);
     const isCalm = (one: SwarmService): boolean =>
-      lasted(one.id, one.isOwnersUpdate === true && !isOwnersTurn(one)) >= beginMs ||
-      !(one.isOwnersUpdate || isOwnersTurn(one));
+      lasted(one.id, one.isOwnersUpdate === true && !isOwnerUpdating(one)) >= beginMs ||
+      !(one.isOwnersUpdate || isOwnerUpdating(one));
     const free = noted.filter(isCalm);
     // Between two batches, the next may begin before a write arrives: so the move must be over, resting for long, or stuck.
     starting = free.filter(({ id, constraints, update, updateDelayMs = 0 }) => {

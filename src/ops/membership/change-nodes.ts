@@ -12,7 +12,7 @@ import { managersInOrder, type PresentView, pickAgain, pickViews } from "../../c
 import type { GuardReport, NodeChange } from "../../core/plan/planned.ts";
 import { demotionEnds, nodeNow, until, untilItLeads } from "../../core/run/node-wait.ts";
 import { conclude } from "../../core/run/outcome.ts";
-import type { Leniency } from "../../core/run/overrides.ts";
+import type { Overrides } from "../../core/run/overrides.ts";
 import { type PhaseResult, RunResults } from "../../core/run/results.ts";
 import type { Operation } from "../../state/journal/records.ts";
 import type { Outcome } from "../../state/result.ts";
@@ -35,7 +35,7 @@ import { setRole } from "./set-role.ts";
 const ofNodes: ReadonlySet<Operation> = new Set(["update", "leave"] as const);
 
 /** What to change on which nodes. */
-interface ChangeNodes extends Leniency {
+interface ChangeNodes extends Overrides {
   readonly change: NodeChange;
   readonly names: readonly string[];
 }
@@ -44,29 +44,29 @@ interface ChangeNodes extends Leniency {
  * Changes nodes of the swarm one at a time: workers first, then managers, the leader last. The guard judges managers again before
  * each step, and the first failure ends the command: the remaining changes were confirmed under other conditions.
  */
-export async function changeNodes(context: LiveCluster, wanted: ChangeNodes, signal: AbortSignal): Promise<Outcome> {
+export async function changeNodes(context: LiveCluster, request: ChangeNodes, signal: AbortSignal): Promise<Outcome> {
   const observed = await observe(context, true, signal);
-  const targets = pickViews(wanted.names, observed.machines);
-  enforce(report(wanted.change, targets, observed), wanted.acceptNoSpare);
-  if (wanted.change.kind !== "leave") requireNodes(observed);
-  const rising = targets.filter(({ node }) => wanted.change.kind === "promote" && node?.role === "worker");
+  const targets = pickViews(request.names, observed.machines);
+  enforce(report(request.change, targets, observed), request.acceptNoSpare);
+  if (request.change.kind !== "leave") requireNodes(observed);
+  const rising = targets.filter(({ node }) => request.change.kind === "promote" && node?.role === "worker");
   await guardNewManagers(
     context,
     { names: rising.map(({ name }) => name), swarm: observed.nodes ?? [] },
-    wanted,
+    request,
     signal,
   );
   const results = new RunResults(context);
   const done = await changeOneByOne(
     context,
     targets,
-    { wanted: { ...wanted, among: machinesIn(observed) }, results },
+    { request: { ...request, among: machinesIn(observed) }, results },
     signal,
   );
   const left = targets.filter((view) => !done.includes(view)).map(({ name }) => name);
   if (results.failures.length === 0 && left.length === 0)
-    await context.journal.closeOpen(({ operation, on }) => ofNodes.has(operation) && wanted.names.includes(on));
-  const resumeCommand = quoteCommand(["belt", "swarm", wanted.change.kind, compressNames(left)]);
+    await context.journal.closeOpen(({ operation, on }) => ofNodes.has(operation) && request.names.includes(on));
+  const resumeCommand = quoteCommand(["belt", "swarm", request.change.kind, compressNames(left)]);
   return conclude(
     context,
     results,
@@ -82,7 +82,7 @@ type Changing = ChangeNodes & Leaving;
 export async function changeOneByOne(
   context: LiveCluster,
   targets: readonly PresentView[],
-  { wanted, results }: { readonly wanted: Changing; readonly results: RunResults },
+  { request, results }: { readonly request: Changing; readonly results: RunResults },
   signal: AbortSignal,
 ): Promise<readonly PresentView[]> {
   const managers = managersInOrder(targets);
@@ -90,7 +90,7 @@ export async function changeOneByOne(
   const done: PresentView[] = [];
   for (const view of [...workers, ...managers]) {
     const settled = await results
-      .phase(view.name, "node", () => changeNode(context, view, wanted, signal))
+      .phase(view.name, "node", () => changeNode(context, view, request, signal))
       .catch(() => signal.throwIfAborted());
     if (!settled) break;
     done.push(view);
@@ -107,44 +107,44 @@ function report(change: NodeChange, targets: readonly PresentView[], observed: O
 async function changeNode(
   context: LiveCluster,
   view: PresentView,
-  wanted: Changing,
+  request: Changing,
   signal: AbortSignal,
 ): Promise<PhaseResult> {
   const { node } = view;
-  if (wanted.change.kind === "leave") return await leaveSwarm(context, view, wanted, signal); // writes its own journal records
+  if (request.change.kind === "leave") return await leaveSwarm(context, view, request, signal); // writes its own journal records
   if (!node) {
     throw new BeltError("usage.invalid", `${view.name} is not a node of the swarm`, {
       hint: "List the nodes: belt swarm status",
     });
   }
   // A manager that is being demoted must not be asked itself.
-  const manager = await managerAmong(context, wanted.among, wanted.change.kind === "demote" ? view.name : "", signal);
+  const manager = await managerAmong(context, request.among, request.change.kind === "demote" ? view.name : "", signal);
   const at: NodeAtHand = { manager, node: await nodeNow(manager, node, signal), view };
-  return await context.journal.around("update", view.name, () => apply(context, at, wanted, signal));
+  return await context.journal.around("update", view.name, () => apply(context, at, request, signal));
 }
 
 async function apply(
   context: LiveCluster,
   at: NodeAtHand,
-  wanted: Changing,
+  request: Changing,
   signal: AbortSignal,
 ): Promise<PhaseResult> {
   const { manager, node } = at;
-  const { change } = wanted;
+  const { change } = request;
   switch (change.kind) {
     case "promote":
       if (isMember(node) && node.role === "manager") return { effect: "unchanged", detail: "is already a manager" };
-      await promote(context, { ...at, allowBadEngine: wanted.allowBadEngine }, signal);
+      await promote(context, { ...at, allowBadEngine: request.allowBadEngine }, signal);
       return { effect: "changed", detail: "is a manager" };
     case "demote":
       if (!isManager(node)) return { effect: "unchanged", detail: "is already a worker" };
-      await judgeAgain(context, at, wanted, signal);
+      await judgeAgain(context, at, request, signal);
       await demote(context, at, signal);
       if (node.status === "ready") await untilCertified(context, at.view, signal);
       return { effect: "changed", detail: "is a worker" };
     case "drain":
-      await emptyNodes(context, { manager, nodes: [node] }, { ...wanted, drained: drainedByHand }, signal);
-      await untilIdle(context, { manager, node, skipsJobs: wanted.force }, signal);
+      await emptyNodes(context, { manager, nodes: [node] }, { ...request, drained: drainedByHand }, signal);
+      await untilIdle(context, { manager, node, skipsJobs: request.force }, signal);
       return { effect: node.availability === "drain" ? "unchanged" : "changed", detail: "is drained" };
     case "activate":
       if (node.availability === "active") return { effect: "unchanged", detail: "is already active" };
@@ -152,7 +152,7 @@ async function apply(
       await changeEach(context, { manager, nodes: [node] }, activated, signal);
       return { effect: "changed", detail: "is active" };
     case "leave":
-      return await leaveSwarm(context, at.view, wanted, signal);
+      return await leaveSwarm(context, at.view, request, signal);
     case "label":
       return await despiteConflicts(() => setLabels(at, change, signal));
   }
@@ -228,10 +228,10 @@ async function setLabels(
 async function judgeAgain(
   context: LiveCluster,
   { view }: NodeAtHand,
-  wanted: ChangeNodes,
+  request: ChangeNodes,
   signal: AbortSignal,
 ): Promise<void> {
   const observed = await observe(context, true, signal);
   const targets = pickAgain([view.machine], observed.machines);
-  enforce(judgeChange("demote", targets, observed), wanted.acceptNoSpare);
+  enforce(judgeChange("demote", targets, observed), request.acceptNoSpare);
 }

@@ -52,10 +52,10 @@ async function undoAndRemove(
   const kept = plugin.machines === "taken" ? await releaseMachines(context, machines, signal) : [];
   const released = without(machines, kept);
   const reachable = released.filter(({ given }) => !given?.abandoned);
-  const walled = plugin.firewall === "host" ? await removeHostFirewalls(context, reachable, signal) : [];
+  const stillFiltered = plugin.firewall === "host" ? await removeHostFirewalls(context, reachable, signal) : [];
   await Promise.all(machines.map((machine) => context.sessions.drop(machine)));
-  const rest = without(released, walled);
-  return [...kept, ...walled, ...(rest.length === 0 ? [] : await provider.remove(rest, signal))];
+  const rest = without(released, stillFiltered);
+  return [...kept, ...stillFiltered, ...(rest.length === 0 ? [] : await provider.remove(rest, signal))];
 }
 
 function without(machines: readonly Machine[], outcomes: readonly RemoveOutcome[]): readonly Machine[] {

@@ -42,7 +42,7 @@ export interface Entry {
   readonly results: RunResults;
   readonly formation: Formation;
   /** Managers join one at a time. */
-  readonly managersInTurn: Mutex;
+  readonly managerJoins: Mutex;
   /** The networks of the machines that were inspected so far. */
   readonly networks: NetworksByMachine;
   /** The manager whose swarm the user chose for the cluster. */
@@ -101,7 +101,7 @@ async function enterAsManager(entry: Entry, signal: AbortSignal): Promise<Joined
   const decision = await formation.decide(node.name).catch((error: unknown) => ({ kind: "refused" as const, error }));
   // Like the wait for a leader, the wait for its turn is not this machine's own work: it stays outside its phase.
   if (decision.kind === "join")
-    return await entry.managersInTurn.run(() =>
+    return await entry.managerJoins.run(() =>
       results.phase(node.name, "join", () => join(entry, decision.leader, signal, swarm)),
     );
   return await results.phase(node.name, "join", async () => {

@@ -84,14 +84,14 @@ export class Formation {
       return;
     }
     const lost = managers.filter((name) => existing.has(name) && this.#failed.has(name));
-    const silent = managers.filter((name) => !this.#idle.has(name) && !this.#failed.has(name));
+    const pending = managers.filter((name) => !this.#idle.has(name) && !this.#failed.has(name));
     if (mayNotFound !== undefined || lost.length > 0) {
-      if (silent.length === 0) this.#askAgain(this.#whyNone(lost));
+      if (pending.length === 0) this.#askAgain(this.#whyNone(lost));
       return;
     }
     const first = managers.find((name) => !this.#failed.has(name));
     if (first === undefined) this.#reject({ why: "no manager became ready" });
-    if (first === undefined || !this.#idle.has(first) || silent.some((name) => existing.has(name))) return;
+    if (first === undefined || !this.#idle.has(first) || pending.some((name) => existing.has(name))) return;
     this.#founder = first;
     this.#idle.get(first)?.resolve({ kind: "found" });
     this.#idle.delete(first);

@@ -8,7 +8,7 @@ import { enforce, judgeNode } from "../../core/plan/guards.ts";
 import { isPresent, managersInOrder, type PresentView } from "../../core/plan/pick.ts";
 import { checkSwarmLock } from "../../core/run/check-swarm-lock.ts";
 import { demotionEnds, nodeNow, until, untilItLeads } from "../../core/run/node-wait.ts";
-import { cautious, type Leniency } from "../../core/run/overrides.ts";
+import { cautious, type Overrides } from "../../core/run/overrides.ts";
 import type { PhaseResult, RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { Engine, SwarmNode } from "../../swarm/engine.ts";
@@ -53,8 +53,8 @@ export async function leaveAll(
     if (after.kind === "answered") manager = after.by.engine;
   }
   if (manager) {
-    const asked = manager;
-    await context.journal.around("update", asked.name, () => unlabelNodes(asked, signal));
+    const engine = manager;
+    await context.journal.around("update", engine.name, () => unlabelNodes(engine, signal));
   } else if (staying.size > 0 && answer)
     emit(context, { event: "note", message: "no manager answers, so labels that begin with belt. stay on the nodes" });
   context.lock.leaveSwarm();
@@ -125,7 +125,7 @@ async function emptyWorkers(
 }
 
 /** How to leave, and the machines as they were last listed: a manager among them is asked. */
-export interface Leaving extends Leniency {
+export interface Leaving extends Overrides {
   readonly among: ReadonlyMap<string, Machine>;
   /** Whether the machines are removed afterwards. */
   readonly removes?: boolean;
@@ -145,8 +145,8 @@ export async function leaveSwarm(
   signal: AbortSignal,
 ): Promise<PhaseResult> {
   const { node, former = [] } = view;
-  const word = node && (await queryOwnNode(context, view.machine, signal));
-  const isOut = node && word && !isSilent(word) && !isNode(word, node);
+  const report = node && (await queryOwnNode(context, view.machine, signal));
+  const isOut = node && report && !isUnreachable(report) && !isNode(report, node);
   const behind = isOut ? [node, ...former] : former;
   if (behind.length === 0 && !node) return { effect: "unchanged", detail: "is not in a swarm" };
   for (const one of node ? [node, ...former] : former)
@@ -285,7 +285,7 @@ export async function settled(
 async function idle(
   context: Pick<ClusterContext, "deps">,
   { manager, node }: Pick<NodeAtHand, "manager" | "node">,
-  { force }: Leniency,
+  { force }: Overrides,
   signal: AbortSignal,
 ): Promise<void> {
   await untilIdle(context, { manager, node, skipsJobs: force }, signal).catch((error: unknown) => {
@@ -305,17 +305,17 @@ async function idle(
  * never go down by itself: its empty node is removed.
  */
 async function depart(context: EngineContext, { manager, node, view }: NodeAtHand, signal: AbortSignal): Promise<void> {
-  let word = await queryOwnNode(context, view.machine, signal);
-  if (word.kind === "silent" && !word.hasOtherKey && isOn(view)) {
+  let report = await queryOwnNode(context, view.machine, signal);
+  if (report.kind === "silent" && !report.hasOtherKey && isOn(view)) {
     const what = `${view.name} does not answer, but the managers did not see it go down`;
     await until(context, what, signal, async (inner) => {
       if ((await nodeNow(manager, node, inner)).status === "down") return true;
-      word = await queryOwnNode(context, view.machine, inner);
-      return !isSilent(word);
+      report = await queryOwnNode(context, view.machine, inner);
+      return !isUnreachable(report);
     });
   }
-  if (isNode(word, node)) await (await untilWorker(context, view, signal)).swarm.leave(false, signal);
-  else if (word.kind === "silent" && word.hasOtherKey) {
+  if (isNode(report, node)) await (await untilWorker(context, view, signal)).swarm.leave(false, signal);
+  else if (report.kind === "silent" && report.hasOtherKey) {
     const message = "its host key is not the one pinned here, so only the managers were told that it leaves";
     emit(context, { event: "note", machine: view.name, message });
   }
@@ -336,7 +336,7 @@ async function takeOff(
 async function judgeNow(
   context: LiveCluster,
   node: SwarmNode,
-  { acceptNoSpare }: Leniency,
+  { acceptNoSpare }: Overrides,
   signal: AbortSignal,
 ): Promise<void> {
   enforce(judgeNode("remove", node, await observe(context, true, signal)), acceptNoSpare);
@@ -346,10 +346,10 @@ function isOn({ machine }: PresentView): boolean {
   return machine.state.kind === "running";
 }
 
-function isSilent(word: OwnWord): boolean {
-  return word.kind === "silent";
+function isUnreachable(report: OwnWord): boolean {
+  return report.kind === "silent";
 }
 
-function isNode(word: OwnWord, { id }: SwarmNode): boolean {
-  return word.kind === "node" && word.nodeId === id;
+function isNode(report: OwnWord, { id }: SwarmNode): boolean {
+  return report.kind === "node" && report.nodeId === id;
 }

@@ -36,7 +36,7 @@ export interface PowerChange {
   readonly moveLocalVolumes?: boolean;
 }
 
-/** Starts or stops machines. Those that are already in the wanted state are left alone. @throws BeltError `guard.*` */
+/** Starts or stops machines. Those that are already in that state are left alone. @throws BeltError `guard.*` */
 export async function changePower(
   context: LiveCluster & HostKeeper,
   { action, names, acceptNoSpare, moveLocalVolumes = false }: PowerChange,
@@ -52,8 +52,7 @@ export async function changePower(
   }
   const results = new RunResults(context);
   const done = await powerAll(context, { action, targets, observed, results }, signal);
-  const failed = new Set(results.failures.map(({ machine }) => machine));
-  return conclude(context, results, done, quoteCommand(["belt", action, compressNames([...failed])]));
+  return conclude(context, results, done, quoteCommand(["belt", action, compressNames([...results.failed])]));
 }
 
 /** Changes the power of these machines, and returns those that did not fail. Failures go to the results. */
@@ -90,7 +89,7 @@ export async function powerAll(
   signal.throwIfAborted();
   if (action === "start" && hasQuorum && results.failures.length === 0) await undrain(context, observed, signal);
   await noteCertificates(context, certified, signal);
-  const failed = new Set(results.failures.map(({ machine }) => machine));
+  const { failed } = results;
   await context.journal.closeOpen(
     ({ operation, on }) => operation === "power" && names.includes(on) && !failed.has(on),
   );

@@ -15,10 +15,11 @@ import type { Machine } from "../../providers/provider.ts";
 import type { SwarmNode } from "../../swarm/engine.ts";
 import { throughElection } from "../../swarm/managers.ts";
 import { isMember } from "../../swarm/members.ts";
+import { poll } from "../../util/async/wait.ts";
 import { changeOneByOne } from "./change-nodes.ts";
 import { forgetNode } from "./leave.ts";
 
-/** The state after all wanted machines have been brought up. */
+/** The state after all desired machines have been brought up. */
 export interface Reconciling {
   readonly results: RunResults;
   readonly leader: Leader;
@@ -30,7 +31,6 @@ export interface Reconciling {
 
 /** How long a node may still be listed as ready after its machine is gone, and as `unknown` after a change of leader. */
 const lateMs = { ready: 20_000, unclear: 90_000 };
-const pollMs = 1000;
 
 /**
  * Sets the nodes' roles and removes nodes whose machines are gone, according to the leader's list of nodes: one request if
@@ -43,7 +43,7 @@ export async function reconcileRoles(
   reconciling: Reconciling,
   signal: AbortSignal,
 ): Promise<Observed> {
-  const observed = await look(context, reconciling, signal);
+  const observed = await observeThrough(context, reconciling, signal);
   await changeRoles(context, observed, { reconciling, kind: "promote" }, signal);
   await forgetAll(context, observed, reconciling, signal);
   await changeRoles(context, observed, { reconciling, kind: "demote" }, signal);
@@ -56,19 +56,19 @@ export async function removeStaleNodes(
   reconciling: Reconciling,
   signal: AbortSignal,
 ): Promise<void> {
-  await forgetAll(context, await look(context, reconciling, signal), reconciling, signal);
+  await forgetAll(context, await observeThrough(context, reconciling, signal), reconciling, signal);
 }
 
-async function look(
+async function observeThrough(
   context: SwarmContext & Pick<ClusterContext, "fleet" | "journal">,
   reconciling: Reconciling,
   signal: AbortSignal,
 ): Promise<Observed> {
-  const { leader, machines, words: said = new Map<string, OwnWord>() } = reconciling;
+  const { leader, machines, words: reported = new Map<string, OwnWord>() } = reconciling;
   const nodes = await throughElection(context.deps.clock, signal, () => leader.engine.nodes.list(signal));
-  const others = [...machines.values()].filter(({ id }) => !said.has(id));
-  const asked = await queryDoubtful(context, others, nodes, signal);
-  return await observedFrom(context, machines, { nodes, words: new Map([...asked, ...said]) });
+  const others = [...machines.values()].filter(({ id }) => !reported.has(id));
+  const queried = await queryDoubtful(context, others, nodes, signal);
+  return await observedFrom(context, machines, { nodes, words: new Map([...queried, ...reported]) });
 }
 
 async function changeRoles(
@@ -82,13 +82,13 @@ async function changeRoles(
     .filter(isPresent)
     .filter(({ name, node }) => node && names.has(name) && isInScope(reconciling.overrides, name));
   if (targets.length === 0) return;
-  const wanted = {
+  const request = {
     ...reconciling.overrides,
     change: { kind },
     names: targets.map(({ name }) => name),
     among: reconciling.machines,
   };
-  await changeOneByOne(context, targets, { wanted, results: reconciling.results }, signal);
+  await changeOneByOne(context, targets, { request, results: reconciling.results }, signal);
 }
 
 /** The machines whose nodes need this change, without the plan's changes to nodes that have no machine. */
@@ -108,21 +108,21 @@ async function forgetAll(
   reconciling: Reconciling,
   signal: AbortSignal,
 ): Promise<void> {
-  for (const ghost of staleNodesIn(context.spec, observed))
-    if ([ghost.hostname, nodeName(ghost, observed)].some((name) => isInScope(reconciling.overrides, name)))
+  for (const stale of staleNodesIn(context.spec, observed))
+    if ([stale.hostname, nodeName(stale, observed)].some((name) => isInScope(reconciling.overrides, name)))
       await reconciling.results
-        .phase(nodeName(ghost, observed), "leave", () => forget(context, { ghost, observed }, reconciling, signal))
+        .phase(nodeName(stale, observed), "leave", () => forget(context, { stale, observed }, reconciling, signal))
         .catch(() => signal.throwIfAborted());
 }
 
 async function forget(
   context: Pick<ClusterContext, "deps" | "fleet" | "journal" | "spec">,
-  { ghost, observed }: { readonly ghost: SwarmNode; readonly observed: Observed },
+  { stale, observed }: { readonly stale: SwarmNode; readonly observed: Observed },
   { leader: { engine }, machines }: Reconciling,
   signal: AbortSignal,
 ): Promise<PhaseResult> {
-  const name = nodeName(ghost, observed);
-  const node = isDead(ghost, observed) ? ghost : await untilClear(context, { engine, ghost, name }, signal);
+  const name = nodeName(stale, observed);
+  const node = isDead(stale, observed) ? stale : await untilClear(context, { engine, stale, name }, signal);
   if (!node) return { effect: "unchanged", detail: "is no longer listed" };
   if (node.status === "ready" && !isDead(node, observed))
     return { effect: "unchanged", detail: "is still running elsewhere: left alone" };
@@ -141,15 +141,17 @@ async function forget(
 /** Waits until the managers know whether a node is dead: their list is late after a failure and after a change of leader. */
 async function untilClear(
   context: Pick<ClusterContext, "deps">,
-  { engine, ghost, name }: { readonly engine: Leader["engine"]; readonly ghost: SwarmNode; readonly name: string },
+  { engine, stale, name }: { readonly engine: Leader["engine"]; readonly stale: SwarmNode; readonly name: string },
   signal: AbortSignal,
 ): Promise<SwarmNode | undefined> {
   const { clock } = context.deps;
-  const message = `waiting to remove a node that has no machine in this cluster: the swarm lists it as ${ghost.status}, not yet as down`;
+  const message = `waiting to remove a node that has no machine in this cluster: the swarm lists it as ${stale.status}, not yet as down`;
   emit(context, { event: "note", machine: name, message });
-  const patienceMs = ghost.status === "ready" ? lateMs.ready : lateMs.unclear;
-  for (const end = clock.elapsed() + patienceMs; ; await clock.sleep(pollMs, signal)) {
-    const node = await throughElection(clock, signal, () => engine.nodes.get(ghost.id, signal));
-    if (!node || node.status === "down" || clock.elapsed() >= end) return node;
-  }
+  const ms = stale.status === "ready" ? lateMs.ready : lateMs.unclear;
+  let node: SwarmNode | undefined;
+  await poll(context.deps, { ms, everyMs: 1000, what: `the swarm does not list ${name} as down` }, signal, async () => {
+    node = await throughElection(clock, signal, () => engine.nodes.get(stale.id, signal));
+    return !node || node.status === "down";
+  });
+  return node;
 }

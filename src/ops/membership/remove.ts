@@ -39,7 +39,7 @@ export async function removeNamed(
   const removal = { observed, targets, whole: areAll(targets, observed), save };
   const removed = await remove(context, removal, { overrides, results }, signal);
   if (results.failures.length === 0) await closeRemovals(context, names, observed);
-  const failed = new Set(results.failures.map(({ machine }) => machine));
+  const { failed } = results;
   const gone = new Set(removed.map(({ name }) => name).filter((name) => !failed.has(name)));
   const left = names.filter((name) => !gone.has(name));
   const resumeCommand = ["belt", "rm", compressNames(left), ...flagsOf(overrides, file !== undefined)];

@@ -25,7 +25,7 @@ export async function unlockNamed(
     results.phase(name, "node", () => unlockManager(context, machine, signal)),
   );
   signal.throwIfAborted();
-  const failed = new Set(results.failures.map(({ machine }) => machine));
+  const { failed } = results;
   const done = targets.filter(({ name }) => !failed.has(name)).map(({ machine }) => machine);
   return conclude(context, results, done, quoteCommand(["belt", "swarm", "unlock", compressNames([...failed])]));
 }

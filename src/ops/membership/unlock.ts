@@ -61,8 +61,8 @@ export async function holdUnlockKey(
   const { name } = machine;
   const { role } = node ?? context.spec.machines.find((one) => one.name === name) ?? { role: "manager" };
   if (machine.state.kind !== "running" || role !== "manager") return;
-  const soon = <T>(ask: (inner: AbortSignal) => Promise<T>): Promise<T> =>
-    withDeadline({ ms: answerDeadlineMs, what: `${name} did not answer` }, context.deps.clock, signal, ask);
+  const soon = <T>(query: (inner: AbortSignal) => Promise<T>): Promise<T> =>
+    withDeadline({ ms: answerDeadlineMs, what: `${name} did not answer` }, context.deps.clock, signal, query);
   const session = await reach(context, machine, signal).catch(() => signal.throwIfAborted());
   if (!session) return;
   const { connection, engine } = session;

@@ -47,13 +47,11 @@ export async function verify(
     return { effect: "unchanged", detail: compressNames(members.map(({ name }) => name)) };
   };
   // Failures are in the results, so the command ends as partly done.
-  const phase = (name: string, work: () => Promise<PhaseResult>): Promise<unknown> =>
-    results.phase(name, "verify", work).catch(() => signal.throwIfAborted());
-  await phase(leader.name, confirm);
-  for (const node of dead) await phase(node.hostname, () => Promise.reject(deadVoter(node, nodes)));
+  await results.phase(leader.name, "verify", confirm).catch(() => signal.throwIfAborted());
+  for (const node of dead) await results.fail(node.hostname, "verify", deadVoter(node, nodes));
   for (const { nodeId, isStuck, error } of pins) {
     const machine = names.get(nodeId) ?? nodeId;
-    if (isStuck) await phase(machine, () => Promise.reject(error));
+    if (isStuck) await results.fail(machine, "verify", error);
     else emit(context, { event: "note", machine, message: `${error.message}. ${error.hint}` });
   }
 }

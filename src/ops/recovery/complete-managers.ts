@@ -124,6 +124,6 @@ async function correctAddresses(
       names: targets.map(({ name }) => name),
       among,
     };
-    await changeOneByOne(context, targets, { wanted, results }, signal);
+    await changeOneByOne(context, targets, { request: wanted, results }, signal);
   }
 }

@@ -94,7 +94,7 @@ export async function resize(
     await runner.enlist([], signal); // so nothing is left to resume
     await publishRollout(context, signal);
   } else if (file && file.change.before !== file.change.after) reportUnsized(context, asBefore, request.size);
-  const failed = new Set(results.failures.map(({ machine }) => machine));
+  const { failed } = results;
   if (failed.size === 0) await context.journal.closeOpen(({ on }) => request.names.includes(on)); // of interrupted commands
   const done = targets.filter(({ name }) => sized.has(name) && !failed.has(name)).map(({ machine }) => machine);
   const resumeCommand = [compressNames(request.names), request.size, ...flagsOf(request, file !== undefined)];

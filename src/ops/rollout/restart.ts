@@ -96,7 +96,7 @@ export async function restartMachines(
           hint: `See the engine's log: belt ssh ${name} -- journalctl -u docker`,
         },
       );
-      await results.phase(name, "verify", () => Promise.reject(error)).catch(() => {});
+      await results.fail(name, "verify", error);
     }
   await context.journal.closeOpen(
     ({ operation, on }) => ["power", "update", "upgrade"].includes(operation) && done.has(on),

@@ -9,7 +9,7 @@ import { wasCordoned } from "../../core/plan/owned-labels.ts";
 import { type PresentView, pickViews } from "../../core/plan/pick.ts";
 import type { GuardReport } from "../../core/plan/planned.ts";
 import { type Approval, isApproved } from "../../core/run/approval.ts";
-import { forgetInterrupted } from "../../core/run/note-interrupted.ts";
+import { forgetInterrupted } from "../../core/run/interrupted.ts";
 import { conclude } from "../../core/run/outcome.ts";
 import { RunResults } from "../../core/run/results.ts";
 import type { RolloutChange } from "../../state/journal/records.ts";

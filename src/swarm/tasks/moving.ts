@@ -119,7 +119,7 @@ export function roomOn(
 }
 
 /** Whether an update that is not beltkit's runs, or has failed and waits for its owner. Any write would begin it anew. */
-export function isOwnersTurn({ update, isOwnersUpdate = false, isRollback = false }: SwarmService): boolean {
+export function isOwnerUpdating({ update, isOwnersUpdate = false, isRollback = false }: SwarmService): boolean {
   return update === "running" ? isOwnersUpdate || isRollback : update === "paused" && isOwnersUpdate;
 }
 
