@@ -130,12 +130,7 @@ it("undo says what happens to tasks that start nowhere else", async () => {
   const upgrade = (what: "engine" | "undo") =>
     world.with((cluster) => cluster.machines.upgrade(["node1"], { ...accepting, what, holdMs: 0 }, signal));
   await upgrade("engine");
-  world.watch(() => {
-    // The task stays on its node until that is drained.
-    const { ledger, tasks } = world.world();
-    if (ledger.filter((entry) => entry === "drain node1").length < 2 && tasks[0]?.on !== "node1")
-      world.change(() => ({ tasks: [{ on: "node1", service: "api" }] }));
-  });
+  world.change(() => ({ tasks: [{ on: "node1", service: "api", isBroken: true }] }));
   await upgrade("undo");
   const notes = world.events.flatMap((event) => (event.event === "note" ? event.message : []));
   expect(notes).toContainEqual(expect.stringMatching(/^new tasks .*; they stop until their machine is back$/));
