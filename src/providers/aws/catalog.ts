@@ -1,56 +1,38 @@
 import { z } from "zod";
 import { BeltError, isBeltError } from "../../util/errors.ts";
-import { oldestRelease } from "../cloud/oldest-release.ts";
+import { Cache } from "../cloud/api/cache.ts";
+import { unless, unlessCode } from "../cloud/api/fault.ts";
+import { oldestRelease } from "../cloud/catalog.ts";
 import type { Machine } from "../provider.ts";
-import { codeOf } from "./api/codes.ts";
-import type { Client } from "./client.ts";
-import { type Architecture, loginOf, ltsImage, ltsRelease, newest, ofNewestLts, searchFor } from "./image-names.ts";
+import type { Client } from "./api/client.ts";
+import { type Architecture, loginOf, ltsImage, ltsRelease, newest, ofNewestLts, searchFor } from "./images.ts";
 
-const zonesSchema = z.object({
-  AvailabilityZones: z
-    .array(z.object({ ZoneName: z.string(), State: z.string(), ZoneType: z.string().default("availability-zone") }))
-    .default([]),
+const zoneSchema = z.object({
+  ZoneName: z.string(),
+  State: z.string(),
+  ZoneType: z.string().default("availability-zone"),
 });
 
-const typesSchema = z.object({
-  InstanceTypes: z
-    .array(
-      z.object({
-        InstanceType: z.string(),
-        VCpuInfo: z.object({ DefaultVCpus: z.int().default(0) }).optional(),
-        ProcessorInfo: z.object({ SupportedArchitectures: z.array(z.string()).default([]) }).optional(),
-      }),
-    )
-    .default([]),
-  NextToken: z.string().optional(),
+const typeSchema = z.object({
+  InstanceType: z.string(),
+  VCpuInfo: z.object({ DefaultVCpus: z.int().default(0) }).optional(),
+  ProcessorInfo: z.object({ SupportedArchitectures: z.array(z.string()).default([]) }).optional(),
 });
 
-const offeringsSchema = z.object({
-  InstanceTypeOfferings: z.array(z.object({ InstanceType: z.string(), Location: z.string() })).default([]),
-  NextToken: z.string().optional(),
+const offeringSchema = z.object({ InstanceType: z.string(), Location: z.string() });
+
+const deviceSchema = z.object({
+  DeviceName: z.string().optional(),
+  Ebs: z.object({ VolumeSize: z.number().optional() }).optional(),
 });
 
-const imagesSchema = z.object({
-  Images: z
-    .array(
-      z.object({
-        ImageId: z.string(),
-        Name: z.string().default(""),
-        CreationDate: z.string().default(""),
-        State: z.string().default("available"),
-        Architecture: z.string().default("x86_64"),
-        RootDeviceName: z.string().default("/dev/sda1"),
-        BlockDeviceMappings: z
-          .array(
-            z.object({
-              DeviceName: z.string().optional(),
-              Ebs: z.object({ VolumeSize: z.number().optional() }).optional(),
-            }),
-          )
-          .default([]),
-      }),
-    )
-    .default([]),
+const imageSchema = z.object({
+  ImageId: z.string(),
+  Name: z.string().default(""),
+  CreationDate: z.string().default(""),
+  Architecture: z.string().default("x86_64"),
+  RootDeviceName: z.string().default("/dev/sda1"),
+  BlockDeviceMappings: z.array(deviceSchema).default([]),
 });
 
 /** An image to create machines from. */
@@ -71,9 +53,9 @@ export class Catalog {
   readonly #client: Client;
   readonly #architectures = new Map<string, Architecture | undefined>();
   readonly #cores = new Map<string, number>();
-  readonly #images = new Map<string, Promise<Image | undefined>>();
+  readonly #images = new Cache<Image | undefined>();
+  readonly #zones = new Cache<readonly z.infer<typeof zoneSchema>[]>();
   #release: string | undefined;
-  #zones: Promise<readonly string[]> | undefined;
 
   constructor(client: Client) {
     this.#client = client;
@@ -81,11 +63,10 @@ export class Catalog {
 
   /** The names of the zones that accept new machines. */
   async zones(signal: AbortSignal): Promise<readonly string[]> {
-    this.#zones ??= this.#askZones(signal);
-    this.#zones.catch(() => {
-      this.#zones = undefined;
-    });
-    return await this.#zones;
+    const listing = { key: "AvailabilityZones", item: zoneSchema, doing: "list the zones of the region" };
+    const all = await this.#zones.get("", () => this.#client.list("describeAvailabilityZones", {}, listing, signal));
+    const open = all.filter(({ State, ZoneType }) => State === "available" && ZoneType === "availability-zone");
+    return open.map(({ ZoneName }) => ZoneName).sort();
   }
 
   /** The architecture of each of these instance types; `undefined` for one that does not exist or does not run Linux. */
@@ -95,7 +76,7 @@ export class Catalog {
   ): Promise<ReadonlyMap<string, Architecture | undefined>> {
     const unknown = [...new Set(types)].filter((type) => !this.#architectures.has(type));
     if (unknown.length > 0) {
-      const found = new Map((await this.#askTypes(unknown, signal)).map((one) => [one.InstanceType, one]));
+      const found = new Map((await this.#readTypes(unknown, signal)).map((one) => [one.InstanceType, one]));
       for (const type of unknown) {
         const supported = found.get(type)?.ProcessorInfo?.SupportedArchitectures ?? [];
         const architecture = (["x86_64", "arm64"] as const).find((one) => supported.includes(one));
@@ -115,7 +96,7 @@ export class Catalog {
   /** The instance types in the same family as an unknown type. */
   async relatives(type: string, signal: AbortSignal): Promise<readonly string[]> {
     const [family = ""] = type.split(".");
-    return (await this.#askTypes([`${family}.*`], signal)).map(({ InstanceType }) => InstanceType);
+    return (await this.#readTypes([`${family}.*`], signal)).map(({ InstanceType }) => InstanceType);
   }
 
   /** The zones that offer each of these types. */
@@ -124,42 +105,28 @@ export class Catalog {
       LocationType: "availability-zone" as const,
       Filters: [{ Name: "instance-type", Values: [...types] }],
     };
-    const about = { doing: "list the zones of sizes", action: "DescribeInstanceTypeOfferings" };
-    const found = new Map<string, string[]>();
-    for (let token: string | undefined; ; ) {
-      const page = token === undefined ? {} : { NextToken: token };
-      const reply = await this.#client.call(
-        offeringsSchema,
-        (ec2, options) => ec2.describeInstanceTypeOfferings({ ...input, ...page }, options),
-        about,
-        signal,
-      );
-      for (const { InstanceType, Location } of reply.InstanceTypeOfferings)
-        found.set(InstanceType, [...(found.get(InstanceType) ?? []), Location]);
-      token = reply.NextToken;
-      if (token === undefined || token === "") return found;
-    }
+    const listing = { key: "InstanceTypeOfferings", item: offeringSchema, doing: "list the zones of sizes" };
+    const all = await this.#client.list("describeInstanceTypeOfferings", input, listing, signal);
+    return new Map(
+      types.map((type) => [type, all.flatMap((one) => (one.InstanceType === type ? [one.Location] : []))]),
+    );
   }
 
   /** The image that a name in the cluster file means for an architecture; `undefined` if there is none. */
   async findImage(name: string, architecture: Architecture, signal: AbortSignal): Promise<Image | undefined> {
-    const word = name === ltsImage ? (this.#release ?? name) : name;
-    const key = word.startsWith("ami-") ? word : `${word} ${architecture}`;
-    const known = this.#images.get(key) ?? this.#askImage(word, architecture, signal);
-    this.#images.set(key, known);
-    known.catch(() => this.#images.delete(key));
-    return await known;
+    const imageName = name === ltsImage ? (this.#release ?? name) : name;
+    const key = imageName.startsWith("ami-") ? imageName : `${imageName} ${architecture}`;
+    return await this.#images.get(key, () => this.#readImage(imageName, architecture, signal));
   }
 
   /** The cluster's machines, those of {@link ltsImage} with their release. That name means the oldest one's from then on. */
   async withReleases(machines: readonly Machine[], signal: AbortSignal): Promise<readonly Machine[]> {
     const named = machines.map(async (machine) => {
       if (machine.image !== ltsImage || machine.imageId === undefined) return machine;
-      const image = await this.findImage(machine.imageId, "x86_64", signal).catch((error: unknown) => {
-        signal.throwIfAborted();
-        if (isBeltError(error)) return undefined; // the machine exists all the same
-        throw error;
-      });
+      // The machine exists, even if its image cannot be read.
+      const image = await this.findImage(machine.imageId, "x86_64", signal).catch(
+        unless((error) => !signal.aborted && isBeltError(error)),
+      );
       return { ...machine, release: image && ltsRelease(image.name) };
     });
     const all = await Promise.all(named);
@@ -168,56 +135,26 @@ export class Catalog {
   }
 
   /** The image for machines of an instance type. @throws BeltError `provider.refused` if the type or the image does not exist. */
-  async imageFor(word: string, type: string, signal: AbortSignal): Promise<Image> {
+  async imageFor(imageName: string, type: string, signal: AbortSignal): Promise<Image> {
     const architecture = (await this.architectures([type], signal)).get(type);
     if (architecture === undefined)
       throw new BeltError("provider.refused", `EC2 has no instance type "${type}" in this region`, { hint: typesHint });
-    const image = await this.findImage(word, architecture, signal);
+    const image = await this.findImage(imageName, architecture, signal);
     if (image) return image;
-    throw new BeltError("provider.refused", `there is no image "${word}" for ${architecture} in this region`, {
+    throw new BeltError("provider.refused", `there is no image "${imageName}" for ${architecture} in this region`, {
       hint: "Set image in the aws block of the cluster file to ubuntu-24.04, debian-13, or the id of an AMI in this region.",
     });
   }
 
-  async #askZones(signal: AbortSignal): Promise<readonly string[]> {
-    const about = { doing: "list the zones of the region", action: "DescribeAvailabilityZones" };
-    const reply = await this.#client.call(
-      zonesSchema,
-      (ec2, options) => ec2.describeAvailabilityZones({}, options),
-      about,
-      signal,
-    );
-    return reply.AvailabilityZones.filter(
-      ({ State, ZoneType }) => State === "available" && ZoneType === "availability-zone",
-    )
-      .map(({ ZoneName }) => ZoneName)
-      .sort();
-  }
-
-  async #askTypes(
-    types: readonly string[],
-    signal: AbortSignal,
-  ): Promise<z.infer<typeof typesSchema>["InstanceTypes"]> {
-    const about = { doing: "list sizes", action: "DescribeInstanceTypes" };
+  #readTypes(types: readonly string[], signal: AbortSignal): Promise<readonly z.infer<typeof typeSchema>[]> {
     const input = { Filters: [{ Name: "instance-type", Values: [...types] }], MaxResults: 100 };
-    const found: z.infer<typeof typesSchema>["InstanceTypes"] = [];
-    for (let token: string | undefined; ; ) {
-      const page = token === undefined ? {} : { NextToken: token };
-      const reply = await this.#client.call(
-        typesSchema,
-        (ec2, options) => ec2.describeInstanceTypes({ ...input, ...page }, options),
-        about,
-        signal,
-      );
-      found.push(...reply.InstanceTypes);
-      token = reply.NextToken;
-      if (token === undefined || token === "") return found;
-    }
+    const listing = { key: "InstanceTypes", item: typeSchema, doing: "list sizes" };
+    return this.#client.list("describeInstanceTypes", input, listing, signal);
   }
 
-  async #askImage(word: string, architecture: Architecture, signal: AbortSignal): Promise<Image | undefined> {
-    const search = searchFor(word, architecture);
-    const about = { doing: `find the image ${word}`, action: "DescribeImages" };
+  async #readImage(imageName: string, architecture: Architecture, signal: AbortSignal): Promise<Image | undefined> {
+    const search = searchFor(imageName, architecture);
+    const listing = { key: "Images", item: imageSchema, doing: `find the image ${imageName}` };
     const input =
       search.kind === "id"
         ? { ImageIds: [search.id] }
@@ -229,21 +166,16 @@ export class Catalog {
               { Name: "state", Values: ["available"] },
             ],
           };
-    const reply = await this.#client
-      .call(imagesSchema, (ec2, options) => ec2.describeImages(input, options), about, signal)
-      .catch((error: unknown) => {
-        if (/^InvalidAMIID/.test(codeOf(error) ?? "")) return { Images: [] };
-        throw error;
-      });
-    const images = reply.Images.map(imageOf);
-    return newest(word === ltsImage ? ofNewestLts(images) : images);
+    const found = await this.#client.list("describeImages", input, listing, signal).catch(unlessCode(/^InvalidAMIID/));
+    const images = (found ?? []).map(imageOf);
+    return newest(imageName === ltsImage ? ofNewestLts(images) : images);
   }
 }
 
 /** The page that lists sizes. */
 export const typesHint = "https://aws.amazon.com/ec2/instance-types lists them all.";
 
-function imageOf(image: z.infer<typeof imagesSchema>["Images"][number]): Image {
+function imageOf(image: z.infer<typeof imageSchema>): Image {
   const root = image.BlockDeviceMappings.find(({ DeviceName }) => DeviceName === image.RootDeviceName);
   return {
     id: image.ImageId,

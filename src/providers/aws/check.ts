@@ -1,49 +1,40 @@
-import { isBeltError } from "../../util/errors.ts";
-import { nearest } from "../../util/text/nearest.ts";
-import { userDataProblems } from "../cloud/user-data-problems.ts";
+import { checkWith, didYouMean, distinct, optionBlocks } from "../cloud/check.ts";
 import type { PlannedMachine, Problem, ProviderSpec } from "../provider.ts";
 import { type Image, typesHint } from "./catalog.ts";
 import type { Cloud } from "./cloud.ts";
-import type { Architecture } from "./image-names.ts";
+import type { Architecture } from "./images.ts";
 import { networkProblems } from "./network/network-problems.ts";
-import type { SharedInfrastructure } from "./network/shared.ts";
 import { optionsOf, userDataLimit, zoneIn } from "./options.ts";
 import { quotaProblems } from "./quota-problems.ts";
+import type { Shared } from "./shared.ts";
 import { instanceType } from "./sizes.ts";
 
 /** Finds everything that would make a creation fail: credentials, zones, sizes, images, networks, user data. */
 export async function findProblems(
   cloud: Cloud,
-  ground: SharedInfrastructure,
+  shared: Shared,
   spec: ProviderSpec,
   signal: AbortSignal,
 ): Promise<readonly Problem[]> {
   const planned =
     spec.requests.length > 0 ? spec.requests : [{ name: "", group: "", size: undefined, options: spec.options }];
-  const local = planned.flatMap(({ options }) => {
-    const { userData: own } = optionsOf(options);
-    return userDataProblems({ own, containersReachMetadata: true, limit: userDataLimit }, cloud.env);
+  const userData = optionBlocks(spec).map((options) => ({
+    own: optionsOf(options).userData,
+    containersReachMetadata: true,
+    limit: userDataLimit,
+  }));
+  return await checkWith(cloud, userData, async () => {
+    const offered = await load(cloud, planned, signal);
+    const kinds = distinct(planned.map(({ size, options }) => ({ size, options })));
+    const problems = (await Promise.all(kinds.map((kind) => problemsOf(cloud, offered, kind, signal)))).flat();
+    return [
+      ...(problems.length > 0 ? problems : await quotaProblems(cloud, spec, signal)),
+      ...(await networkProblems({ client: cloud.client, shared }, spec, signal)),
+    ];
   });
-  try {
-    const world = await look(cloud, planned, signal);
-    const problems = await Promise.all(
-      distinct(planned.map(({ size, options }) => ({ size, options }))).map((machine) =>
-        problemsOf(cloud, world, machine, signal),
-      ),
-    );
-    return distinct([
-      ...local,
-      ...problems.flat(),
-      ...(problems.flat().length > 0 ? [] : await quotaProblems(cloud, spec, signal)),
-      ...(await networkProblems({ client: cloud.client, ground }, spec, signal)),
-    ]);
-  } catch (error) {
-    if (!isBeltError(error, "provider.requirements")) throw error;
-    return distinct([{ message: error.message, hint: error.hint ?? "" }, ...local]);
-  }
 }
 
-interface World {
+interface Offered {
   readonly region: string;
   readonly zones: readonly string[];
   readonly architectures: ReadonlyMap<string, Architecture | undefined>;
@@ -51,11 +42,11 @@ interface World {
 }
 
 /** One call per kind of thing; the first runs alone, so that bad credentials are reported once. */
-async function look(
+async function load(
   { client, catalog }: Cloud,
   planned: readonly PlannedMachine[],
   signal: AbortSignal,
-): Promise<World> {
+): Promise<Offered> {
   const region = await client.region(signal);
   const zones = await catalog.zones(signal);
   const types = [...new Set(planned.flatMap(typesOf))];
@@ -66,26 +57,26 @@ async function look(
   return { region, zones, architectures, offerings };
 }
 
-type Wanted = Pick<PlannedMachine, "size" | "options">;
+type MachineKind = Pick<PlannedMachine, "size" | "options">;
 
-function typesOf({ size, options }: Wanted): readonly string[] {
+function typesOf({ size, options }: MachineKind): readonly string[] {
   const { size: usual, otherSizes } = optionsOf(options);
   return [size ?? usual, ...otherSizes].map(instanceType);
 }
 
 async function problemsOf(
   cloud: Cloud,
-  world: World,
-  wanted: Wanted,
+  offered: Offered,
+  machine: MachineKind,
   signal: AbortSignal,
 ): Promise<readonly Problem[]> {
-  const zones = zoneProblems(world, wanted);
-  const types = await Promise.all(typesOf(wanted).map((type) => typeProblems(cloud, world, type, signal)));
-  const sold = zones.length > 0 || types.flat().length > 0 ? [] : soldProblems(world, wanted);
-  return [...zones, ...types.flat(), ...sold, ...(await imageProblems(cloud, world, wanted, signal))];
+  const zones = zoneProblems(offered, machine);
+  const types = await Promise.all(typesOf(machine).map((type) => typeProblems(cloud, offered, type, signal)));
+  const sold = zones.length > 0 || types.flat().length > 0 ? [] : soldProblems(offered, machine);
+  return [...zones, ...types.flat(), ...sold, ...(await imageProblems(cloud, offered, machine, signal))];
 }
 
-function zoneProblems({ region, zones }: World, { options }: Wanted): readonly Problem[] {
+function zoneProblems({ region, zones }: Offered, { options }: MachineKind): readonly Problem[] {
   const unknown = optionsOf(options)
     .zones.map((zone) => zoneIn(region, zone))
     .filter((zone) => !zones.includes(zone));
@@ -97,25 +88,24 @@ function zoneProblems({ region, zones }: World, { options }: Wanted): readonly P
 
 async function typeProblems(
   cloud: Cloud,
-  world: World,
+  offered: Offered,
   type: string,
   signal: AbortSignal,
 ): Promise<readonly Problem[]> {
-  if (world.architectures.get(type) !== undefined) return [];
-  const near = nearest(type, await cloud.catalog.relatives(type, signal));
-  const hint = near === undefined ? typesHint : `Did you mean ${near}? ${typesHint}`;
-  return [{ message: `there is no size "${type}" for Linux in ${world.region}`, hint }];
+  if (offered.architectures.get(type) !== undefined) return [];
+  const hint = didYouMean(type, await cloud.catalog.relatives(type, signal), typesHint);
+  return [{ message: `there is no size "${type}" for Linux in ${offered.region}`, hint }];
 }
 
 /** Reports sizes that no allowed zone offers. */
-function soldProblems({ region, offerings }: World, wanted: Wanted): readonly Problem[] {
-  const allowed = optionsOf(wanted.options).zones.map((zone) => zoneIn(region, zone));
-  const places = new Map(typesOf(wanted).map((type) => [type, offerings.get(type) ?? []]));
-  const isSold = [...places.values()].some((zones) =>
+function soldProblems({ region, offerings }: Offered, machine: MachineKind): readonly Problem[] {
+  const allowed = optionsOf(machine.options).zones.map((zone) => zoneIn(region, zone));
+  const zonesByType = new Map(typesOf(machine).map((type) => [type, offerings.get(type) ?? []]));
+  const isSold = [...zonesByType.values()].some((zones) =>
     zones.some((zone) => allowed.length === 0 || allowed.includes(zone)),
   );
   if (isSold || allowed.length === 0) return [];
-  const [[type = "", zones = []] = []] = [...places];
+  const [[type = "", zones = []] = []] = [...zonesByType];
   return [
     {
       message: `the size ${type} is not available in ${allowed.join(", ")}`,
@@ -126,41 +116,37 @@ function soldProblems({ region, offerings }: World, wanted: Wanted): readonly Pr
 
 async function imageProblems(
   { catalog }: Cloud,
-  { architectures, region }: World,
-  wanted: Wanted,
+  { architectures, region }: Offered,
+  machine: MachineKind,
   signal: AbortSignal,
 ): Promise<readonly Problem[]> {
-  const { image: word, disk } = optionsOf(wanted.options);
-  const kinds = [...new Set(typesOf(wanted).flatMap((type) => architectures.get(type) ?? []))];
+  const { image: imageName, disk } = optionsOf(machine.options);
+  const kinds = [...new Set(typesOf(machine).flatMap((type) => architectures.get(type) ?? []))];
   const found = await Promise.all(
-    kinds.map(async (kind) => [kind, await catalog.findImage(word, kind, signal)] as const),
+    kinds.map(async (kind) => [kind, await catalog.findImage(imageName, kind, signal)] as const),
   );
-  return found.flatMap(([kind, image]) => problemsOfImage({ word, disk, region }, kind, image));
+  return found.flatMap(([kind, image]) => problemsOfImage({ imageName, disk, region }, kind, image));
 }
 
 function problemsOfImage(
-  { word, disk, region }: { readonly word: string; readonly disk: number; readonly region: string },
+  { imageName, disk, region }: { readonly imageName: string; readonly disk: number; readonly region: string },
   architecture: Architecture,
   image: Image | undefined,
 ): readonly Problem[] {
   const others = "Set image to ubuntu-24.04, debian-13, or the id of an AMI in this region.";
-  if (!image) return [{ message: `there is no image "${word}" for ${architecture} in ${region}`, hint: others }];
+  if (!image) return [{ message: `there is no image "${imageName}" for ${architecture} in ${region}`, hint: others }];
   if (image.architecture !== architecture)
     return [
       {
-        message: `the image ${word} is for ${image.architecture}, but the size is for ${architecture}`,
+        message: `the image ${imageName} is for ${image.architecture}, but the size is for ${architecture}`,
         hint: "Choose a size and an image with the same architecture.",
       },
     ];
   if (disk >= image.diskGiB) return [];
   return [
     {
-      message: `the image ${word} needs a disk of ${image.diskGiB} GiB; aws.disk is ${disk}`,
+      message: `the image ${imageName} needs a disk of ${image.diskGiB} GiB; aws.disk is ${disk}`,
       hint: "Increase aws.disk.",
     },
   ];
-}
-
-function distinct<T>(items: readonly T[]): readonly T[] {
-  return [...new Map(items.map((item) => [JSON.stringify(item), item])).values()];
 }

@@ -1,27 +1,28 @@
-import { z } from "zod";
 import type { Clock } from "../../util/async/clock.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
+import { unlessCode } from "../cloud/api/fault.ts";
 import { safeEndpoint } from "../cloud/endpoint.ts";
 import { Inventory, type InventorySource } from "../cloud/inventory.ts";
+import type { CloudContext } from "../cloud/waits.ts";
+import { cloudContext } from "../cloud/waits.ts";
 import type { Machine, ProviderContext } from "../provider.ts";
-import { onceSeen, unlessGone } from "./api/codes.ts";
+import { type Client, onceSeen, openClient } from "./api/client.ts";
+import { notFound } from "./api/errors.ts";
 import { loadSdk } from "./api/load-sdk.ts";
 import { Bulk } from "./bulk.ts";
 import { Catalog } from "./catalog.ts";
-import { type Client, openClient } from "./client.ts";
-import { findInstances, type Instance, listInstances, mostValues, terminateInstances } from "./instances.ts";
+import { findInstances, type Instance, instancesOf, terminateInstances } from "./instances.ts";
 import { machineOf } from "./map.ts";
 import { type AwsOptions, optionsOf } from "./options.ts";
+import { ofCluster } from "./tags.ts";
 
 /** What every part of the provider uses. */
-export interface Cloud {
+export interface Cloud extends CloudContext {
   readonly client: Client;
   readonly catalog: Catalog;
   readonly inventory: Inventory;
   readonly namer: Namer;
   readonly bulk: Bulk;
-  readonly clock: Clock;
-  readonly env: ProviderContext["env"];
 }
 
 /** The SDK's own variables for another API endpoint, for a proxy. */
@@ -32,7 +33,8 @@ const quotaEndpointVariables = ["AWS_ENDPOINT_URL_SERVICE_QUOTAS", "AWS_ENDPOINT
 const credentialVariables = ["STS", "SSO", "SSO_OIDC", "SIGNIN"].map((service) => `AWS_ENDPOINT_URL_${service}`);
 
 /** The cloud with credentials and region from the cluster file, the environment, or the SDK's own lookup. Calls nothing. */
-export function openCloud({ clock, random, env, cluster }: ProviderContext): Cloud {
+export function openCloud(context: ProviderContext): Cloud {
+  const { clock, random, env, cluster } = context;
   const options: AwsOptions | undefined = cluster?.options === undefined ? undefined : optionsOf(cluster.options);
   endpointIn(env, credentialVariables); // used by the SDK itself
   const endpoint = endpointIn(env, endpointVariables);
@@ -40,9 +42,8 @@ export function openCloud({ clock, random, env, cluster }: ProviderContext): Clo
   const settings = { region: options?.region, profile: options?.profile, endpoint, env };
   const client = openClient({ clock, random, endpoint, quotaEndpoint, load: () => loadSdk(settings) });
   return {
+    ...cloudContext(context),
     client,
-    clock,
-    env,
     catalog: new Catalog(client),
     namer: new Namer(client, clock),
     bulk: new Bulk(client, clock),
@@ -63,31 +64,24 @@ function endpointIn(env: ProviderContext["env"], variables: readonly string[]): 
 }
 
 /** Lists instances for the inventory. */
-export function instanceSource(client: Client): InventorySource {
+function instanceSource(client: Client): InventorySource {
+  const machinesOf = async (instances: readonly Instance[], signal: AbortSignal): Promise<readonly Machine[]> => {
+    const region = await client.region(signal);
+    return instances.flatMap((instance) => machineOf(instance, region) ?? []);
+  };
   return {
     isLate: true,
     list: async (clusterId, signal) => {
-      const region = await client.region(signal);
-      const instances = await listInstances(client, clusterId, signal);
-      return instances.flatMap((instance) => machineOf(instance, region) ?? []);
+      await client.region(signal); // a missing region is reported before missing credentials
+      return await machinesOf(await findInstances(client, ofCluster(clusterId), signal), signal);
     },
-    find: async (machines, signal) => {
-      const region = await client.region(signal);
-      const found: Instance[] = [];
-      for (let at = 0; at < machines.length; at += mostValues) {
-        const Values = machines.slice(at, at + mostValues).map(({ id }) => id);
-        found.push(...(await findInstances(client, [{ Name: "instance-id", Values }], signal)));
-      }
-      return found.flatMap((instance) => machineOf(instance, region) ?? []);
-    },
-    removeDouble: async ({ second }, signal) => {
-      await terminateInstances(client, [second.id], signal).catch(unlessGone);
-    },
+    find: async (machines, signal) => await machinesOf(await instancesOf(client, machines, signal), signal),
+    removeDouble: ({ second }, signal) => terminateInstances(client, [second.id], signal).catch(unlessCode(notFound)),
   };
 }
 
 /** How many calls run in parallel. */
-const sideBySide = 4;
+const parallel = 4;
 
 /**
  * Gives instances the names shown in the console. Machines are identified without them, so this runs in the background, and an
@@ -105,7 +99,7 @@ export class Namer {
 
   /** Starts naming these machines, and returns. */
   begin(machines: readonly Machine[], signal: AbortSignal): void {
-    const naming = mapBounded(machines, sideBySide, (machine) => this.#name(machine, signal));
+    const naming = mapBounded(machines, parallel, (machine) => this.#name(machine, signal));
     this.#work = Promise.all([this.#work, naming]);
   }
 
@@ -115,10 +109,7 @@ export class Namer {
   }
 
   async #name({ id, name }: Machine, signal: AbortSignal): Promise<void> {
-    const about = { doing: `name ${name}`, action: "CreateTags" };
     const input = { Resources: [id], Tags: [{ Key: "Name", Value: name }] };
-    await onceSeen(this.#clock, signal, () =>
-      this.#client.call(z.unknown(), (ec2, options) => ec2.createTags(input, options), about, signal),
-    );
+    await onceSeen(this.#clock, signal, () => this.#client.change("createTags", input, `name ${name}`, signal));
   }
 }

@@ -1,23 +1,22 @@
-import { mapBounded } from "../../util/async/concurrency.ts";
 import { BeltError } from "../../util/errors.ts";
 import { compressNames, parseRange } from "../../util/ranges/ranges.ts";
-import { createMissing, nameOf, refusal } from "../cloud/create-missing.ts";
-import { faultOf } from "../cloud/fault.ts";
-import { buildUserData, type UserDataPart } from "../cloud/user-data.ts";
-import { refuseSecrets } from "../cloud/user-data-problems.ts";
-import { isKeptApart, zonesRoundRobin } from "../cloud/zones.ts";
+import { hasCode } from "../cloud/api/fault.ts";
+import { isKeptApart, zonesRoundRobin } from "../cloud/catalog.ts";
+import type { Batch } from "../cloud/create.ts";
+import { createBatches, createMissing, nameOf, refusal } from "../cloud/create.ts";
+import { nameFor } from "../cloud/names.ts";
+import { buildUserData, refuseSecrets, type UserDataPart } from "../cloud/user-data.ts";
 import type { CreateOutcome, MachineRequest } from "../provider.ts";
-import { isCapacity, roomHint } from "./api/errors.ts";
+import { noCapacity, roomHint } from "./api/errors.ts";
 import type { Cloud } from "./cloud.ts";
-import { keyName } from "./keys.ts";
 import { fitsTag, type Launch, launch } from "./launch.ts";
 import { machineOf } from "./map.ts";
-import type { SharedInfrastructure } from "./network/shared.ts";
 import { optionsOf, userDataLimit } from "./options.ts";
+import type { Shared } from "./shared.ts";
 import { instanceType } from "./sizes.ts";
 
 /** How many calls run in parallel. */
-const sideBySide = 4;
+const parallel = 4;
 
 /**
  * Creates instances: one call for all identical ones in the same zone. If a zone has no capacity, the remaining ones are
@@ -25,21 +24,18 @@ const sideBySide = 4;
  */
 export async function createMachines(
   cloud: Cloud,
-  ground: SharedInfrastructure,
+  shared: Shared,
   requests: readonly MachineRequest[],
   signal: AbortSignal,
 ): Promise<readonly CreateOutcome[]> {
-  return await createMissing(cloud.inventory, requests, signal, async (missing) => {
-    const made = await mapBounded(batchesOf(missing), sideBySide, (batch) =>
-      makeBatch({ cloud, ground }, batch, signal),
-    );
-    return made.flatMap((result) => (result.status === "fulfilled" ? result.value : []));
-  });
+  return await createMissing(cloud.inventory, requests, signal, (missing) =>
+    createBatches(batchesOf(missing), parallel, (batch) => makeBatch({ cloud, shared }, batch, signal)),
+  );
 }
 
 interface Around {
   readonly cloud: Cloud;
-  readonly ground: SharedInfrastructure;
+  readonly shared: Shared;
 }
 
 /** Requests that fit into one call: they differ only in name, go to the same zone, and the names fit into a tag. */
@@ -56,25 +52,21 @@ function batchesOf(requests: readonly MachineRequest[]): readonly (readonly Mach
   return [...alike.values()].flatMap(halved);
 }
 
-async function makeBatch(
-  around: Around,
-  batch: readonly MachineRequest[],
-  signal: AbortSignal,
-): Promise<readonly CreateOutcome[]> {
+async function makeBatch(around: Around, batch: Batch, signal: AbortSignal): Promise<readonly CreateOutcome[]> {
   const outcomes: CreateOutcome[] = [];
   let missing = inOrder(batch);
   let reason: unknown;
   try {
-    const places = await placesFor(around, batch, signal);
-    for (const place of places) {
-      const made = await makeThere(around, missing, place, signal);
+    const candidates = await candidatesFor(around, batch[0], signal);
+    for (const candidate of candidates) {
+      const made = await makeThere(around, missing, candidate, signal);
       outcomes.push(...made.outcomes);
       const names = new Set(made.outcomes.map((outcome) => nameOf(outcome)));
       missing = missing.filter(({ name }) => !names.has(name));
       if (missing.length === 0) return outcomes;
       reason = made.reason ?? reason;
     }
-    reason = noRoom(missing, places, reason);
+    reason = noRoom(missing, candidates, reason);
   } catch (error) {
     signal.throwIfAborted();
     reason = error;
@@ -89,20 +81,19 @@ function inOrder(batch: readonly MachineRequest[]): readonly MachineRequest[] {
 }
 
 /** A size in a zone. */
-interface Place {
+interface Candidate {
   readonly type: string;
   readonly zone: string;
 }
 
-/** The places that the file allows, the preferred one first: other zones before other sizes. */
-async function placesFor(
-  { ground }: Around,
-  [first]: readonly MachineRequest[],
+/** The candidates that the file allows, the preferred one first: other zones before other sizes. */
+async function candidatesFor(
+  { shared }: Around,
+  first: MachineRequest,
   signal: AbortSignal,
-): Promise<readonly Place[]> {
-  if (!first) return [];
+): Promise<readonly Candidate[]> {
   const options = optionsOf(first.options);
-  const zones = zonesRoundRobin(first, options.zones, await ground.networks.zonesFor(first, signal));
+  const zones = zonesRoundRobin(first, options.zones, await shared.networks.zonesFor(first, signal));
   const types = [first.size ?? options.size, ...options.otherSizes].map(instanceType);
   return [...new Set(types)].flatMap((type) => zones.map((zone) => ({ type, zone })));
 }
@@ -117,12 +108,12 @@ interface Made {
 async function makeThere(
   around: Around,
   batch: readonly MachineRequest[],
-  place: Place,
+  candidate: Candidate,
   signal: AbortSignal,
 ): Promise<Made> {
   const { cloud } = around;
   try {
-    const { instances, isOurs } = await launch(cloud, await launchFor(around, batch, place, signal), signal);
+    const { instances, isOurs } = await launch(cloud, await launchFor(around, batch, candidate, signal), signal);
     const region = await cloud.client.region(signal);
     const machines = instances.flatMap((instance) => machineOf(instance, region) ?? []);
     cloud.inventory.promise(machines);
@@ -132,16 +123,15 @@ async function makeThere(
     return { outcomes: machines.map((machine) => ({ kind, machine })), reason: undefined };
   } catch (error) {
     signal.throwIfAborted();
-    const fault = faultOf(error);
-    if (fault !== undefined && isCapacity(fault)) return { outcomes: [], reason: error };
+    if (hasCode(error, noCapacity)) return { outcomes: [], reason: error };
     throw error;
   }
 }
 
 async function launchFor(
-  { cloud, ground }: Around,
+  { cloud, shared }: Around,
   batch: readonly MachineRequest[],
-  { type, zone }: Place,
+  { type, zone }: Candidate,
   signal: AbortSignal,
 ): Promise<Launch> {
   const [request] = batch;
@@ -150,7 +140,7 @@ async function launchFor(
   const { userData: own } = options;
   refuseSecrets(own, cloud.env, userDataLimit);
   const image = await cloud.catalog.imageFor(options.image, type, signal);
-  const { subnets } = await ground.networks.groundFor(request, signal);
+  const { subnets } = await shared.networks.networkFor(request, signal);
   const subnetId = subnets.get(zone);
   if (subnetId === undefined) throw noSubnet(zone);
   const [, ...others] = request.authorizedKeys; // the first one is in the key pair
@@ -163,8 +153,8 @@ async function launchFor(
     subnetId,
     image,
     size: instanceType(request.size ?? options.size),
-    keyName: keyName(request),
-    groupIds: [...(await ground.groupsFor(request, request.group, signal)), ...options.securityGroups],
+    keyName: nameFor(request),
+    groupIds: [...(await shared.groupsFor(request, request.group, signal)), ...options.securityGroups],
     userData: buildUserData({
       hostKey: request.hostKey,
       own,
@@ -183,10 +173,10 @@ function noSubnet(zone: string): BeltError {
   });
 }
 
-/** The error if no allowed place had capacity for the rest. */
-function noRoom(missing: readonly MachineRequest[], places: readonly Place[], reason: unknown): unknown {
-  if (reason instanceof BeltError && places.length === 1) return reason;
-  const list = (key: keyof Place): string => [...new Set(places.map((place) => place[key]))].join(", ");
+/** The error if no allowed zone or size had capacity for the rest. */
+function noRoom(missing: readonly MachineRequest[], candidates: readonly Candidate[], reason: unknown): unknown {
+  if (reason instanceof BeltError && candidates.length === 1) return reason;
+  const list = (key: keyof Candidate): string => [...new Set(candidates.map((candidate) => candidate[key]))].join(", ");
   const names = compressNames(missing.map(({ name }) => name));
   const cause = reason instanceof BeltError ? reason.cause : undefined;
   const message = `EC2 has no capacity for ${names} now: ${list("type")} in ${list("zone")}`;

@@ -1,4 +1,3 @@
-import { removeWith } from "../cloud/remove.ts";
 import type { Provider, ProviderPlugin } from "../provider.ts";
 import { findProblems } from "./check.ts";
 import { type Cloud, openCloud } from "./cloud.ts";
@@ -6,11 +5,11 @@ import { createMachines } from "./create.ts";
 import { findInstances } from "./instances.ts";
 import { providerName } from "./map.ts";
 import { openAddresses } from "./network/addresses.ts";
-import { SharedInfrastructure } from "./network/shared.ts";
 import { awsOptions, optionsOf } from "./options.ts";
 import { policy } from "./policy.ts";
-import { openPower, openResize } from "./power.ts";
-import { removalOn } from "./remove.ts";
+import { openPower } from "./power.ts";
+import { openRemove } from "./remove.ts";
+import { Shared } from "./shared.ts";
 import { instanceType } from "./sizes.ts";
 import { clusterNameKey, readMarks } from "./tags.ts";
 
@@ -33,10 +32,10 @@ export const aws: ProviderPlugin = {
 };
 
 function openInstances(cloud: Cloud): Provider {
-  const ground = new SharedInfrastructure(cloud);
+  const shared = new Shared(cloud);
   return {
     name: providerName,
-    check: (spec, signal) => findProblems(cloud, ground, spec, signal),
+    check: (spec, signal) => findProblems(cloud, shared, spec, signal),
     imageId: async ({ size, options }, signal) => {
       const { image, size: usual } = optionsOf(options);
       return (await cloud.catalog.imageFor(image, instanceType(size ?? usual), signal)).id;
@@ -51,11 +50,10 @@ function openInstances(cloud: Cloud): Provider {
       const found = await findInstances(cloud.client, filters, signal);
       return [...new Set(found.flatMap(({ Tags }) => readMarks(Tags)?.clusterId ?? []))];
     },
-    create: (requests, signal) => createMachines(cloud, ground, requests, signal),
-    remove: (machines, signal) => removeWith(removalOn(cloud), machines, signal),
-    shared: ground,
-    power: openPower(cloud),
-    resize: openResize(cloud),
+    create: (requests, signal) => createMachines(cloud, shared, requests, signal),
+    remove: openRemove(cloud),
+    shared: shared,
+    ...openPower(cloud),
     addresses: openAddresses(cloud),
     [Symbol.asyncDispose]: () => cloud.namer.settled(),
   };

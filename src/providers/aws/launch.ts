@@ -1,9 +1,11 @@
 import { z } from "zod";
 import { digest } from "../../util/digest.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
+import { hasCode } from "../cloud/api/fault.ts";
+import { findSoon } from "../cloud/waits.ts";
 import type { MachineRequest } from "../provider.ts";
-import { codeOf, onceSeen } from "./api/codes.ts";
-import type { Ec2 } from "./api/sdk-errors.ts";
+import type { Input } from "./api/client.ts";
+import { onceSeen } from "./api/client.ts";
 import type { Cloud } from "./cloud.ts";
 import { findInstances, type Instance, reservationSchema } from "./instances.ts";
 import { isAlive } from "./map.ts";
@@ -37,7 +39,7 @@ export interface Launched {
 /** How long a token stays the same; interrupted calls are repeated much sooner. */
 const tokenMs = 3_600_000;
 /** The pauses before each check while an earlier call's instances are not visible yet. */
-const lookAfterMs: readonly number[] = [0, 2000, 4000, 8000, 16_000];
+const recheckAfterMs: readonly number[] = [0, 2000, 4000, 8000, 16_000];
 /** How many tokens to try; each earlier one belongs to instances that are already gone. */
 const generations = 20;
 
@@ -45,17 +47,17 @@ const generations = 20;
  * Launches instances exactly once. The call's token is derived from the names, so a repeated call finds the instances of the
  * first, after a lost reply or after another command was killed. Source: EC2's developer guide, idempotency.
  */
-export async function launch(cloud: Cloud, wanted: Launch, signal: AbortSignal): Promise<Launched> {
+export async function launch(cloud: Cloud, order: Launch, signal: AbortSignal): Promise<Launched> {
   let last: unknown;
   for (let generation = 0; generation < generations; generation += 1) {
-    const token = tokenFor(cloud, wanted, generation);
+    const token = tokenFor(cloud, order, generation);
     try {
-      const instances = await run(cloud, wanted, token, signal);
+      const instances = await run(cloud, order, token, signal);
       if (instances.length === 0 || instances.some(isAlive))
         return { instances: instances.filter(isAlive), isOurs: true };
     } catch (error) {
       signal.throwIfAborted();
-      if (codeOf(error) !== "IdempotentParameterMismatch") throw error;
+      if (!hasCode(error, /^IdempotentParameterMismatch$/)) throw error;
       last = error;
       const instances = await findByToken(cloud, token, signal);
       if (instances.length > 0) return { instances, isOurs: false };
@@ -65,9 +67,7 @@ export async function launch(cloud: Cloud, wanted: Launch, signal: AbortSignal):
 }
 
 /** The SDK's list of types dates from its release; EC2 itself may know more. */
-const typeWord = z.custom<NonNullable<Parameters<Ec2["runInstances"]>[0]["InstanceType"]>>(
-  (word) => typeof word === "string",
-);
+const typeName = z.custom<NonNullable<Input<"runInstances">["InstanceType"]>>((name) => typeof name === "string");
 
 /** Whether the names fit into the tag that stores them. */
 export function fitsTag(names: readonly string[]): boolean {
@@ -81,28 +81,24 @@ function tokenFor({ clock }: Cloud, { names, request, type, zone }: Launch, gene
 
 async function run(
   { client, clock }: Cloud,
-  wanted: Launch,
+  order: Launch,
   token: string,
   signal: AbortSignal,
 ): Promise<readonly Instance[]> {
-  const { names, type, zone } = wanted;
-  const about = {
-    doing: `create ${compressNames(names)} (${type}, ${zone})`,
-    action: "RunInstances",
-    instances: names.length,
-  };
-  const input = inputFor(wanted, token);
+  const { names, type, zone } = order;
+  const doing = `create ${compressNames(names)} (${type}, ${zone})`;
+  const input = inputFor(order, token);
   const reply = await onceSeen(clock, signal, () =>
-    client.call(reservationSchema, (ec2, options) => ec2.runInstances(input, options), about, signal),
+    client.call("runInstances", input, reservationSchema, doing, signal),
   );
-  const tags = [...launchTags(wanted)];
+  const tags = [...launchTags(order)];
   const instances = reply.Instances.map((instance) => ({ ...instance, Tags: tags }));
   return instances.toSorted((a, b) => a.AmiLaunchIndex - b.AmiLaunchIndex);
 }
 
-function inputFor(wanted: Launch, token: string) {
-  const { names, options, image, type, subnetId, groupIds, keyName, userData } = wanted;
-  const tags = launchTags(wanted);
+function inputFor(order: Launch, token: string) {
+  const { names, options, image, type, subnetId, groupIds, keyName, userData } = order;
+  const tags = launchTags(order);
   const kinds = [
     "instance",
     "volume",
@@ -115,7 +111,7 @@ function inputFor(wanted: Launch, token: string) {
     MaxCount: names.length,
     KeyName: keyName,
     ClientToken: token,
-    InstanceType: typeWord.parse(type),
+    InstanceType: typeName.parse(type),
     UserData: Buffer.from(userData).toString("base64"),
     NetworkInterfaces: [
       {
@@ -143,8 +139,8 @@ function inputFor(wanted: Launch, token: string) {
   };
 }
 
-function profileOf(word: string): { readonly Arn: string } | { readonly Name: string } {
-  return word.startsWith("arn:") ? { Arn: word } : { Name: word };
+function profileOf(name: string): { readonly Arn: string } | { readonly Name: string } {
+  return name.startsWith("arn:") ? { Arn: name } : { Name: name };
 }
 
 function launchTags({ names, request, options, size, type, image }: Launch): readonly Tag[] {
@@ -160,10 +156,9 @@ function launchTags({ names, request, options, size, type, image }: Launch): rea
 }
 
 async function findByToken({ client, clock }: Cloud, token: string, signal: AbortSignal): Promise<readonly Instance[]> {
-  for (const pauseMs of lookAfterMs) {
-    await clock.sleep(pauseMs, signal);
-    const found = await findInstances(client, [{ Name: "client-token", Values: [token] }], signal);
-    if (found.length > 0) return found.filter(isAlive);
-  }
-  return [];
+  const found = await findSoon(clock, recheckAfterMs, signal, async () => {
+    const instances = await findInstances(client, [{ Name: "client-token", Values: [token] }], signal);
+    return instances.length > 0 ? instances : undefined;
+  });
+  return found?.filter(isAlive) ?? [];
 }

@@ -3,7 +3,7 @@ import { commonOptions, privateRange, reachesMetadata } from "../cloud/options.t
 import { addressesOption } from "../cloud/reserved.ts";
 import type { UserDataLimit } from "../cloud/user-data.ts";
 import { parseOptions } from "../parse-options.ts";
-import { defaultImage, isImageName } from "./image-names.ts";
+import { defaultImage, isImageName } from "./images.ts";
 import { type Tag, tagPrefix } from "./tags.ts";
 
 const size = z.string().regex(/^[a-z0-9][a-z0-9.-]{0,63}$/i, { error: "must be an instance type such as t3.small" });

@@ -1,7 +1,7 @@
 import { clusterIdKey } from "./tags.ts";
 
 /** Read-only actions; EC2 has no finer permissions for them. */
-const looks = [
+const reads = [
   "DescribeAddresses",
   "DescribeAvailabilityZones",
   "DescribeImages",
@@ -58,7 +58,7 @@ export const policy = `${JSON.stringify(
   {
     Version: "2012-10-17",
     Statement: [
-      { Sid: "BeltkitLooks", Effect: "Allow", Action: named(looks), Resource: "*" },
+      { Sid: "BeltkitLooks", Effect: "Allow", Action: named(reads), Resource: "*" },
       { Sid: "BeltkitMakes", Effect: "Allow", Action: named([...makes, "CreateRoute"]), Resource: "*" },
       {
         Sid: "BeltkitTagsWhatItMakes",

@@ -1,3 +1,4 @@
+import { newMachines } from "../cloud/check.ts";
 import type { PlannedMachine, Problem, ProviderSpec } from "../provider.ts";
 import { quotasPage } from "./api/errors.ts";
 import type { Cloud } from "./cloud.ts";
@@ -5,7 +6,7 @@ import { findInstances } from "./instances.ts";
 import { listVpcs } from "./network/vpc-calls.ts";
 import { hasOwnVpc, optionsOf } from "./options.ts";
 import { instanceType } from "./sizes.ts";
-import { clusterIdKey } from "./tags.ts";
+import { ofCluster } from "./tags.ts";
 
 /** The quotas that new clusters run into. Source: Service Quotas, for EC2 and Amazon VPC. */
 const quotas = {
@@ -24,8 +25,7 @@ export async function quotaProblems(
   signal: AbortSignal,
 ): Promise<readonly Problem[]> {
   if (spec.requests.length === 0) return [];
-  const there = new Set((await cloud.inventory.list(spec.clusterId, signal)).map(({ name }) => name));
-  const missing = spec.requests.filter(({ name }) => !there.has(name));
+  const missing = await newMachines(cloud.inventory, spec, signal);
   if (missing.length === 0) return [];
   const kinds = Map.groupBy(missing, ({ options }) => (optionsOf(options).spot ? "spot" : "onDemand"));
   const cores = [...kinds].map(([kind, machines]) => coreProblems(cloud, kind, machines, signal));
@@ -39,8 +39,8 @@ async function coreProblems(
   signal: AbortSignal,
 ): Promise<readonly Problem[]> {
   const types = machines.map(({ size, options }) => instanceType(size ?? optionsOf(options).size));
-  const wanted = await coresOf(cloud, types, signal);
-  const limit = wanted === 0 ? undefined : await cloud.client.quota(quotas[kind], signal);
+  const needed = await coresOf(cloud, types, signal);
+  const limit = needed === 0 ? undefined : await cloud.client.quota(quotas[kind], signal);
   if (limit === undefined) return [];
   const filters = [{ Name: "instance-state-name", Values: ["pending", "running"] }];
   const running = (await findInstances(cloud.client, filters, signal)).filter(
@@ -51,9 +51,9 @@ async function coreProblems(
     running.map(({ InstanceType }) => InstanceType),
     signal,
   );
-  if (used + wanted <= limit) return [];
+  if (used + needed <= limit) return [];
   const what = kind === "spot" ? "vCPUs of spot instances" : "vCPUs of on-demand instances";
-  return [exceeded(what, { limit, used, wanted })];
+  return [exceeded(what, { limit, used, needed })];
 }
 
 async function coresOf({ catalog }: Cloud, types: readonly string[], signal: AbortSignal): Promise<number> {
@@ -72,20 +72,17 @@ async function vpcProblems(
   if (!machines.some(({ options }) => hasOwnVpc(optionsOf(options)))) return [];
   const limit = await client.quota(quotas.vpcs, signal);
   if (limit === undefined) return [];
-  const [all, own] = await Promise.all([
-    listVpcs(client, [], signal),
-    listVpcs(client, [{ Name: `tag:${clusterIdKey}`, Values: [clusterId] }], signal),
-  ]);
+  const [all, own] = await Promise.all([listVpcs(client, [], signal), listVpcs(client, ofCluster(clusterId), signal)]);
   if (own.length > 0 || all.length < limit) return [];
-  return [exceeded("VPCs", { limit, used: all.length, wanted: 1 })];
+  return [exceeded("VPCs", { limit, used: all.length, needed: 1 })];
 }
 
 function exceeded(
   what: string,
-  { limit, used, wanted }: { readonly limit: number; readonly used: number; readonly wanted: number },
+  { limit, used, needed }: { readonly limit: number; readonly used: number; readonly needed: number },
 ): Problem {
   return {
-    message: `the account's quota of ${what} in this region is ${limit}, with ${used} in use; this needs ${wanted} more`,
+    message: `the account's quota of ${what} in this region is ${limit}, with ${used} in use; this needs ${needed} more`,
     hint: `Ask for a higher quota at ${quotasPage}, or choose fewer or smaller machines, or another region.`,
   };
 }

@@ -1,52 +1,42 @@
 import { messageOf } from "../../util/errors.ts";
-import { type Removal, refusedAll } from "../cloud/remove.ts";
-import type { Machine } from "../provider.ts";
-import { codeOf } from "./api/codes.ts";
+import { hasCode } from "../cloud/api/fault.ts";
+import { chunks } from "../cloud/create.ts";
+import type { RemovalErrors } from "../cloud/remove.ts";
+import { refusedAll, removeWith } from "../cloud/remove.ts";
+import type { Machine, Provider } from "../provider.ts";
 import type { Cloud } from "./cloud.ts";
 import { disown, terminateInstances } from "./instances.ts";
 
 /** The maximum per call. Source: EC2's API reference, TerminateInstances. */
 const mostIds = 1000;
 /** How often to check whether instances are gone, or visible by now. */
-const lookEveryMs = 4000;
+const pollEveryMs = 4000;
 /** How long EC2 may report a new instance as unknown. */
 const unseenMs = 60_000;
 
 /** Terminates instances; one call for a whole cluster. */
-export function removalOn(cloud: Cloud): Removal {
-  const { client, inventory, clock } = cloud;
-  return {
-    clock,
-    words: { ordered: (name) => `EC2 accepted the termination of ${name}`, remains: "it still exists" },
-    fadingMs: 10 * 60_000,
-    lookEveryMs,
-    order: async (_clusterId, machines, signal) => {
+export function openRemove(cloud: Cloud): Provider["remove"] {
+  return removeWith(cloud, {
+    stillThere: (name) => `EC2 accepted the termination of ${name}, and it still exists`,
+    timeoutMs: 10 * 60_000,
+    everyMs: pollEveryMs,
+    request: async (_clusterId, machines, signal) => {
       const failed = machines.filter(({ state }) => state.kind === "failed");
-      if (failed.length > 0) await disown(client, idsOf(failed), signal);
-      const refused = new Map<string, Error>();
-      for (let at = 0; at < machines.length; at += mostIds)
-        for (const [id, error] of await terminateAll(cloud, machines.slice(at, at + mostIds), signal))
-          refused.set(id, error);
-      signal.throwIfAborted();
-      inventory.drop(machines.filter(({ id }) => !refused.has(id)));
-      return refused;
+      if (failed.length > 0) await disown(cloud.client, idsOf(failed), signal);
+      const refused: [string, Error][] = [];
+      for (const some of chunks(machines, mostIds)) refused.push(...(await terminateAll(cloud, some, signal)));
+      return new Map(refused);
     },
-    remaining: async (clusterId, _machines, signal) => {
-      const listed = await inventory.list(clusterId, signal);
-      return new Set(idsOf(listed.filter(({ state }) => state.kind !== "failed")));
-    },
-  };
+    remaining: async (clusterId, _machines, signal) =>
+      idsOf((await cloud.inventory.list(clusterId, signal)).filter(({ state }) => state.kind !== "failed")),
+  });
 }
 
 /**
  * Terminates what it can, and returns the errors of the rest. EC2 refuses a whole call if it does not know one of the instances:
  * either it is gone, or it is so new that it is not visible everywhere yet, and then the call is repeated.
  */
-async function terminateAll(
-  cloud: Cloud,
-  machines: readonly Machine[],
-  signal: AbortSignal,
-): Promise<ReadonlyMap<string, Error>> {
+async function terminateAll(cloud: Cloud, machines: readonly Machine[], signal: AbortSignal): Promise<RemovalErrors> {
   let rest = machines;
   for (const until = cloud.clock.elapsed() + unseenMs; rest.length > 0; ) {
     try {
@@ -54,11 +44,11 @@ async function terminateAll(
       return new Map();
     } catch (error) {
       signal.throwIfAborted();
-      if (codeOf(error) !== "InvalidInstanceID.NotFound") return refusedAll(rest, error);
+      if (!hasCode(error, /^InvalidInstanceID\.NotFound$/)) return refusedAll(rest, error);
       const unknown = unknownIn(messageOf(error), rest);
       const isOver = cloud.clock.elapsed() >= until;
       const known = rest.filter((machine) => !unknown.has(machine.id) || (isNew(cloud, machine) && !isOver));
-      if (known.length === rest.length) await cloud.clock.sleep(lookEveryMs, signal);
+      if (known.length === rest.length) await cloud.clock.sleep(pollEveryMs, signal);
       rest = known;
     }
   }

@@ -1,4 +1,5 @@
 import { compressNames, parseRange } from "../../util/ranges/ranges.ts";
+import type { Filters } from "./api/client.ts";
 
 /** A tag as EC2 writes it. */
 export interface Tag {
@@ -108,4 +109,9 @@ function namesIn(text: string): readonly string[] {
   } catch {
     return [];
   }
+}
+
+/** The filter for everything that belongs to a cluster. */
+export function ofCluster(clusterId: string): Filters {
+  return [{ Name: `tag:${clusterIdKey}`, Values: [clusterId] }];
 }

@@ -1,4 +1,4 @@
-import { isKeptApart, zonesRoundRobin } from "../cloud/zones.ts";
+import { isKeptApart, zonesRoundRobin } from "../cloud/catalog.ts";
 import type { PlannedMachine } from "../provider.ts";
 import { type Size, sizeNamed } from "./catalog.ts";
 import { defaultSize, optionsOf } from "./options.ts";
@@ -18,11 +18,11 @@ const likeDefault: readonly string[] = ["Standard_B2as_v2", "Standard_D2as_v5", 
  */
 export function candidatesFor(machine: PlannedMachine, onSale: readonly Size[]): readonly [Candidate, ...Candidate[]] {
   const { zones } = optionsOf(machine.options);
-  const placesOf = (size: string): readonly (string | undefined)[] => {
+  const zonesOf = (size: string): readonly (string | undefined)[] => {
     const offered = isKeptApart(machine, zones) ? (sizeNamed(onSale, size)?.zones ?? []) : zones;
     return offered.length === 0 ? [undefined] : zonesRoundRobin(machine, zones, offered);
   };
-  const [best, ...rest] = sizesFor(machine, onSale).flatMap((size) => placesOf(size).map((zone) => ({ size, zone })));
+  const [best, ...rest] = sizesFor(machine, onSale).flatMap((size) => zonesOf(size).map((zone) => ({ size, zone })));
   return [best ?? { size: requestedSize(machine), zone: undefined }, ...rest];
 }
 

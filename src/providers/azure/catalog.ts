@@ -1,9 +1,11 @@
 import { z } from "zod";
-import { isBeltError } from "../../util/errors.ts";
-import { oldestRelease } from "../cloud/oldest-release.ts";
+import { BeltError, isBeltError } from "../../util/errors.ts";
+import { Cache } from "../cloud/api/cache.ts";
+import { isGone, unless, unlessGone } from "../cloud/api/fault.ts";
+import { oldestRelease } from "../cloud/catalog.ts";
+import { didYouMean } from "../cloud/check.ts";
 import type { Machine } from "../provider.ts";
 import type { Client } from "./api/client.ts";
-import { isGone } from "./api/gone.ts";
 import { releaseOfOffer } from "./image-names.ts";
 
 const skuSchema = z.object({
@@ -47,7 +49,7 @@ export interface Size {
 export interface Quota {
   /** Azure's own name: `cores`, `standardBSFamily`. */
   readonly name: string;
-  readonly words: string;
+  readonly title: string;
   readonly limit: number;
   readonly used: number;
 }
@@ -55,9 +57,9 @@ export interface Quota {
 /** What each location offers; each list is requested once. */
 export class Catalog {
   readonly #client: Client;
-  readonly #sizes = new Map<string, Promise<readonly Size[]>>();
-  readonly #offers = new Map<string, Promise<readonly string[]>>();
-  readonly #builds = new Map<string, Promise<string | undefined>>();
+  readonly #sizes = new Cache<readonly Size[]>();
+  readonly #offers = new Cache<readonly string[]>();
+  readonly #builds = new Cache<string | undefined>();
   #release: string | undefined;
 
   constructor(client: Client) {
@@ -66,12 +68,12 @@ export class Catalog {
 
   /** All sizes in a location; empty if the location does not exist. */
   async sizes(location: string, signal: AbortSignal): Promise<readonly Size[]> {
-    return await once(this.#sizes, location, () => this.#askSizes(location, signal));
+    return await this.#sizes.get(location, () => this.#readSizes(location, signal));
   }
 
   /** The names of Canonical's offers; each is one release of Ubuntu. */
   async offers(location: string, signal: AbortSignal): Promise<readonly string[]> {
-    return await once(this.#offers, location, () => this.#askOffers(location, signal));
+    return await this.#offers.get(location, () => this.#readOffers(location, signal));
   }
 
   /** Notes the release that `ubuntu-lts` has meant for the cluster's machines. */
@@ -91,7 +93,7 @@ export class Catalog {
     image: { readonly location: string; readonly offer: string; readonly sku: string },
     signal: AbortSignal,
   ): Promise<string | undefined> {
-    return await once(this.#builds, JSON.stringify(image), () => this.#askBuild(image, signal));
+    return await this.#builds.get(JSON.stringify(image), () => this.#readBuild(image, signal));
   }
 
   /** The subscription's quotas in a location. Those of the network are left out if the role may not read them. */
@@ -109,20 +111,17 @@ export class Catalog {
       ),
       this.#client
         .list(usageSchema, (sdk, options) => sdk.network.usages.list(location, options), about("Network"), signal)
-        .catch((error: unknown) => {
-          if (isBeltError(error, "provider.requirements")) return [];
-          throw error;
-        }),
+        .catch(unless(isForbidden)),
     ]);
-    return [...compute, ...network].map(({ name, limit, currentValue }) => ({
+    return [...compute, ...(network ?? [])].map(({ name, limit, currentValue }) => ({
       name: name.value,
-      words: name.localizedValue ?? name.value,
+      title: name.localizedValue ?? name.value,
       limit,
       used: currentValue,
     }));
   }
 
-  async #askSizes(location: string, signal: AbortSignal): Promise<readonly Size[]> {
+  async #readSizes(location: string, signal: AbortSignal): Promise<readonly Size[]> {
     const about = { doing: `list the sizes in ${location}`, action: "Microsoft.Compute/skus/read" };
     const filter = `location eq '${location}'`;
     const all = await this.#client.list(
@@ -134,7 +133,7 @@ export class Catalog {
     return all.filter(({ resourceType }) => resourceType === "virtualMachines").map(sizeOf);
   }
 
-  async #askBuild(
+  async #readBuild(
     { location, offer, sku }: { readonly location: string; readonly offer: string; readonly sku: string },
     signal: AbortSignal,
   ): Promise<string | undefined> {
@@ -151,14 +150,11 @@ export class Catalog {
         about,
         signal,
       )
-      .catch((error: unknown) => {
-        if (isGone(error) || isBeltError(error, "provider.requirements")) return [];
-        throw error;
-      });
-    return versions[0]?.name;
+      .catch(unless((error) => isGone(error) || isForbidden(error)));
+    return versions?.[0]?.name;
   }
 
-  async #askOffers(location: string, signal: AbortSignal): Promise<readonly string[]> {
+  async #readOffers(location: string, signal: AbortSignal): Promise<readonly string[]> {
     const about = {
       doing: "list Ubuntu's images",
       action: "Microsoft.Compute/locations/publishers/artifacttypes/offers/read",
@@ -170,11 +166,8 @@ export class Catalog {
         about,
         signal,
       )
-      .catch((error: unknown) => {
-        if (isGone(error)) return [];
-        throw error;
-      });
-    return offers.map(({ name }) => name);
+      .catch(unlessGone);
+    return (offers ?? []).map(({ name }) => name);
   }
 }
 
@@ -183,20 +176,8 @@ export function sizeNamed(sizes: readonly Size[], name: string): Size | undefine
   return sizes.find((size) => size.name.toLowerCase() === name.toLowerCase());
 }
 
-/** Caches successes only; a failed request is repeated. */
-async function once<T>(known: Map<string, Promise<T>>, key: string, ask: () => Promise<T>): Promise<T> {
-  const asking = known.get(key) ?? ask();
-  known.set(key, asking);
-  try {
-    return await asking;
-  } catch (error) {
-    known.delete(key);
-    throw error;
-  }
-}
-
 function sizeOf({ name, family, locationInfo, capabilities, restrictions }: z.infer<typeof skuSchema>): Size {
-  const capability = (wanted: string): string => capabilities?.find((one) => one.name === wanted)?.value ?? "";
+  const capability = (key: string): string => capabilities?.find((one) => one.name === key)?.value ?? "";
   const closed = new Set(
     (restrictions ?? []).flatMap(({ type, restrictionInfo }) =>
       type === "Zone" ? (restrictionInfo?.zones ?? []) : [],
@@ -211,4 +192,21 @@ function sizeOf({ name, family, locationInfo, capabilities, restrictions }: z.in
     zones: (locationInfo?.[0]?.zones ?? []).filter((zone) => !closed.has(zone)).toSorted(),
     isSold: !(restrictions ?? []).some(({ type }) => type === "Location"),
   };
+}
+
+function isForbidden(error: unknown): boolean {
+  return isBeltError(error, "provider.requirements");
+}
+
+/** The error for a size that a location does not have. */
+export function noSize(name: string, location: string, sizes: readonly Size[]): BeltError {
+  const names = sizes.map((size) => size.name);
+  return new BeltError("provider.refused", `there is no size "${name}" in ${location}`, {
+    hint: didYouMean(name, names, sizesHint(location)),
+  });
+}
+
+/** How to see the sizes of a location. */
+export function sizesHint(location: string): string {
+  return `\`az vm list-skus --location ${location} -o table\` lists them all.`;
 }

@@ -1,16 +1,21 @@
-import { isBeltError } from "../../util/errors.ts";
-import { nearest } from "../../util/text/nearest.ts";
-import { poolProblems } from "../cloud/pools.ts";
-import { subnetProblems } from "../cloud/subnet-room.ts";
-import { userDataProblems } from "../cloud/user-data-problems.ts";
-import { hasSeveralManagers, isKeptApart } from "../cloud/zones.ts";
+import { hasSeveralManagers, isKeptApart } from "../cloud/catalog.ts";
+import {
+  asProblem,
+  checkWith,
+  newMachines,
+  optionBlocks,
+  poolProblems,
+  refusalAsProblem,
+  subnetProblems,
+} from "../cloud/check.ts";
+import type { Tenant } from "../cloud/names.ts";
+import { tenantOf } from "../cloud/names.ts";
 import type { PlannedMachine, Problem, ProviderSpec } from "../provider.ts";
 import { candidatesFor, sizesFor } from "./candidates.ts";
-import { type Quota, type Size, sizeNamed } from "./catalog.ts";
+import { noSize, type Quota, type Size, sizeNamed, sizesHint } from "./catalog.ts";
 import type { Cloud } from "./cloud.ts";
 import { imageFor } from "./images.ts";
-import type { Tenant } from "./locations.ts";
-import { givenGroupPlace } from "./network/network-names.ts";
+import { existingGroupRef } from "./network/network-names.ts";
 import { findSubnet, noSubnet } from "./network/networks.ts";
 import { hasSecurityGroup } from "./network/security-groups.ts";
 import { type AzureOptions, optionsOf, rangeOf, userDataLimit } from "./options.ts";
@@ -18,29 +23,26 @@ import { findGroup, noGroup } from "./resource-groups.ts";
 
 /** Finds everything that would make a creation fail: credentials, location, sizes, zones, quotas, images, existing resources. */
 export async function findProblems(cloud: Cloud, spec: ProviderSpec, signal: AbortSignal): Promise<readonly Problem[]> {
-  const all = spec.requests.length > 0 ? spec.requests.map(({ options }) => options) : [spec.options];
-  const blocks = distinct(all.map(optionsOf));
-  const local = distinct(
-    blocks.flatMap(({ userData: own, containersReachMetadata }) =>
-      userDataProblems({ own, containersReachMetadata, limit: userDataLimit }, cloud.env),
-    ),
-  );
-  try {
-    const options = optionsOf(all[0]);
+  const userData = optionBlocks(spec)
+    .map(optionsOf)
+    .map((block) => ({ ...block, own: block.userData, limit: userDataLimit }));
+  return await checkWith(cloud, userData, async () => {
+    const tenant = tenantOf(spec);
+    const options = optionsOf(tenant.options);
     const sizes = await cloud.catalog.sizes(options.location, signal);
-    if (sizes.length === 0) return [...local, noLocation(options.location)];
+    const [anySize] = sizes;
+    if (!anySize) return [noLocation(options.location)];
     const [quotas, there, images] = await Promise.all([
       cloud.catalog.quotas(options.location, signal),
-      placeProblems(cloud, { ...spec, options: all[0] }, options, signal),
-      imageProblems(cloud, options, sizes, signal),
+      resourceProblems(cloud, { ...spec, ...tenant }, options, signal),
+      imageFor(cloud.catalog, options, anySize, signal).then(() => [], refusalAsProblem),
     ]);
     const machines = spec.requests.flatMap((request) => sizeProblems(sizes, request));
-    const room = machines.length > 0 ? [] : await roomProblems(cloud, { quotas, sizes }, spec, signal);
-    return [...local, ...distinct([...there, ...machines, ...images, ...room])];
-  } catch (error) {
-    if (!isBeltError(error, "provider.requirements")) throw error;
-    return [{ message: error.message, hint: error.hint ?? "" }, ...local];
-  }
+    // Which machines are new is looked up only if that decides whether a quota is exceeded.
+    const mayExceed = machines.length === 0 && quotaProblems(quotas, sizes, spec.requests).length > 0;
+    const added = mayExceed ? await newMachines(cloud.inventory, spec, signal) : [];
+    return [...there, ...machines, ...images, ...quotaProblems(quotas, sizes, added)];
+  });
 }
 
 function noLocation(location: string): Problem {
@@ -51,8 +53,8 @@ function noLocation(location: string): Problem {
 }
 
 /** Reports the user's own resources that the file names but that do not exist, and a network that overlaps the swarm's pools. */
-async function placeProblems(
-  { client, places }: Cloud,
+async function resourceProblems(
+  { client, resourceGroups }: Cloud,
   tenant: Tenant & Pick<ProviderSpec, "pools" | "requests">,
   options: AzureOptions,
   signal: AbortSignal,
@@ -61,13 +63,14 @@ async function placeProblems(
   const problems: Problem[] = [];
   if (resourceGroup !== undefined && !(await findGroup(client, resourceGroup, signal)))
     problems.push(asProblem(noGroup(resourceGroup)));
-  const given = givenGroupPlace(tenant);
-  if (given && !(await hasSecurityGroup(client, given, signal)))
+  const existing = existingGroupRef(tenant);
+  if (existing && !(await hasSecurityGroup(client, existing, signal)))
     problems.push({
-      message: `there is no security group ${given.resourceGroup}/${given.name}`,
+      message: `there is no security group ${existing.resourceGroup}/${existing.name}`,
       hint: "Correct azure.securityGroup.",
     });
-  const found = subnet === undefined ? undefined : await findSubnet(client, tenant, places.groupFor(tenant), signal);
+  const found =
+    subnet === undefined ? undefined : await findSubnet(client, tenant, resourceGroups.groupFor(tenant), signal);
   if (subnet !== undefined && !found) return [...problems, asProblem(noSubnet(subnet))];
   const closed = tenant.requests.some((request) => !optionsOf(request.options).publicAddress);
   if (found && !found.hasWayOut && closed) problems.push(noWayOut(subnet ?? ""));
@@ -86,39 +89,12 @@ function noWayOut(subnet: string): Problem {
   };
 }
 
-async function imageProblems(
-  { catalog }: Cloud,
-  { image, location }: AzureOptions,
-  [size]: readonly Size[],
-  signal: AbortSignal,
-): Promise<readonly Problem[]> {
-  if (!size) return [];
-  try {
-    await imageFor(catalog, { image, location }, size, signal);
-    return [];
-  } catch (error) {
-    if (isBeltError(error, "provider.refused")) return [asProblem(error)];
-    throw error;
-  }
-}
-
-function asProblem({ message, hint = "" }: { readonly message: string; readonly hint?: string | undefined }): Problem {
-  return { message, hint };
-}
-
 function sizeProblems(sizes: readonly Size[], request: PlannedMachine): readonly Problem[] {
   const { location, zones } = optionsOf(request.options);
-  const hint = `\`az vm list-skus --location ${location} -o table\` lists them all.`;
+  const hint = sizesHint(location);
   return [...new Set(sizesFor(request, sizes))].flatMap((name): readonly Problem[] => {
     const size = sizeNamed(sizes, name);
-    if (!size) {
-      const near = nearest(
-        name,
-        sizes.map((one) => one.name),
-      );
-      const also = near === undefined ? "" : `Did you mean ${near}? `;
-      return [{ message: `there is no size "${name}" in ${location}`, hint: `${also}${hint}` }];
-    }
+    if (!size) return [asProblem(noSize(name, location, sizes))];
     if (!size.isSold)
       return [{ message: `the size ${name} is not available to this subscription in ${location}`, hint }];
     const missing = zones.filter((zone) => !size.zones.includes(zone));
@@ -134,31 +110,15 @@ function sizeProblems(sizes: readonly Size[], request: PlannedMachine): readonly
 /** The quotas that each public address counts for. Source: Azure's documentation, "Networking limits". */
 const addressQuotas = ["PublicIPAddresses", "StaticPublicIPAddresses", "StandardSkuPublicIpAddresses"] as const;
 
-/** The quotas that the new ones of these machines would exceed; what exists is listed only if that decides it. */
-async function roomProblems(
-  { inventory }: Cloud,
-  { quotas, sizes }: { readonly quotas: readonly Quota[]; readonly sizes: readonly Size[] },
-  { clusterId, requests }: ProviderSpec,
-  signal: AbortSignal,
-): Promise<readonly Problem[]> {
-  if (quotaProblems(quotas, sizes, requests).length === 0) return [];
-  const there = new Set((await inventory.list(clusterId, signal)).map(({ name }) => name));
-  return quotaProblems(
-    quotas,
-    sizes,
-    requests.filter(({ name }) => !there.has(name)),
-  );
-}
-
 /** Each family of sizes has a quota of cores, and there is one for all families together. */
 function quotaProblems(
   quotas: readonly Quota[],
   sizes: readonly Size[],
   requests: readonly PlannedMachine[],
 ): readonly Problem[] {
-  const wanted = new Map<string, number>();
+  const needed = new Map<string, number>();
   const add = (name: string, count: number) =>
-    wanted.set(name.toLowerCase(), (wanted.get(name.toLowerCase()) ?? 0) + count);
+    needed.set(name.toLowerCase(), (needed.get(name.toLowerCase()) ?? 0) + count);
   for (const request of requests) {
     const size = sizeNamed(sizes, candidatesFor(request, sizes)[0].size);
     if (!size) continue;
@@ -167,20 +127,16 @@ function quotaProblems(
     add("virtualMachines", 1);
     if (optionsOf(request.options).publicAddress) for (const name of addressQuotas) add(name, 1);
   }
-  return quotas.flatMap(({ name, words, limit, used }) => {
-    const more = wanted.get(name.toLowerCase()) ?? 0;
+  return quotas.flatMap(({ name, title, limit, used }) => {
+    const more = needed.get(name.toLowerCase()) ?? 0;
     if (more === 0 || used + more <= limit) return [];
     return [
       {
-        message: `the subscription's quota of "${words}" there is ${limit}, with ${used} in use; this needs ${more} more`,
+        message: `the subscription's quota of "${title}" there is ${limit}, with ${used} in use; this needs ${more} more`,
         hint: "Ask for a higher quota under Quotas at https://portal.azure.com, or choose fewer or smaller machines, or another location.",
       },
     ];
   });
-}
-
-function distinct<T>(items: readonly T[]): readonly T[] {
-  return [...new Map(items.map((item) => [JSON.stringify(item), item])).values()];
 }
 
 /** Reports managers that no zone keeps apart, because their location has none for their size. */

@@ -1,20 +1,20 @@
 import { isBeltError, messageOf } from "../../util/errors.ts";
-import { faultOf } from "../cloud/fault.ts";
+import { faultOf } from "../cloud/api/fault.ts";
 import type { Machine } from "../provider.ts";
 import type { Client } from "./api/client.ts";
-import { capacityCodes } from "./api/refusals.ts";
-import { deleteVm, type VmPlace } from "./vms.ts";
+import { capacityCodes } from "./api/errors.ts";
+import { deleteVm, type VmRef } from "./vms.ts";
 
 /** A machine that Azure has accepted, and what to do if it turns out to have no capacity for it. */
 export interface Attempt {
   readonly machine: Machine;
-  readonly place: VmPlace;
+  readonly ref: VmRef;
   /** Requests the machine in the next zone or size that the file allows; `undefined` if none is left. */
   readonly next: ((signal: AbortSignal) => Promise<Attempt>) | undefined;
 }
 
 /** The result of one check of the machines. */
-export interface Sight {
+export interface Listing {
   readonly machines: readonly Machine[];
   /** Azure's error code for each failed machine, by machine id. */
   readonly failures: ReadonlyMap<string, string>;
@@ -31,7 +31,7 @@ interface Following {
  * later; the machine then remains in a failed state. Each check of the machines takes one step: it deletes the failed machine,
  * and once that is gone, requests it in the next place that the file allows. Meanwhile the machine counts as being created.
  */
-export class Elsewhere {
+export class Fallback {
   readonly #client: Client;
   readonly #following = new Map<string, Following>();
 
@@ -45,15 +45,15 @@ export class Elsewhere {
   }
 
   /** The machines as they should be shown, after one step for each that found no capacity. */
-  async follow(clusterId: string, sight: Sight, signal: AbortSignal): Promise<readonly Machine[]> {
-    const seen = new Map(sight.machines.map((machine) => [machine.name, machine]));
+  async follow(clusterId: string, listing: Listing, signal: AbortSignal): Promise<readonly Machine[]> {
+    const seen = new Map(listing.machines.map((machine) => [machine.name, machine]));
     for (const [key, following] of this.#following) {
       const { machine } = following.attempt;
       if (machine.clusterId !== clusterId) continue;
       const shown = await this.#step(
         key,
         following,
-        { seen: seen.get(machine.name), failures: sight.failures },
+        { seen: seen.get(machine.name), failures: listing.failures },
         signal,
       );
       if (shown) seen.set(machine.name, shown);
@@ -64,21 +64,21 @@ export class Elsewhere {
   async #step(
     key: string,
     following: Following,
-    { seen, failures }: { readonly seen: Machine | undefined; readonly failures: Sight["failures"] },
+    { seen, failures }: { readonly seen: Machine | undefined; readonly failures: Listing["failures"] },
     signal: AbortSignal,
   ): Promise<Machine | undefined> {
-    const { machine, place } = following.attempt;
+    const { machine, ref } = following.attempt;
     const isIt = seen?.id === machine.id;
-    if (following.isClearing) return isIt ? underWay(machine) : await this.#resumeCommand(key, following, signal);
+    if (following.isClearing) return isIt ? underWay(machine) : await this.#tryNext(key, following, signal);
     if (!isIt) return seen;
     if (seen.state.kind === "running") this.#following.delete(key);
     if (seen.state.kind !== "failed" || !capacityCodes.test(failures.get(machine.id) ?? "")) return seen;
-    await deleteVm(this.#client, place, signal);
+    await deleteVm(this.#client, ref, signal);
     following.isClearing = true;
     return underWay(machine);
   }
 
-  async #resumeCommand(key: string, following: Following, signal: AbortSignal): Promise<Machine> {
+  async #tryNext(key: string, following: Following, signal: AbortSignal): Promise<Machine> {
     const { machine, next } = following.attempt;
     try {
       const attempt = await next?.(signal);

@@ -1,4 +1,3 @@
-import { removeWith } from "../cloud/remove.ts";
 import type { Provider, ProviderContext, ProviderPlugin } from "../provider.ts";
 import { requestedSize } from "./candidates.ts";
 import { sizeNamed } from "./catalog.ts";
@@ -7,11 +6,11 @@ import { type Cloud, openCloud } from "./cloud.ts";
 import { createMachines } from "./create.ts";
 import { buildOf, imageFor } from "./images.ts";
 import { providerName } from "./map.ts";
-import { openAddresses } from "./network/reserved.ts";
+import { openAddresses } from "./network/addresses.ts";
 import { azureOptions, optionsOf } from "./options.ts";
 import { policy } from "./policy.ts";
-import { openPower, openResize } from "./power.ts";
-import { removalOn } from "./remove.ts";
+import { openPower } from "./power.ts";
+import { openRemove } from "./remove.ts";
 import { openShared } from "./shared.ts";
 
 /** Virtual machines of the subscription in AZURE_SUBSCRIPTION_ID, with the credentials that Azure's own tools use. */
@@ -46,12 +45,11 @@ function openMachines(cloud: Cloud): Provider {
       cloud.catalog.noteRelease(machines);
       return machines;
     },
-    clusters: (name, signal) => cloud.places.clustersNamed(name, signal),
+    clusters: (name, signal) => cloud.resourceGroups.clustersNamed(name, signal),
     create: (requests, signal) => createMachines(cloud, requests, signal),
-    remove: (machines, signal) => removeWith(removalOn(cloud), machines, signal),
+    remove: openRemove(cloud),
     shared: openShared(cloud),
-    power: openPower(cloud),
-    resize: openResize(cloud),
+    ...openPower(cloud),
     addresses: openAddresses(cloud),
     [Symbol.asyncDispose]: async () => {},
   };

@@ -1,36 +1,36 @@
 import { z } from "zod";
 import type { Clock } from "../../util/async/clock.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
-import { Roll } from "../cloud/known-items.ts";
+import { KnownItems } from "../cloud/known-items.ts";
 import type { Machine } from "../provider.ts";
 import type { Client } from "./api/client.ts";
-import { isGone } from "./api/gone.ts";
-import type { Elsewhere } from "./fallback.ts";
-import type { Places } from "./locations.ts";
+import type { Fallback } from "./fallback.ts";
 import { machineOf, wasMade } from "./map.ts";
+import { listPublicAddresses } from "./network/interfaces.ts";
+import type { ResourceGroups } from "./resource-groups.ts";
 import { readMarks } from "./tags.ts";
 import {
   findVm,
   listStatuses,
   listVms,
-  type PlacedVm,
   type Power,
   readStatus,
   type Vm,
-  type VmPlace,
+  type VmInGroup,
+  type VmRef,
   type VmStatus,
 } from "./vms.ts";
 
 /** How many machines are read in parallel. */
-const sideBySide = 8;
+const parallel = 8;
 /** How long a machine's known power state, or reason of failure, counts as current. */
 const freshMs = 60_000;
 
 interface Context {
   readonly client: Client;
   readonly clock: Clock;
-  readonly places: Places;
-  readonly elsewhere: Elsewhere;
+  readonly resourceGroups: ResourceGroups;
+  readonly fallback: Fallback;
 }
 
 interface Noted<T> {
@@ -49,20 +49,20 @@ export class Inventory {
   readonly #powers = new Map<string, Noted<Power>>();
   readonly #failures = new Map<string, Noted<VmStatus>>();
   readonly #creating = new Set<string>();
-  readonly #placed = new Map<string, VmPlace>();
+  readonly #refs = new Map<string, VmRef>();
   readonly #deleted = new Set<string>();
   /** By resource group. */
-  readonly #roll: Roll<VmPlace & { readonly id: string }>;
+  readonly #knownItems: KnownItems<VmRef & { readonly id: string }>;
 
   constructor(context: Context) {
     this.#context = context;
-    this.#roll = new Roll(context.clock);
+    this.#knownItems = new KnownItems(context.clock);
   }
 
   /** The current machines of a cluster. */
   async list(clusterId: string, signal: AbortSignal): Promise<readonly Machine[]> {
-    const { places, elsewhere } = this.#context;
-    const groups = await places.groupsOf(clusterId, signal);
+    const { resourceGroups, fallback } = this.#context;
+    const groups = await resourceGroups.groupsOf(clusterId, signal);
     const lists = await Promise.all(
       groups.map(async (resourceGroup) => {
         const vms = await this.#listWhole(resourceGroup, signal);
@@ -71,21 +71,21 @@ export class Inventory {
       }),
     );
     const failures = new Map([...this.#failures].map(([id, { value }]) => [id, value.failure?.id ?? ""]));
-    return await elsewhere.follow(clusterId, { machines: lists.flat(), failures }, signal);
+    return await fallback.follow(clusterId, { machines: lists.flat(), failures }, signal);
   }
 
   /** Remembers a machine that Azure has accepted. */
-  promise(machine: Machine, place: VmPlace): void {
+  promise(machine: Machine, ref: VmRef): void {
     this.#creating.add(machine.id);
-    this.#placed.set(machine.id, place);
-    this.#roll.expect(place.resourceGroup, machine.id, { ...place, id: machine.id });
+    this.#refs.set(machine.id, ref);
+    this.#knownItems.expect(ref.resourceGroup, machine.id, { ...ref, id: machine.id });
   }
 
   /** Remembers machines whose deletion Azure has accepted. */
-  drop(ids: Iterable<string>): void {
-    for (const id of ids) {
+  drop(machines: readonly Machine[]): void {
+    for (const { id } of machines) {
       this.#deleted.add(id);
-      this.#roll.strike(this.#placed.get(id)?.resourceGroup ?? "", id);
+      this.#knownItems.strike(this.#refs.get(id)?.resourceGroup ?? "", id);
     }
   }
 
@@ -95,9 +95,9 @@ export class Inventory {
   }
 
   /** Where a machine is; `undefined` if it is gone. */
-  async placeOf(machine: Machine, signal: AbortSignal): Promise<VmPlace | undefined> {
-    if (!this.#placed.has(machine.id)) await this.list(machine.clusterId, signal);
-    return this.#placed.get(machine.id);
+  async refOf(machine: Machine, signal: AbortSignal): Promise<VmRef | undefined> {
+    if (!this.#refs.has(machine.id)) await this.list(machine.clusterId, signal);
+    return this.#refs.get(machine.id);
   }
 
   /** Those of these machines that exist, by their ids; one list covers all. */
@@ -105,16 +105,16 @@ export class Inventory {
     clusterId: string,
     machines: readonly Machine[],
     signal: AbortSignal,
-  ): Promise<ReadonlyMap<string, PlacedVm>> {
-    const { places } = this.#context;
-    const wanted = new Set(machines.map(({ id }) => id));
-    const groups = await places.groupsOf(clusterId, signal);
+  ): Promise<ReadonlyMap<string, VmInGroup>> {
+    const { resourceGroups } = this.#context;
+    const desired = new Set(machines.map(({ id }) => id));
+    const groups = await resourceGroups.groupsOf(clusterId, signal);
     const found = await Promise.all(
       groups.map(async (resourceGroup) =>
         (await this.#listWhole(resourceGroup, signal)).map((vm) => [vm.vmId, { ...vm, resourceGroup }] as const),
       ),
     );
-    return new Map(found.flat().filter(([id]) => wanted.has(id)));
+    return new Map(found.flat().filter(([id]) => desired.has(id)));
   }
 
   /** Every machine of a resource group that exists, once, even if the pages of the list shift while they are read. */
@@ -122,16 +122,16 @@ export class Inventory {
     const { client, clock } = this.#context;
     const beganMs = clock.elapsed();
     const vms = new Map((await listVms(client, resourceGroup, signal)).map((vm) => [vm.vmId, vm]));
-    const lacking = this.#roll.lacking(resourceGroup, new Set(vms.keys()), beganMs);
-    const found = await mapBounded(lacking, sideBySide, (place) => findVm(client, place, signal));
+    const lacking = this.#knownItems.lacking(resourceGroup, new Set(vms.keys()), beganMs);
+    const found = await mapBounded(lacking, parallel, (ref) => findVm(client, ref, signal));
     for (const [index, { id }] of lacking.entries()) {
       const result = found[index];
       if (result?.status === "rejected") throw result.reason;
       if (result?.value?.vmId === id) vms.set(id, result.value);
-      else this.#roll.strike(resourceGroup, id);
+      else this.#knownItems.strike(resourceGroup, id);
     }
     for (const { vmId: id, name } of vms.values())
-      if (!this.#deleted.has(id)) this.#roll.see(resourceGroup, id, { resourceGroup, name, id });
+      if (!this.#deleted.has(id)) this.#knownItems.see(resourceGroup, id, { resourceGroup, name, id });
     return [...vms.values()];
   }
 
@@ -141,11 +141,11 @@ export class Inventory {
     vms: readonly Vm[],
     signal: AbortSignal,
   ): Promise<readonly Machine[]> {
-    this.#notePlaces(resourceGroup, vms);
+    this.#noteRefs(resourceGroup, vms);
     const settled = vms.filter(isSettled);
-    await this.#askPowers(settled, signal);
-    await this.#askAddresses(resourceGroup, settled, signal);
-    await this.#askFailures(resourceGroup, vms, signal);
+    await this.#readPowers(settled, signal);
+    await this.#readAddresses(resourceGroup, settled, signal);
+    await this.#readFailures(resourceGroup, vms, signal);
     return vms.flatMap((vm) => {
       const { publicAddress, privateAddress } = this.#addresses.get(vm.vmId) ?? {};
       const failure = this.#failures.get(vm.vmId)?.value.failure;
@@ -155,15 +155,15 @@ export class Inventory {
     });
   }
 
-  #notePlaces(resourceGroup: string, vms: readonly Vm[]): void {
+  #noteRefs(resourceGroup: string, vms: readonly Vm[]): void {
     for (const { vmId, name, provisioningState } of vms) {
-      this.#placed.set(vmId, { resourceGroup, name });
+      this.#refs.set(vmId, { resourceGroup, name });
       if (provisioningState === "Creating") this.#creating.add(vmId);
     }
   }
 
   /** A machine that was being created a moment ago, and exists now, is on. */
-  async #askPowers(vms: readonly Vm[], signal: AbortSignal): Promise<void> {
+  async #readPowers(vms: readonly Vm[], signal: AbortSignal): Promise<void> {
     const atMs = this.#context.clock.elapsed();
     for (const { vmId, provisioningState } of vms)
       if (this.#creating.delete(vmId) && provisioningState === "Succeeded")
@@ -176,7 +176,7 @@ export class Inventory {
     }
   }
 
-  async #askAddresses(resourceGroup: string, vms: readonly Vm[], signal: AbortSignal): Promise<void> {
+  async #readAddresses(resourceGroup: string, vms: readonly Vm[], signal: AbortSignal): Promise<void> {
     const isComplete = ({ vmId, tags }: Vm): boolean => {
       const known = this.#addresses.get(vmId);
       const isPrivate = tags?.["belt-reach"] === "private";
@@ -190,10 +190,10 @@ export class Inventory {
     }
   }
 
-  async #askFailures(resourceGroup: string, vms: readonly Vm[], signal: AbortSignal): Promise<void> {
+  async #readFailures(resourceGroup: string, vms: readonly Vm[], signal: AbortSignal): Promise<void> {
     const failed = vms.filter((vm) => isFailed(vm) && !wasMade(vm) && !this.#isFresh(this.#failures.get(vm.vmId)));
     const atMs = this.#context.clock.elapsed();
-    await mapBounded(failed, sideBySide, async ({ vmId, name }) => {
+    await mapBounded(failed, parallel, async ({ vmId, name }) => {
       const value = await readStatus(this.#context.client, { resourceGroup, name }, signal);
       this.#failures.set(vmId, { value, atMs });
     });
@@ -227,31 +227,21 @@ const interfaceSchema = z.object({
   ipConfigurations: z.array(z.object({ privateIPAddress: z.string().nullish(), publicIPAddress: reference })).nullish(),
 });
 
-const publicAddressSchema = z.object({ id: z.string(), ipAddress: z.string().nullish() });
-
 /** The addresses of all machines in a resource group, by machine id in lowercase; two lists cover all of them. */
-export async function listAddresses(
+async function listAddresses(
   client: Client,
   resourceGroup: string,
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, Addresses>> {
   const [interfaces, addresses] = await Promise.all([
-    client.list(
+    client.listInGroup(
       interfaceSchema,
       ({ network }, options) => network.networkInterfaces.list(resourceGroup, options),
       { doing: "list network interfaces", action: "Microsoft.Network/networkInterfaces/read" },
       signal,
     ),
-    client.list(
-      publicAddressSchema,
-      ({ network }, options) => network.publicIPAddresses.list(resourceGroup, options),
-      { doing: "list public addresses", action: "Microsoft.Network/publicIPAddresses/read" },
-      signal,
-    ),
-  ]).catch((error: unknown): [[], []] => {
-    if (isGone(error)) return [[], []];
-    throw error;
-  });
+    listPublicAddresses(client, resourceGroup, signal),
+  ]);
   const byId = new Map(addresses.map(({ id, ipAddress }) => [id.toLowerCase(), ipAddress ?? undefined]));
   return new Map(
     interfaces.flatMap(({ virtualMachine, ipConfigurations }) => {

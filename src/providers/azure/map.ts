@@ -7,7 +7,7 @@ import type { Power, Vm } from "./vms.ts";
 export const providerName = "azure";
 
 /** What is known about a virtual machine beyond the list. */
-export interface Beside {
+export interface VmDetails {
   /** Whether it is on; `undefined` if not checked. */
   readonly power: Power | undefined;
   readonly publicAddress: string | undefined;
@@ -17,10 +17,10 @@ export interface Beside {
 }
 
 /** A virtual machine as a machine of a cluster; `undefined` if its tags do not mark it as one. */
-export function machineOf(vm: Vm, clusterId: string, beside: Beside): Machine | undefined {
+export function machineOf(vm: Vm, clusterId: string, details: VmDetails): Machine | undefined {
   const marks = readMarks(clusterId, vm.tags ?? {});
   if (!marks) return undefined;
-  const { publicAddress, privateAddress } = beside;
+  const { publicAddress, privateAddress } = details;
   const { vmSize } = vm.hardwareProfile;
   const isComplete = privateAddress !== undefined && (marks.isPrivate || publicAddress !== undefined);
   return {
@@ -30,7 +30,7 @@ export function machineOf(vm: Vm, clusterId: string, beside: Beside): Machine | 
     provider: providerName,
     clusterId,
     clusterName: marks.clusterName,
-    state: stateOf(vm, isComplete, beside),
+    state: stateOf(vm, isComplete, details),
     publicAddress,
     privateAddress,
     user: marks.user,
@@ -54,7 +54,7 @@ export function wasMade(vm: Vm): boolean {
 }
 
 /** Azure reports `Failed` for a machine that could not be created, and also for a running one whose last change failed. */
-function stateOf(vm: Vm, isComplete: boolean, { power, reason }: Beside): MachineState {
+function stateOf(vm: Vm, isComplete: boolean, { power, reason }: VmDetails): MachineState {
   switch (vm.provisioningState) {
     case "Deleting":
       return { kind: "removing" };

@@ -1,12 +1,12 @@
+import { nameFor } from "../cloud/names.ts";
 import { reservesAddress } from "../cloud/reserved.ts";
-import { buildUserData } from "../cloud/user-data.ts";
-import { refuseSecrets } from "../cloud/user-data-problems.ts";
+import { buildUserData, refuseSecrets } from "../cloud/user-data.ts";
 import type { MachineRequest, PlannedMachine } from "../provider.ts";
 import type { VmBody } from "./api/sdk.ts";
 import { type Candidate, requestedSize } from "./candidates.ts";
 import type { ImageReference } from "./image-names.ts";
 import { buildOf } from "./images.ts";
-import { networkId, securityGroupName, subnetId, subnetPlace } from "./network/network-names.ts";
+import { networkId, subnetId, subnetRef } from "./network/network-names.ts";
 import { type AzureOptions, optionsOf, userDataLimit } from "./options.ts";
 import { tagsFor } from "./tags.ts";
 
@@ -145,11 +145,11 @@ function separateNetwork({ request, subscription, resourceGroup }: Order): NonNu
 
 /** The id of the security group around a machine. */
 export function securityGroupId({ request, subscription, resourceGroup }: Order): string {
-  const name = securityGroupName(request, request.group);
+  const name = nameFor(request, request.group);
   return networkId(subscription, resourceGroup, `networkSecurityGroups/${name}`);
 }
 
 /** The id of a machine's subnet. */
 export function subnetOf({ request, subscription, resourceGroup }: Order): string {
-  return subnetId(subscription, subnetPlace(request, resourceGroup));
+  return subnetId(subscription, subnetRef(request, resourceGroup));
 }

@@ -1,29 +1,24 @@
-import { mapBounded } from "../../util/async/concurrency.ts";
-import { type Removal, refusedAmong } from "../cloud/remove.ts";
+import { deleteEach, removeWith } from "../cloud/remove.ts";
+import type { Provider } from "../provider.ts";
 import type { Cloud } from "./cloud.ts";
 import { deleteVm } from "./vms.ts";
 
-/** How many deletions run in parallel. */
-const sideBySide = 16;
-
 /** Deletes machines one by one, because Azure has no bulk call. */
-export function removalOn({ client, inventory, clock }: Cloud): Removal {
-  return {
-    clock,
-    words: { ordered: (name) => `Azure accepted the deletion of ${name}`, remains: "still lists it" },
-    fadingMs: 15 * 60_000,
-    lookEveryMs: 5000,
-    order: async (clusterId, machines, signal) => {
+export function openRemove(cloud: Cloud): Provider["remove"] {
+  const { client, inventory } = cloud;
+  return removeWith(cloud, {
+    stillThere: (name) => `Azure accepted the deletion of ${name}, and still lists it`,
+    timeoutMs: 15 * 60_000,
+    everyMs: 5000,
+    request: async (clusterId, machines, signal) => {
       const present = await inventory.present(clusterId, machines, signal);
-      const results = await mapBounded(machines, sideBySide, async ({ id }) => {
-        const place = present.get(id);
-        if (place) await deleteVm(client, place, signal);
+      return await deleteEach(machines, 16, async (id) => {
+        const vm = present.get(id);
+        if (vm) await deleteVm(client, vm, signal);
       });
-      const refused = refusedAmong(machines, results);
-      inventory.drop(machines.flatMap(({ id }) => (refused.has(id) ? [] : [id])));
-      return refused;
     },
-    remaining: async (clusterId, machines, signal) =>
-      new Set((await inventory.present(clusterId, machines, signal)).keys()),
-  };
+    remaining: async (clusterId, machines, signal) => [
+      ...(await inventory.present(clusterId, machines, signal)).keys(),
+    ],
+  });
 }

@@ -1,9 +1,10 @@
 import { BeltError } from "../../util/errors.ts";
+import type { Tenant } from "../cloud/names.ts";
+import { tenantOf } from "../cloud/names.ts";
 import type { ProviderSpec, SharedResources } from "../provider.ts";
 import type { Cloud } from "./cloud.ts";
-import type { Tenant } from "./locations.ts";
 import { partKind, removeNetworkPart } from "./network/interfaces.ts";
-import { findSubnet, givenGroupId, makeNetwork, noSubnet, type Subnet } from "./network/networks.ts";
+import { existingGroupId, findSubnet, makeNetwork, noSubnet, type Subnet } from "./network/networks.ts";
 import { ensureSecurityGroups, inspectSecurityGroups } from "./network/security-groups.ts";
 import { optionsOf, rangeOf } from "./options.ts";
 import { findGroup, isOwn, listResources, makeGroup, type Resource, removeGroup } from "./resource-groups.ts";
@@ -19,7 +20,7 @@ export function openShared(cloud: Cloud): SharedResources {
     ensure: (spec, signal) => ensure(cloud, spec, signal),
     remove: async (clusterId, signal) => {
       const removed: string[] = [];
-      for (const group of await cloud.places.groupsOf(clusterId, signal))
+      for (const group of await cloud.resourceGroups.groupsOf(clusterId, signal))
         removed.push(...(await removeFrom(cloud, clusterId, group, signal)));
       return removed;
     },
@@ -27,54 +28,45 @@ export function openShared(cloud: Cloud): SharedResources {
 }
 
 async function inspect(cloud: Cloud, spec: ProviderSpec, signal: AbortSignal): Promise<readonly string[]> {
-  const { client, places } = cloud;
+  const { client, resourceGroups } = cloud;
   const tenant = tenantOf(spec);
   const { resourceGroup: theirs, location, subnet, securityGroup } = optionsOf(tenant.options);
-  const resourceGroup = places.groupFor(tenant);
+  const resourceGroup = resourceGroups.groupFor(tenant);
   const group = await findGroup(client, resourceGroup, signal);
   const found = group && (await findSubnet(client, tenant, resourceGroup, signal));
-  const ground = group && { resourceGroup, subnetRange: found?.range ?? rangeOf(optionsOf(tenant.options)) };
+  const scope = group && { resourceGroup, subnetRange: found?.range ?? rangeOf(optionsOf(tenant.options)) };
   return [
     ...(group || theirs ? [] : [`create the resource group ${resourceGroup} in ${location}`]),
     ...(found || subnet ? [] : [`create a private network with ${rangeOf(optionsOf(tenant.options))}`]),
     ...(securityGroup === undefined || isGuarded(client, tenant, found)
       ? []
       : [`put the security group ${securityGroup} around the private network`]),
-    ...(await inspectSecurityGroups(client, withOptions(spec, tenant), ground, signal)),
+    ...(await inspectSecurityGroups(client, { ...spec, ...tenant }, scope, signal)),
   ];
 }
 
 async function ensure(cloud: Cloud, spec: ProviderSpec, signal: AbortSignal): Promise<void> {
-  const { client, places } = cloud;
+  const { client, resourceGroups } = cloud;
   const tenant = tenantOf(spec);
   const options = optionsOf(tenant.options);
-  const resourceGroup = places.groupFor(tenant);
+  const resourceGroup = resourceGroups.groupFor(tenant);
   const group = await findGroup(client, resourceGroup, signal);
   if (!group) await makeGroup(client, tenant, resourceGroup, signal);
   const isElsewhere = options.subnet !== undefined;
   const found = group || isElsewhere ? await findSubnet(client, tenant, resourceGroup, signal) : undefined;
   if (found === undefined && isElsewhere) throw noSubnet(options.subnet ?? "");
-  const ground = { resourceGroup, subnetRange: found?.range ?? rangeOf(options) };
+  const scope = { resourceGroup, subnetRange: found?.range ?? rangeOf(options) };
   // These two are independent; machines need both.
   await Promise.all([
     found && isGuarded(client, tenant, found) ? undefined : makeNetwork(client, tenant, resourceGroup, signal),
-    ensureSecurityGroups(client, withOptions(spec, tenant), ground, signal),
+    ensureSecurityGroups(client, { ...spec, ...tenant }, scope, signal),
   ]);
 }
 
 /** Whether the existing security group that the file names is around the subnet; a file that names none leaves it as it is. */
 function isGuarded(client: Cloud["client"], tenant: Tenant, found: Subnet | undefined): boolean {
-  const given = givenGroupId(client, tenant);
-  return given === undefined || found?.securityGroup === given.toLowerCase();
-}
-
-/** The cluster itself; its machines differ in their image at most. */
-function tenantOf({ clusterId, clusterName, options, requests }: ProviderSpec): Tenant {
-  return { clusterId, clusterName, options: requests[0]?.options ?? options };
-}
-
-function withOptions(spec: ProviderSpec, { options }: Tenant): ProviderSpec {
-  return { ...spec, options };
+  const existing = existingGroupId(client, tenant);
+  return existing === undefined || found?.securityGroup === existing.toLowerCase();
 }
 
 async function removeFrom(

@@ -1,6 +1,6 @@
 import { z } from "zod";
+import { unlessGone } from "../cloud/api/fault.ts";
 import type { Client } from "./api/client.ts";
-import { isGone } from "./api/gone.ts";
 
 const statuses = z.object({
   statuses: z.array(z.object({ code: z.string().optional(), message: z.string().optional() })).nullish(),
@@ -30,13 +30,13 @@ const statusSchema = z.object({ id: z.string(), instanceView: statuses.nullish()
 export type Vm = z.infer<typeof vmSchema>;
 
 /** Where a virtual machine is. */
-export interface VmPlace {
+export interface VmRef {
   readonly resourceGroup: string;
   readonly name: string;
 }
 
 /** A virtual machine, with its resource group. */
-export interface PlacedVm extends Vm {
+export interface VmInGroup extends Vm {
   readonly resourceGroup: string;
 }
 
@@ -54,24 +54,21 @@ const readAction = "Microsoft.Compute/virtualMachines/read";
 /** All virtual machines in a resource group, one call per page; empty if the group does not exist. */
 export async function listVms(client: Client, resourceGroup: string, signal: AbortSignal): Promise<readonly Vm[]> {
   const about = { doing: `list the machines in ${resourceGroup}`, action: readAction };
-  const work = ({ compute }: Parameters<Parameters<Client["list"]>[1]>[0], options: object) =>
-    compute.virtualMachines.list(resourceGroup, options);
-  return await client.list(vmSchema, work, about, signal).catch((error: unknown) => {
-    if (isGone(error)) return [];
-    throw error;
-  });
+  return await client.listInGroup(
+    vmSchema,
+    ({ compute }, options) => compute.virtualMachines.list(resourceGroup, options),
+    about,
+    signal,
+  );
 }
 
 /** One virtual machine, or `undefined` if the name does not exist. */
-export async function findVm(client: Client, place: VmPlace, signal: AbortSignal): Promise<Vm | undefined> {
-  const { resourceGroup, name } = place;
+export async function findVm(client: Client, ref: VmRef, signal: AbortSignal): Promise<Vm | undefined> {
+  const { resourceGroup, name } = ref;
   const about = { doing: `read ${name}`, action: readAction };
   return await client
     .read(vmSchema, ({ compute }, options) => compute.virtualMachines.get(resourceGroup, name, options), about, signal)
-    .catch((error: unknown) => {
-      if (isGone(error)) return undefined;
-      throw error;
-    });
+    .catch(unlessGone);
 }
 
 /** Whether each machine of the subscription is on, by its id in lowercase; one call per page for all. */
@@ -89,7 +86,7 @@ export async function listStatuses(client: Client, signal: AbortSignal): Promise
 /** Whether one machine is on, and why it failed. */
 export async function readStatus(
   client: Client,
-  { resourceGroup, name }: VmPlace,
+  { resourceGroup, name }: VmRef,
   signal: AbortSignal,
 ): Promise<VmStatus> {
   const about = { doing: `read ${name}`, action: "Microsoft.Compute/virtualMachines/instanceView/read" };
@@ -103,18 +100,11 @@ export async function readStatus(
 }
 
 /** Starts deleting a virtual machine with its disk, interface and public address; does nothing if it is already gone. */
-export async function deleteVm(client: Client, { resourceGroup, name }: VmPlace, signal: AbortSignal): Promise<void> {
+export async function deleteVm(client: Client, { resourceGroup, name }: VmRef, signal: AbortSignal): Promise<void> {
   const about = { doing: `delete ${name}`, action: "Microsoft.Compute/virtualMachines/delete" };
   await client
-    .begin(
-      "delete",
-      ({ compute }, options) => compute.virtualMachines.delete(resourceGroup, name, options),
-      about,
-      signal,
-    )
-    .catch((error: unknown) => {
-      if (!isGone(error)) throw error;
-    });
+    .begin(({ compute }, options) => compute.virtualMachines.delete(resourceGroup, name, options), about, signal)
+    .catch(unlessGone);
 }
 
 type Status = { readonly code?: string | undefined; readonly message?: string | undefined };

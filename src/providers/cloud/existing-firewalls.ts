@@ -19,16 +19,16 @@ interface Named {
 /** The firewalls that the option names, and the words for which there is none. */
 export function namedIn<T extends Named>(
   all: readonly T[],
-  words: readonly string[],
+  names: readonly string[],
 ): { readonly found: readonly T[]; readonly missing: readonly string[] } {
-  const isIt = (word: string) => (one: Named) => one.name === word || String(one.id) === word;
+  const isIt = (name: string) => (one: Named) => one.name === name || String(one.id) === name;
   return {
-    found: all.filter((one) => words.some((word) => isIt(word)(one))),
-    missing: words.filter((word) => !all.some(isIt(word))),
+    found: all.filter((one) => names.some((name) => isIt(name)(one))),
+    missing: names.filter((name) => !all.some(isIt(name))),
   };
 }
 
 /** Reports firewalls that do not exist; `where` is the option, such as `hetzner.firewalls`. */
 export function firewallProblems(missing: readonly string[], where: string): readonly Problem[] {
-  return missing.map((word) => ({ message: `there is no firewall ${word}`, hint: `Correct ${where}.` }));
+  return missing.map((name) => ({ message: `there is no firewall ${name}`, hint: `Correct ${where}.` }));
 }

@@ -1,6 +1,7 @@
 import { naturalCompare } from "../../util/ranges/natural-compare.ts";
 import type { FirewallSpec, Publication } from "../firewall-spec.ts";
 import type { ProviderSpec } from "../provider.ts";
+import { nameFor } from "./names.ts";
 
 /** Who may reach some ports of one protocol. */
 export interface InboundRule {
@@ -17,7 +18,7 @@ export interface InboundRule {
 export const members = "the cluster's machines";
 
 /** A firewall as it should be, around all machines or those of one group. */
-export interface DesiredFirewall {
+interface DesiredFirewall {
   readonly group: string | undefined;
   /** What it covers, in the user's words: `all machines`, `workers`. */
   readonly where: string;
@@ -37,7 +38,7 @@ const nothingOpen: FirewallSpec = { operators: [], engineForMembers: false, engi
  * The firewalls of a cluster: one around all its machines, for the swarm, the operators and the ports that all groups publish;
  * and one around each group that publishes more.
  */
-export function desiredFirewalls(spec: ProviderSpec): readonly DesiredFirewall[] {
+function desiredFirewalls(spec: ProviderSpec): readonly DesiredFirewall[] {
   const {
     operators,
     engineForMembers,
@@ -67,6 +68,45 @@ export function desiredFirewalls(spec: ProviderSpec): readonly DesiredFirewall[]
   return [{ group: undefined, where: "all machines", inbound: merged(common) }, ...groups];
 }
 
+/** A firewall as it should be, its name, and the one that has this name now. */
+export interface FirewallStep<T> extends DesiredFirewall {
+  readonly name: string;
+  readonly found: T | undefined;
+}
+
+/** How to read the firewalls of one cloud. */
+interface FirewallReader<T> {
+  nameOf(firewall: T): string;
+  inboundOf(firewall: T): readonly InboundRule[];
+  /** What makes a firewall as it should be, one line each. */
+  changesOf(step: FirewallStep<T>): readonly string[];
+}
+
+/** The difference between a cluster's firewalls and its file. */
+export interface FirewallPlan<T> {
+  /** All that the file needs; `changes` is empty for one that is as it should be. */
+  readonly steps: readonly (FirewallStep<T> & { readonly changes: readonly string[] })[];
+  /** Those that the file no longer needs. */
+  readonly surplus: readonly T[];
+  /** All changes, for the user. */
+  readonly changes: readonly string[];
+}
+
+/** Compares the firewalls that beltkit made for a cluster with those that its file needs. */
+export function planFirewalls<T>(spec: ProviderSpec, own: readonly T[], reader: FirewallReader<T>): FirewallPlan<T> {
+  const steps = desiredFirewalls(spec).map((desired) => {
+    const name = desired.group === undefined ? nameFor(spec) : nameFor(spec, desired.group);
+    const step = { ...desired, name, found: own.find((one) => reader.nameOf(one) === name) };
+    return { ...step, changes: reader.changesOf(step) };
+  });
+  const surplus = own.filter((one) => !steps.some(({ name }) => name === reader.nameOf(one)));
+  const closed = surplus.flatMap((one) => {
+    const group = reader.nameOf(one).slice(`belt-${spec.clusterName}-`.length, -`-${spec.clusterId}`.length);
+    return describeChanges(group || "all machines", reader.inboundOf(one), []);
+  });
+  return { steps, surplus, changes: [...steps.flatMap(({ changes }) => changes), ...closed] };
+}
+
 /** Everything that the machines of one group let in, for a cloud whose firewalls cover single groups only. */
 export function inboundFor(spec: ProviderSpec, group: string): readonly InboundRule[] {
   const around = desiredFirewalls(spec).filter((one) => one.group === undefined || one.group === group);
@@ -84,10 +124,10 @@ export function describeChanges(
   before: readonly InboundRule[],
   after: readonly InboundRule[],
 ): readonly string[] {
-  const [old, wanted] = [flat(before), flat(after)];
-  const words = (verb: string, lines: ReadonlySet<string>, others: ReadonlySet<string>): readonly string[] =>
-    [...lines].filter((line) => !others.has(line)).map((line) => `${verb} ${line} on ${where}`);
-  return [...words("open", wanted, old), ...words("close", old, wanted)];
+  const [old, desired] = [flat(before), flat(after)];
+  const describe = (change: string, lines: ReadonlySet<string>, others: ReadonlySet<string>): readonly string[] =>
+    [...lines].filter((line) => !others.has(line)).map((line) => `${change} ${line} on ${where}`);
+  return [...describe("open", desired, old), ...describe("close", old, desired)];
 }
 
 function openTcp(ports: string, addresses: readonly string[]): InboundRule {

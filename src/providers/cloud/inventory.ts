@@ -1,6 +1,8 @@
 import type { Clock } from "../../util/async/clock.ts";
+import { mapBounded } from "../../util/async/concurrency.ts";
 import type { Machine } from "../provider.ts";
-import { Roll } from "./known-items.ts";
+import { Batcher } from "./api/batcher.ts";
+import { KnownItems } from "./known-items.ts";
 
 /** How long a list is recent enough to conclude that a machine does not exist. */
 const freshMs = 60_000;
@@ -46,20 +48,20 @@ export class Inventory {
   readonly #source: InventorySource;
   readonly #clock: Clock;
   readonly #known = new Map<string, Known>();
-  readonly #asking = new Map<string, Promise<Known>>();
+  readonly #querying = new Map<string, Promise<Known>>();
   readonly #promised = new Map<string, Promised>();
   readonly #deleted = new Set<string>();
-  readonly #roll: Roll<Machine>;
+  readonly #knownItems: KnownItems<Machine>;
 
   constructor(source: InventorySource, clock: Clock) {
     this.#source = source;
     this.#clock = clock;
-    this.#roll = new Roll(clock);
+    this.#knownItems = new KnownItems(clock);
   }
 
   /** The machines of a cluster as the API lists them now. Of two with one name, the first one created counts. */
   async list(clusterId: string, signal: AbortSignal): Promise<readonly Machine[]> {
-    const { listed } = await this.#ask(clusterId, signal);
+    const { listed } = await this.#query(clusterId, signal);
     if (!this.#source.isLate) return listed;
     const names = new Set(listed.filter((machine) => !isLost(machine)).map(({ name }) => name));
     const late = this.#promisedOf(clusterId).flatMap(([name, machine]) => (names.has(name) ? [] : [machine]));
@@ -79,7 +81,7 @@ export class Inventory {
   promise(machines: readonly Machine[]): void {
     for (const machine of machines) {
       this.#promised.set(machine.id, { machine, atMs: this.#clock.elapsed() });
-      this.#roll.expect(machine.clusterId, machine.id, machine);
+      this.#knownItems.expect(machine.clusterId, machine.id, machine);
     }
   }
 
@@ -88,7 +90,7 @@ export class Inventory {
     for (const { id, clusterId } of machines) {
       this.#deleted.add(id);
       this.#promised.delete(id);
-      this.#roll.strike(clusterId, id);
+      this.#knownItems.strike(clusterId, id);
       this.forget(clusterId);
     }
   }
@@ -99,17 +101,16 @@ export class Inventory {
   }
 
   async #queryOnce(clusterId: string, signal: AbortSignal): Promise<Known> {
-    const asking =
-      this.#asking.get(clusterId) ?? this.#askWell(clusterId, signal).finally(() => this.#asking.delete(clusterId));
-    this.#asking.set(clusterId, asking);
-    return await asking;
+    const querying =
+      this.#querying.get(clusterId) ??
+      this.#query(clusterId, signal, (doubles) => this.#removeDoubles(doubles, signal)).finally(() =>
+        this.#querying.delete(clusterId),
+      );
+    this.#querying.set(clusterId, querying);
+    return await querying;
   }
 
-  async #askWell(clusterId: string, signal: AbortSignal): Promise<Known> {
-    return await this.#ask(clusterId, signal, (doubles) => this.#removeDoubles(doubles, signal));
-  }
-
-  async #ask(
+  async #query(
     clusterId: string,
     signal: AbortSignal,
     onDoubles: (doubles: readonly Double[]) => Promise<void> = async () => {},
@@ -133,12 +134,12 @@ export class Inventory {
   /** Every machine that exists, once: pages that shift while they are read show some machines twice, and others not at all. */
   async #listWhole(clusterId: string, beganMs: number, signal: AbortSignal): Promise<readonly Machine[]> {
     const listed = new Map((await this.#source.list(clusterId, signal)).map((machine) => [machine.id, machine]));
-    const lacking = this.#roll.lacking(clusterId, new Set(listed.keys()), beganMs);
+    const lacking = this.#knownItems.lacking(clusterId, new Set(listed.keys()), beganMs);
     const found = lacking.length === 0 ? [] : await this.#source.find(lacking, signal);
-    for (const { id } of lacking) this.#roll.strike(clusterId, id);
+    for (const { id } of lacking) this.#knownItems.strike(clusterId, id);
     const all = [...listed.values(), ...found];
     if (found.length > 0) all.sort((a, b) => Date.parse(a.createdAt) - Date.parse(b.createdAt));
-    for (const machine of all) if (!this.#deleted.has(machine.id)) this.#roll.see(clusterId, machine.id, machine);
+    for (const machine of all) if (!this.#deleted.has(machine.id)) this.#knownItems.see(clusterId, machine.id, machine);
     return all;
   }
 
@@ -154,6 +155,42 @@ export class Inventory {
     const machines = [...this.#promised.values()].map(({ machine }) => machine);
     return machines.filter((machine) => machine.clusterId === clusterId).map((machine) => [machine.name, machine]);
   }
+}
+
+/** The calls of an API that has no bulk lookup; `T` is its own kind of machine, such as a droplet. */
+interface MachineCalls<T> {
+  list(clusterId: string, signal: AbortSignal): Promise<readonly T[]>;
+  find(id: string, signal: AbortSignal): Promise<T | undefined>;
+  remove(id: string, signal: AbortSignal): Promise<void>;
+  machineOf(item: T, clusterId: string): Machine | undefined;
+}
+
+/** An inventory on such an API, and a lookup of machines: of one alone by its id, of several at the same time with one list. */
+export function openInventory<T extends { readonly id: number }>(
+  calls: MachineCalls<T>,
+  clock: Clock,
+): { readonly inventory: Inventory; readonly lookup: Batcher<Machine, T> } {
+  const source: InventorySource = {
+    list: async (clusterId, signal) =>
+      (await calls.list(clusterId, signal)).flatMap((item) => calls.machineOf(item, clusterId) ?? []),
+    find: async (machines, signal) => {
+      const found = await mapBounded(machines, 8, ({ id }) => calls.find(id, signal));
+      return found.flatMap((result, index) => {
+        if (result.status === "rejected") throw result.reason;
+        return (result.value && calls.machineOf(result.value, machines[index]?.clusterId ?? "")) ?? [];
+      });
+    },
+    removeDouble: async ({ first, second }, signal) => {
+      if (await calls.find(first.id, signal)) await calls.remove(second.id, signal);
+    },
+  };
+  const lookup = new Batcher<Machine, T>(clock, async (machines, signal) => {
+    const clusters = machines.length === 1 ? [] : [...new Set(machines.map(({ clusterId }) => clusterId))];
+    const lists = await Promise.all(clusters.map((id) => calls.list(id, signal)));
+    const byId = new Map(lists.flat().map((item) => [String(item.id), item]));
+    return await Promise.all(machines.map(({ id }) => byId.get(id) ?? calls.find(id, signal)));
+  });
+  return { inventory: new Inventory(source, clock), lookup };
 }
 
 /** A machine that failed or is being removed keeps its name only until another one has it. */

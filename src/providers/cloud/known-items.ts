@@ -14,7 +14,7 @@ interface Entry<T> {
  * go while it is read shift its pages, and one that exists may be on none of them. What a list lacks is asked for by its id, and
  * only if that does not exist either is it gone.
  */
-export class Roll<T> {
+export class KnownItems<T> {
   readonly #clock: Clock;
   readonly #entries = new Map<string, Map<string, Entry<T>>>();
 

@@ -1,89 +1,81 @@
-import type { Clock } from "../../util/async/clock.ts";
-import { BeltError } from "../../util/errors.ts";
-import type { Machine, RemoveOutcome } from "../provider.ts";
+import { mapBounded } from "../../util/async/concurrency.ts";
+import type { Waiter } from "../../util/async/wait.ts";
+import { poll } from "../../util/async/wait.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+import type { Machine, Provider } from "../provider.ts";
+import { notYet } from "./api/explain.ts";
+import { errorOf } from "./create.ts";
+import type { Inventory } from "./inventory.ts";
+
+/** The errors of machines whose removal failed, by machine id. */
+export type RemovalErrors = ReadonlyMap<string, Error>;
 
 /** How one cloud removes machines. */
-export interface Removal {
-  readonly clock: Clock;
-  /** The message for a machine that is still there although the cloud accepted its deletion: start and end of the sentence. */
-  readonly words: { readonly ordered: (name: string) => string; readonly remains: string };
-  /** How long a machine may still be listed after that, and how often to check: one list for all. In milliseconds. */
-  readonly fadingMs: number;
-  readonly lookEveryMs: number;
-  /** Requests the removal of machines of one cluster; resolves with the errors of those that were refused, by machine id. */
-  order(clusterId: string, machines: readonly Machine[], signal: AbortSignal): Promise<ReadonlyMap<string, Error>>;
-  /** The ids of those that still exist. */
-  remaining(clusterId: string, machines: readonly Machine[], signal: AbortSignal): Promise<ReadonlySet<string>>;
+interface Removal {
+  /** The message for a machine that is still there although the cloud accepted its deletion. */
+  stillThere(name: string): string;
+  /** How long a machine may still be listed after that, and how often to check: one list for all. */
+  readonly timeoutMs: number;
+  readonly everyMs: number;
+  /** Requests the removal of machines of one cluster. */
+  request(clusterId: string, machines: readonly Machine[], signal: AbortSignal): Promise<RemovalErrors>;
+  /** The ids of those that still exist; by default, the ids in the inventory's list. */
+  remaining?(clusterId: string, machines: readonly Machine[], signal: AbortSignal): Promise<readonly string[]>;
 }
 
-/** Removes machines, and resolves when they are no longer listed. The id tells a machine from a newer one with the same name. */
-export async function removeWith(
-  removal: Removal,
-  machines: readonly Machine[],
-  signal: AbortSignal,
-): Promise<readonly RemoveOutcome[]> {
-  const errors = new Map<string, Error>();
-  for (const [clusterId, some] of Map.groupBy(machines, (machine) => machine.clusterId))
-    for (const [id, error] of await removeFrom(removal, clusterId, some, signal)) errors.set(id, error);
-  return machines.map((machine) => {
-    const error = errors.get(machine.id);
-    return error ? { kind: "failed", machine, error } : { kind: "removed", machine };
-  });
+type Remover = Waiter & { readonly inventory: Pick<Inventory, "list" | "drop"> };
+
+/** Removes machines, and resolves when they are no longer listed. The id distinguishes a machine from a newer one with its name. */
+export function removeWith(cloud: Remover, removal: Removal): Provider["remove"] {
+  return async (machines, signal) => {
+    const errors = new Map<string, Error>();
+    for (const [clusterId, some] of Map.groupBy(machines, (machine) => machine.clusterId)) {
+      for (const [id, error] of await removal.request(clusterId, some, signal)) errors.set(id, error);
+      signal.throwIfAborted();
+      const accepted = some.filter(({ id }) => !errors.has(id));
+      cloud.inventory.drop(accepted);
+      for (const { id, name } of await waitUntilGone(cloud, removal, accepted, signal))
+        errors.set(id, notYet(removal.stillThere(name)));
+    }
+    return machines.map((machine) => {
+      const error = errors.get(machine.id);
+      return error ? { kind: "failed", machine, error } : { kind: "removed", machine };
+    });
+  };
 }
 
 /** The same error for every machine of a failed call. */
-export function refusedAll(machines: readonly Machine[], reason: unknown): ReadonlyMap<string, Error> {
+export function refusedAll(machines: readonly Machine[], reason: unknown): RemovalErrors {
   return new Map(machines.map(({ id }) => [id, errorOf(reason)]));
 }
 
-/** The errors of calls about one machine each, by machine id. */
-export function refusedAmong(
+/** Deletes machines with one call each. */
+export async function deleteEach(
   machines: readonly Machine[],
-  results: readonly PromiseSettledResult<unknown>[],
-): ReadonlyMap<string, Error> {
-  return new Map(
-    machines.flatMap(({ id }, index) => {
-      const result = results[index];
-      return result?.status === "rejected" ? [[id, errorOf(result.reason)] as const] : [];
-    }),
-  );
+  parallel: number,
+  remove: (id: string) => Promise<unknown>,
+): Promise<RemovalErrors> {
+  const errors = new Map<string, Error>();
+  await mapBounded(machines, parallel, ({ id }) => remove(id).catch((reason) => errors.set(id, errorOf(reason))));
+  return errors;
 }
 
-function errorOf(reason: unknown): Error {
-  return reason instanceof Error ? reason : new BeltError("internal", String(reason));
-}
-
-async function removeFrom(
-  removal: Removal,
-  clusterId: string,
-  machines: readonly Machine[],
-  signal: AbortSignal,
-): Promise<ReadonlyMap<string, Error>> {
-  const refused = await removal.order(clusterId, machines, signal);
-  signal.throwIfAborted();
-  const ordered = machines.filter(({ id }) => !refused.has(id));
-  const left = await untilGone(removal, clusterId, ordered, signal);
-  return new Map([...refused, ...left.map((machine) => [machine.id, stillThere(removal, machine)] as const)]);
-}
-
-async function untilGone(
-  { clock, fadingMs, lookEveryMs, remaining }: Removal,
-  clusterId: string,
+/** Resolves with those of one cluster's machines that are still there in the end. */
+async function waitUntilGone(
+  cloud: Remover,
+  { timeoutMs, everyMs, remaining }: Removal,
   machines: readonly Machine[],
   signal: AbortSignal,
 ): Promise<readonly Machine[]> {
-  if (machines.length === 0) return [];
-  for (const until = clock.elapsed() + fadingMs; ; ) {
-    const ids = await remaining(clusterId, machines, signal);
-    const left = machines.filter(({ id }) => ids.has(id));
-    if (left.length === 0 || clock.elapsed() >= until) return left;
-    await clock.sleep(lookEveryMs, signal);
-  }
-}
-
-function stillThere({ words }: Removal, { name }: Machine): BeltError {
-  return new BeltError("provider.unavailable", `${words.ordered(name)}, and ${words.remains}`, {
-    hint: "Run the same command again in a minute.",
-    retryable: true,
+  const clusterId = machines[0]?.clusterId;
+  if (clusterId === undefined) return [];
+  const listed = async () => (await cloud.inventory.list(clusterId, signal)).map(({ id }) => id);
+  let left = machines;
+  const what = () => `the cloud still lists ${compressNames(left.map(({ name }) => name))}`;
+  await poll(cloud, { ms: timeoutMs, everyMs, what }, signal, async () => {
+    const ids = new Set(await (remaining?.(clusterId, machines, signal) ?? listed()));
+    left = machines.filter(({ id }) => ids.has(id));
+    return left.length === 0;
   });
+  return left;
 }

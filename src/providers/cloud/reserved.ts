@@ -36,11 +36,11 @@ interface Reserved {
  */
 export function unneededAddresses<T extends Reserved>(
   all: readonly T[],
-  wanted: readonly PlannedMachine[],
+  desired: readonly PlannedMachine[],
   optionsOf: (options: unknown) => AddressOptions,
 ): readonly T[] {
   const kept = new Set<string | undefined>(
-    wanted.flatMap((one) => (reservesAddress(one, optionsOf(one.options)) ? [one.name] : [])),
+    desired.flatMap((one) => (reservesAddress(one, optionsOf(one.options)) ? [one.name] : [])),
   );
   for (const { machine, isInUse } of all) if (isInUse) kept.delete(machine);
   return all.filter(({ machine, isInUse }) => !isInUse && !kept.has(machine));

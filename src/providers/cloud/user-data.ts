@@ -1,6 +1,7 @@
+import { saysCredential } from "../../util/credentials.ts";
 import { digest } from "../../util/digest.ts";
 import { BeltError } from "../../util/errors.ts";
-import type { KeyPair } from "../provider.ts";
+import type { KeyPair, ProviderContext } from "../provider.ts";
 
 /** What goes into a machine's user data. */
 export interface UserDataParts {
@@ -50,8 +51,8 @@ export function readsAsUserData(text: string): boolean {
  *
  * @throws BeltError `usage.invalid` if it is longer than the cloud accepts.
  */
-export function buildUserData(wanted: UserDataParts): string {
-  const { hostKey, own, containersReachMetadata, authorizedKeys = [], more = [], limit } = wanted;
+export function buildUserData(content: UserDataParts): string {
+  const { hostKey, own, containersReachMetadata, authorizedKeys = [], more = [], limit } = content;
   const parts = [
     ...(own === undefined ? [] : [ownPart(own)]),
     textPart("text/cloud-config", `${hostKeyConfig(hostKey)}${loginConfig(authorizedKeys)}`),
@@ -130,3 +131,31 @@ systemctl daemon-reload
 systemctl enable belt-metadata-guard.service
 if command -v iptables >/dev/null; then systemctl start belt-metadata-guard.service; fi
 `;
+
+/** Refuses user data that contains a secret. @throws BeltError `usage.invalid`, naming the variable. */
+export function refuseSecrets(
+  userData: string | undefined,
+  env: ProviderContext["env"],
+  { option, machines }: UserDataLimit,
+): void {
+  const secret = userData === undefined ? undefined : secretIn(userData, env);
+  if (secret === undefined) return;
+  throw new BeltError("usage.invalid", `${option} contains ${secret}`, {
+    hint: `Anyone who can reach the metadata service of ${machines} can read their user data. Pass secrets with docker secret create, or with: belt scp FILE NAME:/root/`,
+  });
+}
+
+/** Shorter values such as `1`, `true` or `prod` are not secrets, and occur everywhere. */
+const leastLength = 8;
+
+/**
+ * The first secret in a text, to end the sentence "… contains": a private key, or the value of an environment variable whose name
+ * marks it as a credential.
+ */
+export function secretIn(text: string, env: ProviderContext["env"]): string | undefined {
+  if (/-----BEGIN [A-Z ]*PRIVATE KEY-----/.test(text)) return "a private key";
+  const found = Object.entries(env).find(
+    ([name, value = ""]) => saysCredential(name) && value.trim().length >= leastLength && text.includes(value.trim()),
+  );
+  return found ? `the value of ${found[0]}` : undefined;
+}

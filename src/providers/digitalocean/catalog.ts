@@ -1,6 +1,6 @@
 import { z } from "zod";
+import { unlessGone } from "../cloud/api/fault.ts";
 import type { Client } from "./api/client.ts";
-import { isGone } from "./api/fault.ts";
 import { imageSlug } from "./images.ts";
 
 const sizeSchema = z.object({
@@ -56,13 +56,7 @@ export async function findImage(client: Client, image: string, signal: AbortSign
   const about = { doing: `read the image ${image}`, scope: "image:read" };
   const schema = z.object({ image: imageSchema });
   const path = `/images/${encodeURIComponent(imageSlug(image))}`;
-  return await client.read(path, schema, about, signal).then(
-    (reply) => reply.image,
-    (error: unknown) => {
-      if (isGone(error)) return undefined;
-      throw error;
-    },
-  );
+  return await client.read(path, schema, about, signal).then((reply) => reply.image, unlessGone);
 }
 
 /** The account that the token belongs to. */

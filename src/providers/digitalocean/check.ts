@@ -1,10 +1,7 @@
-import { isBeltError } from "../../util/errors.ts";
 import { nearest } from "../../util/text/nearest.ts";
+import { checkWith, didYouMean, newMachines, optionBlocks, poolProblems, subnetProblems } from "../cloud/check.ts";
 import { firewallProblems } from "../cloud/existing-firewalls.ts";
-import { poolProblems } from "../cloud/pools.ts";
 import { reservesAddress } from "../cloud/reserved.ts";
-import { subnetProblems } from "../cloud/subnet-room.ts";
-import { userDataProblems } from "../cloud/user-data-problems.ts";
 import type { PlannedMachine, Problem, ProviderSpec } from "../provider.ts";
 import {
   type Account,
@@ -17,7 +14,7 @@ import {
   type Size,
 } from "./catalog.ts";
 import type { Cloud } from "./cloud.ts";
-import { findGiven } from "./network/existing-firewalls.ts";
+import { findExisting } from "./network/existing-firewalls.ts";
 import type { Vpcs } from "./network/vpcs.ts";
 import { type DigitaloceanOptions, optionsOf } from "./options.ts";
 import { sizeSlug } from "./sizes.ts";
@@ -26,35 +23,25 @@ import { always } from "./user-data.ts";
 const slugsHint = "https://slugs.do-api.dev lists them all.";
 
 /** Finds everything that would make a creation fail: the token, the account's limit, regions, sizes, images, user data. */
-export async function findProblems(
-  { cloud, vpcs }: { readonly cloud: Cloud; readonly vpcs: Vpcs },
-  spec: ProviderSpec,
-  signal: AbortSignal,
-): Promise<readonly Problem[]> {
-  const all = spec.requests.length > 0 ? spec.requests.map(({ options }) => options) : [spec.options];
-  const blocks = distinct(all.map(optionsOf));
-  const local = distinct(
-    blocks.flatMap(({ userData: own, containersReachMetadata }) =>
-      userDataProblems({ ...always, own, containersReachMetadata }, cloud.env),
-    ),
-  );
-  try {
-    const world = await look(cloud, blocks, signal);
-    const problems = [
-      ...accountProblems(world, await countNew(cloud, world, spec, signal)),
-      ...addressProblems(world, spec),
-      ...blocks.flatMap(({ region }) => regionProblems(world, region)),
-      ...spec.requests.flatMap((request) => sizeProblems(world, request)),
-      ...spec.requests.flatMap((request) => imageProblems(world, request)),
+export async function findProblems(cloud: Cloud, spec: ProviderSpec, signal: AbortSignal): Promise<readonly Problem[]> {
+  const blocks = optionBlocks(spec).map(optionsOf);
+  const userData = blocks.map((block) => ({ ...block, ...always, own: block.userData }));
+  return await checkWith(cloud, userData, async () => {
+    const offered = await load(cloud, blocks, signal);
+    // Which machines are new is looked up only if that decides whether the account's limit is exceeded.
+    const allFit = offered.droplets + spec.requests.length <= offered.account.droplet_limit;
+    const added = allFit ? spec.requests : await newMachines(cloud.inventory, spec, signal);
+    return [
+      ...accountProblems(offered, added.length),
+      ...addressProblems(offered, spec),
+      ...blocks.flatMap(({ region }) => regionProblems(offered, region)),
+      ...spec.requests.flatMap((request) => sizeProblems(offered, request)),
+      ...spec.requests.flatMap((request) => imageProblems(offered, request)),
       ...roomProblems(spec, blocks),
-      ...(await networkProblems(vpcs, spec, blocks, signal)),
-      ...firewallProblems((await findGiven(cloud.client, spec, signal)).missing, "digitalocean.firewalls"),
+      ...(await networkProblems(cloud.vpcs, spec, blocks, signal)),
+      ...firewallProblems((await findExisting(cloud.client, spec, signal)).missing, "digitalocean.firewalls"),
     ];
-    return [...local, ...distinct(problems)];
-  } catch (error) {
-    if (!isBeltError(error, "provider.requirements")) throw error;
-    return [{ message: error.message, hint: error.hint ?? "" }, ...local];
-  }
+  });
 }
 
 /** What DigitalOcean chooses for a VPC without a range is this large. Source: its API reference, VPCs. */
@@ -83,7 +70,7 @@ async function networkProblems(
   );
 }
 
-interface World {
+interface Offered {
   readonly account: Account;
   readonly droplets: number;
   readonly regions: readonly Region[];
@@ -92,11 +79,11 @@ interface World {
 }
 
 /** One call per kind of thing; the first runs alone, so that a bad token is reported once. */
-async function look(
+async function load(
   { client, sizes: allSizes }: Cloud,
   blocks: readonly DigitaloceanOptions[],
   signal: AbortSignal,
-): Promise<World> {
+): Promise<Offered> {
   const account = await readAccount(client, signal);
   const names = [...new Set(blocks.map(({ image }) => image))];
   const [droplets, regions, sizes, images] = await Promise.all([
@@ -108,19 +95,7 @@ async function look(
   return { account, droplets, regions, sizes, images: new Map(images) };
 }
 
-/** How many of the requests are for new droplets; looked up only if that decides whether the account's limit is exceeded. */
-async function countNew(
-  { inventory }: Cloud,
-  { account, droplets }: World,
-  { clusterId, requests }: ProviderSpec,
-  signal: AbortSignal,
-): Promise<number> {
-  if (droplets + requests.length <= account.droplet_limit) return requests.length;
-  const there = new Set((await inventory.list(clusterId, signal)).map(({ name }) => name));
-  return requests.filter(({ name }) => !there.has(name)).length;
-}
-
-function accountProblems({ account, droplets }: World, wanted: number): readonly Problem[] {
+function accountProblems({ account, droplets }: Offered, needed: number): readonly Problem[] {
   if (account.status === "locked") {
     const why = account.status_message ? `: ${account.status_message}` : "";
     return [
@@ -130,29 +105,29 @@ function accountProblems({ account, droplets }: World, wanted: number): readonly
       },
     ];
   }
-  if (wanted === 0 || droplets + wanted <= account.droplet_limit) return [];
+  if (needed === 0 || droplets + needed <= account.droplet_limit) return [];
   return [
     {
-      message: `the account has ${droplets} droplets and a limit of ${account.droplet_limit}; this needs ${wanted} more`,
+      message: `the account has ${droplets} droplets and a limit of ${account.droplet_limit}; this needs ${needed} more`,
       hint: "Ask for a higher limit at https://cloud.digitalocean.com/account/team/droplet_limit_increase, or name fewer machines in the cluster file.",
     },
   ];
 }
 
 /** Reports more managers with reserved addresses than the account may have such addresses, whoever uses them. */
-function addressProblems({ account }: World, { requests }: ProviderSpec): readonly Problem[] {
-  const wanted = requests.filter((request) => reservesAddress(request, optionsOf(request.options))).length;
-  const most = account.floating_ip_limit ?? wanted;
-  if (wanted <= most) return [];
+function addressProblems({ account }: Offered, { requests }: ProviderSpec): readonly Problem[] {
+  const needed = requests.filter((request) => reservesAddress(request, optionsOf(request.options))).length;
+  const most = account.floating_ip_limit ?? needed;
+  if (needed <= most) return [];
   return [
     {
-      message: `the account has a limit of ${most} reserved IPs; ${wanted} managers are to have one`,
+      message: `the account has a limit of ${most} reserved IPs; ${needed} managers are to have one`,
       hint: "Ask for a higher limit in the control panel, or remove addresses from the digitalocean block of the cluster file.",
     },
   ];
 }
 
-function regionProblems({ regions }: World, slug: string): readonly Problem[] {
+function regionProblems({ regions }: Offered, slug: string): readonly Problem[] {
   const region = regions.find((one) => one.slug === slug);
   if (region?.available) return [];
   const open = regions.filter(({ available }) => available).map((one) => one.slug);
@@ -162,22 +137,12 @@ function regionProblems({ regions }: World, slug: string): readonly Problem[] {
   return [{ message: region ? `the region ${slug} accepts no new droplets` : `there is no region "${slug}"`, hint }];
 }
 
-function sizeProblems({ sizes, regions }: World, request: PlannedMachine): readonly Problem[] {
+function sizeProblems({ sizes, regions }: Offered, request: PlannedMachine): readonly Problem[] {
   const options = optionsOf(request.options);
   const slug = sizeSlug(request.size ?? options.size);
   const size = sizes.find((one) => one.slug === slug);
-  if (!size) {
-    const near = nearest(
-      slug,
-      sizes.map((one) => one.slug),
-    );
-    return [
-      {
-        message: `there is no size "${slug}"`,
-        hint: near === undefined ? slugsHint : `Did you mean ${near}? ${slugsHint}`,
-      },
-    ];
-  }
+  const slugs = sizes.map((one) => one.slug);
+  if (!size) return [{ message: `there is no size "${slug}"`, hint: didYouMean(slug, slugs, slugsHint) }];
   const isHere = size.available && size.regions.includes(options.region);
   if (isHere || !regions.some((region) => region.slug === options.region && region.available)) return [];
   if (!size.available) return [{ message: `the size ${slug} is no longer available`, hint: slugsHint }];
@@ -189,7 +154,7 @@ function sizeProblems({ sizes, regions }: World, request: PlannedMachine): reado
   ];
 }
 
-function imageProblems({ images, sizes }: World, request: PlannedMachine): readonly Problem[] {
+function imageProblems({ images, sizes }: Offered, request: PlannedMachine): readonly Problem[] {
   const options = optionsOf(request.options);
   const { image: name, region } = options;
   const image = images.get(name);
@@ -211,8 +176,4 @@ function imageProblems({ images, sizes }: World, request: PlannedMachine): reado
       hint: "Choose a larger size.",
     },
   ];
-}
-
-function distinct<T>(items: readonly T[]): readonly T[] {
-  return [...new Map(items.map((item) => [JSON.stringify(item), item])).values()];
 }

@@ -1,77 +1,53 @@
-import type { Clock } from "../../util/async/clock.ts";
-import { mapBounded } from "../../util/async/concurrency.ts";
-import { Secret } from "../../util/secret.ts";
-import { safeEndpoint } from "../cloud/endpoint.ts";
-import { Inventory, type InventorySource } from "../cloud/inventory.ts";
-import type { Fetch } from "../cloud/json-api.ts";
-import type { ProviderContext } from "../provider.ts";
-import { type Client, openClient } from "./api/client.ts";
-import { tokenVariable } from "./api/errors.ts";
-import { listSizes, type Size } from "./catalog.ts";
-import { deleteDroplet, findDroplet, listDroplets } from "./droplets.ts";
+import { Batcher } from "../cloud/api/batcher.ts";
+import { Cache } from "../cloud/api/cache.ts";
+import { apiContext } from "../cloud/api/json-api.ts";
+import type { Inventory } from "../cloud/inventory.ts";
+import { openInventory } from "../cloud/inventory.ts";
+import type { CloudContext } from "../cloud/waits.ts";
+import { cloudContext } from "../cloud/waits.ts";
+import type { Machine, ProviderContext } from "../provider.ts";
+import type { Client } from "./api/client.ts";
+import { openClient } from "./api/client.ts";
+import { endpointVariable, tokenVariable } from "./api/errors.ts";
+import type { Size } from "./catalog.ts";
+import { listSizes } from "./catalog.ts";
+import type { Action, Begun, Droplet } from "./droplets.ts";
+import { deleteDroplet, findActions, findDroplet, listDroplets } from "./droplets.ts";
 import { machineOf } from "./map.ts";
-import { type Looks, openLooks } from "./polling.ts";
+import { Vpcs } from "./network/vpcs.ts";
 import { clusterTag } from "./tags.ts";
 
 /** What every part of the provider uses. */
-export interface Cloud {
+export interface Cloud extends CloudContext {
   readonly client: Client;
+  readonly vpcs: Vpcs;
   readonly inventory: Inventory;
-  readonly looks: Looks;
-  readonly clock: Clock;
-  readonly env: ProviderContext["env"];
+  readonly lookup: Batcher<Machine, Droplet>;
+  readonly actions: Batcher<Begun, Action>;
   /** All sizes on sale; requested once. */
   sizes(signal: AbortSignal): Promise<readonly Size[]>;
 }
 
-/** The variable that points to another API endpoint, for a proxy. */
-const endpointVariable = "BELT_DIGITALOCEAN_ENDPOINT";
+const api = { tokenVariable, endpointVariable, endpoint: "https://api.digitalocean.com", version: "v2" };
 
 /** The cloud with the token and endpoint from the environment. Calls nothing; the first call reports what is missing. */
-export function openCloud({ clock, random, env }: ProviderContext, fetch: Fetch): Cloud {
-  const token = (env[tokenVariable] ?? "").trim();
-  const client = openClient({
-    clock,
-    random,
-    fetch,
-    endpoint: endpointIn(env),
-    token: token === "" ? undefined : new Secret(token),
-  });
-  let known: readonly Size[] | undefined;
-  const sizes = async (signal: AbortSignal): Promise<readonly Size[]> => {
-    known ??= await listSizes(client, signal);
-    return known;
-  };
-  const inventory = new Inventory(dropletSource(client), clock);
-  return { client, clock, env, sizes, inventory, looks: openLooks(client, clock) };
-}
-
-/** @throws BeltError `usage.invalid` for an invalid URL, or one that would send the token in the clear. */
-function endpointIn(env: ProviderContext["env"]): string {
-  const text = env[endpointVariable] ?? "";
-  if (text === "") return "https://api.digitalocean.com";
-  return safeEndpoint(endpointVariable, text).replace(/\/+$/, "").replace(/\/v2$/, "");
-}
-
-/** How many droplets are read in parallel. */
-const sideBySide = 8;
-
-/** Lists droplets for the inventory. */
-export function dropletSource(client: Client): InventorySource {
+export function openCloud(context: ProviderContext): Cloud {
+  const client = openClient(apiContext(context, api));
+  const sizes = new Cache<readonly Size[]>();
   return {
-    list: async (clusterId, signal) => {
-      const droplets = await listDroplets(client, clusterTag(clusterId), signal);
-      return droplets.flatMap((droplet) => machineOf(droplet, clusterId) ?? []);
-    },
-    find: async (machines, signal) => {
-      const found = await mapBounded(machines, sideBySide, ({ id }) => findDroplet(client, id, signal));
-      return found.flatMap((result, index) => {
-        if (result.status === "rejected") throw result.reason;
-        return (result.value && machineOf(result.value, machines[index]?.clusterId ?? "")) ?? [];
-      });
-    },
-    removeDouble: async ({ first, second }, signal) => {
-      if (await findDroplet(client, first.id, signal)) await deleteDroplet(client, second.id, signal);
-    },
+    ...cloudContext(context),
+    ...openInventory<Droplet>(
+      {
+        list: (clusterId, signal) => listDroplets(client, clusterTag(clusterId), signal),
+        find: (id, signal) => findDroplet(client, id, signal),
+        remove: (id, signal) => deleteDroplet(client, id, signal),
+        machineOf,
+      },
+      context.clock,
+    ),
+    client,
+    vpcs: new Vpcs(client, cloudContext(context)),
+    sizes: (signal) => sizes.get("", () => listSizes(client, signal)),
+    actions: new Batcher(context.clock, (begun, signal) => findActions(client, begun, signal)),
   };
 }

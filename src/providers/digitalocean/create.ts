@@ -1,25 +1,24 @@
-import { mapBounded } from "../../util/async/concurrency.ts";
 import { BeltError } from "../../util/errors.ts";
-import { createMissing, outcomesFrom, refusal } from "../cloud/create-missing.ts";
-import { mayHaveHappened } from "../cloud/fault.ts";
-import { storedKeys } from "../cloud/key-fingerprint.ts";
-import { buildUserData } from "../cloud/user-data.ts";
-import { refuseSecrets } from "../cloud/user-data-problems.ts";
+import { mayHaveHappened, unlessRetryable } from "../cloud/api/fault.ts";
+import type { Batch } from "../cloud/create.ts";
+import { chunks, createBatches, createMissing, outcomesFrom } from "../cloud/create.ts";
+import { storedKeys } from "../cloud/keys.ts";
+import { buildUserData, refuseSecrets } from "../cloud/user-data.ts";
+import { findSoon } from "../cloud/waits.ts";
 import type { CreateOutcome, Machine, MachineRequest } from "../provider.ts";
 import type { Cloud } from "./cloud.ts";
 import { type DropletOrder, mostNames, orderDroplets } from "./droplets.ts";
 import { imageOrder, imageSlug } from "./images.ts";
 import { machineOf } from "./map.ts";
-import type { Vpcs } from "./network/vpcs.ts";
 import { optionsOf } from "./options.ts";
 import { sizeSlug } from "./sizes.ts";
 import { tagsFor } from "./tags.ts";
 import { always } from "./user-data.ts";
 
 /** How many create calls run in parallel. */
-const sideBySide = 2;
+const parallel = 2;
 /** After a lost reply: the pauses before each check for what the call may have created. */
-const lookAfterMs: readonly number[] = [1000, 3000, 5000, 8000, 13_000];
+const recheckAfterMs: readonly number[] = [1000, 3000, 5000, 8000, 13_000];
 
 /**
  * Creates droplets, up to ten identical ones per call. Existing names are not requested. After a lost reply, droplets with these
@@ -27,14 +26,12 @@ const lookAfterMs: readonly number[] = [1000, 3000, 5000, 8000, 13_000];
  */
 export async function createMachines(
   cloud: Cloud,
-  vpcs: Vpcs,
   requests: readonly MachineRequest[],
   signal: AbortSignal,
 ): Promise<readonly CreateOutcome[]> {
-  return await createMissing(cloud.inventory, requests, signal, async (missing) => {
-    const made = await mapBounded(batchesOf(missing), sideBySide, (batch) => makeBatch(cloud, vpcs, batch, signal));
-    return made.flatMap((result) => (result.status === "fulfilled" ? result.value : []));
-  });
+  return await createMissing(cloud.inventory, requests, signal, (missing) =>
+    createBatches(batchesOf(missing), parallel, (batch) => makeBatch(cloud, batch, signal)),
+  );
 }
 
 /** Requests that fit into one call: same user data, size and tags. */
@@ -42,24 +39,14 @@ function batchesOf(requests: readonly MachineRequest[]): readonly (readonly Mach
   const alike = Map.groupBy(requests, ({ name: _, hostKey, ...rest }) =>
     JSON.stringify({ ...rest, hostKey: hostKey.publicKey }),
   );
-  return [...alike.values()].flatMap((some) =>
-    Array.from({ length: Math.ceil(some.length / mostNames) }, (_, index) =>
-      some.slice(index * mostNames, (index + 1) * mostNames),
-    ),
-  );
+  return [...alike.values()].flatMap((some) => chunks(some, mostNames));
 }
 
-async function makeBatch(
-  cloud: Cloud,
-  vpcs: Vpcs,
-  batch: readonly MachineRequest[],
-  signal: AbortSignal,
-): Promise<readonly CreateOutcome[]> {
+async function makeBatch(cloud: Cloud, batch: Batch, signal: AbortSignal): Promise<readonly CreateOutcome[]> {
   const [first] = batch;
-  if (!first) return [];
   const { clusterId } = first;
   try {
-    const droplets = await orderDroplets(cloud.client, await orderFor(cloud, vpcs, batch, signal), signal);
+    const droplets = await orderDroplets(cloud.client, await orderFor(cloud, batch, signal), signal);
     const machines = droplets.flatMap((droplet) => machineOf({ ...droplet, tags: tagsOf(first) }, clusterId) ?? []);
     cloud.inventory.promise(machines);
     return outcomesFrom(
@@ -69,20 +56,14 @@ async function makeBatch(
     );
   } catch (error) {
     signal.throwIfAborted();
-    if (!mayHaveHappened(error)) return batch.map(({ name }) => refusal(name, error));
-    const found = await lookFor(cloud, clusterId, batch, signal);
+    if (!mayHaveHappened(error)) throw error;
+    const found = await findCreated(cloud, clusterId, batch, signal);
     return outcomesFrom(batch, found, () => error);
   }
 }
 
-async function orderFor(
-  cloud: Cloud,
-  vpcs: Vpcs,
-  batch: readonly MachineRequest[],
-  signal: AbortSignal,
-): Promise<DropletOrder> {
+async function orderFor(cloud: Cloud, batch: Batch, signal: AbortSignal): Promise<DropletOrder> {
   const [first] = batch;
-  if (!first) throw new BeltError("internal", "empty order");
   const options = optionsOf(first.options);
   const { userData, containersReachMetadata } = options;
   refuseSecrets(userData, cloud.env, always.limit);
@@ -94,7 +75,7 @@ async function orderFor(
     ssh_keys: storedKeys(first.authorizedKeys).map(({ fingerprint }) => fingerprint),
     tags: tagsOf(first),
     user_data: buildUserData({ ...always, hostKey: first.hostKey, own: userData, containersReachMetadata }),
-    vpc_uuid: await vpcs.idFor(first, signal),
+    vpc_uuid: await cloud.vpcs.idFor(first, signal),
     public_networking: options.publicAddress,
     monitoring: options.monitoring,
   };
@@ -109,7 +90,7 @@ function tagsOf(request: MachineRequest): string[] {
 }
 
 /** Which of these names exist after all; a list may show them late. The next lookup asks the API again. */
-async function lookFor(
+async function findCreated(
   cloud: Cloud,
   clusterId: string,
   batch: readonly MachineRequest[],
@@ -117,16 +98,11 @@ async function lookFor(
 ): Promise<readonly Machine[]> {
   const names = new Set(batch.map(({ name }) => name));
   let found: readonly Machine[] = [];
-  for (const pauseMs of lookAfterMs) {
-    await cloud.clock.sleep(pauseMs, signal);
-    const listed = await cloud.inventory.list(clusterId, signal).catch((error: unknown) => {
-      signal.throwIfAborted();
-      if (error instanceof BeltError && error.retryable) return [];
-      throw error;
-    });
+  await findSoon(cloud.clock, recheckAfterMs, signal, async () => {
+    const listed = (await cloud.inventory.list(clusterId, signal).catch(unlessRetryable)) ?? [];
     found = listed.filter(({ name }) => names.has(name));
-    if (found.length === names.size) break;
-  }
+    return found.length === names.size ? found : undefined;
+  });
   cloud.inventory.promise(found);
   if (found.length < names.size) cloud.inventory.forget(clusterId);
   return found;

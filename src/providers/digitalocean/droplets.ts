@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { compressNames } from "../../util/ranges/ranges.ts";
+import { unlessGone } from "../cloud/api/fault.ts";
 import type { Client } from "./api/client.ts";
-import { isGone } from "./api/fault.ts";
 
 const network = z.object({ ip_address: z.string(), type: z.string() });
 
@@ -80,7 +80,30 @@ export async function deleteDropletsByTag(client: Client, tag: string, signal: A
   await client.change(z.unknown(), (sdk) => sdk.droplets.deleteDropletsByTag(tag), about, signal).catch(unlessGone);
 }
 
-function unlessGone(error: unknown): undefined {
-  if (isGone(error)) return undefined;
-  throw error;
+/** An action on a droplet, as the API shows it. */
+export const actionSchema = z.object({ id: z.int(), status: z.enum(["in-progress", "completed", "errored"]) });
+export type Action = z.infer<typeof actionSchema>;
+
+/** An action that was begun, and the end of "DigitalOcean could not …". */
+export interface Begun {
+  readonly dropletId: string;
+  readonly id: number;
+  readonly doing: string;
+}
+
+/** These actions as they are now. Several are read with one call: a page of the account's latest ones. */
+export async function findActions(
+  client: Client,
+  begun: readonly Begun[],
+  signal: AbortSignal,
+): Promise<readonly Action[]> {
+  const page = z.object({ actions: z.array(actionSchema) });
+  const about = { doing: "list actions", scope: "actions:read" };
+  const latest = begun.length === 1 ? [] : (await client.read("/actions?per_page=200", page, about, signal)).actions;
+  const read = async ({ dropletId, id, doing }: Begun): Promise<Action> => {
+    const path = `/droplets/${dropletId}/actions/${id}`;
+    return (await client.read(path, z.object({ action: actionSchema }), { doing, scope: "droplet:read" }, signal))
+      .action;
+  };
+  return await Promise.all(begun.map((one) => latest.find(({ id }) => id === one.id) ?? read(one)));
 }

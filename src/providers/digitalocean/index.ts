@@ -1,5 +1,4 @@
-import { removeWith } from "../cloud/remove.ts";
-import { hasSeveralManagers } from "../cloud/zones.ts";
+import { hasSeveralManagers } from "../cloud/catalog.ts";
 import type { Problem, Provider, ProviderPlugin } from "../provider.ts";
 import { findImage } from "./catalog.ts";
 import { findProblems } from "./check.ts";
@@ -8,12 +7,11 @@ import { createMachines } from "./create.ts";
 import { imageSlug } from "./images.ts";
 import { providerName } from "./map.ts";
 import { openAddresses } from "./network/addresses.ts";
-import { Vpcs } from "./network/vpcs.ts";
 import { digitaloceanOptions, optionsOf } from "./options.ts";
 import { policy } from "./policy.ts";
-import { openPower, openResize } from "./power.ts";
+import { openPower } from "./power.ts";
 import { openPrices } from "./prices.ts";
-import { removalOn } from "./remove.ts";
+import { openRemove } from "./remove.ts";
 import { openShared } from "./shared.ts";
 import { sizeSlug } from "./sizes.ts";
 import { listTags } from "./tag-calls.ts";
@@ -33,7 +31,7 @@ export const digitalocean: ProviderPlugin = {
     return { image: imageSlug(image), region, defaultSize: sizeSlug(size) };
   },
   sizeOf: sizeSlug,
-  open: async (context) => openDroplets(openCloud(context, fetch)),
+  open: async (context) => openDroplets(openCloud(context)),
 };
 
 /** Droplets have neither zones nor placement groups. Source: DigitalOcean's API reference, Droplets. */
@@ -43,10 +41,9 @@ const nothingKeepsApart: Problem = {
 };
 
 function openDroplets(cloud: Cloud): Provider {
-  const vpcs = new Vpcs(cloud.client, cloud.clock);
   return {
     name: providerName,
-    check: (spec, signal) => findProblems({ cloud, vpcs }, spec, signal),
+    check: (spec, signal) => findProblems(cloud, spec, signal),
     advise: async ({ requests }) => (hasSeveralManagers(requests) ? [nothingKeepsApart] : []),
     imageId: async ({ options }, signal) =>
       (await findImage(cloud.client, optionsOf(options).image, signal))?.id.toString(),
@@ -56,11 +53,10 @@ function openDroplets(cloud: Cloud): Provider {
       const worn = tags.filter(({ droplets }) => droplets === undefined || droplets > 0);
       return [...new Set(worn.flatMap((tag) => clusterIdIn(tag.name, name) ?? []))];
     },
-    create: (requests, signal) => createMachines(cloud, vpcs, requests, signal),
-    remove: (machines, signal) => removeWith(removalOn(cloud), machines, signal),
-    shared: openShared(cloud, vpcs),
-    power: openPower(cloud),
-    resize: openResize(cloud),
+    create: (requests, signal) => createMachines(cloud, requests, signal),
+    remove: openRemove(cloud),
+    shared: openShared(cloud),
+    ...openPower(cloud),
     addresses: openAddresses(cloud),
     prices: openPrices(cloud),
     [Symbol.asyncDispose]: async () => {},

@@ -1,109 +1,139 @@
-import { untilNextLook } from "../cloud/together.ts";
-import type { Machine, PowerControl, ResizeControl } from "../provider.ts";
-import { actWithRetries, mustFind, reach, type Sdk } from "./api/actions.ts";
+import { BeltError, isBeltError } from "../../util/errors.ts";
+import { goesOff, machineMissing, withResize } from "../cloud/power.ts";
+import { retryWhile, waitForAction } from "../cloud/waits.ts";
+import type { Machine, PowerControl } from "../provider.ts";
+import type { DropletCall } from "./api/client.ts";
+import { isBusy } from "./api/errors.ts";
 import type { Cloud } from "./cloud.ts";
-import type { Droplet } from "./droplets.ts";
+import type { Action, Droplet } from "./droplets.ts";
+import { actionSchema } from "./droplets.ts";
 import { sizeSlug } from "./sizes.ts";
 
-/** How long one action may take. */
-const withinMs = 5 * 60_000;
-/** How long a droplet may take to shut down after it was asked to, and how often that is checked. */
-const shutdownMs = 60_000;
-const lookEveryMs = 3000;
-
-/** Power control of droplets: a clean shutdown if the operating system responds, otherwise a hard power-off. */
-export function openPower(cloud: Cloud): PowerControl {
-  return {
-    start: (machine, signal) => powerOn(cloud, machine, signal),
-    stop: (machine, signal) => powerOff(cloud, machine, signal),
-    restart: (machine, signal) => restart(cloud, machine, signal),
-  };
+/** An action on a droplet. */
+interface DropletAction {
+  /** The end of "DigitalOcean could not …": `power on node1`. */
+  readonly doing: string;
+  readonly begin: DropletCall;
+  /** Five minutes by default. */
+  readonly timeoutMs?: number;
 }
 
-/** Powers a droplet on; does nothing if it is on. */
-export async function powerOn(cloud: Cloud, machine: Machine, signal: AbortSignal): Promise<void> {
-  const goal = {
-    doing: `power on ${machine.name}`,
-    withinMs,
-    isReached: ({ status }: Droplet) => status === "active",
-    begin: (sdk: Sdk, id: number) => sdk.dropletActions.powerOnDroplet(id),
-  };
-  await reach(cloud, machine, goal, signal);
-}
-
-/** Powers a droplet off; does nothing if it is off. */
-export async function powerOff(cloud: Cloud, machine: Machine, signal: AbortSignal): Promise<void> {
-  if ((await mustFind(cloud, machine, signal)).status === "off") return;
-  if (await shutDown(cloud, machine, signal)) return;
-  const goal = {
-    doing: `power off ${machine.name}`,
-    withinMs,
-    isReached: ({ status }: Droplet) => status === "off",
-    begin: (sdk: Sdk, id: number) => sdk.dropletActions.powerOffDroplet(id),
-  };
-  await reach(cloud, machine, goal, signal);
-}
-
-/** Reboots a droplet cleanly, or power-cycles it if the operating system does not respond. Powers it on if it is off. */
-async function restart(cloud: Cloud, machine: Machine, signal: AbortSignal): Promise<void> {
-  if ((await mustFind(cloud, machine, signal)).status === "off") return await powerOn(cloud, machine, signal);
-  const doing = `restart ${machine.name}`;
-  const gently = { doing, withinMs, begin: (sdk: Sdk, id: number) => sdk.dropletActions.rebootDroplet(id) };
-  if ((await actWithRetries(cloud, machine, gently, signal)) === "completed") return;
-  const hard = { doing, withinMs, begin: (sdk: Sdk, id: number) => sdk.dropletActions.powerCycleDroplet(id) };
-  await actWithRetries(cloud, machine, hard, signal);
-}
-
-/** Asks the operating system to shut down; resolves with whether it did. */
-async function shutDown(cloud: Cloud, machine: Machine, signal: AbortSignal): Promise<boolean> {
-  const asking = {
-    doing: `shut down ${machine.name}`,
-    withinMs,
-    begin: (sdk: Sdk, id: number) => sdk.dropletActions.shutdownDroplet(id),
-  };
-  const isOff = async (): Promise<boolean> => (await mustFind(cloud, machine, signal)).status === "off";
-  try {
-    await actWithRetries(cloud, machine, asking, signal);
-  } catch {
-    signal.throwIfAborted();
-    return await isOff(); // if not, the hard power-off follows, and reports the problem if it persists
-  }
-  for (const until = cloud.clock.elapsed() + shutdownMs; ; ) {
-    if (await isOff()) return true;
-    if (cloud.clock.elapsed() >= until) return false;
-    await untilNextLook(cloud.clock, lookEveryMs, signal);
-  }
-}
-
-/** How long a resize may take. */
 const resizeMs = 20 * 60_000;
+/** How often an action is started, and the pause before it is started again. */
+const attempts = 12;
+const pauseMs = 5000;
 
-/** A droplet is resized while it is off; its disk keeps its size, so that it can go back to the old size. */
-export function openResize(cloud: Cloud): ResizeControl {
-  return {
-    restarts: true,
-    resize: async (machine, size, signal) => {
-      const slug = sizeSlug(size);
-      const hasIt = ({ size_slug }: Droplet): boolean => size_slug === slug;
-      const droplet = await mustFind(cloud, machine, signal);
-      if (!hasIt(droplet)) {
-        await powerOff(cloud, machine, signal);
-        await reach(cloud, machine, goalOf(machine.name, slug), signal).catch(async (error: unknown) => {
-          // Power the machine back on even if the size is not available.
-          if (!signal.aborted && machine.state.kind === "running") await powerOn(cloud, machine, signal);
-          throw error;
-        });
-      }
-      if (machine.state.kind === "running") await powerOn(cloud, machine, signal);
+const isOn = ({ status }: Droplet): boolean => status === "active";
+const isOff = ({ status }: Droplet): boolean => status === "off";
+
+/**
+ * Power control of droplets: a clean shutdown or reboot if the operating system responds, otherwise a hard one. In a resize, the disk
+ * keeps its size, so that the droplet can go back to the old size.
+ */
+export function openPower(cloud: Cloud): ReturnType<typeof withResize> {
+  const power: PowerControl = {
+    start: (machine, signal) =>
+      reach(
+        cloud,
+        machine,
+        isOn,
+        { doing: `power on ${machine.name}`, begin: (sdk, id) => sdk.powerOnDroplet(id) },
+        signal,
+      ),
+    stop: async (machine, signal) => {
+      if (await shutDown(cloud, machine, signal)) return;
+      const doing = `power off ${machine.name}`;
+      await reach(cloud, machine, isOff, { doing, begin: (sdk, id) => sdk.powerOffDroplet(id) }, signal);
+    },
+    restart: async (machine, signal) => {
+      if (isOff(await mustFind(cloud, machine, signal))) return await power.start(machine, signal);
+      const run = (begin: DropletCall) =>
+        actWhenFree(cloud, machine, { doing: `restart ${machine.name}`, begin }, signal);
+      if ((await run((sdk, id) => sdk.rebootDroplet(id))) !== "completed")
+        await run((sdk, id) => sdk.powerCycleDroplet(id));
     },
   };
+  return withResize(power, async (machine, size, signal) => {
+    const slug = sizeSlug(size);
+    const hasIt = ({ size_slug }: Droplet): boolean => size_slug === slug;
+    if (hasIt(await mustFind(cloud, machine, signal))) return undefined;
+    const begin: DropletCall = (sdk, id) => sdk.resizeDroplet(id, false, slug);
+    return () =>
+      reach(cloud, machine, hasIt, { doing: `resize ${machine.name} to ${slug}`, begin, timeoutMs: resizeMs }, signal);
+  });
 }
 
-function goalOf(name: string, slug: string): Parameters<typeof reach>[2] {
-  return {
-    doing: `resize ${name} to ${slug}`,
-    withinMs: resizeMs,
-    isReached: ({ size_slug }) => size_slug === slug,
-    begin: (sdk, id) => sdk.dropletActions.resizeDroplet(id, false, slug),
-  };
+/** Asks the operating system to shut down; resolves with whether the droplet is off. */
+async function shutDown(cloud: Cloud, machine: Machine, signal: AbortSignal): Promise<boolean> {
+  const isDown = async () => isOff(await mustFind(cloud, machine, signal));
+  if (await isDown()) return true;
+  try {
+    const doing = `shut down ${machine.name}`;
+    await actWhenFree(cloud, machine, { doing, begin: (sdk, id) => sdk.shutdownDroplet(id) }, signal);
+  } catch {
+    signal.throwIfAborted();
+    return await isDown(); // if not, the hard power-off follows, and reports the problem if it persists
+  }
+  return await goesOff(cloud.clock, signal, isDown);
+}
+
+/**
+ * Repeats an action until the droplet is in the desired state. The droplet is checked before each action, in case a call with a lost
+ * reply, or someone else, already did it. If the droplet is busy, waits for it.
+ *
+ * @throws BeltError `machine.missing`, `machine.failed`; the last refusal.
+ */
+async function reach(
+  cloud: Cloud,
+  machine: Machine,
+  isReached: (droplet: Droplet) => boolean,
+  action: DropletAction,
+  signal: AbortSignal,
+): Promise<void> {
+  for (let attempt = 1; !isReached(await mustFind(cloud, machine, signal)); attempt += 1) {
+    if (attempt > attempts)
+      throw new BeltError("machine.failed", `DigitalOcean could not ${action.doing}`, {
+        hint: "Check its recovery console at https://cloud.digitalocean.com/droplets, then run the same command again.",
+      });
+    await act(cloud, machine, action, signal).catch(async (error: unknown) => {
+      if (attempt >= attempts || !isBeltError(error) || !error.retryable) throw error;
+      await cloud.clock.sleep(pauseMs, signal);
+    });
+  }
+}
+
+/** Starts an action and waits until it completes or fails. @throws BeltError also if it takes too long. */
+async function act(
+  { client, clock, actions }: Cloud,
+  machine: Machine,
+  { doing, begin, timeoutMs = 5 * 60_000 }: DropletAction,
+  signal: AbortSignal,
+): Promise<Action["status"]> {
+  const about = { doing, scope: "droplet:update" };
+  const { id } = await client.change(
+    actionSchema,
+    (sdk) => begin(sdk.dropletActions, Number(machine.id)),
+    about,
+    signal,
+  );
+  return await waitForAction(clock, { cloud: "DigitalOcean", doing, timeoutMs, everyMs: 3000 }, signal, async () => {
+    const status = (await actions.query({ dropletId: machine.id, id, doing }, signal))?.status;
+    return status !== "in-progress" && status;
+  });
+}
+
+function actWhenFree(
+  cloud: Cloud,
+  machine: Machine,
+  action: DropletAction,
+  signal: AbortSignal,
+): Promise<Action["status"]> {
+  return retryWhile(isBusy, cloud.clock, signal, () => act(cloud, machine, action, signal));
+}
+
+/** The droplet of a machine as it is now. @throws BeltError `machine.missing`. */
+async function mustFind({ lookup }: Cloud, machine: Machine, signal: AbortSignal): Promise<Droplet> {
+  const droplet = await lookup.query(machine, signal);
+  if (droplet) return droplet;
+  throw machineMissing(`the droplet of ${machine.name} is gone`);
 }

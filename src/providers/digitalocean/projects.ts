@@ -1,19 +1,15 @@
 import { z } from "zod";
 import type { Clock } from "../../util/async/clock.ts";
-import { retry } from "../../util/async/retry.ts";
-import { faultOf, mayHaveHappened } from "../cloud/fault.ts";
+import { answerOf, mayHaveHappened, unlessGone } from "../cloud/api/fault.ts";
 import { isNameOf, nameFor } from "../cloud/names.ts";
+import { retryWhile } from "../cloud/waits.ts";
 import type { Machine } from "../provider.ts";
 import type { Client } from "./api/client.ts";
-import { isGone } from "./api/fault.ts";
 
 const projectSchema = z.object({ id: z.string(), name: z.string() });
 
 /** A project of the account. */
 export type Project = z.infer<typeof projectSchema>;
-
-/** How often the removal of a project is tried whose addresses were just released. */
-const emptying = { attempts: 12, firstDelayMs: 5000, maxDelayMs: 5000, factor: 1 };
 
 /** The project with a cluster's reserved addresses, if there is one. */
 export async function findProject(
@@ -52,13 +48,7 @@ export async function removeProject(
   signal: AbortSignal,
 ): Promise<void> {
   const about = { doing: `remove the project ${name}`, scope: "project:delete" };
-  const isFull = (error: unknown): boolean => {
-    const fault = faultOf(error);
-    return fault?.kind === "answer" && fault.status === 412;
-  };
-  await retry({ ...emptying, retryIf: isFull }, { clock, random: () => 1 }, signal, () =>
-    client.send({ method: "DELETE", path: `/projects/${id}` }, z.unknown(), about, signal).catch((error: unknown) => {
-      if (!isGone(error)) throw error;
-    }),
-  );
+  const call = { method: "DELETE", path: `/projects/${id}` } as const;
+  const isFull = (error: unknown): boolean => answerOf(error)?.status === 412;
+  await retryWhile(isFull, clock, signal, () => client.send(call, z.unknown(), about, signal).catch(unlessGone));
 }

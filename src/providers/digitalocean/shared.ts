@@ -1,28 +1,31 @@
 import { z } from "zod";
-import { faultOf } from "../cloud/fault.ts";
-import { storedKeys } from "../cloud/key-fingerprint.ts";
-import { isNameOf, nameFor } from "../cloud/names.ts";
+import { unless, unlessGone } from "../cloud/api/fault.ts";
+import { distinct, optionBlocks } from "../cloud/check.ts";
+import { storedKeys } from "../cloud/keys.ts";
+import type { Tenant } from "../cloud/names.ts";
+import { isNameOf, nameFor, tenantOf } from "../cloud/names.ts";
+import { repeatIfLost } from "../cloud/waits.ts";
 import type { ProviderSpec, SharedResources } from "../provider.ts";
 import type { Client } from "./api/client.ts";
-import { isGone } from "./api/fault.ts";
+import { says } from "./api/errors.ts";
 import type { Cloud } from "./cloud.ts";
 import { releaseAddresses } from "./network/addresses.ts";
-import { applyGiven, inspectGiven, releaseGiven } from "./network/existing-firewalls.ts";
-import { ensureFirewalls, inspectFirewalls, removeFirewalls } from "./network/firewalls.ts";
-import type { Tenant, Vpcs } from "./network/vpcs.ts";
+import { applyExisting, inspectExisting, releaseExisting } from "./network/existing-firewalls.ts";
+import { compareFirewalls, ensureFirewalls, removeFirewalls } from "./network/firewalls.ts";
+import { optionsOf } from "./options.ts";
 import { removeTags } from "./tag-calls.ts";
 
 /** What a cluster's machines share: a VPC, authorized keys, and firewalls. Removed last, with reserved addresses, and only what beltkit made. */
-export function openShared(cloud: Cloud, vpcs: Vpcs): SharedResources {
-  const { client } = cloud;
+export function openShared(cloud: Cloud): SharedResources {
+  const { client, vpcs } = cloud;
   const keysSeen = new Set<string>();
   return {
     inspect: async (spec, signal) => {
       const parts = await Promise.all([
         ...tenantsOf(spec).map((tenant) => vpcs.inspect(tenant, signal)),
         inspectKeys({ client, seen: keysSeen }, spec, signal),
-        inspectFirewalls(client, spec, signal),
-        inspectGiven(client, spec, signal),
+        compareFirewalls(client, spec, signal).then(({ changes }) => changes),
+        inspectExisting(client, spec, signal),
       ]);
       return parts.flat();
     },
@@ -31,11 +34,11 @@ export function openShared(cloud: Cloud, vpcs: Vpcs): SharedResources {
       for (const tenant of tenantsOf(spec)) await vpcs.ensure(tenant, signal);
       await ensureKeys(client, spec, await spec.authorizedKeys(), signal);
       await ensureFirewalls(client, spec, signal);
-      await applyGiven(client, spec, signal);
+      await applyExisting(client, spec, signal);
     },
     remove: async (clusterId, signal) => {
       const addresses = await releaseAddresses(cloud, clusterId, signal);
-      await releaseGiven(client, clusterId, signal);
+      await releaseExisting(client, clusterId, signal);
       const firewalls = await removeFirewalls(client, clusterId, signal);
       const networks = await vpcs.remove(clusterId, signal);
       keysSeen.delete(clusterId);
@@ -46,18 +49,9 @@ export function openShared(cloud: Cloud, vpcs: Vpcs): SharedResources {
 }
 
 /** One tenant for each region that the cluster's machines are created in. */
-function tenantsOf({ clusterId, clusterName, options, requests }: ProviderSpec): readonly Tenant[] {
-  const all = (requests.length === 0 ? [{ options }] : requests).map((one) => ({
-    clusterId,
-    clusterName,
-    options: one.options,
-  }));
-  return [...new Map(all.map((tenant) => [JSON.stringify(placeOf(tenant.options)), tenant])).values()];
-}
-
-function placeOf(options: unknown): unknown {
-  if (typeof options !== "object" || options === null) return undefined;
-  return { ...options, image: undefined };
+function tenantsOf(spec: ProviderSpec): readonly Tenant[] {
+  const blocks = optionBlocks(spec).map((options) => ({ ...optionsOf(options), image: undefined }));
+  return distinct(blocks).map((options) => ({ ...tenantOf(spec), options }));
 }
 
 /**
@@ -79,16 +73,12 @@ const keySchema = z.object({ id: z.int(), fingerprint: z.string(), name: z.strin
 type AccountKey = z.infer<typeof keySchema>;
 
 /** The keys that beltkit added to the account for this cluster; their names tell. */
-export async function listOwnKeys(
-  client: Client,
-  clusterId: string,
-  signal: AbortSignal,
-): Promise<readonly AccountKey[]> {
+async function listOwnKeys(client: Client, clusterId: string, signal: AbortSignal): Promise<readonly AccountKey[]> {
   return (await listKeys(client, signal)).filter(({ name }) => isNameOf(clusterId, name));
 }
 
 /** Adds each of these public keys to the account unless it is there already, under any name. */
-export async function ensureKeys(
+async function ensureKeys(
   client: Client,
   cluster: { readonly clusterId: string; readonly clusterName: string },
   lines: readonly string[],
@@ -100,15 +90,11 @@ export async function ensureKeys(
 }
 
 /** Removes the cluster's own keys from the account. */
-export async function removeKeys(client: Client, clusterId: string, signal: AbortSignal): Promise<readonly string[]> {
+async function removeKeys(client: Client, clusterId: string, signal: AbortSignal): Promise<readonly string[]> {
   const about = { doing: "remove the cluster's SSH keys", scope: "ssh_key:delete" };
   const own = await listOwnKeys(client, clusterId, signal);
   for (const { id } of own) {
-    await client
-      .change(z.unknown(), (sdk) => sdk.ssh.deleteKey(String(id)), about, signal)
-      .catch((error: unknown) => {
-        if (!isGone(error)) throw error;
-      });
+    await client.change(z.unknown(), (sdk) => sdk.ssh.deleteKey(String(id)), about, signal).catch(unlessGone);
   }
   return own.map(({ name }) => `the SSH key ${name}`);
 }
@@ -126,17 +112,5 @@ async function addKey(
 ): Promise<void> {
   const about = { doing: "add the cluster's SSH key", scope: "ssh_key:create" };
   const add = () => client.change(z.unknown(), (sdk) => sdk.ssh.createNewKey(key), about, signal);
-  const unlessThere = (error: unknown): void => {
-    if (!isInUse(error)) throw error;
-  };
-  await add().catch(async (error: unknown) => {
-    signal.throwIfAborted();
-    if (faultOf(error)?.kind === "answer") return unlessThere(error);
-    await add().catch(unlessThere);
-  });
-}
-
-function isInUse(error: unknown): boolean {
-  const fault = faultOf(error);
-  return fault?.kind === "answer" && fault.status === 422 && /already in use/i.test(fault.message);
+  await repeatIfLost(add, signal).catch(unless((error) => says(error, [422], /already in use/i)));
 }

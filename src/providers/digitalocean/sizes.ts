@@ -1,4 +1,4 @@
-import { sizeIn, type Tiers } from "../cloud/tiers.ts";
+import { sizeIn, type Tiers } from "../cloud/catalog.ts";
 
 /** For sizes given as memory, as belt and docker-machine did: what DigitalOcean sells for them today. */
 const tiers: Tiers = [

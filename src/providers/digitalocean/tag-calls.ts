@@ -1,7 +1,7 @@
 import { z } from "zod";
-import { repeatIfLost } from "../cloud/fault.ts";
+import { unlessGone } from "../cloud/api/fault.ts";
+import { repeatIfLost } from "../cloud/waits.ts";
 import type { Client } from "./api/client.ts";
-import { isGone } from "./api/fault.ts";
 import { isTagOf } from "./tags.ts";
 
 const tagSchema = z.object({
@@ -38,11 +38,7 @@ export async function removeTags(client: Client, clusterId: string, signal: Abor
 /** Removes a tag from the account; does nothing if it is gone. */
 export async function removeTag(client: Client, name: string, signal: AbortSignal): Promise<void> {
   const about = { doing: `remove the tag ${name}`, scope: "tag:delete" };
-  await client
-    .change(z.unknown(), (sdk) => sdk.tags.deleteTag(name), about, signal)
-    .catch((error: unknown) => {
-      if (!isGone(error)) throw error;
-    });
+  await client.change(z.unknown(), (sdk) => sdk.tags.deleteTag(name), about, signal).catch(unlessGone);
 }
 
 /** Gives a droplet a tag that exists. Idempotent, so a call whose reply was lost is repeated. */

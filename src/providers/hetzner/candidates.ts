@@ -1,4 +1,4 @@
-import { zonesRoundRobin } from "../cloud/zones.ts";
+import { zonesRoundRobin } from "../cloud/catalog.ts";
 import type { PlannedMachine } from "../provider.ts";
 import type { Offers } from "./catalog.ts";
 import { optionsOf } from "./options.ts";
@@ -25,9 +25,9 @@ export function candidatesFor(machine: PlannedMachine, { locations, types }: Off
   const { zones, region } = optionsOf(machine.options);
   const inRegion = locations.flatMap(({ name, network_zone }) => (network_zone === region ? [name] : []));
   const allowed = zones.length > 0 ? zones.filter((zone) => inRegion.includes(zone)) : inRegion;
-  const places = zonesRoundRobin(machine, zones, allowed);
+  const ordered = zonesRoundRobin(machine, zones, allowed);
   return sizesOf(machine).flatMap((size) => {
     const sold = types.find(({ name }) => name === size)?.locations.map(({ name }) => name) ?? [];
-    return places.flatMap((zone) => (sold.includes(zone) ? [{ size, zone }] : []));
+    return ordered.flatMap((zone) => (sold.includes(zone) ? [{ size, zone }] : []));
   });
 }

@@ -1,6 +1,7 @@
 import { z } from "zod";
-import type { Client } from "./client.ts";
-import { unlessGone } from "./servers.ts";
+import { Cache } from "../cloud/api/cache.ts";
+import type { Client } from "./api/client.ts";
+import { unlessNotFound } from "./api/errors.ts";
 
 const typeSchema = z.object({
   name: z.string(),
@@ -44,10 +45,10 @@ export type Pricing = z.infer<typeof pricingSchema>["pricing"];
  */
 export class Catalog {
   readonly #client: Client;
-  readonly #types = new Answers<readonly ServerType[]>();
-  readonly #locations = new Answers<readonly Location[]>();
-  readonly #images = new Answers<Image | undefined>();
-  readonly #pricing = new Answers<Pricing>();
+  readonly #types = new Cache<readonly ServerType[]>();
+  readonly #locations = new Cache<readonly Location[]>();
+  readonly #images = new Cache<Image | undefined>();
+  readonly #pricing = new Cache<Pricing>();
 
   constructor(client: Client) {
     this.#client = client;
@@ -77,7 +78,7 @@ export class Catalog {
       if (/^\d+$/.test(image)) {
         const call = { method: "GET", path: `/images/${image}` } as const;
         const schema = z.object({ image: imageSchema });
-        return await this.#client.send(call, schema, about, signal).then((reply) => reply.image, unlessGone);
+        return await this.#client.send(call, schema, about, signal).then((reply) => reply.image, unlessNotFound);
       }
       const query = { name: image, architecture, status: "available" };
       return (await this.#client.list({ kind: "images", query, item: imageSchema }, about, signal))[0];
@@ -86,19 +87,7 @@ export class Catalog {
 
   async pricing(signal: AbortSignal): Promise<Pricing> {
     const call = { method: "GET", path: "/pricing" } as const;
-    const ask = () => this.#client.send(call, pricingSchema, { doing: "read the prices" }, signal);
-    return await this.#pricing.get("", async () => (await ask()).pricing);
-  }
-}
-
-/** Answers by their questions. A question that failed is asked again. */
-class Answers<T> {
-  readonly #asked = new Map<string, Promise<T>>();
-
-  get(question: string, ask: () => Promise<T>): Promise<T> {
-    const answer = this.#asked.get(question) ?? ask();
-    this.#asked.set(question, answer);
-    answer.catch(() => this.#asked.delete(question));
-    return answer;
+    const read = () => this.#client.send(call, pricingSchema, { doing: "read the prices" }, signal);
+    return await this.#pricing.get("", async () => (await read()).pricing);
   }
 }

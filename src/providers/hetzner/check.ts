@@ -1,15 +1,13 @@
 import { z } from "zod";
-import { isBeltError } from "../../util/errors.ts";
 import { nearest } from "../../util/text/nearest.ts";
+import { hasCode, unless } from "../cloud/api/fault.ts";
+import { checkWith, optionBlocks, poolProblems, refusalAsProblem } from "../cloud/check.ts";
 import { firewallProblems } from "../cloud/existing-firewalls.ts";
-import { poolProblems } from "../cloud/pools.ts";
-import { userDataProblems } from "../cloud/user-data-problems.ts";
 import type { FileFault, FileWish } from "../file-request.ts";
 import type { PlannedMachine, Problem, ProviderSpec } from "../provider.ts";
 import { candidatesFor, sizesOf } from "./candidates.ts";
-import type { Image, Location, ServerType } from "./catalog.ts";
+import type { Image, Offers, ServerType } from "./catalog.ts";
 import type { Cloud } from "./cloud.ts";
-import { codeOf } from "./errors.ts";
 import { optionsOf, userDataLimit } from "./options.ts";
 
 /** How many servers a network has room for. Hetzner does not raise this limit. Source: its documentation, Networks. */
@@ -27,37 +25,28 @@ export function fileFaults({ machineCount }: FileWish): readonly FileFault[] {
  * project's limits are not among it: the API does not tell them.
  */
 export async function findProblems(cloud: Cloud, spec: ProviderSpec, signal: AbortSignal): Promise<readonly Problem[]> {
-  const all = (spec.requests.length > 0 ? spec.requests : [spec]).map(({ options }) => optionsOf(options));
-  const local = all.flatMap(({ userData: own, containersReachMetadata }) =>
-    userDataProblems({ own, containersReachMetadata, limit: userDataLimit }, cloud.env),
-  );
-  try {
-    const world = await look(cloud, spec, signal);
-    const problems = spec.requests.flatMap((request) => problemsOf(world, request));
-    const named = new Set(all.flatMap(({ firewalls = [] }) => firewalls));
-    const missing = await cloud.ground.missingFirewalls([...named], signal);
-    const firewalls = firewallProblems(missing, "hetzner.firewalls");
-    return distinct([...local, ...problems, ...firewalls, ...(await networkProblems(cloud, spec, signal))]);
-  } catch (error) {
-    if (!isBeltError(error, "provider.requirements")) throw error;
-    return distinct([{ message: error.message, hint: error.hint ?? "" }, ...local]);
-  }
+  const blocks = optionBlocks(spec).map(optionsOf);
+  const userData = blocks.map((block) => ({ ...block, own: block.userData, limit: userDataLimit }));
+  return await checkWith(cloud, userData, async () => {
+    const offered = await load(cloud, spec, signal);
+    const named = new Set(blocks.flatMap(({ firewalls = [] }) => firewalls));
+    return [
+      ...spec.requests.flatMap((request) => problemsOf(offered, request)),
+      ...firewallProblems(await cloud.resources.missingFirewalls([...named], signal), "hetzner.firewalls"),
+      ...(await networkProblems(cloud, spec, signal).catch(refusalAsProblem)),
+    ];
+  });
 }
 
 /** Reports a network that does not exist, that overlaps the swarm's pools, or that machines without public addresses cannot leave. */
 async function networkProblems(
-  { ground }: Cloud,
+  { resources }: Cloud,
   spec: ProviderSpec,
   signal: AbortSignal,
 ): Promise<readonly Problem[]> {
-  try {
-    const { range, hasWayOut } = await ground.networkFor(spec, signal);
-    const closed = spec.requests.map(({ options }) => optionsOf(options)).find((one) => !one.publicAddress);
-    return [...poolProblems(spec, [range]), ...(closed && !hasWayOut ? [noWayOut(closed.network ?? "")] : [])];
-  } catch (error) {
-    if (!isBeltError(error, "provider.refused")) throw error;
-    return [{ message: error.message, hint: error.hint ?? "" }];
-  }
+  const { range, hasWayOut } = await resources.networkFor(spec, signal);
+  const closed = spec.requests.map(({ options }) => optionsOf(options)).find((one) => !one.publicAddress);
+  return [...poolProblems(spec, [range]), ...(closed && !hasWayOut ? [noWayOut(closed.network ?? "")] : [])];
 }
 
 /** Machines without public addresses need one to install an engine. */
@@ -68,15 +57,13 @@ function noWayOut(network: string): Problem {
   };
 }
 
-interface World {
-  readonly locations: readonly Location[];
-  readonly types: readonly ServerType[];
+interface Offered extends Offers {
   /** By name and architecture. */
   readonly images: ReadonlyMap<string, Image | undefined>;
 }
 
 /** The first call runs alone, so that a bad token is reported once. */
-async function look(cloud: Cloud, { requests }: ProviderSpec, signal: AbortSignal): Promise<World> {
+async function load(cloud: Cloud, { requests }: ProviderSpec, signal: AbortSignal): Promise<Offered> {
   const { catalog } = cloud;
   const locations = await catalog.locations(signal);
   if (requests.length > 0) await refuseReadOnly(cloud, signal);
@@ -99,13 +86,13 @@ async function look(cloud: Cloud, { requests }: ProviderSpec, signal: AbortSigna
  */
 async function refuseReadOnly({ client }: Cloud, signal: AbortSignal): Promise<void> {
   const call = { method: "DELETE", path: "/placement_groups/0" } as const;
-  await client.send(call, z.unknown(), { doing: "create anything" }, signal).catch((error: unknown) => {
-    if (codeOf(error) === "token_readonly") throw error;
-  });
+  await client
+    .send(call, z.unknown(), { doing: "create anything" }, signal)
+    .catch(unless((error) => !hasCode(error, /^token_readonly$/)));
 }
 
-function problemsOf(world: World, request: PlannedMachine): readonly Problem[] {
-  const { locations, types } = world;
+function problemsOf(offered: Offered, request: PlannedMachine): readonly Problem[] {
+  const { locations, types } = offered;
   const { region, zones } = optionsOf(request.options);
   const here = locations.flatMap(({ name, network_zone }) => (network_zone === region ? [name] : []));
   if (here.length === 0) {
@@ -118,11 +105,11 @@ function problemsOf(world: World, request: PlannedMachine): readonly Problem[] {
       message: `there is no zone ${zone} in ${region}`,
       hint: `Its zones are ${here.join(", ")}.`,
     }));
-  const candidates = candidatesFor(request, world);
+  const candidates = candidatesFor(request, offered);
   return sizesOf(request).flatMap((size) => {
     const type = types.find(({ name }) => name === size);
     if (!type) return [sizeProblem(size, types)];
-    if (candidates.some((one) => one.size === size)) return imageProblems(world, request, type);
+    if (candidates.some((one) => one.size === size)) return imageProblems(offered, request, type);
     const sold = type.locations.map(({ name }) => name);
     return [
       {
@@ -140,7 +127,7 @@ function sizeProblem(size: string, types: readonly ServerType[]): Problem {
   return { message: `there is no size "${size}"`, hint };
 }
 
-function imageProblems({ images }: World, request: PlannedMachine, type: ServerType): readonly Problem[] {
+function imageProblems({ images }: Offered, request: PlannedMachine, type: ServerType): readonly Problem[] {
   const { image: name } = optionsOf(request.options);
   const image = images.get(`${name} ${type.architecture}`);
   if (!image || image.architecture !== type.architecture)
@@ -157,8 +144,4 @@ function imageProblems({ images }: World, request: PlannedMachine, type: ServerT
       hint: "Choose a larger size.",
     },
   ];
-}
-
-function distinct(problems: readonly Problem[]): readonly Problem[] {
-  return [...new Map(problems.map((problem) => [problem.message, problem])).values()];
 }

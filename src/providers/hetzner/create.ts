@@ -1,26 +1,25 @@
-import { mapBounded } from "../../util/async/concurrency.ts";
 import { digest } from "../../util/digest.ts";
-import { BeltError, isBeltError } from "../../util/errors.ts";
-import { createMissing, refusal } from "../cloud/create-missing.ts";
-import { mayHaveHappened } from "../cloud/fault.ts";
-import { buildUserData } from "../cloud/user-data.ts";
-import { refuseSecrets } from "../cloud/user-data-problems.ts";
+import { BeltError } from "../../util/errors.ts";
+import { hasCode, mayHaveHappened, unlessRetryable } from "../cloud/api/fault.ts";
+import { createEach, createMissing } from "../cloud/create.ts";
+import { buildUserData, refuseSecrets } from "../cloud/user-data.ts";
+import { findSoon } from "../cloud/waits.ts";
 import type { CreateOutcome, MachineRequest } from "../provider.ts";
-import { addressesFor, candidatesAt } from "./addresses.ts";
 import { type Candidate, candidatesFor, sizesOf } from "./candidates.ts";
-import type { Offers } from "./catalog.ts";
 import type { Cloud } from "./cloud.ts";
-import { codeOf } from "./errors.ts";
 import { keyMark, readMarks, serverLabels } from "./labels.ts";
 import { machineOf } from "./map.ts";
+import type { Address } from "./network/addresses.ts";
+import { addressesFor, candidatesAt } from "./network/addresses.ts";
 import { optionsOf, userDataLimit } from "./options.ts";
 import { findServerNamed, orderServer, type Server, type ServerOrder } from "./servers.ts";
 
 /** How many create calls run in parallel. */
-const sideBySide = 8;
+const parallel = 8;
 /** After a lost reply: the pauses before each check for what the call may have created. */
-const lookAfterMs: readonly number[] = [1000, 3000, 8000];
-const hasNoCapacity = /^(resource_unavailable|placement_error)$/;
+const recheckAfterMs: readonly number[] = [1000, 3000, 8000];
+const noCapacity = /^(resource_unavailable|placement_error)$/;
+const nameTaken = /^uniqueness_error$/;
 
 /**
  * Creates servers, one call each. A server's name is unique in its project, so a repeated call cannot create a second one. If there
@@ -33,12 +32,8 @@ export async function createMachines(
 ): Promise<readonly CreateOutcome[]> {
   return await createMissing(cloud.inventory, requests, signal, async (missing) => {
     const addresses = await addressesFor(cloud, missing, signal);
-    const made = await mapBounded(missing, sideBySide, (request) => {
-      const choose = (offers: Offers) => candidatesAt(addresses.get(request.name), candidatesFor(request, offers));
-      return createOne(cloud, request, choose, signal);
-    });
-    return made.map((result, index) =>
-      result.status === "fulfilled" ? result.value : refusal(missing[index]?.name ?? "", result.reason),
+    return await createEach(missing, parallel, (request) =>
+      createOne(cloud, request, addresses.get(request.name), signal),
     );
   });
 }
@@ -53,10 +48,10 @@ export function serverName({ name, clusterId }: Pick<MachineRequest, "name" | "c
 async function createOne(
   cloud: Cloud,
   request: MachineRequest,
-  choose: (offers: Offers) => readonly Candidate[],
+  address: Address | undefined,
   signal: AbortSignal,
 ): Promise<CreateOutcome> {
-  const candidates = choose(await cloud.catalog.offers(signal));
+  const candidates = candidatesAt(address, candidatesFor(request, await cloud.catalog.offers(signal)));
   let reason: unknown = unknown(`size "${sizesOf(request)[0]}" in its zones`);
   for (const candidate of candidates) {
     try {
@@ -65,29 +60,28 @@ async function createOne(
     } catch (error) {
       signal.throwIfAborted();
       reason = error;
-      if (codeOf(error) === "uniqueness_error" || mayHaveHappened(error)) {
-        const server = await lookFor(cloud, request, error, signal);
+      if (hasCode(error, nameTaken) || mayHaveHappened(error)) {
+        const server = await findCreated(cloud, request, error, signal);
         return outcomeOf(cloud, request, server);
       }
-      if (!hasNoCapacity.test(codeOf(error) ?? "")) break;
+      if (!hasCode(error, noCapacity)) break;
     }
   }
   const [first] = candidates;
-  if (first?.addressId !== undefined && hasNoCapacity.test(codeOf(reason) ?? ""))
-    throw fullThere(request, first, reason);
+  if (first?.addressId !== undefined && hasCode(reason, noCapacity)) throw fullThere(request, first, reason);
   throw reason;
 }
 
 /** A server that this call created is `accepted`, because it has the host key of this call. */
 function outcomeOf({ inventory }: Cloud, request: MachineRequest, server: Server): CreateOutcome {
   const machine = machineOf(server);
-  if (machine?.clusterId !== request.clusterId) throw stranger(server.name);
+  if (machine?.clusterId !== request.clusterId) throw nameConflict(server.name);
   inventory.promise([machine]);
   return { kind: readMarks(server.labels)?.key === keyMark(request) ? "accepted" : "exists", machine };
 }
 
 async function orderOf(
-  { catalog, ground, env }: Cloud,
+  { catalog, resources, env }: Cloud,
   request: MachineRequest,
   { size, zone, addressId }: Candidate,
   signal: AbortSignal,
@@ -107,7 +101,7 @@ async function orderOf(
     server_type: size,
     image: found.id,
     location: zone,
-    ...(await ground.referencesOf(request, signal)),
+    ...(await resources.referencesOf(request, signal)),
     public_net: {
       enable_ipv4: publicAddress,
       enable_ipv6: false,
@@ -119,21 +113,18 @@ async function orderOf(
 }
 
 /** The server that a call created whose reply was lost, or that has had the name before. @throws the call's own error if there is none. */
-async function lookFor(
+async function findCreated(
   { client, clock }: Cloud,
   request: MachineRequest,
   error: unknown,
   signal: AbortSignal,
 ): Promise<Server> {
-  for (const pauseMs of codeOf(error) === "uniqueness_error" ? [0, ...lookAfterMs] : lookAfterMs) {
-    await clock.sleep(pauseMs, signal);
-    const server = await findServerNamed(client, serverName(request), signal).catch((reason: unknown) => {
-      signal.throwIfAborted();
-      if (isBeltError(reason) && reason.retryable) return undefined;
-      throw reason;
-    });
-    if (server && server.status !== "deleting") return server;
-  }
+  const pausesMs = hasCode(error, nameTaken) ? [0, ...recheckAfterMs] : recheckAfterMs;
+  const server = await findSoon(clock, pausesMs, signal, async () => {
+    const found = await findServerNamed(client, serverName(request), signal).catch(unlessRetryable);
+    return found?.status === "deleting" ? undefined : found;
+  });
+  if (server) return server;
   throw error;
 }
 
@@ -156,7 +147,7 @@ function fullThere({ name }: MachineRequest, { zone }: Candidate, cause: unknown
   );
 }
 
-function stranger(name: string): BeltError {
+function nameConflict(name: string): BeltError {
   return new BeltError(
     "provider.refused",
     `the project already has a server ${name} that does not belong to the cluster`,

@@ -1,18 +1,17 @@
-import { removeWith } from "../cloud/remove.ts";
 import type { Provider, ProviderPlugin } from "../provider.ts";
-import { openAddresses } from "./addresses.ts";
 import { fileFaults, findProblems } from "./check.ts";
 import { type Cloud, openCloud } from "./cloud.ts";
 import { createMachines } from "./create.ts";
-import { openShared } from "./firewalls.ts";
 import { ofClustersNamed } from "./labels.ts";
 import { machineOf, providerName } from "./map.ts";
+import { openAddresses } from "./network/addresses.ts";
 import { hetznerOptions, optionsOf } from "./options.ts";
 import { policy } from "./policy.ts";
-import { openPower, openResize } from "./power.ts";
+import { openPower } from "./power.ts";
 import { openPrices } from "./prices.ts";
-import { removalOn } from "./remove.ts";
+import { openRemove } from "./remove.ts";
 import { listServers } from "./servers.ts";
+import { openShared } from "./shared.ts";
 import { serverType } from "./sizes.ts";
 
 /** Servers of Hetzner Cloud, with the token in HCLOUD_TOKEN. */
@@ -32,7 +31,7 @@ export const hetzner: ProviderPlugin = {
   },
   sizeOf: serverType,
   fileFaults,
-  open: async (context) => openServers(openCloud(context, fetch)),
+  open: async (context) => openServers(openCloud(context)),
 };
 
 function openServers(cloud: Cloud): Provider {
@@ -50,10 +49,9 @@ function openServers(cloud: Cloud): Provider {
       return [...new Set(servers.flatMap((server) => machineOf(server)?.clusterId ?? []))];
     },
     create: (requests, signal) => createMachines(cloud, requests, signal),
-    remove: (machines, signal) => removeWith(removalOn(cloud), machines, signal),
+    remove: openRemove(cloud),
     shared: openShared(cloud),
-    power: openPower(cloud),
-    resize: openResize(cloud),
+    ...openPower(cloud),
     addresses: openAddresses(cloud),
     prices: openPrices(cloud),
     [Symbol.asyncDispose]: async () => {},

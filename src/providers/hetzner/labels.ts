@@ -1,21 +1,25 @@
+import { z } from "zod";
 import { digest } from "../../util/digest.ts";
 import type { MachineRequest } from "../provider.ts";
 
 /** The user's own labels must not begin with this. */
 export const labelPrefix = "belt-";
 
-/** What a server's labels say about it; a server without all of them is not ours. */
-export interface Marks {
-  readonly clusterId: string;
-  readonly clusterName: string;
-  readonly name: string;
-  readonly group: string;
-  readonly specHash: string;
+/** The labels of a machine. */
+const marksSchema = z.object({
+  clusterId: z.string(),
+  clusterName: z.string(),
+  name: z.string(),
+  group: z.string(),
+  specHash: z.string(),
   /** As requested: a server shows the id of an image, and a snapshot has no name. */
-  readonly image: string;
-  /** Tells the host key that the server got, and so the call that created it. */
-  readonly key: string;
-}
+  image: z.string(),
+  /** Identifies the host key that the server got, and so the call that created it. */
+  key: z.string(),
+});
+
+/** What a server's labels say about it; a server without all of them is not ours. */
+export type Marks = z.infer<typeof marksSchema>;
 
 const names = {
   clusterId: "belt-cluster-id",
@@ -26,6 +30,7 @@ const names = {
   image: "belt-image",
   key: "belt-key",
 } as const;
+const fields = marksSchema.keyof().options;
 
 /** The labels of everything that a cluster has in the project. */
 export function clusterLabels(cluster: Pick<Marks, "clusterId" | "clusterName">): Readonly<Record<string, string>> {
@@ -34,14 +39,7 @@ export function clusterLabels(cluster: Pick<Marks, "clusterId" | "clusterName">)
 
 /** The labels that mark a server as a machine. */
 export function serverLabels(marks: Marks): Readonly<Record<string, string>> {
-  return {
-    ...clusterLabels(marks),
-    [names.name]: marks.name,
-    [names.group]: marks.group,
-    [names.specHash]: marks.specHash,
-    [names.image]: marks.image,
-    [names.key]: marks.key,
-  };
+  return Object.fromEntries(fields.map((field) => [names[field], marks[field]]));
 }
 
 /** The labels of the address that is reserved for a machine. */
@@ -58,13 +56,7 @@ export function machineIn(labels: Readonly<Record<string, string>>): string {
 
 /** What a server's labels say, if they mark it as a machine. */
 export function readMarks(labels: Readonly<Record<string, string>>): Marks | undefined {
-  const [clusterId, clusterName, name] = [labels[names.clusterId], labels[names.clusterName], labels[names.name]];
-  const [group, specHash, image] = [labels[names.group], labels[names.specHash], labels[names.image]];
-  const key = labels[names.key];
-  if (clusterId === undefined || clusterName === undefined || name === undefined || group === undefined)
-    return undefined;
-  if (specHash === undefined || image === undefined || key === undefined) return undefined;
-  return { clusterId, clusterName, name, group, specHash, image, key };
+  return marksSchema.safeParse(Object.fromEntries(fields.map((field) => [field, labels[names[field]]]))).data;
 }
 
 /** The mark of a host key. */

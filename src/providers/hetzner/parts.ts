@@ -1,10 +1,10 @@
 import { z } from "zod";
-import type { Clock } from "../../util/async/clock.ts";
-import { mayHaveHappened } from "../cloud/fault.ts";
-import type { Client } from "./client.ts";
-import { codeOf } from "./errors.ts";
+import type { Waiter } from "../../util/async/wait.ts";
+import { hasCode } from "../cloud/api/fault.ts";
+import { removeWhenUnused, repeatIfLost } from "../cloud/waits.ts";
+import type { Client } from "./api/client.ts";
+import { unlessNotFound } from "./api/errors.ts";
 import { ofCluster } from "./labels.ts";
-import { unlessGone } from "./servers.ts";
 
 /** What a cluster has besides its servers, as the API names its lists. */
 export type PartKind = "firewalls" | "networks" | "placement_groups" | "primary_ips" | "ssh_keys";
@@ -15,7 +15,7 @@ export interface Part {
   readonly name: string;
 }
 
-const words: Readonly<Record<PartKind, string>> = {
+const nouns: Readonly<Record<PartKind, string>> = {
   firewalls: "firewall",
   networks: "network",
   placement_groups: "placement group",
@@ -23,11 +23,10 @@ const words: Readonly<Record<PartKind, string>> = {
   ssh_keys: "SSH key",
 };
 
-/** How long a part may still be in use after its servers left the list, and the pause between attempts to remove it. */
+/** How long a part may still be in use after its servers left the list. */
 const releasingMs = 3 * 60_000;
-const pauseMs = 5000;
 
-/** What a cluster has of one kind. */
+/** The cluster's resources of one type. */
 export async function listParts<T extends Part>(
   client: Client,
   kind: PartKind,
@@ -35,7 +34,7 @@ export async function listParts<T extends Part>(
   signal: AbortSignal,
 ): Promise<readonly T[]> {
   const query = { label_selector: ofCluster(clusterId) };
-  return await client.list({ kind, query, item }, { doing: `list the ${words[kind]}s` }, signal);
+  return await client.list({ kind, query, item }, { doing: `list the ${nouns[kind]}s` }, signal);
 }
 
 /** Creates a part. After a lost reply the call is repeated; if the API then says that the name is taken, the first one took effect. */
@@ -45,34 +44,23 @@ export async function makePart(
   body: { readonly name: string; readonly [field: string]: unknown },
   signal: AbortSignal,
 ): Promise<void> {
-  const about = { doing: `create the ${words[kind]} ${body.name}` };
+  const about = { doing: `create the ${nouns[kind]} ${body.name}` };
   const post = () => client.send({ method: "POST", path: `/${kind}`, body }, z.unknown(), about, signal);
-  await post().catch(async (error: unknown) => {
-    signal.throwIfAborted();
-    if (!mayHaveHappened(error)) throw error;
-    await post().catch((again: unknown) => {
-      if (codeOf(again) !== "uniqueness_error") throw again;
-    });
-  });
+  await repeatIfLost(post, signal, (error) => hasCode(error, /^uniqueness_error$/));
 }
 
 /** Removes a part once nothing uses it any more. Resolves with what it was, in the user's words. */
 export async function removePart(
-  { client, clock }: { readonly client: Client; readonly clock: Clock },
+  cloud: Waiter & { readonly client: Client },
   kind: PartKind,
   { id, name }: Part,
   signal: AbortSignal,
 ): Promise<string> {
-  const about = { doing: `remove the ${words[kind]} ${name}` };
+  const what = `the ${nouns[kind]} ${name}`;
   const call = { method: "DELETE", path: `/${kind}/${id}` } as const;
-  for (const until = clock.elapsed() + releasingMs; ; ) {
-    try {
-      await client.send(call, z.unknown(), about, signal).catch(unlessGone);
-      return `the ${words[kind]} ${name}`;
-    } catch (error) {
-      signal.throwIfAborted();
-      if (!/^(resource_in_use|locked|conflict)$/.test(codeOf(error) ?? "") || clock.elapsed() >= until) throw error;
-      await clock.sleep(pauseMs, signal);
-    }
-  }
+  const remove = () => cloud.client.send(call, z.unknown(), { doing: `remove ${what}` }, signal).catch(unlessNotFound);
+  const isInUse = (error: unknown): boolean => hasCode(error, /^(resource_in_use|locked|conflict)$/);
+  // The last attempt fails with Hetzner's own reason.
+  if (!(await removeWhenUnused(cloud, { what, ms: releasingMs, isInUse }, signal, remove))) await remove();
+  return what;
 }

@@ -1,76 +1,108 @@
-import { untilNextLook } from "../cloud/together.ts";
-import type { Machine, PowerControl, ResizeControl } from "../provider.ts";
-import { act, mustFind, reach } from "./actions.ts";
+import { z } from "zod";
+import { BeltError } from "../../util/errors.ts";
+import { hasCode, mayHaveHappened, unless } from "../cloud/api/fault.ts";
+import { goesOff, machineMissing, withResize } from "../cloud/power.ts";
+import { retryWhile, waitForAction } from "../cloud/waits.ts";
+import type { Machine, PowerControl } from "../provider.ts";
 import type { Cloud } from "./cloud.ts";
 import { optionsOf } from "./options.ts";
 import type { Server } from "./servers.ts";
+import { actionSchema } from "./servers.ts";
 import { serverType } from "./sizes.ts";
 
-/** How long one action may take. */
-const withinMs = 5 * 60_000;
-/** How long a server may take to shut down after it was asked to, and how often that is checked. */
-const shutdownMs = 60_000;
-const lookEveryMs = 3000;
-
-const isOn = ({ status }: Server): boolean => status === "running";
-const isOff = ({ status }: Server): boolean => status === "off";
-
-/** Power control of servers: a clean shutdown if the operating system responds, otherwise a hard power-off. They keep their addresses. */
-export function openPower(cloud: Cloud): PowerControl {
-  return {
-    start: (machine, signal) => powerOn(cloud, machine, signal),
-    stop: (machine, signal) => powerOff(cloud, machine, signal),
-    restart: async (machine, signal) => {
-      if (isOff(await mustFind(cloud, machine, signal))) return await powerOn(cloud, machine, signal);
-      await act(cloud, machine, { doing: `restart ${machine.name}`, action: "reboot", withinMs }, signal);
-    },
-  };
-}
-
-/** Powers a server on; does nothing if it is on. */
-export async function powerOn(cloud: Cloud, machine: Machine, signal: AbortSignal): Promise<void> {
-  const goal = { doing: `power on ${machine.name}`, action: "poweron", withinMs, isReached: isOn };
-  await reach(cloud, machine, goal, signal);
-}
-
-/** Powers a server off; does nothing if it is off. */
-export async function powerOff(cloud: Cloud, machine: Machine, signal: AbortSignal): Promise<void> {
-  if (isOff(await mustFind(cloud, machine, signal))) return;
-  const { clock } = cloud;
-  // The action ends when the operating system was asked, not when it did.
-  await act(cloud, machine, { doing: `shut down ${machine.name}`, action: "shutdown", withinMs }, signal);
-  for (
-    const until = clock.elapsed() + shutdownMs;
-    clock.elapsed() < until;
-    await untilNextLook(clock, lookEveryMs, signal)
-  )
-    if (isOff(await mustFind(cloud, machine, signal))) return;
-  const goal = { doing: `power off ${machine.name}`, action: "poweroff", withinMs, isReached: isOff };
-  await reach(cloud, machine, goal, signal);
+/** An action on a server. */
+interface ServerAction {
+  /** The end of "Hetzner could not …": `power on node1`. */
+  readonly doing: string;
+  /** The action's name in its path: `poweron`. */
+  readonly action: string;
+  readonly body?: object;
+  /** Five minutes by default. */
+  readonly timeoutMs?: number;
 }
 
 /** How long a resize may take: the server moves to another host. */
 const resizeMs = 30 * 60_000;
 
-/** A server is resized while it is off. Its disk keeps its size, so that it can go back, unless the file says that it grows. */
-export function openResize(cloud: Cloud): ResizeControl {
-  return {
-    restarts: true,
-    resize: async (machine, size, signal) => {
-      const type = serverType(size);
-      const hasIt = ({ server_type }: Server): boolean => server_type.name === type;
-      if (!hasIt(await mustFind(cloud, machine, signal))) {
-        await powerOff(cloud, machine, signal);
-        const body = { server_type: type, upgrade_disk: optionsOf(cloud.options).growDisk };
-        const doing = `resize ${machine.name} to ${type}`;
-        const goal = { doing, action: "change_type", body, withinMs: resizeMs, isReached: hasIt };
-        await reach(cloud, machine, goal, signal).catch(async (error: unknown) => {
-          // Power the machine back on even if the size is not available.
-          if (!signal.aborted && machine.state.kind === "running") await powerOn(cloud, machine, signal);
-          throw error;
-        });
-      }
-      if (machine.state.kind === "running") await powerOn(cloud, machine, signal);
+const isOn = ({ status }: Server): boolean => status === "running";
+const isOff = ({ status }: Server): boolean => status === "off";
+
+/**
+ * Power control of servers: a clean shutdown if the operating system responds, otherwise a hard power-off. They keep their addresses.
+ * In a resize, the disk keeps its size, so that the server can go back, unless the file says that it grows.
+ */
+export function openPower(cloud: Cloud): ReturnType<typeof withResize> {
+  const power: PowerControl = {
+    start: (machine, signal) =>
+      reach(cloud, machine, isOn, { doing: `power on ${machine.name}`, action: "poweron" }, signal),
+    stop: async (machine, signal) => {
+      const isDown = async () => isOff(await mustFind(cloud, machine, signal));
+      if (await isDown()) return;
+      // The action ends when the operating system was asked, not when it did.
+      await act(cloud, machine, { doing: `shut down ${machine.name}`, action: "shutdown" }, signal);
+      if (await goesOff(cloud.clock, signal, isDown)) return;
+      await reach(cloud, machine, isOff, { doing: `power off ${machine.name}`, action: "poweroff" }, signal);
+    },
+    restart: async (machine, signal) => {
+      if (isOff(await mustFind(cloud, machine, signal))) return await power.start(machine, signal);
+      await act(cloud, machine, { doing: `restart ${machine.name}`, action: "reboot" }, signal);
     },
   };
+  return withResize(power, async (machine, size, signal) => {
+    const type = serverType(size);
+    const hasIt = ({ server_type }: Server): boolean => server_type.name === type;
+    if (hasIt(await mustFind(cloud, machine, signal))) return undefined;
+    const body = { server_type: type, upgrade_disk: optionsOf(cloud.options).growDisk };
+    const action = { doing: `resize ${machine.name} to ${type}`, action: "change_type", body, timeoutMs: resizeMs };
+    return () => reach(cloud, machine, hasIt, action, signal);
+  });
+}
+
+/** Whether a server is still busy with another action. */
+export function isBusy(error: unknown): boolean {
+  return hasCode(error, /^(locked|conflict)$/);
+}
+
+/** The server of a machine as it is now. @throws BeltError `machine.missing`. */
+export async function mustFind({ lookup }: Cloud, machine: Machine, signal: AbortSignal): Promise<Server> {
+  const server = await lookup.query(machine, signal);
+  if (server && server.status !== "deleting") return server;
+  throw machineMissing(`the server of ${machine.name} is gone`);
+}
+
+/**
+ * Repeats an action until the server is in the desired state. The server is checked before each action, in case a call with a lost
+ * reply, or someone else, already did it.
+ *
+ * @throws BeltError `machine.missing`, `machine.failed`; the last refusal.
+ */
+async function reach(
+  cloud: Cloud,
+  machine: Machine,
+  isReached: (server: Server) => boolean,
+  action: ServerAction,
+  signal: AbortSignal,
+): Promise<void> {
+  for (let attempt = 1; !isReached(await mustFind(cloud, machine, signal)); attempt += 1) {
+    if (attempt > 3)
+      throw new BeltError("machine.failed", `Hetzner could not ${action.doing}`, {
+        hint: "Check it in the project's console at https://console.hetzner.com, then run the same command again.",
+      });
+    await act(cloud, machine, action, signal);
+  }
+}
+
+/** Starts an action, and waits until it ends. If the reply is lost, it may or may not have begun. */
+async function act(
+  { client, clock, actions }: Cloud,
+  { id }: Machine,
+  { doing, action, body = {}, timeoutMs = 5 * 60_000 }: ServerAction,
+  signal: AbortSignal,
+): Promise<void> {
+  const call = { method: "POST", path: `/servers/${id}/actions/${action}`, body } as const;
+  const begin = () => client.send(call, z.object({ action: actionSchema }), { doing }, signal);
+  const begun = await retryWhile(isBusy, clock, signal, begin).catch(unless(mayHaveHappened));
+  if (!begun) return;
+  const hasEnded = async () => (await actions.query(begun.action.id, signal))?.status !== "running";
+  await waitForAction(clock, { cloud: "Hetzner", doing, timeoutMs, everyMs: 3000 }, signal, hasEnded);
 }

@@ -1,11 +1,14 @@
 import { z } from "zod";
-import type { Clock } from "../../util/async/clock.ts";
+import type { Waiter } from "../../util/async/wait.ts";
 import { BeltError } from "../../util/errors.ts";
+import { Cache } from "../cloud/api/cache.ts";
+import { removedMeanwhile } from "../cloud/api/explain.ts";
 import { namedIn } from "../cloud/existing-firewalls.ts";
-import { storedKeys } from "../cloud/key-fingerprint.ts";
-import { nameFor } from "../cloud/names.ts";
+import { storedKeys } from "../cloud/keys.ts";
+import type { Tenant } from "../cloud/names.ts";
+import { nameFor, tenantOf } from "../cloud/names.ts";
 import type { MachineRequest, ProviderSpec } from "../provider.ts";
-import type { Client } from "./client.ts";
+import type { Client } from "./api/client.ts";
 import { clusterLabels, ofCluster } from "./labels.ts";
 import { optionsOf } from "./options.ts";
 import { listParts, makePart, type Part, removePart } from "./parts.ts";
@@ -35,17 +38,10 @@ interface Found {
   readonly firewalls: readonly Part[];
 }
 
-/** The cluster and its options, from a request or from what the provider is told. */
-interface Tenant {
-  readonly clusterId: string;
-  readonly clusterName: string;
-  readonly options: unknown;
-}
-
 /** The network, the SSH keys and the placement groups of clusters. */
-export class Ground {
+export class Resources {
   readonly #client: Client;
-  readonly #found = new Map<string, Promise<Found>>();
+  readonly #found = new Cache<Found>();
 
   constructor(client: Client) {
     this.#client = client;
@@ -63,22 +59,22 @@ export class Ground {
     const tenant = tenantOf(spec);
     const { network: named } = optionsOf(tenant.options);
     if (named === undefined) return { range: rangeOf(tenant), hasWayOut: false };
-    const { network } = await this.#look(tenant, signal);
+    const { network } = await this.#load(tenant, signal);
     if (!network) throw noNetwork(named);
     const hasWayOut = network.routes?.some(({ destination }) => destination === "0.0.0.0/0") ?? false;
     return { range: network.ip_range, hasWayOut };
   }
 
   /** Which of these firewalls, by name or id, do not exist. Calls nothing if there are none. */
-  async missingFirewalls(words: readonly string[], signal: AbortSignal): Promise<readonly string[]> {
-    return words.length === 0 ? [] : namedIn(await this.#listFirewalls(signal), words).missing;
+  async missingFirewalls(names: readonly string[], signal: AbortSignal): Promise<readonly string[]> {
+    return names.length === 0 ? [] : namedIn(await this.#listFirewalls(signal), names).missing;
   }
 
   /** What `ensure` would do, in the user's words. Keys are created by the first change; until then only their absence can be told. */
   async inspect(spec: ProviderSpec, signal: AbortSignal): Promise<readonly string[]> {
     const tenant = tenantOf(spec);
     const { region, network } = optionsOf(tenant.options);
-    const found = await this.#look(tenant, signal);
+    const found = await this.#load(tenant, signal);
     const hasKey = found.keys.some(({ name }) => name.startsWith(nameFor(spec)));
     return [
       ...(found.network || network !== undefined
@@ -93,7 +89,7 @@ export class Ground {
   async ensure(spec: ProviderSpec, signal: AbortSignal): Promise<void> {
     const tenant = tenantOf(spec);
     const { region: network_zone, network } = optionsOf(tenant.options);
-    const found = await this.#look(tenant, signal);
+    const found = await this.#load(tenant, signal);
     if (!found.network && network !== undefined) throw noNetwork(network);
     const labels = clusterLabels(spec);
     const ip_range = rangeOf(tenant);
@@ -114,41 +110,40 @@ export class Ground {
 
   /** What the server of a request refers to. @throws BeltError `provider.refused` if something of it was removed meanwhile. */
   async referencesOf(request: MachineRequest, signal: AbortSignal): Promise<References> {
-    const looking = this.#found.get(request.clusterId) ?? this.#look(request, signal);
-    this.#found.set(request.clusterId, looking);
-    looking.catch(() => this.#found.delete(request.clusterId));
-    const { network, keys, groups, firewalls } = await looking;
-    const wanted = storedKeys(request.authorizedKeys).map(({ fingerprint }) => fingerprint);
-    const ssh_keys = keys.flatMap(({ id, fingerprint }) => (wanted.includes(fingerprint) ? [id] : []));
+    const { network, keys, groups, firewalls } = await this.#found.get(request.clusterId, () =>
+      this.#load(request, signal),
+    );
+    const desired = storedKeys(request.authorizedKeys).map(({ fingerprint }) => fingerprint);
+    const ssh_keys = keys.flatMap(({ id, fingerprint }) => (desired.includes(fingerprint) ? [id] : []));
     const groupName = spreadName(request);
     const group = groups.find(({ name }) => name === groupName);
-    const { firewalls: words = [] } = optionsOf(request.options);
-    const given = namedIn(firewalls, words);
-    const isWhole = ssh_keys.length === wanted.length && given.missing.length === 0;
+    const { firewalls: names = [] } = optionsOf(request.options);
+    const existing = namedIn(firewalls, names);
+    const isWhole = ssh_keys.length === desired.length && existing.missing.length === 0;
     if (!network || !isWhole || (groupName !== undefined && !group)) {
       this.#found.delete(request.clusterId);
-      throw notThere(request);
+      throw removedMeanwhile("the network, an SSH key, a placement group or a firewall", request);
     }
     return {
       networks: [network.id],
       ssh_keys,
       ...(group ? { placement_group: group.id } : {}),
-      ...(words.length > 0 ? { firewalls: given.found.map(({ id }) => ({ firewall: id })) } : {}),
+      ...(names.length > 0 ? { firewalls: existing.found.map(({ id }) => ({ firewall: id })) } : {}),
     };
   }
 
   /** Removes what beltkit made for a cluster. Resolves with what that was, in the user's words. */
-  async remove(clusterId: string, clock: Clock, signal: AbortSignal): Promise<readonly string[]> {
+  async remove(clusterId: string, waiter: Waiter, signal: AbortSignal): Promise<readonly string[]> {
     this.#found.delete(clusterId);
     const client = this.#client;
     const removed: string[] = [];
     for (const kind of ["networks", "placement_groups", "ssh_keys"] as const)
       for (const part of await listParts(client, kind, { clusterId, item: partSchema }, signal))
-        removed.push(await removePart({ client, clock }, kind, part, signal));
+        removed.push(await removePart({ ...waiter, client }, kind, part, signal));
     return removed;
   }
 
-  async #look(tenant: Tenant, signal: AbortSignal): Promise<Found> {
+  async #load(tenant: Tenant, signal: AbortSignal): Promise<Found> {
     const { clusterId, options } = tenant;
     const { network: named } = optionsOf(options);
     const query = named === undefined ? { label_selector: ofCluster(clusterId) } : {};
@@ -167,32 +162,19 @@ export class Ground {
   }
 }
 
-/** The cluster itself; its machines differ in their image and zones at most. */
-function tenantOf({ clusterId, clusterName, options, requests }: ProviderSpec): Tenant {
-  return { clusterId, clusterName, options: requests[0]?.options ?? options };
-}
-
 function rangeOf({ options }: Tenant): string {
   return optionsOf(options).ipRange ?? "10.98.0.0/16";
 }
 
 function missingGroups(spec: ProviderSpec, { groups }: Found): readonly string[] {
-  const wanted = new Set(spec.requests.flatMap((request) => spreadName({ ...spec, ...request }) ?? []));
-  return [...wanted].filter((wantedName) => !groups.some(({ name }) => name === wantedName));
+  const desired = new Set(spec.requests.flatMap((request) => spreadName({ ...spec, ...request }) ?? []));
+  return [...desired].filter((desiredName) => !groups.some(({ name }) => name === desiredName));
 }
 
 function noNetwork(network: string): BeltError {
   return new BeltError("provider.refused", `there is no network ${network} in the project`, {
     hint: "Correct hetzner.network in the cluster file, or remove it to use a network of the cluster's own.",
   });
-}
-
-function notThere({ clusterName }: MachineRequest): BeltError {
-  return new BeltError(
-    "provider.refused",
-    `the network, an SSH key, a placement group or a firewall of the cluster ${clusterName} does not exist`,
-    { hint: "It was removed while machines were being created. Run the same command again to recreate it." },
-  );
 }
 
 /**

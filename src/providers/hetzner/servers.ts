@@ -1,6 +1,7 @@
 import { z } from "zod";
-import type { Client } from "./client.ts";
-import { codeOf } from "./errors.ts";
+import { chunks } from "../cloud/create.ts";
+import type { Client } from "./api/client.ts";
+import { unlessNotFound } from "./api/errors.ts";
 
 const serverSchema = z.object({
   id: z.int(),
@@ -62,7 +63,7 @@ export async function findServer(client: Client, id: string, signal: AbortSignal
   const schema = z.object({ server: serverSchema });
   return await client
     .send(call, schema, { doing: `read server ${id}` }, signal)
-    .then(({ server }) => server, unlessGone);
+    .then(({ server }) => server, unlessNotFound);
 }
 
 /** Orders the server of a machine, which boots later. The API refuses a second one with the same name. */
@@ -80,11 +81,22 @@ export async function orderServer(
 /** Deletes one server; does nothing if it is already gone. */
 export async function deleteServer(client: Client, id: string, signal: AbortSignal): Promise<void> {
   const call = { method: "DELETE", path: `/servers/${id}` } as const;
-  await client.send(call, z.unknown(), { doing: `delete server ${id}` }, signal).catch(unlessGone);
+  await client.send(call, z.unknown(), { doing: `delete server ${id}` }, signal).catch(unlessNotFound);
 }
 
-/** For calls about something that need not exist any more. */
-export function unlessGone(error: unknown): undefined {
-  if (codeOf(error) === "not_found") return undefined;
-  throw error;
+export type Action = z.infer<typeof actionSchema>;
+
+/** Actions by their ids, in their order; one call for each page of 50. */
+export async function findActions(
+  client: Client,
+  ids: readonly number[],
+  signal: AbortSignal,
+): Promise<readonly (Action | undefined)[]> {
+  const schema = z.object({ actions: z.array(actionSchema) });
+  const found: Action[] = [];
+  for (const page of chunks(ids, 50)) {
+    const path = `/actions?per_page=50&${page.map((id) => `id=${id}`).join("&")}`;
+    found.push(...(await client.send({ method: "GET", path }, schema, { doing: "read actions" }, signal)).actions);
+  }
+  return ids.map((id) => found.find((action) => action.id === id));
 }

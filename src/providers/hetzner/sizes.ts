@@ -1,4 +1,4 @@
-import { sizeIn, type Tiers } from "../cloud/tiers.ts";
+import { sizeIn, type Tiers } from "../cloud/catalog.ts";
 
 /** For sizes given as memory: the cheapest x86 server type with that much. Source: Hetzner's price list. */
 const tiers: Tiers = [

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { hostNamePart } from "../../../src/providers/aws/create.ts";
-import { isImageName, loginOf, newest, searchFor } from "../../../src/providers/aws/image-names.ts";
+import { isImageName, loginOf, newest, searchFor } from "../../../src/providers/aws/images.ts";
 import { aws } from "../../../src/providers/aws/index.ts";
 import type { Instance } from "../../../src/providers/aws/instances.ts";
 import { machineOf } from "../../../src/providers/aws/map.ts";
@@ -8,7 +8,7 @@ import { awsOptions, zoneIn } from "../../../src/providers/aws/options.ts";
 import { policy } from "../../../src/providers/aws/policy.ts";
 import { instanceType } from "../../../src/providers/aws/sizes.ts";
 import { type Marks, readMarks, tagsFor } from "../../../src/providers/aws/tags.ts";
-import { TokenBucket } from "../../../src/providers/cloud/token-bucket.ts";
+import { TokenBucket } from "../../../src/providers/cloud/api/rate-limits.ts";
 import { FakeClock } from "../../support/clock.ts";
 
 test.each([

@@ -3,7 +3,7 @@ import { candidatesFor } from "../../../src/providers/azure/candidates.ts";
 import { parseImage } from "../../../src/providers/azure/image-names.ts";
 import { azure } from "../../../src/providers/azure/index.ts";
 import { machineOf } from "../../../src/providers/azure/map.ts";
-import { subnetId, subnetPlace } from "../../../src/providers/azure/network/network-names.ts";
+import { subnetId, subnetRef } from "../../../src/providers/azure/network/network-names.ts";
 import { azureOptions } from "../../../src/providers/azure/options.ts";
 import { policy } from "../../../src/providers/azure/policy.ts";
 import { readSettings } from "../../../src/providers/azure/settings.ts";
@@ -71,7 +71,7 @@ describe("a subnet", () => {
       "net/virtualNetworks/corp/subnets/apps",
     ],
   ])("%s is in %s", (subnet, id) => {
-    const place = subnetPlace({ ...tenant, options: subnet === undefined ? {} : { subnet } }, "shop");
+    const place = subnetRef({ ...tenant, options: subnet === undefined ? {} : { subnet } }, "shop");
     expect(subnetId("s", place)).toBe(
       `/subscriptions/s/resourceGroups/${id.replace("/virtual", "/providers/Microsoft.Network/virtual")}`,
     );

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { networkFault } from "../../../src/providers/cloud/fault.ts";
+import { networkFault } from "../../../src/providers/cloud/api/fault.ts";
 
 it.each([
   ["ECONNRESET", "lost", "the connection broke"],

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { Budget } from "../../../src/providers/cloud/budget.ts";
-import { CallFailed } from "../../../src/providers/cloud/fault.ts";
-import type { ApiCall, Fetch } from "../../../src/providers/cloud/json-api.ts";
+import { CallFailed } from "../../../src/providers/cloud/api/fault.ts";
+import type { ApiCall, Fetch } from "../../../src/providers/cloud/api/json-api.ts";
+import { Budget } from "../../../src/providers/cloud/api/rate-limits.ts";
 import { openTransport } from "../../../src/providers/digitalocean/api/client.ts";
 import { Secret } from "../../../src/util/secret.ts";
 import { FakeClock } from "../../support/clock.ts";

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { storedKeys } from "../../../src/providers/cloud/key-fingerprint.ts";
+import { storedKeys } from "../../../src/providers/cloud/keys.ts";
 import { isNameOf, nameFor } from "../../../src/providers/cloud/names.ts";
-import { secretIn } from "../../../src/providers/cloud/user-data-problems.ts";
+import { secretIn } from "../../../src/providers/cloud/user-data.ts";
 import { imageOrder, imageSlug } from "../../../src/providers/digitalocean/images.ts";
 import { digitalocean } from "../../../src/providers/digitalocean/index.ts";
 import { machineOf } from "../../../src/providers/digitalocean/map.ts";

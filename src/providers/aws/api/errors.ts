@@ -1,6 +1,7 @@
-import { BeltError, type ErrorCode } from "../../../util/errors.ts";
-import type { Fault } from "../../cloud/fault.ts";
-import { type Answer, type Callee, errorFrom, messageWithoutAnswer, type Words } from "../../cloud/messages.ts";
+import { BeltError } from "../../../util/errors.ts";
+import type { Explainer, Explanation } from "../../cloud/api/explain.ts";
+import { requestIn } from "../../cloud/api/explain.ts";
+import type { Answer } from "../../cloud/api/fault.ts";
 
 /** What a call does, for messages. */
 export interface About {
@@ -8,54 +9,46 @@ export interface About {
   readonly doing: string;
   /** The action, without the service: `RunInstances`. */
   readonly action: string;
-  /** How many instances it covers, for actions whose limit counts instances; 1 by default. */
-  readonly instances?: number;
-  /** Whether a second call would have the effect twice. */
-  readonly once?: true;
-}
-
-/** A call that was never sent, because credentials or the region are missing. */
-interface Unsigned {
-  readonly kind: "unsigned";
-  readonly reason: string;
 }
 
 /** The page where higher quotas are requested. */
 export const quotasPage = "https://console.aws.amazon.com/servicequotas/home/services/ec2/quotas";
-const otherHint = "Correct the cluster file, then run the same command again.";
-const statusHint = "Check https://health.aws.amazon.com, then run the same command again.";
 /** The hint for missing capacity. */
 export const roomHint =
   "Allow more zones (groups.*.zones) or other sizes (aws.otherSizes) in the cluster file, or try again later.";
 const credentialsHint =
   "Sign in with aws configure or aws sso login, or export AWS_PROFILE=…, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. `belt policy aws` prints the permissions they need.";
 
-/** Whether a fault reports too many calls. */
-export function isThrottled(fault: Fault): boolean {
-  return (
-    fault.kind === "answer" && /^(RequestLimitExceeded|Throttl|RequestThrottled|EC2ThrottledException)/.test(fault.id)
-  );
-}
+/** The codes for too many calls. */
+export const throttled = /^(RequestLimitExceeded|Throttl|RequestThrottled|EC2ThrottledException)/;
 
-/** Whether a fault reports that there is no capacity now, for that zone and type. */
-export function isCapacity(fault: Fault): boolean {
-  return (
-    fault.kind === "answer" &&
-    /^(Insufficient(Instance|Host|)Capacity|InsufficientFreeAddressesInSubnet|Unsupported|SpotMaxPriceTooLow)$/.test(
-      fault.id,
-    )
-  );
-}
+/** The codes for no capacity now, for that zone and type. */
+export const noCapacity =
+  /^(Insufficient(Instance|Host|)Capacity|InsufficientFreeAddressesInSubnet|Unsupported|SpotMaxPriceTooLow)$/;
 
-/** A failed call in the user's words: what could not be done, and what to do about it. The fault stays as the cause. */
-export function explain(fault: Fault | Unsigned, about: About): BeltError {
-  if (fault.kind === "unsigned") return unsigned(fault);
-  const words =
-    fault.kind === "answer" ? messageOfAnswer(fault, about) : messageWithoutAnswer(fault, about.doing, callee);
-  return errorFrom(fault, words);
-}
+/** The codes for something that does not exist: it is gone, or not visible yet. */
+export const notFound = /\.(NotFound|NotFoundException)$|^NatGatewayNotFound$|\.Unknown$/;
 
-function unsigned({ reason }: Unsigned): BeltError {
+/** How EC2's failed calls are explained. */
+export const explainer: Explainer<About> = {
+  name: "EC2",
+  endpointVariable: "AWS_ENDPOINT_URL_EC2",
+  reach: "this host's network, the region, and AWS_ENDPOINT_URL_EC2 if it is set",
+  statusPage: "https://health.aws.amazon.com",
+  known: (answer, about) => {
+    const row = known.find(({ id }) => id.test(answer.id));
+    return row && { ...row, message: row.what(answer, about) };
+  },
+  quote: (answer) =>
+    answer.id.startsWith("Unknown")
+      ? `no reason given (status ${answer.status}${requestIn(answer)})`
+      : `${said(answer)} (${answer.id}${requestIn(answer)})`,
+  isGone: ({ id }) => id.endsWith("NotFound"),
+};
+
+/** The error for a call that was never sent, because credentials or the region are missing. */
+export function unsigned(error: unknown): BeltError {
+  const reason = error instanceof Error ? error.message : String(error);
   if (/region/i.test(reason))
     return new BeltError("provider.requirements", "no AWS region is set", {
       hint: "Set region in the aws block of the cluster file, or: export AWS_REGION=us-east-1",
@@ -66,19 +59,10 @@ function unsigned({ reason }: Unsigned): BeltError {
   return new BeltError("provider.requirements", message.replace(/\.$/, ""), { hint: credentialsHint });
 }
 
-const callee: Callee = {
-  name: "EC2",
-  reach: "this host's network, the region",
-  endpointVariable: "AWS_ENDPOINT_URL_EC2",
-};
-
-interface Known {
+interface Known extends Omit<Explanation, "message"> {
   readonly id: RegExp;
-  readonly code: ErrorCode;
   /** What EC2 could not do, or why. */
   readonly what: (fault: Answer, about: About) => string;
-  readonly hint: string;
-  readonly retryable?: boolean;
 }
 
 const refused =
@@ -93,7 +77,7 @@ const saying =
 /** EC2's replies by error code. Source: EC2's API reference, error codes. */
 const known: readonly Known[] = [
   {
-    id: /^(RequestLimitExceeded|Throttl|RequestThrottled|EC2ThrottledException)/,
+    id: throttled,
     code: "provider.unavailable",
     what: (_, { action }) => `this account has reached EC2's rate limit for ${action}`,
     hint: "Run the same command again in a minute. All users of the account in this region share its limits.",
@@ -211,37 +195,9 @@ const known: readonly Known[] = [
   },
 ];
 
-function messageOfAnswer(fault: Answer, about: About): Words {
-  const row = known.find(({ id }) => id.test(fault.id));
-  if (row) {
-    const { code, what, hint, retryable = false } = row;
-    return { code, message: what(fault, about), hint, retryable };
-  }
-  const details = fault.id.startsWith("Unknown")
-    ? `no reason given (status ${fault.status}${requestOf(fault)})`
-    : `${said(fault)} (${fault.id}${requestOf(fault)})`;
-  if (fault.status >= 500)
-    return {
-      code: "provider.unavailable",
-      message: `EC2 could not ${about.doing}: ${details}`,
-      hint: statusHint,
-      retryable: true,
-    };
-  const isGone = /NotFound$/.test(fault.id);
-  return {
-    code: "provider.refused",
-    message: `EC2 did not ${about.doing}: ${details}`,
-    hint: isGone ? "It may have been removed. Check with: belt refresh" : otherHint,
-  };
-}
-
 function said({ message }: Answer): string {
   return message
     .trim()
     .replace(/\s*Encoded authorization failure message:.*$/s, "")
     .replace(/\.$/, "");
-}
-
-function requestOf({ requestId }: Answer): string {
-  return requestId === undefined ? "" : `, request ${requestId}`;
 }

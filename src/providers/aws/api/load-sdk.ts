@@ -21,12 +21,12 @@ export interface SdkSettings {
  */
 export async function loadSdk({ region, profile, endpoint, env }: SdkSettings): Promise<Ec2> {
   const { EC2 } = await import("@aws-sdk/client-ec2");
-  const wantedRegion = region ?? given(env["AWS_REGION"]) ?? given(env["AWS_DEFAULT_REGION"]);
+  const chosenRegion = region ?? nonEmpty(env["AWS_REGION"]) ?? nonEmpty(env["AWS_DEFAULT_REGION"]);
   const credentials = profile === undefined ? keysIn(env) : undefined;
   const ec2 = new EC2({
     maxAttempts: 1,
     requestHandler: { httpsAgent: { proxyEnv: agentProxy(env) } },
-    ...(wantedRegion === undefined ? {} : { region: wantedRegion }),
+    ...(chosenRegion === undefined ? {} : { region: chosenRegion }),
     ...(profile === undefined ? {} : { profile }),
     ...(endpoint === undefined ? {} : { endpoint }),
     ...(credentials === undefined ? {} : { credentials }),
@@ -80,13 +80,13 @@ const okReply = z.object({
 /** The keys from the environment, unless it names a profile, which takes precedence, as always with the SDK. */
 function keysIn(env: ProviderContext["env"]) {
   const [id, secret, token] = [env["AWS_ACCESS_KEY_ID"], env["AWS_SECRET_ACCESS_KEY"], env["AWS_SESSION_TOKEN"]].map(
-    given,
+    nonEmpty,
   );
-  if (id === undefined || secret === undefined || given(env["AWS_PROFILE"]) !== undefined) return undefined;
+  if (id === undefined || secret === undefined || nonEmpty(env["AWS_PROFILE"]) !== undefined) return undefined;
   return { accessKeyId: id, secretAccessKey: secret, ...(token === undefined ? {} : { sessionToken: token }) };
 }
 
-function given(value: string | undefined): string | undefined {
+function nonEmpty(value: string | undefined): string | undefined {
   const text = value?.trim() ?? "";
   return text === "" ? undefined : text;
 }

@@ -17,7 +17,11 @@ const replySchema = z.object({ Quota: z.object({ Value: z.number() }) });
  */
 export async function readQuota(
   { ec2, clock }: { readonly ec2: Ec2; readonly clock: Clock },
-  { code, service, endpoint }: { readonly code: string; readonly service: string; readonly endpoint?: string },
+  {
+    code,
+    service,
+    endpoint,
+  }: { readonly code: string; readonly service: string; readonly endpoint: string | undefined },
   signal: AbortSignal,
 ): Promise<number | undefined> {
   const region = await ec2.config.region();

@@ -1,6 +1,6 @@
 import type { EC2 } from "@aws-sdk/client-ec2";
 import { z } from "zod";
-import { type Fault, networkFault } from "../../cloud/fault.ts";
+import { type Fault, networkFault } from "../../cloud/api/fault.ts";
 
 const named = z.object({ name: z.string(), message: z.string() });
 const answered = named.extend({
@@ -10,7 +10,7 @@ const answered = named.extend({
 const received = z.object({ $response: z.object({ statusCode: z.int() }) });
 
 /** The SDK's own errors before anything is sent: no credentials, or no region. */
-const unsigned = /^(CredentialsProviderError|TokenProviderError|CredentialsError)$|^Region is missing/;
+const unsignedErrors = /^(CredentialsProviderError|TokenProviderError|CredentialsError)$|^Region is missing/;
 
 /** A reply that does not come from EC2; the message says what it is. */
 export class ForeignReply extends Error {}
@@ -22,7 +22,7 @@ export class ForeignReply extends Error {}
 export function faultFrom(error: unknown, endpoint: string): Fault | undefined {
   if (error instanceof ForeignReply) return { kind: "unreadable", reason: error.message };
   const { data: own } = named.safeParse(plain(error));
-  if (own && (unsigned.test(own.name) || unsigned.test(own.message))) return undefined;
+  if (own && (unsignedErrors.test(own.name) || unsignedErrors.test(own.message))) return undefined;
   const { data: answer } = answered.safeParse(plain(error));
   if (answer) {
     const { httpStatusCode: status, requestId } = answer.$metadata;
@@ -31,17 +31,6 @@ export function faultFrom(error: unknown, endpoint: string): Fault | undefined {
   const { data: reply } = received.safeParse(plain(error));
   if (reply) return unreadable(reply.$response.statusCode);
   return networkFault(error, endpoint);
-}
-
-/** The fault without the secrets of the credentials, in case a server on the way put them into a reply. */
-export async function scrubbed(fault: Fault, { config }: Ec2): Promise<Fault> {
-  if (fault.kind !== "answer") return fault;
-  const { secretAccessKey, sessionToken } = await config.credentials();
-  const secrets = [secretAccessKey, sessionToken].filter((text) => text !== undefined && text !== "");
-  const scrub = (text: string): string =>
-    secrets.reduce((clean: string, secret) => clean.replaceAll(secret ?? "", "[secret]"), text);
-  const { id, message, requestId } = fault;
-  return { ...fault, id: scrub(id), message: scrub(message), requestId: requestId && scrub(requestId) };
 }
 
 function unreadable(status: number): Fault {

@@ -1,13 +1,12 @@
 import { z } from "zod";
-import { BeltError } from "../../../util/errors.ts";
+import { unlessCode } from "../../cloud/api/fault.ts";
 import { reservesAddress, unneededAddresses } from "../../cloud/reserved.ts";
 import type { Machine, ReservedAddresses } from "../../provider.ts";
-import { codeOf, onceSeen } from "../api/codes.ts";
+import { createOnce, onceSeen, removeOnceUnused } from "../api/client.ts";
 import type { Cloud } from "../cloud.ts";
 import { tagSchema } from "../instances.ts";
 import { optionsOf, ownTags } from "../options.ts";
-import { addressOfKey, clusterIdKey, clusterTags } from "../tags.ts";
-import { removeOnceUnused } from "./remove-vpcs.ts";
+import { addressOfKey, clusterTags, ofCluster } from "../tags.ts";
 
 const addressSchema = z.object({
   AllocationId: z.string(),
@@ -20,9 +19,6 @@ const addressSchema = z.object({
 /** An Elastic IP address. */
 type Address = z.infer<typeof addressSchema>;
 
-/** After a lost reply: the pauses before each check for the address that the call reserved. */
-const lookAfterMs: readonly number[] = [1000, 3000, 5000, 8000];
-
 /** Elastic IP addresses, each found by its tags: the cluster's id and the name of its machine. */
 export function openAddresses(cloud: Cloud): ReservedAddresses {
   return {
@@ -32,13 +28,13 @@ export function openAddresses(cloud: Cloud): ReservedAddresses {
       if (InstanceId !== machine.id) await associate(cloud, { AllocationId, InstanceId: machine.id }, signal);
       return { ...machine, publicAddress: PublicIp };
     },
-    release: async (clusterId, wanted, signal) => {
+    release: async (clusterId, desired, signal) => {
       const all = (await listAddresses(cloud, clusterId, signal)).map((one) => ({
         ...one,
         machine: nameOf(one),
         isInUse: one.AssociationId !== undefined,
       }));
-      return await releaseAll(cloud, unneededAddresses(all, wanted, optionsOf), signal);
+      return await releaseAll(cloud, unneededAddresses(all, desired, optionsOf), signal);
     },
   };
 }
@@ -54,52 +50,27 @@ export async function releaseAddresses(
 
 async function releaseAll(cloud: Cloud, all: readonly Address[], signal: AbortSignal): Promise<readonly string[]> {
   for (const { AllocationId, PublicIp } of all)
-    await removeOnceUnused(
-      cloud,
-      { what: `reserved address ${PublicIp}`, action: "ReleaseAddress" },
-      signal,
-      (ec2, options) => ec2.releaseAddress({ AllocationId }, options),
-    );
+    await removeOnceUnused(cloud, "releaseAddress", { AllocationId }, `reserved address ${PublicIp}`, signal);
   return all.map((one) => `the reserved address ${one.PublicIp} of ${nameOf(one)}`);
 }
 
 async function listAddresses({ client }: Cloud, clusterId: string, signal: AbortSignal): Promise<readonly Address[]> {
-  const about = { doing: "list reserved addresses", action: "DescribeAddresses" };
-  const input = { Filters: [{ Name: `tag:${clusterIdKey}`, Values: [clusterId] }] };
-  const schema = z.object({ Addresses: z.array(addressSchema).default([]) });
-  const asking = client.call(schema, (ec2, options) => ec2.describeAddresses(input, options), about, signal);
-  return await asking.then(
-    ({ Addresses }) => Addresses,
-    (error: unknown) => {
-      // Credentials with an older policy can neither see addresses nor have reserved any.
-      if (codeOf(error) === "UnauthorizedOperation") return [];
-      throw error;
-    },
-  );
+  const listing = { key: "Addresses", item: addressSchema, doing: "list reserved addresses" };
+  const all = client.list("describeAddresses", { Filters: ofCluster(clusterId) }, listing, signal);
+  // Credentials with an older policy can neither see addresses nor have reserved any.
+  return (await all.catch(unlessCode(/^UnauthorizedOperation$/))) ?? [];
 }
 
 /** The address of a machine's name. A second call would reserve a second one, so after a lost reply it is looked for first. */
 async function addressFor(cloud: Cloud, machine: Machine, options: unknown, signal: AbortSignal): Promise<Address> {
   const find = async (): Promise<Address | undefined> =>
     (await listAddresses(cloud, machine.clusterId, signal)).find((one) => nameOf(one) === machine.name);
-  const there = await find();
-  if (there) return there;
-  try {
-    return await allocate(cloud, machine, options, signal);
-  } catch (error) {
-    signal.throwIfAborted();
-    if (!(error instanceof BeltError && error.retryable)) throw error;
-    for (const pauseMs of lookAfterMs) {
-      await cloud.clock.sleep(pauseMs, signal);
-      const found = await find();
-      if (found) return found;
-    }
-    return await allocate(cloud, machine, options, signal);
-  }
+  return (
+    (await find()) ?? (await createOnce(cloud.clock, () => allocate(cloud, machine, options, signal), find, signal))
+  );
 }
 
 async function allocate({ client }: Cloud, machine: Machine, options: unknown, signal: AbortSignal): Promise<Address> {
-  const about = { doing: `reserve an address for ${machine.name}`, action: "AllocateAddress", once: true } as const;
   const Tags = [
     { Key: "Name", Value: machine.name },
     ...clusterTags(machine),
@@ -107,7 +78,7 @@ async function allocate({ client }: Cloud, machine: Machine, options: unknown, s
     ...ownTags(options),
   ];
   const input = { Domain: "vpc" as const, TagSpecifications: [{ ResourceType: "elastic-ip" as const, Tags }] };
-  return await client.call(addressSchema, (ec2, sending) => ec2.allocateAddress(input, sending), about, signal);
+  return await client.call("allocateAddress", input, addressSchema, `reserve an address for ${machine.name}`, signal);
 }
 
 /** Idempotent. The address that the instance had so far goes back to EC2. */
@@ -116,11 +87,9 @@ async function associate(
   link: { readonly AllocationId: string; readonly InstanceId: string },
   signal: AbortSignal,
 ): Promise<void> {
-  const about = { doing: `give instance ${link.InstanceId} its reserved address`, action: "AssociateAddress" };
+  const doing = `give instance ${link.InstanceId} its reserved address`;
   const input = { ...link, AllowReassociation: true };
-  await onceSeen(clock, signal, () =>
-    client.call(z.unknown(), (ec2, options) => ec2.associateAddress(input, options), about, signal),
-  );
+  await onceSeen(clock, signal, () => client.change("associateAddress", input, doing, signal));
 }
 
 function nameOf({ Tags }: Address): string {

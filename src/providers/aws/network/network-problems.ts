@@ -1,17 +1,16 @@
-import { isBeltError } from "../../../util/errors.ts";
-import { poolProblems } from "../../cloud/pools.ts";
-import { subnetProblems } from "../../cloud/subnet-room.ts";
+import { optionBlocks, poolProblems, refusalAsProblem, subnetProblems } from "../../cloud/check.ts";
+import type { Tenant } from "../../cloud/names.ts";
 import type { Problem, ProviderSpec } from "../../provider.ts";
-import type { Client } from "../client.ts";
+import type { Client } from "../api/client.ts";
 import { hasOwnVpc, optionsOf } from "../options.ts";
-import type { Ground, Tenant } from "./networks.ts";
+import type { Shared } from "../shared.ts";
+import type { Network } from "./networks.ts";
 import { missingGroups } from "./security-groups.ts";
-import type { SharedInfrastructure } from "./shared.ts";
 import { listRoutes, routesOf } from "./vpc-calls.ts";
 
 interface Around {
   readonly client: Client;
-  readonly ground: SharedInfrastructure;
+  readonly shared: Shared;
 }
 
 /**
@@ -23,13 +22,11 @@ export async function networkProblems(
   spec: ProviderSpec,
   signal: AbortSignal,
 ): Promise<readonly Problem[]> {
-  const { clusterId, clusterName, requests } = spec;
-  const all = requests.length > 0 ? requests.map(({ options }) => options) : [spec.options];
-  const distinct = new Map(all.map((options) => [JSON.stringify(options), options])).values();
-  const problems = [...distinct].map(async (options): Promise<readonly Problem[]> => {
+  const { clusterId, clusterName } = spec;
+  const problems = optionBlocks(spec).map(async (options): Promise<readonly Problem[]> => {
     const parsed = optionsOf(options);
     if (hasOwnVpc(parsed)) return poolProblems(spec, [parsed.ipRange]);
-    return await problemsOfGiven(around, spec, { clusterId, clusterName, options }, signal);
+    return await problemsOfExisting(around, spec, { clusterId, clusterName, options }, signal).catch(refusalAsProblem);
   });
   return [...(await roomProblems(around, spec, signal)), ...(await Promise.all(problems)).flat()];
 }
@@ -39,7 +36,7 @@ export async function networkProblems(
  * it; EC2 keeps the first four addresses of a subnet and the last one. Source: Amazon VPC's user guide, Subnet CIDR blocks.
  */
 async function roomProblems(
-  { ground }: Around,
+  { shared }: Around,
   { clusterId, clusterName, requests }: ProviderSpec,
   signal: AbortSignal,
 ): Promise<readonly Problem[]> {
@@ -49,38 +46,33 @@ async function roomProblems(
     const { ipRange } = optionsOf(options);
     const [address, prefix] = ipRange.split("/");
     if (!hasOwnVpc(optionsOf(options)) || some.length <= 2 ** (28 - Number(prefix)) - 5) return [];
-    const zones = await ground.networks.zonesFor({ clusterId, clusterName, options }, signal);
+    const zones = await shared.networks.zonesFor({ clusterId, clusterName, options }, signal);
     const room = { range: `${address}/${Number(prefix) + 4}`, subnets: zones.length, reserved: 5 };
     return subnetProblems(some.length, { ...room, hint: "Allow more zones, or name larger subnets in aws.subnets." });
   });
   return (await Promise.all(problems)).flat();
 }
 
-async function problemsOfGiven(
-  { client, ground }: Around,
+async function problemsOfExisting(
+  { client, shared }: Around,
   spec: ProviderSpec,
   tenant: Tenant,
   signal: AbortSignal,
 ): Promise<readonly Problem[]> {
-  try {
-    const given = await ground.networks.groundFor(tenant, signal);
-    const zones = await ground.networks.zonesFor(tenant, signal);
-    const bare = zones.filter((zone) => !given.subnets.has(zone));
-    return [
-      ...(bare.length === 0 ? [] : [noSubnet(bare, given)]),
-      ...(await groupProblems(client, given, optionsOf(tenant.options).securityGroups, signal)),
-      ...(await closedSubnets(client, given, { zones, isPublic: optionsOf(tenant.options).publicAddress }, signal)),
-      ...poolProblems(spec, given.ranges),
-    ];
-  } catch (error) {
-    if (!isBeltError(error, "provider.refused")) throw error;
-    return [{ message: error.message, hint: error.hint ?? "" }];
-  }
+  const network = await shared.networks.networkFor(tenant, signal);
+  const zones = await shared.networks.zonesFor(tenant, signal);
+  const bare = zones.filter((zone) => !network.subnets.has(zone));
+  return [
+    ...(bare.length === 0 ? [] : [noSubnet(bare, network)]),
+    ...(await groupProblems(client, network, optionsOf(tenant.options).securityGroups, signal)),
+    ...(await closedSubnets(client, network, { zones, isPublic: optionsOf(tenant.options).publicAddress }, signal)),
+    ...poolProblems(spec, network.ranges),
+  ];
 }
 
 async function groupProblems(
   client: Client,
-  { vpcId }: Ground,
+  { vpcId }: Network,
   ids: readonly string[],
   signal: AbortSignal,
 ): Promise<readonly Problem[]> {
@@ -94,7 +86,7 @@ async function groupProblems(
   ];
 }
 
-function noSubnet(zones: readonly string[], { subnets }: Ground): Problem {
+function noSubnet(zones: readonly string[], { subnets }: Network): Problem {
   return {
     message: `the network has no subnet in ${zones.join(", ")}`,
     hint: `It has subnets in ${[...subnets.keys()].sort().join(", ")}.`,
@@ -107,7 +99,7 @@ function noSubnet(zones: readonly string[], { subnets }: Ground): Problem {
  */
 async function closedSubnets(
   client: Client,
-  { vpcId, subnets }: Ground,
+  { vpcId, subnets }: Network,
   { zones, isPublic }: { readonly zones: readonly string[]; readonly isPublic: boolean },
   signal: AbortSignal,
 ): Promise<readonly Problem[]> {

@@ -1,38 +1,32 @@
 import { z } from "zod";
-import type { Clock } from "../../../util/async/clock.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { parseIpv4Network } from "../../../util/net/ipv4-network.ts";
-import { faultOf } from "../../cloud/fault.ts";
+import { removedMeanwhile } from "../../cloud/api/explain.ts";
+import { unlessCode } from "../../cloud/api/fault.ts";
+import type { Tenant } from "../../cloud/names.ts";
 import { nameFor } from "../../cloud/names.ts";
-import { onceSeen, unlessCode } from "../api/codes.ts";
-import type { Catalog } from "../catalog.ts";
-import type { Client } from "../client.ts";
+import type { Client } from "../api/client.ts";
+import { createOnce, onceSeen } from "../api/client.ts";
+import type { Cloud } from "../cloud.ts";
 import { hasOwnVpc, optionsOf, ownTags, zoneIn } from "../options.ts";
-import { clusterIdKey, clusterTags, type Tag } from "../tags.ts";
-import { removeVpcs } from "./remove-vpcs.ts";
+import { clusterTags } from "../tags.ts";
 import {
-  createGateway,
-  createSubnet,
-  createVpc,
   type Gateway,
-  listGateways,
+  gatewaySchema,
+  listOwnNetworks,
   listSubnets,
   listVpcs,
   mainRoutes,
   type Routes,
+  removeVpcs,
   type Subnet,
+  subnetSchema,
   type Vpc,
+  vpcSchema,
 } from "./vpc-calls.ts";
 
-/** The tenant and its network options. */
-export interface Tenant {
-  readonly clusterId: string;
-  readonly clusterName: string;
-  readonly options: unknown;
-}
-
 /** The network that a cluster's machines are created in. */
-export interface Ground {
+export interface Network {
   readonly vpcId: string;
   /** The subnet in each zone, by the zone's full name. */
   readonly subnets: ReadonlyMap<string, string>;
@@ -40,8 +34,6 @@ export interface Ground {
   readonly ranges: readonly string[];
 }
 
-/** After a lost reply: the pauses before each check for what the call may have created. */
-const lookAfterMs: readonly number[] = [1000, 3000, 5000, 8000];
 /** In how many zones the cluster's own VPC gets subnets if none are named. */
 const usualZones = 3;
 const everywhere = "0.0.0.0/0";
@@ -57,14 +49,12 @@ interface Own {
 /** The private networks of clusters: one of their own, or one that the cluster file names. */
 export class Networks {
   readonly #client: Client;
-  readonly #catalog: Catalog;
-  readonly #clock: Clock;
-  readonly #grounds = new Map<string, Ground>();
+  readonly #cloud: Cloud;
+  readonly #known = new Map<string, Network>();
 
-  constructor(client: Client, catalog: Catalog, clock: Clock) {
-    this.#client = client;
-    this.#catalog = catalog;
-    this.#clock = clock;
+  constructor(cloud: Cloud) {
+    this.#cloud = cloud;
+    this.#client = cloud.client;
   }
 
   /** The zones that a machine with these options may be in, the preferred one first, by full name. */
@@ -72,16 +62,16 @@ export class Networks {
     const options = optionsOf(tenant.options);
     const region = await this.#client.region(signal);
     if (options.zones.length > 0) return [...new Set(options.zones.map((zone) => zoneIn(region, zone)))];
-    if (hasOwnVpc(options)) return (await this.#catalog.zones(signal)).slice(0, usualZones);
-    return [...(await this.groundFor(tenant, signal)).subnets.keys()].sort();
+    if (hasOwnVpc(options)) return (await this.#cloud.catalog.zones(signal)).slice(0, usualZones);
+    return [...(await this.networkFor(tenant, signal)).subnets.keys()].sort();
   }
 
   /** The network for a tenant's machines, requested once. @throws BeltError `provider.refused` if it does not exist. */
-  async groundFor(tenant: Tenant, signal: AbortSignal): Promise<Ground> {
+  async networkFor(tenant: Tenant, signal: AbortSignal): Promise<Network> {
     const key = keyOf(tenant);
-    const known = this.#grounds.get(key) ?? (await this.#find(tenant, signal));
+    const known = this.#known.get(key) ?? (await this.#find(tenant, signal));
     if (known === undefined) throw notThere(tenant);
-    this.#grounds.set(key, known);
+    this.#known.set(key, known);
     return known;
   }
 
@@ -89,7 +79,7 @@ export class Networks {
   async inspect(tenant: Tenant, zones: readonly string[], signal: AbortSignal): Promise<readonly string[]> {
     const options = optionsOf(tenant.options);
     if (!hasOwnVpc(options)) return [];
-    const own = await this.#look(tenant.clusterId, signal);
+    const own = await this.#load(tenant.clusterId, signal);
     if (!own.vpc) return [`create a private network with ${options.ipRange}`];
     const there = new Set(own.subnets.map(({ AvailabilityZone }) => AvailabilityZone));
     return [
@@ -102,30 +92,30 @@ export class Networks {
    * Creates what a tenant's own VPC lacks for machines in these zones. @throws BeltError `provider.refused` if a named one does
    * not exist.
    */
-  async ensure(tenant: Tenant, zones: readonly string[], signal: AbortSignal): Promise<Ground> {
-    this.#grounds.delete(keyOf(tenant));
-    if (!hasOwnVpc(optionsOf(tenant.options))) return await this.groundFor(tenant, signal);
-    const own = await this.#look(tenant.clusterId, signal);
+  async ensure(tenant: Tenant, zones: readonly string[], signal: AbortSignal): Promise<Network> {
+    this.#known.delete(keyOf(tenant));
+    if (!hasOwnVpc(optionsOf(tenant.options))) return await this.networkFor(tenant, signal);
+    const own = await this.#load(tenant.clusterId, signal);
     const vpc = own.vpc ?? (await this.#makeVpc(tenant, signal));
     const missing = zones.filter((zone) => !own.subnets.some(({ AvailabilityZone }) => AvailabilityZone === zone));
     const made: Subnet[] = [];
     for (const zone of missing) made.push(await this.#makeSubnet(tenant, vpc, zone, signal));
     if (!isOpen(own, vpc)) await this.#open(tenant, vpc, own, signal);
-    const ground = networkOf(vpc.VpcId, [...own.subnets, ...made]);
-    this.#grounds.set(keyOf(tenant), ground);
-    return ground;
+    const network = networkOf(vpc.VpcId, [...own.subnets, ...made]);
+    this.#known.set(keyOf(tenant), network);
+    return network;
   }
 
   /** Removes the cluster's own network once the last instance has left it. */
   async remove(clusterId: string, signal: AbortSignal): Promise<readonly string[]> {
-    this.#grounds.clear();
-    return await removeVpcs({ client: this.#client, clock: this.#clock }, clusterId, signal);
+    this.#known.clear();
+    return await removeVpcs(this.#cloud, clusterId, signal);
   }
 
-  async #find(tenant: Tenant, signal: AbortSignal): Promise<Ground | undefined> {
+  async #find(tenant: Tenant, signal: AbortSignal): Promise<Network | undefined> {
     const { vpc, subnets } = optionsOf(tenant.options);
     if (hasOwnVpc(optionsOf(tenant.options))) {
-      const own = await this.#look(tenant.clusterId, signal);
+      const own = await this.#load(tenant.clusterId, signal);
       return own.vpc && networkOf(own.vpc.VpcId, own.subnets);
     }
     const vpcId = vpc === "default" ? await this.#defaultVpc(signal) : vpc;
@@ -145,33 +135,40 @@ export class Networks {
     return (await listVpcs(this.#client, filters, signal))[0]?.VpcId;
   }
 
-  async #look(clusterId: string, signal: AbortSignal): Promise<Own> {
-    const filters = [{ Name: `tag:${clusterIdKey}`, Values: [clusterId] }];
-    const [[vpc], subnets, [gateway]] = await Promise.all([
-      listVpcs(this.#client, filters, signal),
-      listSubnets(this.#client, filters, signal),
-      listGateways(this.#client, filters, signal),
-    ]);
+  async #load(clusterId: string, signal: AbortSignal): Promise<Own> {
+    const [[vpc], subnets, [gateway]] = await listOwnNetworks(this.#client, clusterId, signal);
     const routes = vpc && (await mainRoutes(this.#client, vpc.VpcId, signal));
     return { vpc, subnets: subnets.filter(({ VpcId }) => VpcId === vpc?.VpcId), gateway, routes };
   }
 
   async #makeVpc(tenant: Tenant, signal: AbortSignal): Promise<Vpc> {
-    const order = { range: optionsOf(tenant.options).ipRange, tags: tagsOf(tenant) };
-    return await this.#onlyOnce(
-      () => createVpc(this.#client, order, signal),
-      async () => (await this.#look(tenant.clusterId, signal)).vpc,
+    const input = { CidrBlock: optionsOf(tenant.options).ipRange, TagSpecifications: tagsOf("vpc", tenant) };
+    const schema = z.object({ Vpc: vpcSchema });
+    const create = async () =>
+      (await this.#client.call("createVpc", input, schema, "create the cluster's VPC", signal)).Vpc;
+    return await createOnce(
+      this.#cloud.clock,
+      create,
+      async () => (await this.#load(tenant.clusterId, signal)).vpc,
       signal,
     );
   }
 
+  /** EC2 refuses two subnets with the same range, so a repeated call is refused if the first one took effect. */
   async #makeSubnet(tenant: Tenant, vpc: Vpc, zone: string, signal: AbortSignal): Promise<Subnet> {
-    const order = { vpcId: vpc.VpcId, zone, range: rangeFor(vpc.CidrBlock, zone), tags: tagsOf(tenant, zone) };
+    const input = {
+      VpcId: vpc.VpcId,
+      AvailabilityZone: zone,
+      CidrBlock: rangeFor(vpc.CidrBlock, zone),
+      TagSpecifications: tagsOf("subnet", tenant, zone),
+    };
+    const doing = `create the cluster's subnet in ${zone}`;
+    const create = () => this.#client.call("createSubnet", input, z.object({ Subnet: subnetSchema }), doing, signal);
     try {
-      return await onceSeen(this.#clock, signal, () => createSubnet(this.#client, order, signal));
+      return (await onceSeen(this.#cloud.clock, signal, create)).Subnet;
     } catch (error) {
       signal.throwIfAborted();
-      const { subnets } = await this.#look(tenant.clusterId, signal);
+      const { subnets } = await this.#load(tenant.clusterId, signal);
       const found = subnets.find(({ AvailabilityZone }) => AvailabilityZone === zone);
       if (found) return found;
       throw error;
@@ -180,53 +177,36 @@ export class Networks {
 
   /** Adds the gateway, attaches it to the VPC, and routes traffic to it. */
   async #open(tenant: Tenant, { VpcId }: Vpc, own: Own, signal: AbortSignal): Promise<void> {
-    const client = this.#client;
-    const made = (): Promise<Gateway> =>
-      this.#onlyOnce(
-        () => createGateway(client, tagsOf(tenant), signal),
-        async () => (await this.#look(tenant.clusterId, signal)).gateway,
-        signal,
-      );
-    const { InternetGatewayId, Attachments } = own.gateway ?? (await made());
+    const { client, clock } = this.#cloud;
+    const { InternetGatewayId, Attachments } = own.gateway ?? (await this.#makeGateway(tenant, signal));
     if (!Attachments.some((one) => one.VpcId === VpcId)) {
-      const about = { doing: "attach the internet gateway to the cluster's VPC", action: "AttachInternetGateway" };
-      await onceSeen(this.#clock, signal, () =>
-        client.call(
-          z.unknown(),
-          (ec2, options) => ec2.attachInternetGateway({ VpcId, InternetGatewayId }, options),
-          about,
-          signal,
-        ),
-      ).catch(unlessCode(/^Resource\.AlreadyAssociated$/));
+      const doing = "attach the internet gateway to the cluster's VPC";
+      const attach = () => client.change("attachInternetGateway", { VpcId, InternetGatewayId }, doing, signal);
+      await onceSeen(clock, signal, attach).catch(unlessCode(/^Resource\.AlreadyAssociated$/));
     }
     const routes = own.routes ?? (await mainRoutes(client, VpcId, signal));
     if (!routes || routes.Routes.some((route) => route.DestinationCidrBlock === everywhere)) return;
     const route = { RouteTableId: routes.RouteTableId, DestinationCidrBlock: everywhere, GatewayId: InternetGatewayId };
-    const about = { doing: "route the cluster's VPC to the internet", action: "CreateRoute" };
-    await onceSeen(this.#clock, signal, () =>
-      client.call(z.unknown(), (ec2, options) => ec2.createRoute(route, options), about, signal),
-    ).catch(unlessCode(/^RouteAlreadyExists$/));
+    const create = () => client.change("createRoute", route, "route the cluster's VPC to the internet", signal);
+    await onceSeen(clock, signal, create).catch(unlessCode(/^RouteAlreadyExists$/));
   }
 
-  /** Creates something that a second call would duplicate: after a lost reply, checks whether it exists before trying again. */
-  async #onlyOnce<T>(make: () => Promise<T>, find: () => Promise<T | undefined>, signal: AbortSignal): Promise<T> {
-    try {
-      return await make();
-    } catch (error) {
-      signal.throwIfAborted();
-      const fault = faultOf(error);
-      if (fault === undefined || (fault.kind === "answer" && fault.status < 500)) throw error;
-      for (const pauseMs of lookAfterMs) {
-        await this.#clock.sleep(pauseMs, signal);
-        const found = await find();
-        if (found !== undefined) return found;
-      }
-      return await make();
-    }
+  async #makeGateway(tenant: Tenant, signal: AbortSignal): Promise<Gateway> {
+    const input = { TagSpecifications: tagsOf("internet-gateway", tenant) };
+    const schema = z.object({ InternetGateway: gatewaySchema });
+    const doing = "create the cluster's internet gateway";
+    const create = async () =>
+      (await this.#client.call("createInternetGateway", input, schema, doing, signal)).InternetGateway;
+    return await createOnce(
+      this.#cloud.clock,
+      create,
+      async () => (await this.#load(tenant.clusterId, signal)).gateway,
+      signal,
+    );
   }
 }
 
-function networkOf(vpcId: string, subnets: readonly Subnet[]): Ground {
+function networkOf(vpcId: string, subnets: readonly Subnet[]): Network {
   return {
     vpcId,
     subnets: new Map(subnets.map(({ AvailabilityZone, SubnetId }) => [AvailabilityZone, SubnetId])),
@@ -239,18 +219,17 @@ function isOpen({ gateway, routes }: Own, { VpcId }: Vpc): boolean {
   return isAttached && (routes?.Routes.some((route) => route.DestinationCidrBlock === everywhere) ?? false);
 }
 
-function tagsOf(tenant: Tenant, ...words: readonly string[]): readonly Tag[] {
-  return [{ Key: "Name", Value: nameFor(tenant, ...words) }, ...clusterTags(tenant), ...ownTags(tenant.options)];
+function tagsOf(ResourceType: "vpc" | "subnet" | "internet-gateway", tenant: Tenant, ...purpose: readonly string[]) {
+  const name = { Key: "Name", Value: nameFor(tenant, ...purpose) };
+  return [{ ResourceType, Tags: [name, ...clusterTags(tenant), ...ownTags(tenant.options)] }];
 }
 
 /** One sixteenth of a VPC per zone, by the zone's letter, so that two zones never get the same range. */
 function rangeFor(vpcRange: string, zone: string): string {
   const network = parseIpv4Network(vpcRange);
   if (!network) throw new BeltError("internal", `${vpcRange} is not a network`);
-  const [address = ""] = network.canonical.split("/");
-  const base = address.split(".").reduce((sum, part) => sum * 256 + Number(part), 0);
   const index = Math.max(0, zone.charCodeAt(zone.length - 1) - "a".charCodeAt(0)) % 16;
-  const start = base + index * 2 ** (32 - network.prefix - 4);
+  const start = network.first + index * 2 ** (32 - network.prefix - 4);
   const dotted = [24, 16, 8, 0].map((shift) => Math.floor(start / 2 ** shift) % 256).join(".");
   return `${dotted}/${network.prefix + 4}`;
 }
@@ -262,10 +241,7 @@ function keyOf({ clusterId, options }: Tenant): string {
 
 function notThere({ options, clusterName }: Tenant): BeltError {
   const { vpc, subnets } = optionsOf(options);
-  if (hasOwnVpc(optionsOf(options)))
-    return new BeltError("provider.refused", `the VPC of the cluster ${clusterName} does not exist`, {
-      hint: "It was removed while machines were being created. Run the same command again to recreate it.",
-    });
+  if (hasOwnVpc(optionsOf(options))) return removedMeanwhile("the VPC", { clusterName });
   const what =
     subnets.length > 0
       ? `the subnets ${subnets.join(", ")} do not all exist in one VPC`

@@ -1,22 +1,18 @@
 import { z } from "zod";
-import { BeltError } from "../../../util/errors.ts";
-import { describeChanges, desiredFirewalls } from "../../cloud/firewall-rules.ts";
+import { notYet } from "../../cloud/api/explain.ts";
+import { unlessCode } from "../../cloud/api/fault.ts";
+import type { FirewallPlan, FirewallStep, InboundRule } from "../../cloud/firewall-rules.ts";
+import { describeChanges, members, planFirewalls } from "../../cloud/firewall-rules.ts";
+import type { Tenant } from "../../cloud/names.ts";
 import { nameFor } from "../../cloud/names.ts";
+import { findSoon } from "../../cloud/waits.ts";
 import type { ProviderSpec } from "../../provider.ts";
-import { onceSeen, unlessCode } from "../api/codes.ts";
-import type { Client } from "../client.ts";
+import type { Client, Filters } from "../api/client.ts";
+import { onceSeen, removeOnceUnused } from "../api/client.ts";
 import type { Cloud } from "../cloud.ts";
 import { ownTags } from "../options.ts";
-import { atomsOf, minus, type Permission, permissionsFrom, rulesFrom } from "../permissions.ts";
-import { clusterIdKey, clusterTags } from "../tags.ts";
-import { removeOnceUnused } from "./remove-vpcs.ts";
-import { listGroups, type SecurityGroup } from "./security-group-list.ts";
-import { setRules } from "./security-group-rules.ts";
-
-/** After a lost reply: the pauses before each check for the group that the call created. */
-const lookAfterMs: readonly number[] = [0, 1000, 3000, 5000, 8000];
-
-type Named = Pick<ProviderSpec, "clusterId" | "clusterName">;
+import { clusterTags, ofCluster } from "../tags.ts";
+import { atomsOf, minus, type Permission, permissionSchema, permissionsFrom, rulesFrom } from "./permissions.ts";
 
 /** The ids of a cluster's security groups, by name. */
 export async function securityGroupsOf(
@@ -35,7 +31,7 @@ export async function missingGroups(
 ): Promise<readonly string[]> {
   if (ids.length === 0) return [];
   const filters = [
-    { Name: "group-id", Values: ids },
+    { Name: "group-id", Values: [...ids] },
     { Name: "vpc-id", Values: [vpcId] },
   ];
   const there = new Set((await listGroups(client, filters, signal)).map(({ GroupId }) => GroupId));
@@ -43,22 +39,8 @@ export async function missingGroups(
 }
 
 /** The possible names of the security groups around the machines of a group. */
-export function securityGroupNames(cluster: Named, group: string): readonly string[] {
+export function securityGroupNames(cluster: Tenant, group: string): readonly string[] {
   return [nameFor(cluster), nameFor(cluster, group)];
-}
-
-/** What {@link ensureSecurityGroups} would change, in the user's words. */
-export async function inspectSecurityGroups(
-  client: Client,
-  spec: ProviderSpec,
-  signal: AbortSignal,
-): Promise<readonly string[]> {
-  const own = await listOwn(client, spec.clusterId, signal);
-  const { steps, surplus } = compare(own, spec);
-  return [
-    ...steps.flatMap(({ where, inbound, found }) => describeChanges(where, found ? rulesOf(found) : [], inbound)),
-    ...surplus.flatMap((group) => describeChanges(groupIn(group, spec), rulesOf(group), [])),
-  ];
 }
 
 /**
@@ -68,27 +50,24 @@ export async function inspectSecurityGroups(
  * @returns the ids of the groups by name.
  */
 export async function ensureSecurityGroups(
-  { client, clock }: Cloud,
+  cloud: Cloud,
   { spec, vpcId }: { readonly spec: ProviderSpec; readonly vpcId: string },
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, string>> {
-  const { steps, surplus } = compare(await listOwn(client, spec.clusterId, signal), spec);
+  const { steps, surplus } = await compareSecurityGroups(cloud.client, spec, signal);
   const ids = new Map<string, string>();
-  for (const { name, inbound, found } of steps) {
+  for (const step of steps) {
+    const { name, found } = step;
     const id =
-      found?.GroupId ?? (await onceSeen(clock, signal, () => make({ client, clock }, { name, spec, vpcId }, signal)));
+      found?.GroupId ?? (await onceSeen(cloud.clock, signal, () => make(cloud, { name, spec, vpcId }, signal)));
     ids.set(name, id);
-    const [there, wanted] = [found ? atomsOf(found.IpPermissions) : [], permissionsFrom(inbound, id)];
-    const change = async (action: "Authorize" | "Revoke", permissions: readonly Permission[]): Promise<void> => {
-      if (permissions.length > 0) await setRules({ client, clock }, { id, name, action }, permissions, signal);
-    };
-    await change("Authorize", minus(wanted, there));
-    await change("Revoke", minus(there, wanted));
+    const [there, desired] = [atomsOf(found?.IpPermissions ?? []), permissionsFrom(withEsp(step), id)];
+    await setRules(cloud, { id, name, action: "authorize" }, minus(desired, there), signal);
+    await setRules(cloud, { id, name, action: "revoke" }, minus(there, desired), signal);
   }
   // A group that is on instances cannot be removed, but it can let nobody in. It is removed with the cluster.
   for (const { GroupId: id, GroupName: name, IpPermissions } of surplus) {
-    if (IpPermissions.length > 0)
-      await setRules({ client, clock }, { id, name, action: "Revoke" }, atomsOf(IpPermissions), signal);
+    await setRules(cloud, { id, name, action: "revoke" }, atomsOf(IpPermissions), signal);
     ids.set(name, id);
   }
   return ids;
@@ -102,39 +81,31 @@ export async function removeSecurityGroups(
 ): Promise<readonly string[]> {
   const own = await listOwn(cloud.client, clusterId, signal);
   for (const { GroupId, GroupName } of own)
-    await removeOnceUnused(
-      cloud,
-      { what: `security group ${GroupName}`, action: "DeleteSecurityGroup" },
-      signal,
-      (ec2, options) => ec2.deleteSecurityGroup({ GroupId }, options),
-    );
+    await removeOnceUnused(cloud, "deleteSecurityGroup", { GroupId }, `security group ${GroupName}`, signal);
   return own.map(({ GroupName }) => `the security group ${GroupName}`);
 }
 
-function compare(own: readonly SecurityGroup[], spec: ProviderSpec) {
-  const steps = desiredFirewalls(spec).map(({ group, where, inbound }) => {
-    const name = group === undefined ? nameFor(spec) : nameFor(spec, group);
-    // Encrypted overlay networks use ESP.
-    const all = group === undefined ? [...inbound, ...encrypted] : inbound;
-    return { name, where, inbound: all, found: own.find(({ GroupName }) => GroupName === name) };
+/** Compares a cluster's security groups with its file. */
+export async function compareSecurityGroups(
+  client: Client,
+  spec: ProviderSpec,
+  signal: AbortSignal,
+): Promise<FirewallPlan<SecurityGroup>> {
+  const inboundOf = ({ IpPermissions, GroupId }: SecurityGroup) => rulesFrom(IpPermissions, GroupId);
+  return planFirewalls(spec, await listOwn(client, spec.clusterId, signal), {
+    nameOf: ({ GroupName }) => GroupName,
+    inboundOf,
+    changesOf: (step) => describeChanges(step.where, step.found ? inboundOf(step.found) : [], withEsp(step)),
   });
-  const names = new Set(steps.map(({ name }) => name));
-  return { steps, surplus: own.filter(({ GroupName }) => !names.has(GroupName)) };
 }
 
-const encrypted = [{ protocol: "esp", ports: "0", addresses: [], peers: ["the cluster's machines"] }] as const;
-
-function rulesOf({ IpPermissions, GroupId }: SecurityGroup) {
-  return rulesFrom(IpPermissions, GroupId);
-}
-
-/** The group that a security group covers, from its name. */
-function groupIn({ GroupName }: SecurityGroup, { clusterId, clusterName }: ProviderSpec): string {
-  return GroupName.slice(`belt-${clusterName}-`.length, -`-${clusterId}`.length);
+/** Encrypted overlay networks use ESP. */
+function withEsp({ group, inbound }: FirewallStep<SecurityGroup>): readonly InboundRule[] {
+  return group === undefined ? [...inbound, { protocol: "esp", ports: "0", addresses: [], peers: [members] }] : inbound;
 }
 
 async function listOwn(client: Client, clusterId: string, signal: AbortSignal): Promise<readonly SecurityGroup[]> {
-  return await listGroups(client, [{ Name: `tag:${clusterIdKey}`, Values: [clusterId] }], signal);
+  return await listGroups(client, ofCluster(clusterId), signal);
 }
 
 /** Names are unique in a VPC: after a lost reply, the second call reports a duplicate if the first one took effect. */
@@ -143,7 +114,6 @@ async function make(
   { name, spec, vpcId }: { readonly name: string; readonly spec: ProviderSpec; readonly vpcId: string },
   signal: AbortSignal,
 ): Promise<string> {
-  const about = { doing: `create the security group ${name}`, action: "CreateSecurityGroup" };
   const input = {
     GroupName: name,
     VpcId: vpcId,
@@ -153,32 +123,88 @@ async function make(
     ],
   };
   const made = await client
-    .call(z.object({ GroupId: z.string() }), (ec2, options) => ec2.createSecurityGroup(input, options), about, signal)
+    .call("createSecurityGroup", input, z.object({ GroupId: z.string() }), `create the security group ${name}`, signal)
     .catch(unlessCode(/^InvalidGroup\.Duplicate$/));
-  return made?.GroupId ?? (await findSoon({ client, clock }, { name, vpcId }, signal));
-}
-
-/** A new group may not be listed yet. */
-async function findSoon(
-  { client, clock }: Pick<Cloud, "client" | "clock">,
-  { name, vpcId }: { readonly name: string; readonly vpcId: string },
-  signal: AbortSignal,
-): Promise<string> {
+  if (made) return made.GroupId;
   const filters = [
     { Name: "group-name", Values: [name] },
     { Name: "vpc-id", Values: [vpcId] },
   ];
-  for (const pauseMs of lookAfterMs) {
-    await clock.sleep(pauseMs, signal);
-    const [found] = await listGroups(client, filters, signal);
-    if (found) return found.GroupId;
-  }
-  throw new BeltError(
-    "provider.unavailable",
-    `EC2 reports that the security group ${name} exists, but does not list it`,
-    {
-      hint: "Run the same command again in a minute.",
-      retryable: true,
-    },
+  const found = await findSoon(
+    clock,
+    recheckAfterMs,
+    signal,
+    async () => (await listGroups(client, filters, signal))[0],
   );
+  if (found) return found.GroupId;
+  throw notYet(`EC2 reports that the security group ${name} exists, but does not list it`);
+}
+
+const groupSchema = z.object({
+  GroupId: z.string(),
+  GroupName: z.string(),
+  VpcId: z.string().optional(),
+  IpPermissions: z.array(permissionSchema).default([]),
+});
+
+/** A security group. */
+export type SecurityGroup = z.infer<typeof groupSchema>;
+
+/** All security groups that match the filters. */
+export async function listGroups(
+  client: Client,
+  filters: Filters,
+  signal: AbortSignal,
+): Promise<readonly SecurityGroup[]> {
+  const listing = { key: "SecurityGroups", item: groupSchema, doing: "list security groups" };
+  return await client.list("describeSecurityGroups", { Filters: filters }, listing, signal);
+}
+
+/** A change to the rules of a security group. */
+export interface RuleChange {
+  readonly id: string;
+  readonly name: string;
+  readonly action: "authorize" | "revoke";
+}
+
+/** The pauses before each check for groups and rules, which EC2 may list late. */
+const recheckAfterMs: readonly number[] = [0, 1000, 3000, 5000, 8000];
+
+/**
+ * Adds rules to a security group, or removes them, with one call for all. EC2 changes all of them or none, and changes none if one
+ * is already there, or already gone: after a lost reply, or because its list was late. The rules are then changed one by one, and
+ * read again.
+ *
+ * @throws BeltError `provider.unavailable` if the rules are not as wanted in the end.
+ */
+export async function setRules(
+  cloud: Pick<Cloud, "client" | "clock">,
+  change: RuleChange,
+  permissions: readonly Permission[],
+  signal: AbortSignal,
+): Promise<void> {
+  if (permissions.length === 0 || (await callOnce(cloud, change, permissions, signal))) return;
+  if (permissions.length > 1) for (const one of permissions) await callOnce(cloud, change, [one], signal);
+  const isDone = await findSoon(cloud.clock, recheckAfterMs, signal, async () => {
+    const [group] = await listGroups(cloud.client, [{ Name: "group-id", Values: [change.id] }], signal);
+    const missing = minus(permissions, atomsOf(group?.IpPermissions ?? []));
+    return missing.length === (change.action === "authorize" ? 0 : permissions.length) || undefined;
+  });
+  if (isDone) return;
+  const state = change.action === "authorize" ? "already exist, but does not list them" : "are gone, but lists them";
+  throw notYet(`EC2 reports that rules of the security group ${change.name} ${state}`);
+}
+
+/** Resolves with whether the call took effect; otherwise, at least one of the rules was as wanted before. */
+async function callOnce(
+  { client, clock }: Pick<Cloud, "client" | "clock">,
+  { id, name, action }: RuleChange,
+  permissions: readonly Permission[],
+  signal: AbortSignal,
+): Promise<boolean> {
+  const input = { GroupId: id, IpPermissions: permissions.map((permission) => structuredClone(permission)) };
+  const wasDone = action === "authorize" ? /^InvalidPermission\.Duplicate$/ : /^InvalidPermission\.NotFound$/;
+  const change = () =>
+    client.change(`${action}SecurityGroupIngress`, input, `change the security group ${name}`, signal);
+  return (await onceSeen(clock, signal, () => change().catch(unlessCode(wasDone)))) !== undefined;
 }

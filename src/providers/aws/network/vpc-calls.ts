@@ -1,16 +1,18 @@
 import { z } from "zod";
-import type { Client } from "../client.ts";
-import type { Filters } from "../instances.ts";
-import type { Tag } from "../tags.ts";
+import { unlessCode } from "../../cloud/api/fault.ts";
+import type { Client, Filters } from "../api/client.ts";
+import { removeOnceUnused } from "../api/client.ts";
+import type { Cloud } from "../cloud.ts";
+import { ofCluster } from "../tags.ts";
 
-const vpcSchema = z.object({ VpcId: z.string(), CidrBlock: z.string() });
-const subnetSchema = z.object({
+export const vpcSchema = z.object({ VpcId: z.string(), CidrBlock: z.string() });
+export const subnetSchema = z.object({
   SubnetId: z.string(),
   VpcId: z.string(),
   AvailabilityZone: z.string(),
   CidrBlock: z.string(),
 });
-const gatewaySchema = z.object({
+export const gatewaySchema = z.object({
   InternetGatewayId: z.string(),
   Attachments: z.array(z.object({ VpcId: z.string().optional() })).default([]),
 });
@@ -37,46 +39,28 @@ export type Gateway = z.infer<typeof gatewaySchema>;
 /** A private network's route table. */
 export type Routes = z.infer<typeof routesSchema>;
 
-function listed(filters: Filters) {
-  return filters.map(({ Name, Values }) => ({ Name, Values: [...Values] }));
-}
-
-function tagged(ResourceType: "vpc" | "subnet" | "internet-gateway", tags: readonly Tag[]) {
-  return [{ ResourceType, Tags: [...tags] }];
-}
-
 /** All private networks that match the filters. */
 export async function listVpcs(client: Client, filters: Filters, signal: AbortSignal): Promise<readonly Vpc[]> {
-  const about = { doing: "list VPCs", action: "DescribeVpcs" };
-  const schema = z.object({ Vpcs: z.array(vpcSchema).default([]) });
-  const input = { Filters: listed(filters) };
-  return (await client.call(schema, (ec2, options) => ec2.describeVpcs(input, options), about, signal)).Vpcs;
+  const listing = { key: "Vpcs", item: vpcSchema, doing: "list VPCs" };
+  return await client.list("describeVpcs", { Filters: filters }, listing, signal);
 }
 
 /** All subnets that match the filters. */
 export async function listSubnets(client: Client, filters: Filters, signal: AbortSignal): Promise<readonly Subnet[]> {
-  const about = { doing: "list subnets", action: "DescribeSubnets" };
-  const schema = z.object({ Subnets: z.array(subnetSchema).default([]) });
-  const input = { Filters: listed(filters) };
-  return (await client.call(schema, (ec2, options) => ec2.describeSubnets(input, options), about, signal)).Subnets;
+  const listing = { key: "Subnets", item: subnetSchema, doing: "list subnets" };
+  return await client.list("describeSubnets", { Filters: filters }, listing, signal);
 }
 
 /** All internet gateways that match the filters. */
-export async function listGateways(client: Client, filters: Filters, signal: AbortSignal): Promise<readonly Gateway[]> {
-  const about = { doing: "list internet gateways", action: "DescribeInternetGateways" };
-  const schema = z.object({ InternetGateways: z.array(gatewaySchema).default([]) });
-  const input = { Filters: listed(filters) };
-  const act: Parameters<Client["call"]>[1] = (ec2, options) => ec2.describeInternetGateways(input, options);
-  return (await client.call(schema, act, about, signal)).InternetGateways;
+async function listGateways(client: Client, filters: Filters, signal: AbortSignal): Promise<readonly Gateway[]> {
+  const listing = { key: "InternetGateways", item: gatewaySchema, doing: "list internet gateways" };
+  return await client.list("describeInternetGateways", { Filters: filters }, listing, signal);
 }
 
 /** The route tables of a private network. */
 export async function listRoutes(client: Client, vpcId: string, signal: AbortSignal): Promise<readonly Routes[]> {
-  const about = { doing: "read the VPC's routes", action: "DescribeRouteTables" };
-  const schema = z.object({ RouteTables: z.array(routesSchema).default([]) });
-  const filters = [{ Name: "vpc-id", Values: [vpcId] }];
-  const act: Parameters<Client["call"]>[1] = (ec2, options) => ec2.describeRouteTables({ Filters: filters }, options);
-  return (await client.call(schema, act, about, signal)).RouteTables;
+  const listing = { key: "RouteTables", item: routesSchema, doing: "read the VPC's routes" };
+  return await client.list("describeRouteTables", { Filters: [{ Name: "vpc-id", Values: [vpcId] }] }, listing, signal);
 }
 
 /** The route table of a private network, for subnets without their own. */
@@ -93,49 +77,37 @@ function mainAmong(tables: readonly Routes[]): Routes | undefined {
   return tables.find(({ Associations }) => Associations.some(({ Main }) => Main));
 }
 
-/** Creates a private network. A second call creates a second one. */
-export async function createVpc(
-  client: Client,
-  { range, tags }: { readonly range: string; readonly tags: readonly Tag[] },
-  signal: AbortSignal,
-): Promise<Vpc> {
-  const about = { doing: "create the cluster's VPC", action: "CreateVpc", once: true } as const;
-  const input = { CidrBlock: range, TagSpecifications: tagged("vpc", tags) };
-  const schema = z.object({ Vpc: vpcSchema });
-  return (await client.call(schema, (ec2, options) => ec2.createVpc(input, options), about, signal)).Vpc;
+/** Removes a cluster's own private networks with all their parts. */
+export async function removeVpcs(cloud: Cloud, clusterId: string, signal: AbortSignal): Promise<readonly string[]> {
+  const [vpcs, subnets, gateways] = await listOwnNetworks(cloud.client, clusterId, signal);
+  for (const { SubnetId } of subnets)
+    await removeOnceUnused(cloud, "deleteSubnet", { SubnetId }, `subnet ${SubnetId}`, signal);
+  for (const { InternetGatewayId, Attachments } of gateways) {
+    const what = `internet gateway ${InternetGatewayId}`;
+    for (const VpcId of Attachments.flatMap((one) => one.VpcId ?? [])) {
+      const detaching = removeOnceUnused(cloud, "detachInternetGateway", { InternetGatewayId, VpcId }, what, signal);
+      await detaching.catch(unlessCode(/^Gateway\.NotAttached$/));
+    }
+    await removeOnceUnused(cloud, "deleteInternetGateway", { InternetGatewayId }, what, signal);
+  }
+  for (const { VpcId } of vpcs) await removeOnceUnused(cloud, "deleteVpc", { VpcId }, `VPC ${VpcId}`, signal);
+  return [
+    ...subnets.map(({ SubnetId }) => `the subnet ${SubnetId}`),
+    ...gateways.map(({ InternetGatewayId }) => `the internet gateway ${InternetGatewayId}`),
+    ...vpcs.map(({ VpcId }) => `the VPC ${VpcId}`),
+  ];
 }
 
-/** Creates a subnet; EC2 refuses two with the same range. */
-export async function createSubnet(
+/** The private networks, subnets and gateways with a cluster's tag. */
+export function listOwnNetworks(
   client: Client,
-  {
-    vpcId,
-    zone,
-    range,
-    tags,
-  }: { readonly vpcId: string; readonly zone: string; readonly range: string; readonly tags: readonly Tag[] },
+  clusterId: string,
   signal: AbortSignal,
-): Promise<Subnet> {
-  const about = { doing: `create the cluster's subnet in ${zone}`, action: "CreateSubnet" };
-  const input = {
-    VpcId: vpcId,
-    AvailabilityZone: zone,
-    CidrBlock: range,
-    TagSpecifications: tagged("subnet", tags),
-  };
-  const schema = z.object({ Subnet: subnetSchema });
-  return (await client.call(schema, (ec2, options) => ec2.createSubnet(input, options), about, signal)).Subnet;
-}
-
-/** Creates an internet gateway. A second call creates a second one. */
-export async function createGateway(client: Client, tags: readonly Tag[], signal: AbortSignal): Promise<Gateway> {
-  const about = {
-    doing: "create the cluster's internet gateway",
-    action: "CreateInternetGateway",
-    once: true,
-  } as const;
-  const input = { TagSpecifications: tagged("internet-gateway", tags) };
-  const schema = z.object({ InternetGateway: gatewaySchema });
-  const act: Parameters<Client["call"]>[1] = (ec2, options) => ec2.createInternetGateway(input, options);
-  return (await client.call(schema, act, about, signal)).InternetGateway;
+): Promise<[readonly Vpc[], readonly Subnet[], readonly Gateway[]]> {
+  const filters = ofCluster(clusterId);
+  return Promise.all([
+    listVpcs(client, filters, signal),
+    listSubnets(client, filters, signal),
+    listGateways(client, filters, signal),
+  ]);
 }

@@ -1,14 +1,16 @@
 import { z } from "zod";
 import type { Clock } from "../../../util/async/clock.ts";
-import { CallFailed } from "../../cloud/fault.ts";
-import { inWords, parsedReply } from "../../cloud/parse-reply.ts";
+import { explained } from "../../cloud/api/explain.ts";
+import { CallFailed, unlessGone } from "../../cloud/api/fault.ts";
+import { parsedReply } from "../../cloud/api/send.ts";
 import type { ProviderContext } from "../../provider.ts";
 import type { Settings } from "../settings.ts";
 import { missingSubscription } from "./credentials.ts";
-import { type About, explain } from "./errors.ts";
+import type { About } from "./errors.ts";
+import { explainer } from "./errors.ts";
 import { type CallOptions, loadSdk, type Sdk } from "./sdk.ts";
+import type { CallKind, Reply } from "./transport.ts";
 import { operationFault, Transport } from "./transport.ts";
-import type { CallKind } from "./windows.ts";
 
 /** A list as the SDK returns it, page by page. */
 interface Pages {
@@ -29,94 +31,74 @@ export interface Begun {
   end(signal: AbortSignal): Promise<void>;
 }
 
-/** The API as this provider calls it. Replies are parsed first. */
+/** A call of one of the SDK's methods. */
+type Work<T> = (sdk: Sdk, options: CallOptions) => T;
+
+/** The API as this provider calls it. Replies are parsed first. @throws BeltError in the user's words. */
 export interface Client {
   readonly subscription: string;
-  /** Reads one object. @throws BeltError in the user's words. */
-  read<T>(
-    schema: z.ZodType<T>,
-    work: (sdk: Sdk, options: CallOptions) => PromiseLike<unknown>,
-    about: About,
-    signal: AbortSignal,
-  ): Promise<T>;
+  /** Reads one object. */
+  read<T>(schema: z.ZodType<T>, work: Work<PromiseLike<unknown>>, about: About, signal: AbortSignal): Promise<T>;
   /** Makes a change that is complete when the reply arrives. */
-  write(
-    work: (sdk: Sdk, options: CallOptions) => PromiseLike<unknown>,
-    about: About,
-    signal: AbortSignal,
-  ): Promise<void>;
+  write(work: Work<PromiseLike<unknown>>, about: About, signal: AbortSignal): Promise<unknown>;
   /** Reads a whole list, page by page. */
-  list<T>(
-    item: z.ZodType<T>,
-    work: (sdk: Sdk, options: CallOptions) => Pages,
-    about: About,
-    signal: AbortSignal,
-  ): Promise<readonly T[]>;
+  list<T>(item: z.ZodType<T>, work: Work<Pages>, about: About, signal: AbortSignal): Promise<readonly T[]>;
+  /** Like `list`, for what is in a resource group: nothing, if that does not exist. */
+  listInGroup<T>(item: z.ZodType<T>, work: Work<Pages>, about: About, signal: AbortSignal): Promise<readonly T[]>;
   /** Starts an operation. */
-  begin(
-    kind: CallKind,
-    work: (sdk: Sdk, options: CallOptions) => Poller,
-    about: About,
-    signal: AbortSignal,
-  ): Promise<Begun>;
+  begin(work: Work<Poller>, about: About, signal: AbortSignal): Promise<Begun>;
+  /** Starts an operation, and waits for it to finish. */
+  complete(work: Work<Poller>, about: About, signal: AbortSignal): Promise<void>;
 }
 
 /** The pause between checks of an operation, if Azure does not set one, and the maximum. */
-const looks = { firstMs: 2000, mostMs: 15_000 };
+const pauses = { firstMs: 2000, mostMs: 15_000 };
 
 /** Opens the API. Calls nothing; the SDK is loaded with the first call. */
 export function openClient(
   settings: Settings,
   { clock, random, env }: Pick<ProviderContext, "clock" | "random" | "env">,
 ): Client {
-  const secrets = new Set([env["AZURE_CLIENT_SECRET"] ?? ""].filter((secret) => secret !== ""));
-  const scrub = (text: string): string =>
-    [...secrets].reduce((clean, secret) => clean.replaceAll(secret, "[secret]"), text);
-  const transport = new Transport({ endpoint: settings.endpoint, clock, random, scrub });
+  const secrets = new Set([env["AZURE_CLIENT_SECRET"] ?? ""]);
+  const transport = new Transport({ endpoint: settings.endpoint, clock, random, secrets });
   let loading: Promise<Sdk> | undefined;
-  const sdk = async (): Promise<Sdk> => {
+  const send = async <T>(kind: CallKind, work: Work<PromiseLike<T>>, signal: AbortSignal): Promise<Reply<T>> => {
     const { subscription } = settings;
     if (subscription === undefined) throw missingSubscription();
     loading ??= loadSdk({ ...settings, subscription }, env, (token) => secrets.add(token));
-    return await loading;
+    const sdk = await loading;
+    return await transport.send(kind, (options) => work(sdk, options), signal);
   };
-  const send = async <T>(
-    kind: CallKind,
-    run: (sdk: Sdk, options: CallOptions) => PromiseLike<T>,
-    signal: AbortSignal,
-  ) => {
-    const clients = await sdk();
-    return await transport.send({ kind, run: (options) => run(clients, options) }, signal);
-  };
-  return {
+  const client: Client = {
     subscription: settings.subscription ?? "",
     read: (schema, work, about, signal) =>
-      inWords(explain, about, async () => parsedReply(schema, (await send("read", work, signal)).value)),
-    write: (work, about, signal) =>
-      inWords(explain, about, async () => {
-        await send("write", work, signal);
-      }),
+      explained(explainer, about, async () => parsedReply(schema, (await send("read", work, signal)).value)),
+    write: (work, about, signal) => explained(explainer, about, () => send("write", work, signal)),
     list: (item, work, about, signal) =>
-      inWords(explain, about, async () => {
+      explained(explainer, about, async () => {
         const items: unknown[] = [];
-        for (let next: string | undefined, isFirst = true; isFirst || next !== undefined; isFirst = false) {
-          const page = next;
-          const { value } = await send("read", (clients, options) => pageOf(work(clients, options), page), signal);
+        let next: string | undefined;
+        do {
+          const { value } = await send("read", (sdk, options) => pageOf(work(sdk, options), next), signal);
           items.push(...value.items);
           next = value.next;
-        }
+        } while (next !== undefined);
         return parsedReply(z.array(item), items);
       }),
-    begin: (kind, work, about, signal) =>
-      inWords(explain, about, async () => {
-        const { value, body, header } = await send(kind, (clients, options) => submit(work(clients, options)), signal);
-        const afterMs = Number(header("retry-after") ?? Number.NaN) * 1000;
+    listInGroup: async (item, work, about, signal) =>
+      (await client.list(item, work, about, signal).catch(unlessGone)) ?? [],
+    begin: (work, about, signal) =>
+      explained(explainer, about, async () => {
+        const kind = about.action.endsWith("/delete") ? "delete" : "write";
+        const { value, body, waitMs } = await send(kind, (sdk, options) => submit(work(sdk, options)), signal);
         return {
           body,
-          end: (inner) => inWords(explain, about, () => follow({ transport, clock }, value, afterMs, inner)),
+          end: (inner) => explained(explainer, about, () => follow({ transport, clock }, value, waitMs, inner)),
         };
       }),
+    complete: async (work, about, signal) => await (await client.begin(work, about, signal)).end(signal),
   };
+  return client;
 }
 
 async function submit(poller: Poller): Promise<Poller> {
@@ -127,17 +109,17 @@ async function submit(poller: Poller): Promise<Poller> {
 async function follow(
   { transport, clock }: { readonly transport: Transport; readonly clock: Clock },
   poller: Poller,
-  afterMs: number,
+  afterMs: number | undefined,
   signal: AbortSignal,
 ): Promise<void> {
-  let pauseMs = Number.isFinite(afterMs) ? Math.min(afterMs, looks.mostMs) : looks.firstMs;
+  let pauseMs = Math.min(afterMs ?? pauses.firstMs, pauses.mostMs);
   for (;;) {
     await clock.sleep(pauseMs, signal);
     const run = ({ abortSignal }: CallOptions) => poller.poll(abortSignal ? { abortSignal } : {});
-    const { value } = await transport.send({ kind: "read", run }, signal);
+    const { value } = await transport.send("read", run, signal);
     if (value.status === "succeeded") return;
     if (value.status === "failed") throw new CallFailed(operationFault(undefined));
-    pauseMs = Math.min(looks.mostMs, pauseMs * 1.5);
+    pauseMs = Math.min(pauses.mostMs, pauseMs * 1.5);
   }
 }
 

@@ -1,5 +1,6 @@
 import { BeltError } from "../../../util/errors.ts";
-import type { Fault } from "../../cloud/fault.ts";
+import type { Fault } from "../../cloud/api/fault.ts";
+import { scrub } from "../../cloud/api/send.ts";
 import { subscriptionVariable } from "../settings.ts";
 
 const ways =
@@ -26,14 +27,14 @@ export function signInFault(error: unknown): Fault | undefined {
 }
 
 /** What is wrong with the credentials, in the user's words. Without the library's error, which may quote what it sent. */
-export function explainCredentials(error: unknown, scrub: (text: string) => string): BeltError {
+export function explainCredentials(error: unknown, secrets: Iterable<string>): BeltError {
   const text = error instanceof Error ? error.message : "";
   const [said] = /AADSTS\d+:[^\n]*?(?=\s*(?:Trace ID|Timestamp|$))/m.exec(text) ?? [];
   if (said === undefined && !(error instanceof Error && error.name === "AuthenticationError"))
     return new BeltError("provider.requirements", "no Azure credentials found", { hint: ways });
   return new BeltError(
     "provider.requirements",
-    `Azure rejected the credentials${said ? `: ${scrub(said).replace(/[.\s]+$/, "")}` : ""}`,
+    `Azure rejected the credentials${said ? `: ${scrub(said, secrets).replace(/[.\s]+$/, "")}` : ""}`,
     { hint: `They are mistyped, expired or deleted. ${ways}` },
   );
 }

@@ -1,7 +1,7 @@
-import { BeltError, type ErrorCode } from "../../../util/errors.ts";
-import { CallFailed, type Fault } from "../../cloud/fault.ts";
+import type { Explainer, Explanation } from "../../cloud/api/explain.ts";
+import { soon } from "../../cloud/api/explain.ts";
+import type { Answer } from "../../cloud/api/fault.ts";
 import { endpointVariable, subscriptionVariable } from "../settings.ts";
-import { refusals } from "./refusals.ts";
 
 /** What a call does, for messages. */
 export interface About {
@@ -11,50 +11,16 @@ export interface About {
   readonly action: string;
 }
 
-/** A failed call in the user's words: what could not be done, and what to do about it. The fault stays as the cause. */
-export function explain(fault: Fault, about: About): BeltError {
-  const { code, message, hint, retryable = false } = words(fault, about);
-  return new BeltError(code, message, { hint, retryable, cause: new CallFailed(fault) });
-}
+/** How Azure's failed calls are explained. */
+export const explainer: Explainer<About> = {
+  name: "Azure",
+  endpointVariable,
+  reach: `this host's network, and ${endpointVariable} if it is set (its certificate must be trusted: NODE_EXTRA_CA_CERTS)`,
+  statusPage: "https://azure.status.microsoft",
+  known: explainAnswer,
+};
 
-interface Words {
-  readonly code: ErrorCode;
-  readonly message: string;
-  readonly hint: string;
-  readonly retryable?: boolean;
-}
-
-function words(fault: Fault, about: About): Words {
-  const { doing } = about;
-  switch (fault.kind) {
-    case "answer":
-      return messageOfAnswer(fault, about);
-    case "unreached":
-      return {
-        code: "provider.unavailable",
-        message: `cannot reach Azure's API: ${fault.reason}`,
-        hint: `Check this host's network, and ${endpointVariable} if it is set (its certificate must be trusted: NODE_EXTRA_CA_CERTS); then run the same command again.`,
-        retryable: true,
-      };
-    case "lost":
-      return {
-        code: "provider.unavailable",
-        message: `Azure did not answer the request to ${doing}: ${fault.reason}`,
-        hint: "Run the same command again. It checks what exists before it requests anything.",
-        retryable: true,
-      };
-    case "unreadable":
-      return {
-        code: "provider.unavailable",
-        message: `cannot read Azure's reply to the request to ${doing}: ${fault.reason}`,
-        hint: `Check ${endpointVariable} if it is set. Otherwise update beltkit.`,
-      };
-  }
-}
-
-type Answer = Extract<Fault, { kind: "answer" }>;
-
-function messageOfAnswer(fault: Answer, about: About): Words {
+function explainAnswer(fault: Answer, about: About): Explanation | undefined {
   const { status, id, message: said } = fault;
   if (status === 401)
     return {
@@ -66,33 +32,15 @@ function messageOfAnswer(fault: Answer, about: About): Words {
     return {
       code: "provider.unavailable",
       message: `this subscription has reached Azure's rate limit (${id})`,
-      hint: `Run the same command again ${soon(fault.waitMs)}.`,
+      hint: `Run the same command again ${soon(fault)}.`,
       retryable: true,
     };
   if (/^(Linked)?AuthorizationFailed$/.test(id)) return forbidden(fault, about);
   const known = refusals.find((one) => one.id.test(id) && (one.says?.test(said) ?? true));
-  if (known) {
-    const { code, what, hint, retryable = false } = known;
-    return { code, message: `Azure did not ${about.doing}: ${what(said)}`, hint, retryable };
-  }
-  if (status >= 500)
-    return {
-      code: "provider.unavailable",
-      message: `Azure could not ${about.doing}: ${said} (${id}, status ${status}${requestOf(fault)})`,
-      hint: "Check https://azure.status.microsoft, then run the same command again.",
-      retryable: true,
-    };
-  return {
-    code: "provider.refused",
-    message: `Azure did not ${about.doing}: "${said}" (${id}${status === 200 ? "" : `, status ${status}`}${requestOf(fault)})`,
-    hint:
-      status === 404
-        ? "It may have been removed. Check with: belt refresh"
-        : "Correct the cluster file, then run the same command again.",
-  };
+  return known && { ...known, message: `Azure did not ${about.doing}: ${known.what(said)}` };
 }
 
-function forbidden({ message: said }: Answer, { doing, action }: About): Words {
+function forbidden({ message: said }: Answer, { doing, action }: About): Explanation {
   const missing = /perform action '([^']+)'/.exec(said)?.[1] ?? action;
   return {
     code: "provider.requirements",
@@ -101,11 +49,136 @@ function forbidden({ message: said }: Answer, { doing, action }: About): Words {
   };
 }
 
-function requestOf({ requestId }: Answer): string {
-  return requestId === undefined ? "" : `, request ${requestId}`;
+/** One kind of refusal by Azure, and what it means to the user. */
+interface Known extends Omit<Explanation, "message"> {
+  /** Azure's error code. */
+  readonly id: RegExp;
+  /** What the message must also contain, if the code has several meanings. */
+  readonly says?: RegExp;
+  /** The end of "Azure did not create node1: …", from Azure's own message. */
+  readonly what: (said: string) => string;
 }
 
-function soon(waitMs: number | undefined): string {
-  const minutes = Math.ceil((waitMs ?? 0) / 60_000);
-  return minutes <= 1 ? "in a minute" : `in ${minutes} minutes`;
+/** Refusals for missing capacity: another zone or size may have some. */
+export const capacityCodes =
+  /^(SkuNotAvailable|AllocationFailed|ZonalAllocationFailed|OverconstrainedAllocationRequest|OverconstrainedZonalAllocationRequest|SpotVMsNotAvailable)$/;
+
+/**
+ * Azure's refusals by error code. OperationNotAllowed is used for quotas (409) and for too many calls (429); the latter never
+ * gets here. Source: Azure's documentation, "Resolve errors", and the errors that users report.
+ */
+const refusals: readonly Known[] = [
+  {
+    id: /^(OperationNotAllowed|QuotaExceeded)$/,
+    says: /quota/i,
+    code: "provider.capacity",
+    what: quotaText,
+    hint: "Ask for a higher quota under Quotas at https://portal.azure.com, choose another size or location, or remove machines you do not need.",
+  },
+  {
+    id: /^(PublicIPCountLimitReached|PublicIPAddressCountLimitReached)$/,
+    code: "provider.capacity",
+    what: () => "the subscription has reached its limit of public addresses there",
+    hint: "Ask for a higher quota under Quotas at https://portal.azure.com, or set publicAddress: false in the azure block.",
+  },
+  {
+    id: /^SkuNotAvailable$/,
+    code: "provider.capacity",
+    what: () => "its size is not available there in any zone that the file allows",
+    hint: "Choose another size, zone or location, or add sizes to azure.otherSizes; `az vm list-skus --location … -o table` lists them all.",
+  },
+  {
+    id: capacityCodes,
+    code: "provider.capacity",
+    what: () => "Azure has no capacity for its size there now, in any zone that the file allows",
+    hint: "Run the same command again later, or allow more zones or sizes: azure.zones, azure.otherSizes.",
+  },
+  {
+    id: /^(SubscriptionNotFound|InvalidSubscriptionId)$/,
+    code: "provider.requirements",
+    what: () => "the subscription does not exist, or your account has no access to it",
+    hint: "`az account list -o table` lists your subscriptions; set AZURE_SUBSCRIPTION_ID to the id of one.",
+  },
+  {
+    id: /^(ReadOnlyDisabledSubscription|SubscriptionDisabled|DisabledSubscription)$/,
+    code: "provider.requirements",
+    what: () => "the subscription is disabled",
+    hint: "Follow the instructions at https://portal.azure.com, under Subscriptions.",
+  },
+  {
+    id: /^MissingSubscriptionRegistration$/,
+    code: "provider.requirements",
+    what: (said) => `the subscription is not registered for ${/namespace '([^']+)'/.exec(said)?.[1] ?? "this service"}`,
+    hint: "Register it once: az provider register --namespace Microsoft.Compute; then the same with Microsoft.Network.",
+  },
+  {
+    id: /^RequestDisallowedByPolicy$/,
+    code: "provider.refused",
+    what: (said) => `a policy of your organization forbids it: ${said}`,
+    hint: "Correct the cluster file, or ask whoever manages the policies.",
+  },
+  {
+    id: /^ScopeLocked$/,
+    code: "provider.refused",
+    what: () => "a lock on the resource group prevents changes",
+    hint: "List the locks with: az lock list -o table",
+  },
+  {
+    id: /^(ResourceGroupNotFound)$/,
+    code: "provider.refused",
+    what: () => "its resource group does not exist",
+    hint: "Run belt up to create it, or check azure.resourceGroup in the cluster file.",
+  },
+  {
+    id: /^(InvalidResourceReference|NotFound)$/,
+    says: /subnet|virtualNetwork/i,
+    code: "provider.refused",
+    what: () => "its subnet does not exist",
+    hint: "Run belt up to create it, or check azure.subnet in the cluster file.",
+  },
+  {
+    id: /^(PlatformImageNotFound|ImageNotFound|InvalidImageReference)$/,
+    code: "provider.refused",
+    what: () => "its image does not exist",
+    hint: "Correct azure.image; `az vm image list --publisher Canonical --all -o table` lists some.",
+  },
+  {
+    id: /^(InvalidParameter|BadRequest|NotSupported)$/,
+    says: /publicIPAddressConfiguration|networkInterfaceConfigurations|networkApiVersion/i,
+    code: "provider.refused",
+    what: () => "Azure does not accept a machine and its interface in one call here",
+    hint: "Set interfaces: separate in the azure block of the cluster file. That takes two more calls per machine.",
+  },
+  {
+    id: /^(InUseSubnetCannotBeDeleted|InUseNetworkSecurityGroupCannotBeDeleted|NicInUse)$/,
+    code: "provider.unavailable",
+    what: () => "it is still in use",
+    hint: "Remove what still uses it, then run the same command again.",
+    retryable: true,
+  },
+  {
+    id: /^(ResourceGroupBeingDeleted|ResourceGroupDeletionBlocked)$/,
+    code: "provider.unavailable",
+    what: () => "its resource group is being deleted",
+    hint: "Wait until it is gone, then run the same command again.",
+    retryable: true,
+  },
+  {
+    id: /^(OperationNotAllowed|Conflict|VMBeingDeleted|PropertyChangeNotAllowed)$/,
+    says: /being deleted|marked for deletion|in progress/i,
+    code: "provider.unavailable",
+    what: () => "it is busy with another operation",
+    hint: "Run the same command again in a minute.",
+    retryable: true,
+  },
+];
+
+/** The quota's name, limit and usage, from Azure's long message. */
+function quotaText(said: string): string {
+  const name = /approved (?:standard )?(.+?) quota/i.exec(said)?.[1] ?? "quota";
+  const [limit, used, needed] = ["Current Limit", "Current Usage", "Additional Required"].map(
+    (label) => new RegExp(`${label}: (\\d+)`).exec(said)?.[1],
+  );
+  if (limit === undefined) return `it would exceed the subscription's ${name}`;
+  return `the subscription's quota of ${name} is ${limit}, with ${used ?? "?"} in use; this needs ${needed ?? "more"}`;
 }

@@ -1,43 +1,32 @@
 import type { Clock } from "../../../util/async/clock.ts";
-import { withDeadline } from "../../../util/async/deadline.ts";
-import { isBeltError } from "../../../util/errors.ts";
-import { Budget } from "../../cloud/budget.ts";
-import { CallFailed, type Fault, networkFault } from "../../cloud/fault.ts";
+import type { Answer } from "../../cloud/api/fault.ts";
+import { type Fault, networkFault } from "../../cloud/api/fault.ts";
+import type { Window } from "../../cloud/api/rate-limits.ts";
+import { Budget } from "../../cloud/api/rate-limits.ts";
+import type { Call } from "../../cloud/api/send.ts";
+import { longestWaitMs, scrubbed, sendWithRetries } from "../../cloud/api/send.ts";
 import { explainCredentials, isAboutCredentials, signInFault } from "./credentials.ts";
 import type { CallOptions } from "./sdk.ts";
-import { type CallKind, windows } from "./windows.ts";
 
 /** What the transport needs from outside. */
 export interface TransportContext {
   readonly endpoint: string;
   readonly clock: Clock;
   readonly random: () => number;
-  /** Removes secrets from a text. */
-  readonly scrub: (text: string) => string;
+  /** What must stay out of messages. */
+  readonly secrets: ReadonlySet<string>;
 }
 
 /** The result of a call: its value, and the reply itself if there was one. */
-export interface Answer<T> {
+export interface Reply<T> {
   readonly value: T;
   readonly body: unknown;
-  header(name: string): string | undefined;
+  /** The pause that the reply asks for before the next call. */
+  readonly waitMs: number | undefined;
 }
 
-/** One call of an SDK method. */
-export interface Work<T> {
-  readonly kind: CallKind;
-  run(options: CallOptions): PromiseLike<T>;
-}
-
-/** How long one call may take. */
-const answerMs = 60_000;
-/**
- * How often one call is sent at most, the pauses in between, and the longest wait that the API may ask for before the call is
- * given up.
- */
-const retries = { attempts: 5, firstDelayMs: 1000, maxDelayMs: 20_000, longestWaitMs: 5 * 60_000 };
 /** Temporary refusals: another operation is running on the same resource. */
-const passing = /^(RetryableError|AnotherOperationInProgress|ReferencedResourceNotProvisioned|OperationPreempted)$/;
+const transient = /^(RetryableError|AnotherOperationInProgress|ReferencedResourceNotProvisioned|OperationPreempted)$/;
 
 /**
  * Sends calls to the API within the subscription's rate limits, each with a deadline, and retries after temporary failures. Every
@@ -58,44 +47,35 @@ export class Transport {
   }
 
   /** @throws CallFailed; BeltError `provider.requirements` if the credentials are missing or rejected. */
-  async send<T>(work: Work<T>, signal: AbortSignal): Promise<Answer<T>> {
-    for (let attempt = 1; ; attempt += 1) {
-      const waitedMs = await this.#budgets[work.kind].take(retries.longestWaitMs, signal);
-      const outcome = waitedMs > 0 ? usedUp(waitedMs) : await this.#once(work, signal);
-      if (outcome.kind === "ok") return outcome.answer;
-      const waitMs = attempt < retries.attempts ? this.#pauseMs(outcome, attempt) : undefined;
-      if (waitMs === undefined || waitMs > retries.longestWaitMs) throw new CallFailed(outcome);
-      await this.#context.clock.sleep(waitMs, signal);
-    }
-  }
-
-  async #once<T>(work: Work<T>, signal: AbortSignal): Promise<Outcome<T>> {
-    const deadline = { ms: answerMs, what: "no answer", code: "timeout" } as const;
-    let reply: Reply | undefined;
-    const onResponse: CallOptions["onResponse"] = ({ status, headers, parsedBody }) => {
-      reply = { status, header: (name) => headers.get(name), body: parsedBody };
+  async send<T>(kind: CallKind, run: (options: CallOptions) => PromiseLike<T>, signal: AbortSignal): Promise<Reply<T>> {
+    let reply: Omit<Reply<T>, "value">;
+    const onResponse: CallOptions["onResponse"] = ({ headers, parsedBody }) => {
+      reply = { body: parsedBody, waitMs: waitIn(headers) };
     };
-    try {
-      const value = await withDeadline(deadline, this.#context.clock, signal, async (abortSignal) =>
-        work.run({ abortSignal, onResponse }),
-      );
-      return { kind: "ok", answer: { value, body: reply?.body, header: (name) => reply?.header(name) } };
-    } catch (error) {
-      signal.throwIfAborted();
-      if (isBeltError(error, "timeout")) return { kind: "lost", reason: error.message };
-      if (isBeltError(error)) throw error;
-      if (!isAboutCredentials(error)) return this.#faultOf(work.kind, error, reply?.body);
-      const fault = signInFault(error);
-      if (fault === undefined) throw explainCredentials(error, this.#context.scrub);
-      return fault;
-    }
+    const call: Call<Reply<T>> = {
+      throttle: () => this.#budgets[kind].take(longestWaitMs, signal),
+      send: async (abortSignal) => {
+        reply = { body: undefined, waitMs: undefined };
+        const value = await run({ abortSignal, onResponse });
+        return { ...reply, value };
+      },
+      faultOf: (error) => {
+        if (!isAboutCredentials(error)) return this.#faultOf(kind, error, reply.body);
+        const fault = signInFault(error);
+        if (fault === undefined) throw explainCredentials(error, this.#context.secrets);
+        return fault;
+      },
+      isTransient: (fault) =>
+        fault.kind !== "answer" || fault.status === 429 || fault.status >= 500 || transient.test(fault.id),
+    };
+    return await sendWithRetries(this.#context, call, signal);
   }
 
   #faultOf(kind: CallKind, error: unknown, body: unknown): Fault {
-    const { endpoint, scrub } = this.#context;
+    const { endpoint, secrets } = this.#context;
     const status = field(error, "statusCode");
     if (typeof status !== "number") {
-      if (isLroFailure(error)) return { ...operationFault(error), message: scrub(operationFault(error).message) };
+      if (isLroFailure(error)) return scrubbed(operationFault(error), secrets);
       if (!isRestError(error) || field(error, "code") === "PARSE_ERROR" || field(error, "code") === undefined)
         return { kind: "unreadable", reason: "it is not a reply from Azure" };
       return networkFault(error, endpoint);
@@ -107,28 +87,12 @@ export class Transport {
     const message = saidIn(error, body) ?? "no reason given";
     const requestId = headerIn(headers, "x-ms-request-id");
     const id = String(field(error, "code") ?? "unknown");
-    return {
-      kind: "answer",
-      status,
-      id: scrub(id),
-      message: scrub(message),
-      waitMs,
-      requestId: requestId && scrub(requestId),
-    };
-  }
-
-  #pauseMs(fault: Fault, attempt: number): number | undefined {
-    const backOff = Math.min(retries.maxDelayMs, retries.firstDelayMs * 2 ** (attempt - 1));
-    const pause = Math.round(backOff * (0.5 + this.#context.random() / 2));
-    if (fault.kind === "unreadable") return undefined;
-    if (fault.kind !== "answer") return pause;
-    const { status, id, waitMs = 0 } = fault;
-    return status === 429 || status >= 500 || passing.test(id) ? Math.max(pause, waitMs) : undefined;
+    return scrubbed({ kind: "answer", status, id, message, waitMs, requestId }, secrets);
   }
 }
 
 /** The fault that an operation ended with; the library puts its code and message into one text. */
-export function operationFault(error: unknown): Extract<Fault, { kind: "answer" }> {
+export function operationFault(error: unknown): Answer {
   const text = error instanceof Error ? error.message : "";
   const [, id = "unknown", message = "no reason given"] = /has failed\. (\w+)\. (.*)$/s.exec(text) ?? [];
   return { kind: "answer", status: 200, id, message, requestId: undefined, waitMs: undefined };
@@ -139,18 +103,6 @@ function saidIn(error: unknown, body: unknown): string | undefined {
   const said = field(field(body, "error"), "message");
   if (typeof said === "string") return said;
   return error instanceof Error ? error.message : undefined;
-}
-
-interface Reply {
-  readonly status: number;
-  readonly body: unknown;
-  header(name: string): string | undefined;
-}
-
-type Outcome<T> = { readonly kind: "ok"; readonly answer: Answer<T> } | Fault;
-
-function usedUp(waitMs: number): Fault {
-  return { kind: "answer", status: 429, id: "TooManyRequests", message: "", requestId: undefined, waitMs };
 }
 
 function isLroFailure(error: unknown): boolean {
@@ -178,3 +130,17 @@ function waitIn(headers: unknown): number | undefined {
   const seconds = Number(headerIn(headers, "retry-after") ?? Number.NaN);
   return Number.isFinite(seconds) && seconds >= 0 ? seconds * 1000 : undefined;
 }
+
+/**
+ * A subscription's rate limits: buckets of 200 writes and 200 deletes that refill at 10 a second, and of 250 reads at 25 a
+ * second. A window as long as a bucket takes to fill never empties the bucket; a small reserve is left to other users. Source:
+ * Azure's documentation, "Understand how Azure Resource Manager throttles requests".
+ */
+export const windows: Readonly<Record<CallKind, readonly Window[]>> = {
+  read: [{ calls: 240, ms: 10_000 }],
+  write: [{ calls: 190, ms: 20_000 }],
+  delete: [{ calls: 190, ms: 20_000 }],
+};
+
+/** The rate limit that a call counts towards. */
+export type CallKind = "read" | "write" | "delete";

@@ -1,6 +1,6 @@
 import { z } from "zod";
+import { unlessGone } from "../../cloud/api/fault.ts";
 import type { Client } from "../api/client.ts";
-import { isGone } from "../api/gone.ts";
 import { optionsOf } from "../options.ts";
 import { keepsAddress, type Order, partNames, securityGroupId, subnetOf, tagsOf } from "../order.ts";
 import { reservedTag } from "../tags.ts";
@@ -22,13 +22,11 @@ export async function makeInterface(client: Client, order: Order, signal: AbortS
     };
     const marks = isKept ? { ...tags, [reservedTag]: request.name } : tags;
     const body = { location, tags: marks, ...zones, sku: { name: "Standard" }, publicIPAllocationMethod: "Static" };
-    const begun = await client.begin(
-      "write",
+    await client.complete(
       ({ network }, options) => network.publicIPAddresses.createOrUpdate(resourceGroup, ip, body, options),
       about,
       signal,
     );
-    await begun.end(signal);
   }
   const about = {
     doing: `create the interface of ${request.name}`,
@@ -44,28 +42,23 @@ export async function makeInterface(client: Client, order: Order, signal: AbortS
     networkSecurityGroup: { id: securityGroupId(order) },
     ipConfigurations: [{ name: "primary", primary: true, subnet: { id: subnetOf(order) }, ...address }],
   };
-  const begun = await client.begin(
-    "write",
+  await client.complete(
     ({ network }, options) => network.networkInterfaces.createOrUpdate(resourceGroup, nic, body, options),
     about,
     signal,
   );
-  await begun.end(signal);
 }
 
 /** Removes what remains of a machine that was not created. */
 export async function removeInterface(
   client: Client,
-  {
-    resourceGroup,
-    name,
-    keepsAddress: isKept,
-  }: { readonly resourceGroup: string; readonly name: string; readonly keepsAddress: boolean },
+  { request, resourceGroup }: Order,
   signal: AbortSignal,
 ): Promise<void> {
-  const { nic, ip } = partNames(name);
+  const { nic, ip } = partNames(request.name);
   await removeNetworkPart(client, { resourceGroup, kind: "networkInterfaces", name: nic }, signal);
-  if (!isKept) await removeNetworkPart(client, { resourceGroup, kind: "publicIPAddresses", name: ip }, signal);
+  if (!keepsAddress(request))
+    await removeNetworkPart(client, { resourceGroup, kind: "publicIPAddresses", name: ip }, signal);
 }
 
 /** A resource of Microsoft.Network that beltkit creates. */
@@ -86,15 +79,30 @@ export function partKind(type: string): NetworkPart["kind"] | undefined {
 export async function removeNetworkPart(client: Client, part: NetworkPart, signal: AbortSignal): Promise<void> {
   const { resourceGroup, kind, name } = part;
   const about = { doing: `remove ${name}`, action: `Microsoft.Network/${kind}/delete` };
-  try {
-    const begun = await client.begin(
-      "delete",
-      ({ network }, options) => network[kind].delete(resourceGroup, name, options),
-      about,
-      signal,
-    );
-    await begun.end(signal);
-  } catch (error) {
-    if (!isGone(error)) throw error;
-  }
+  await client
+    .complete(({ network }, options) => network[kind].delete(resourceGroup, name, options), about, signal)
+    .catch(unlessGone);
+}
+
+const addressSchema = z.object({
+  id: z.string(),
+  name: z.string(),
+  ipAddress: z.string().nullish(),
+  ipConfiguration: z.object({ id: z.string().optional() }).nullish(),
+  tags: z.record(z.string(), z.string()).nullish(),
+});
+
+/** The public addresses in a resource group. */
+export function listPublicAddresses(
+  client: Client,
+  resourceGroup: string,
+  signal: AbortSignal,
+): Promise<readonly z.infer<typeof addressSchema>[]> {
+  const about = { doing: "list public addresses", action: "Microsoft.Network/publicIPAddresses/read" };
+  return client.listInGroup(
+    addressSchema,
+    ({ network }, options) => network.publicIPAddresses.list(resourceGroup, options),
+    about,
+    signal,
+  );
 }

@@ -1,9 +1,9 @@
+import type { Tenant } from "../../cloud/names.ts";
 import { nameFor } from "../../cloud/names.ts";
-import type { Tenant } from "../locations.ts";
 import { optionsOf } from "../options.ts";
 
 /** Where a subnet is. */
-export interface SubnetPlace {
+export interface SubnetRef {
   readonly resourceGroup: string;
   readonly network: string;
   readonly subnet: string;
@@ -17,13 +17,8 @@ export function networkName(tenant: Tenant): string {
   return nameFor(tenant, "net");
 }
 
-/** The name of the security group around the machines of a group. */
-export function securityGroupName(tenant: Tenant, group: string): string {
-  return nameFor(tenant, group);
-}
-
 /** The subnet for machines; `resourceGroup` is that of the machines. */
-export function subnetPlace(tenant: Tenant, resourceGroup: string): SubnetPlace {
+export function subnetRef(tenant: Tenant, resourceGroup: string): SubnetRef {
   const { subnet } = optionsOf(tenant.options);
   if (subnet === undefined) return { resourceGroup, network: networkName(tenant), subnet: ownSubnet };
   const parts = /\/resourceGroups\/([^/]+)\/.*\/virtualNetworks\/([^/]+)\/subnets\/([^/]+)$/i.exec(subnet)?.slice(1);
@@ -34,7 +29,7 @@ export function subnetPlace(tenant: Tenant, resourceGroup: string): SubnetPlace 
 }
 
 /** Where the existing security group is that the file names, if it names one. */
-export function givenGroupPlace(tenant: Pick<Tenant, "options">): { resourceGroup: string; name: string } | undefined {
+export function existingGroupRef(tenant: Pick<Tenant, "options">): { resourceGroup: string; name: string } | undefined {
   const { securityGroup } = optionsOf(tenant.options);
   if (securityGroup === undefined) return undefined;
   const parts = /\/resourceGroups\/([^/]+)\/.*\/networkSecurityGroups\/([^/]+)$/i.exec(securityGroup)?.slice(1);
@@ -43,15 +38,11 @@ export function givenGroupPlace(tenant: Pick<Tenant, "options">): { resourceGrou
 }
 
 /** The id of a subnet. */
-export function subnetId(subscription: string, { resourceGroup, network, subnet }: SubnetPlace): string {
-  return `${idIn(subscription, resourceGroup)}/virtualNetworks/${network}/subnets/${subnet}`;
+export function subnetId(subscription: string, { resourceGroup, network, subnet }: SubnetRef): string {
+  return networkId(subscription, resourceGroup, `virtualNetworks/${network}/subnets/${subnet}`);
 }
 
 /** The id of a resource of Microsoft.Network, such as `networkInterfaces/node1-nic`. */
 export function networkId(subscription: string, resourceGroup: string, path: string): string {
-  return `${idIn(subscription, resourceGroup)}/${path}`;
-}
-
-function idIn(subscription: string, resourceGroup: string): string {
-  return `/subscriptions/${subscription}/resourceGroups/${resourceGroup}/providers/Microsoft.Network`;
+  return `/subscriptions/${subscription}/resourceGroups/${resourceGroup}/providers/Microsoft.Network/${path}`;
 }

@@ -1,11 +1,11 @@
 import { z } from "zod";
 import { BeltError } from "../../../util/errors.ts";
+import { unlessGone } from "../../cloud/api/fault.ts";
+import type { Tenant } from "../../cloud/names.ts";
 import type { Client } from "../api/client.ts";
-import { isGone } from "../api/gone.ts";
-import type { Tenant } from "../locations.ts";
 import { optionsOf, rangeOf } from "../options.ts";
 import { sharedTags } from "../tags.ts";
-import { givenGroupPlace, networkId, networkName, ownSubnet, subnetPlace } from "./network-names.ts";
+import { existingGroupRef, networkId, networkName, ownSubnet, subnetRef } from "./network-names.ts";
 
 const subnetSchema = z.object({
   addressPrefix: z.string().nullish(),
@@ -35,29 +35,25 @@ export async function findSubnet(
   resourceGroup: string,
   signal: AbortSignal,
 ): Promise<Subnet | undefined> {
-  const place = subnetPlace(tenant, resourceGroup);
+  const ref = subnetRef(tenant, resourceGroup);
   const about = {
-    doing: `read the subnet ${place.network}/${place.subnet}`,
+    doing: `read the subnet ${ref.network}/${ref.subnet}`,
     action: "Microsoft.Network/virtualNetworks/subnets/read",
   };
-  return await client
+  const found = await client
     .read(
       subnetSchema,
-      ({ network }, options) => network.subnets.get(place.resourceGroup, place.network, place.subnet, options),
+      ({ network }, options) => network.subnets.get(ref.resourceGroup, ref.network, ref.subnet, options),
       about,
       signal,
     )
-    .then(
-      ({ addressPrefix, addressPrefixes, defaultOutboundAccess, natGateway, routeTable, networkSecurityGroup }) => ({
-        range: addressPrefix ?? addressPrefixes?.[0] ?? "",
-        hasWayOut: defaultOutboundAccess !== false || Boolean(natGateway ?? routeTable),
-        securityGroup: networkSecurityGroup?.id?.toLowerCase(),
-      }),
-      (error: unknown) => {
-        if (isGone(error)) return undefined;
-        throw error;
-      },
-    );
+    .catch(unlessGone);
+  if (!found) return undefined;
+  return {
+    range: found.addressPrefix ?? found.addressPrefixes?.[0] ?? "",
+    hasWayOut: found.defaultOutboundAccess !== false || Boolean(found.natGateway ?? found.routeTable),
+    securityGroup: found.networkSecurityGroup?.id?.toLowerCase(),
+  };
 }
 
 /**
@@ -75,7 +71,7 @@ export async function makeNetwork(
   const name = networkName(tenant);
   const about = { doing: `create the network ${name}`, action: "Microsoft.Network/virtualNetworks/write" };
   const range = rangeOf(options);
-  const given = givenGroupId(client, tenant);
+  const existing = existingGroupId(client, tenant);
   const body = {
     location: options.location,
     tags: { ...sharedTags(tenant, options.tags) },
@@ -85,23 +81,21 @@ export async function makeNetwork(
         name: ownSubnet,
         addressPrefix: range,
         defaultOutboundAccess: true,
-        ...(given === undefined ? {} : { networkSecurityGroup: { id: given } }),
+        ...(existing === undefined ? {} : { networkSecurityGroup: { id: existing } }),
       },
     ],
   };
-  const begun = await client.begin(
-    "write",
+  await client.complete(
     ({ network }, inner) => network.virtualNetworks.createOrUpdate(resourceGroup, name, body, inner),
     about,
     signal,
   );
-  await begun.end(signal);
 }
 
 /** The id of the existing security group that the file names, if it names one. */
-export function givenGroupId({ subscription }: Client, tenant: Tenant): string | undefined {
-  const place = givenGroupPlace(tenant);
-  return place && networkId(subscription, place.resourceGroup, `networkSecurityGroups/${place.name}`);
+export function existingGroupId({ subscription }: Client, tenant: Tenant): string | undefined {
+  const ref = existingGroupRef(tenant);
+  return ref && networkId(subscription, ref.resourceGroup, `networkSecurityGroups/${ref.name}`);
 }
 
 /** The error for a subnet that the file names but that does not exist. */

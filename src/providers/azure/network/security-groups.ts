@@ -1,13 +1,12 @@
 import { z } from "zod";
+import { unlessGone } from "../../cloud/api/fault.ts";
 import { describeChanges, type InboundRule, inboundFor, isIpv6, members } from "../../cloud/firewall-rules.ts";
-import { isNameOf } from "../../cloud/names.ts";
+import { isNameOf, nameFor } from "../../cloud/names.ts";
 import type { ProviderSpec } from "../../provider.ts";
 import type { Client } from "../api/client.ts";
-import { isGone } from "../api/gone.ts";
 import { optionsOf } from "../options.ts";
 import { sharedTags } from "../tags.ts";
 import { removeNetworkPart } from "./interfaces.ts";
-import { securityGroupName } from "./network-names.ts";
 
 const texts = z.array(z.string()).nullish();
 
@@ -31,7 +30,7 @@ const groupSchema = z.object({
 type SecurityGroup = z.infer<typeof groupSchema>;
 
 /** Where a cluster's security groups are, and the address range of its machines. */
-export interface Ground {
+export interface NetworkScope {
   readonly resourceGroup: string;
   readonly subnetRange: string;
 }
@@ -39,7 +38,7 @@ export interface Ground {
 /** What to change in one security group, and why; `changes` is empty if it is as it should be. */
 interface Step {
   readonly name: string;
-  readonly wanted: readonly InboundRule[];
+  readonly desired: readonly InboundRule[];
   readonly changes: readonly string[];
 }
 
@@ -52,24 +51,18 @@ export async function hasSecurityGroup(
   const about = { doing: `read the security group ${name}`, action: "Microsoft.Network/networkSecurityGroups/read" };
   const work: Parameters<Client["read"]>[1] = ({ network }, options) =>
     network.networkSecurityGroups.get(resourceGroup, name, options);
-  return await client.read(z.unknown(), work, about, signal).then(
-    () => true,
-    (error: unknown) => {
-      if (isGone(error)) return false;
-      throw error;
-    },
-  );
+  return (await client.read(z.unknown(), work, about, signal).catch(unlessGone)) !== undefined;
 }
 
 /** What `ensureSecurityGroups` would change, in the user's words. */
 export async function inspectSecurityGroups(
   client: Client,
   spec: ProviderSpec,
-  ground: Ground | undefined,
+  scope: NetworkScope | undefined,
   signal: AbortSignal,
 ): Promise<readonly string[]> {
-  const own = ground ? await listOwn(client, spec.clusterId, ground.resourceGroup, signal) : [];
-  return compare(own, spec, ground?.subnetRange).steps.flatMap(({ changes }) => changes);
+  const own = scope ? await listOwn(client, spec.clusterId, scope.resourceGroup, signal) : [];
+  return compare(own, spec, scope?.subnetRange).steps.flatMap(({ changes }) => changes);
 }
 
 /**
@@ -79,18 +72,18 @@ export async function inspectSecurityGroups(
 export async function ensureSecurityGroups(
   client: Client,
   spec: ProviderSpec,
-  ground: Ground,
+  scope: NetworkScope,
   signal: AbortSignal,
 ): Promise<void> {
-  const own = await listOwn(client, spec.clusterId, ground.resourceGroup, signal);
-  const { steps, surplus } = compare(own, spec, ground.subnetRange);
+  const own = await listOwn(client, spec.clusterId, scope.resourceGroup, signal);
+  const { steps, surplus } = compare(own, spec, scope.subnetRange);
   await Promise.all(
-    steps.filter(({ changes }) => changes.length > 0).map((step) => put(client, { spec, ground, step }, signal)),
+    steps.filter(({ changes }) => changes.length > 0).map((step) => put(client, { spec, scope, step }, signal)),
   );
   for (const { name } of surplus)
     await removeNetworkPart(
       client,
-      { resourceGroup: ground.resourceGroup, kind: "networkSecurityGroups", name },
+      { resourceGroup: scope.resourceGroup, kind: "networkSecurityGroups", name },
       signal,
     ).catch(() => signal.throwIfAborted()); // it still has machines, of a group that is no longer in the file
 }
@@ -101,10 +94,10 @@ function compare(
   subnetRange: string | undefined,
 ): { readonly steps: readonly Step[]; readonly surplus: readonly SecurityGroup[] } {
   const steps = spec.groups.map((group): Step => {
-    const name = securityGroupName(spec, group);
-    const wanted = inboundFor(spec, group);
+    const name = nameFor(spec, group);
+    const desired = inboundFor(spec, group);
     const found = own.find((one) => one.name.toLowerCase() === name.toLowerCase());
-    return { name, wanted, changes: describeChanges(group, found ? inboundOf(found, subnetRange) : [], wanted) };
+    return { name, desired, changes: describeChanges(group, found ? inboundOf(found, subnetRange) : [], desired) };
   });
   return { steps, surplus: own.filter((one) => !steps.some(({ name }) => name === one.name)) };
 }
@@ -139,27 +132,22 @@ async function listOwn(
   signal: AbortSignal,
 ): Promise<readonly SecurityGroup[]> {
   const about = { doing: "list security groups", action: "Microsoft.Network/networkSecurityGroups/read" };
-  const all = await client
-    .list(
-      groupSchema,
-      ({ network }, options) => network.networkSecurityGroups.list(resourceGroup, options),
-      about,
-      signal,
-    )
-    .catch((error: unknown) => {
-      if (isGone(error)) return [];
-      throw error;
-    });
+  const all = await client.listInGroup(
+    groupSchema,
+    ({ network }, options) => network.networkSecurityGroups.list(resourceGroup, options),
+    about,
+    signal,
+  );
   return all.filter(({ name }) => isNameOf(clusterId, name));
 }
 
 interface Put {
   readonly spec: ProviderSpec;
-  readonly ground: Ground;
+  readonly scope: NetworkScope;
   readonly step: Step;
 }
 
-async function put(client: Client, { spec, ground, step }: Put, signal: AbortSignal): Promise<void> {
+async function put(client: Client, { spec, scope, step }: Put, signal: AbortSignal): Promise<void> {
   const { location, tags } = optionsOf(spec.options);
   const about = {
     doing: `set the security group ${step.name}`,
@@ -168,25 +156,23 @@ async function put(client: Client, { spec, ground, step }: Put, signal: AbortSig
   const body = {
     location,
     tags: { ...sharedTags(spec, tags) },
-    securityRules: rulesOf(step.wanted, ground.subnetRange),
+    securityRules: rulesOf(step.desired, scope.subnetRange),
   };
-  const begun = await client.begin(
-    "write",
+  await client.complete(
     ({ network }, options) =>
-      network.networkSecurityGroups.createOrUpdate(ground.resourceGroup, step.name, body, options),
+      network.networkSecurityGroups.createOrUpdate(scope.resourceGroup, step.name, body, options),
     about,
     signal,
   );
-  await begun.end(signal);
 }
 
 /**
  * All allowed inbound traffic, then a deny rule, because Azure's own default rules would allow everything from the same network.
  * Encrypted overlay networks need ESP between the machines. A rule cannot have both IPv4 and IPv6 sources.
  */
-function rulesOf(wanted: readonly InboundRule[], subnetRange: string) {
+function rulesOf(desired: readonly InboundRule[], subnetRange: string) {
   const inbound = { direction: "Inbound", sourcePortRange: "*", destinationAddressPrefix: "*" };
-  const allowed = wanted.flatMap(({ protocol, ports, addresses, peers }) => {
+  const allowed = desired.flatMap(({ protocol, ports, addresses, peers }) => {
     const common = {
       ...inbound,
       access: "Allow",

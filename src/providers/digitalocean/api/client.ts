@@ -1,10 +1,11 @@
 import type { DigitalOcean } from "digitalocean-js";
 import { z } from "zod";
 import type { Clock } from "../../../util/async/clock.ts";
-import { Budget, type Window } from "../../cloud/budget.ts";
-import { type ApiCall, type ApiContext, type Dialect, JsonApi, type Refusal, textIn } from "../../cloud/json-api.ts";
-import { inWords, parsedReply } from "../../cloud/parse-reply.ts";
-import { type About, explain, missingToken } from "./errors.ts";
+import { explained } from "../../cloud/api/explain.ts";
+import { type ApiCall, type ApiContext, type Dialect, JsonApi, textIn } from "../../cloud/api/json-api.ts";
+import { Budget, type Window } from "../../cloud/api/rate-limits.ts";
+import { longestWaitMs, parsedReply } from "../../cloud/api/send.ts";
+import { type About, explainer, missingToken } from "./errors.ts";
 
 /**
  * The API as this provider calls it. Replies are parsed first.
@@ -29,6 +30,9 @@ export interface Client {
   send<T>(call: ApiCall, schema: z.ZodType<T>, about: About, signal: AbortSignal): Promise<T>;
 }
 
+/** A call of one of the SDK's methods about a droplet. */
+export type DropletCall = (actions: DigitalOcean["dropletActions"], id: number) => Promise<unknown>;
+
 /** A list of the API. */
 export interface Listing<T> {
   readonly path: string;
@@ -44,21 +48,18 @@ const perPage = 200;
 /** Opens the API. Calls nothing; the SDK is loaded with the first change. */
 export function openClient(context: ApiContext): Client {
   const transport = openTransport(context);
-  let loading: Promise<Sdk> | undefined;
-  const sdk = (): Promise<Sdk> => {
-    loading ??= loadSdk();
-    return loading;
-  };
+  let sdk: Promise<Sdk> | undefined;
   const send: Client["send"] = (call, schema, about, signal) =>
-    inWords(explain, about, async () => parsedReply(schema, await transport.send(call, signal)));
+    explained(explainer, about, async () => parsedReply(schema, await transport.send(call, signal)));
   return {
     send,
     read: (path, schema, about, signal) => send({ method: "GET", path }, schema, about, signal),
-    list: (listing, about, signal) => inWords(explain, about, () => allPages(transport, listing, signal)),
+    list: (listing, about, signal) => explained(explainer, about, () => allPages(transport, listing, signal)),
     change: (schema, act, about, signal) =>
-      inWords(explain, about, async () =>
-        parsedReply(schema, await (await sdk())(act, (call) => transport.send(call, signal))),
-      ),
+      explained(explainer, about, async () => {
+        sdk ??= loadSdk();
+        return parsedReply(schema, await (await sdk)(act, (call) => transport.send(call, signal)));
+      }),
   };
 }
 
@@ -111,9 +112,9 @@ function dialectOf(clock: Clock): Dialect {
   const keyBudget = new Budget(keyWindows, clock);
   return {
     missingToken,
-    takeTurn: async (call, mostMs, signal) => {
+    throttle: async (call, signal) => {
       for (const one of isAboutKeys(call) ? [keyBudget, budget] : [budget]) {
-        const waitMs = await one.take(mostMs, signal);
+        const waitMs = await one.take(longestWaitMs, signal);
         if (waitMs > 0) return waitMs;
       }
       return 0;
@@ -140,7 +141,7 @@ function isAboutKeys({ path }: ApiCall): boolean {
   return path.startsWith("/account/keys");
 }
 
-function refusalIn(body: unknown, headers: Headers): Refusal {
+function refusalIn(body: unknown, headers: Headers): ReturnType<Dialect["refusalIn"]> {
   const requestId = textIn(body, "request_id") ?? headers.get("x-request-id") ?? undefined;
   const message = textIn(body, "message") ?? textIn(body, "error") ?? "no reason given";
   return { id: textIn(body, "id") ?? "unknown", message, requestId };

@@ -1,10 +1,14 @@
-import { BeltError, type ErrorCode } from "../../../util/errors.ts";
-import type { Fault } from "../../cloud/fault.ts";
-import { longestWaitMs } from "../../cloud/json-api.ts";
-import { type Answer, type Callee, errorFrom, messageWithoutAnswer, type Words } from "../../cloud/messages.ts";
+import { BeltError } from "../../../util/errors.ts";
+import type { Explainer, Explanation, Refusal } from "../../cloud/api/explain.ts";
+import { requestIn, soon } from "../../cloud/api/explain.ts";
+import type { Answer } from "../../cloud/api/fault.ts";
+import { answerOf } from "../../cloud/api/fault.ts";
+import { longestWaitMs } from "../../cloud/api/send.ts";
 
 /** The environment variable with the token. */
 export const tokenVariable = "DIGITALOCEAN_ACCESS_TOKEN";
+/** The variable that points to another API endpoint, for a proxy. */
+export const endpointVariable = "BELT_DIGITALOCEAN_ENDPOINT";
 
 /** What a call does, for messages. */
 export interface About {
@@ -15,8 +19,6 @@ export interface About {
 }
 
 const tokenPage = "https://cloud.digitalocean.com/account/api/tokens";
-const otherHint = "Correct the cluster file, then run the same command again.";
-const statusHint = "Check https://status.digitalocean.com, then run the same command again.";
 
 /** The error for a missing token. */
 export function missingToken(): BeltError {
@@ -25,20 +27,32 @@ export function missingToken(): BeltError {
   });
 }
 
-/** A failed call in the user's words: what could not be done, and what to do about it. The fault stays as the cause. */
-export function explain(fault: Fault, about: About): BeltError {
-  const words =
-    fault.kind === "answer" ? messageOfAnswer(fault, about) : messageWithoutAnswer(fault, about.doing, callee);
-  return errorFrom(fault, words);
-}
-
-const callee: Callee = {
+/** How DigitalOcean's failed calls are explained. */
+export const explainer: Explainer<About> = {
   name: "DigitalOcean",
-  reach: "this host's network",
-  endpointVariable: "BELT_DIGITALOCEAN_ENDPOINT",
+  endpointVariable,
+  statusPage: "https://status.digitalocean.com",
+  known: explainAnswer,
+  quote: (answer) => {
+    const { message, status } = answer;
+    return status >= 500
+      ? `${message} (status ${status}${requestIn(answer)})`
+      : `"${message}"${requestIn(answer)} (status ${status})`;
+  },
 };
 
-function messageOfAnswer(fault: Answer, about: About): Words {
+/** Whether the API refused a call with one of these statuses and this text, which is all that identifies some refusals. */
+export function says(error: unknown, statuses: readonly number[], text: RegExp): boolean {
+  const answer = answerOf(error);
+  return answer !== undefined && statuses.includes(answer.status) && text.test(answer.message);
+}
+
+/** Whether a droplet is still busy with an earlier action. */
+export function isBusy(error: unknown): boolean {
+  return says(error, [422], /pending event/i);
+}
+
+function explainAnswer(fault: Answer, about: About): Explanation | undefined {
   const { status, message: said } = fault;
   if (status === 401)
     return {
@@ -51,20 +65,14 @@ function messageOfAnswer(fault: Answer, about: About): Words {
     return {
       code: "provider.unavailable",
       message: `this token has reached DigitalOcean's rate limit of 250 calls a minute and 5,000 an hour`,
-      hint: `Run the same command again ${soon(fault.waitMs)}. A token used only by belt avoids this.`,
+      hint: `Run the same command again ${soon(fault)}. A token used only by belt avoids this.`,
       retryable: (fault.waitMs ?? 0) <= longestWaitMs,
     };
-  if (status >= 500)
-    return {
-      code: "provider.unavailable",
-      message: `DigitalOcean could not ${about.doing}: ${said} (status ${status}${requestOf(fault)})`,
-      hint: statusHint,
-      retryable: true,
-    };
-  return messageOfRefusal(fault, about);
+  const known = status < 500 ? refusals.find((one) => one.says.test(said)) : undefined;
+  return known && { ...known, message: `DigitalOcean did not ${about.doing}: ${known.what}` };
 }
 
-function forbidden({ message: said }: Answer, { doing, scope }: About): Words {
+function forbidden({ message: said }: Answer, { doing, scope }: About): Explanation {
   const missing = /\b[a-z_0-9]+:[a-z_]+\b/.exec(said)?.[0] ?? scope;
   return {
     code: "provider.requirements",
@@ -73,16 +81,8 @@ function forbidden({ message: said }: Answer, { doing, scope }: About): Words {
   };
 }
 
-interface Refusal {
-  readonly says: RegExp;
-  readonly code: ErrorCode;
-  readonly what: string;
-  readonly hint: string;
-  readonly retryable?: boolean;
-}
-
 /** Refusals that the API identifies only by their text. */
-const refusals: readonly Refusal[] = [
+const refusals: readonly (Refusal & { readonly says: RegExp })[] = [
   {
     says: /exceed your droplet limit/i,
     code: "provider.capacity",
@@ -139,27 +139,3 @@ const refusals: readonly Refusal[] = [
     hint: "Set another ipRange in the digitalocean block of the cluster file, or leave it out.",
   },
 ];
-
-function messageOfRefusal(fault: Answer, { doing }: About): Words {
-  const known = refusals.find(({ says }) => says.test(fault.message));
-  const said = `"${fault.message}"${requestOf(fault)}`;
-  if (known) {
-    const { code, what, hint, retryable = false } = known;
-    return { code, message: `DigitalOcean did not ${doing}: ${what}`, hint, retryable };
-  }
-  return {
-    code: "provider.refused",
-    message: `DigitalOcean did not ${doing}: ${said} (status ${fault.status})`,
-    hint: fault.status === 404 ? "It may have been removed. Check with: belt refresh" : otherHint,
-  };
-}
-
-function requestOf({ requestId }: Answer): string {
-  return requestId === undefined ? "" : `, request ${requestId}`;
-}
-
-function soon(waitMs: number | undefined): string {
-  if (waitMs === undefined) return "in a minute";
-  const minutes = Math.ceil(waitMs / 60_000);
-  return minutes <= 1 ? "in a minute" : `in ${minutes} minutes`;
-}

@@ -1,10 +1,11 @@
 import { z } from "zod";
-import { faultOf } from "../../cloud/fault.ts";
-import { describeChanges, desiredFirewalls, type InboundRule, members } from "../../cloud/firewall-rules.ts";
-import { isNameOf, nameFor } from "../../cloud/names.ts";
+import { answerOf, unlessGone } from "../../cloud/api/fault.ts";
+import type { FirewallPlan, FirewallStep } from "../../cloud/firewall-rules.ts";
+import { describeChanges, type InboundRule, members, planFirewalls } from "../../cloud/firewall-rules.ts";
+import { isNameOf } from "../../cloud/names.ts";
+import { repeatIfLost } from "../../cloud/waits.ts";
 import type { ProviderSpec } from "../../provider.ts";
 import type { Client } from "../api/client.ts";
-import { isGone } from "../api/fault.ts";
 import { ensureTag } from "../tag-calls.ts";
 import { clusterTag, groupTag } from "../tags.ts";
 
@@ -25,27 +26,22 @@ const firewallSchema = z.object({
 /** A firewall, with the parts of the API's reply that are used. */
 export type Firewall = z.infer<typeof firewallSchema>;
 
-/** What `ensureFirewalls` would change, in the user's words. */
-export async function inspectFirewalls(
-  client: Client,
-  spec: ProviderSpec,
-  signal: AbortSignal,
-): Promise<readonly string[]> {
-  const { steps, surplus } = compare(await listOwn(client, spec.clusterId, signal), spec);
-  return [
-    ...steps.flatMap(({ changes }) => changes),
-    ...surplus.flatMap((firewall) => describeChanges(groupIn(firewall, spec), inboundOf(firewall, spec.clusterId), [])),
-  ];
-}
-
 /** Makes a cluster's firewalls match its file. Those that already match are not changed. */
 export async function ensureFirewalls(client: Client, spec: ProviderSpec, signal: AbortSignal): Promise<void> {
-  const { steps, surplus } = compare(await listOwn(client, spec.clusterId, signal), spec);
-  for (const { wanted, found, changes } of steps) {
-    if (changes.length === 0) continue;
-    await ensureTag(client, wanted.tag, signal);
-    if (found) await replace(client, found, wanted, signal);
-    else await make(client, wanted, signal);
+  const { steps, surplus } = await compareFirewalls(client, spec, signal);
+  for (const step of steps.filter(({ changes }) => changes.length > 0)) {
+    const { name, found } = step;
+    const body = bodyOf(spec, step);
+    await ensureTag(client, tagOf(spec, step), signal);
+    if (found) {
+      const about = { doing: `change the firewall ${name}`, scope: "firewall:update" };
+      const update = { ...body, id: found.id, droplet_ids: found.droplet_ids ?? [] };
+      await client.change(z.unknown(), (sdk) => sdk.firewalls.updateFirewall(update), about, signal);
+    } else {
+      const about = { doing: `create the firewall ${name}`, scope: "firewall:create" };
+      const post = () => client.change(z.unknown(), (sdk) => sdk.firewalls.createFirewall(body), about, signal);
+      await repeatIfLost(post, signal, isDuplicate);
+    }
   }
   for (const firewall of surplus) await remove(client, firewall, signal);
 }
@@ -61,42 +57,36 @@ export async function removeFirewalls(
   return own.map(({ name }) => `the firewall ${name}`);
 }
 
-/** A firewall as it should be, around the droplets with a tag. */
-interface DesiredFirewall {
-  readonly name: string;
-  readonly tag: string;
-  /** What it covers, in the user's words: `all machines`, `workers`. */
-  readonly where: string;
-  readonly clusterId: string;
-  readonly inbound: readonly InboundRule[];
-}
-
-interface Step {
-  readonly wanted: DesiredFirewall;
-  readonly found: Firewall | undefined;
-  /** Empty if it is already as it should be. */
-  readonly changes: readonly string[];
-}
-
-function compare(
-  own: readonly Firewall[],
+/** Compares a cluster's firewalls with its file. */
+export async function compareFirewalls(
+  client: Client,
   spec: ProviderSpec,
-): { readonly steps: readonly Step[]; readonly surplus: readonly Firewall[] } {
+  signal: AbortSignal,
+): Promise<FirewallPlan<Firewall>> {
   const { clusterId } = spec;
-  const all = desiredFirewalls(spec).map(({ group, where, inbound }) => {
-    if (group === undefined) return { name: nameFor(spec), tag: clusterTag(clusterId), where, clusterId, inbound };
-    return { name: nameFor(spec, group), tag: groupTag(clusterId, group), where, clusterId, inbound };
+  return planFirewalls(spec, await listOwn(client, clusterId, signal), {
+    nameOf: ({ name }) => name,
+    inboundOf: (firewall) => inboundOf(firewall, clusterId),
+    changesOf: (step) => {
+      const { where, found, inbound } = step;
+      return describeChanges(
+        where,
+        found?.tags?.includes(tagOf(spec, step)) ? inboundOf(found, clusterId) : [],
+        inbound,
+      );
+    },
   });
-  const steps = all.map((wanted) => {
-    const found = own.find(({ name }) => name === wanted.name);
-    const isAround = found?.tags?.includes(wanted.tag) ?? false;
-    return {
-      wanted,
-      found,
-      changes: describeChanges(wanted.where, isAround && found ? inboundOf(found, clusterId) : [], wanted.inbound),
-    };
-  });
-  return { steps, surplus: own.filter(({ name }) => !all.some((wanted) => wanted.name === name)) };
+}
+
+/** The tag of the droplets that a firewall is around. */
+function tagOf({ clusterId }: ProviderSpec, { group }: FirewallStep<Firewall>): string {
+  return group === undefined ? clusterTag(clusterId) : groupTag(clusterId, group);
+}
+
+/** Names of firewalls are unique. */
+function isDuplicate(error: unknown): boolean {
+  const answer = answerOf(error);
+  return answer?.status === 409 || /duplicate name/i.test(answer?.message ?? "");
 }
 
 function inboundOf({ inbound_rules }: Firewall, clusterId: string): readonly InboundRule[] {
@@ -110,11 +100,6 @@ function inboundOf({ inbound_rules }: Firewall, clusterId: string): readonly Inb
   }));
 }
 
-/** The group that a firewall covers, from its name. */
-function groupIn({ name }: Firewall, { clusterId, clusterName }: ProviderSpec): string {
-  return name.slice(`belt-${clusterName}-`.length, -`-${clusterId}`.length) || "all machines";
-}
-
 /** All firewalls of the account. */
 export async function listFirewalls(client: Client, signal: AbortSignal): Promise<readonly Firewall[]> {
   const about = { doing: "list the account's firewalls", scope: "firewall:read" };
@@ -125,52 +110,25 @@ async function listOwn(client: Client, clusterId: string, signal: AbortSignal): 
   return (await listFirewalls(client, signal)).filter(({ name }) => isNameOf(clusterId, name));
 }
 
-/** Names are unique: after a lost reply, the second call reports a duplicate if the first one took effect. */
-async function make(client: Client, wanted: DesiredFirewall, signal: AbortSignal): Promise<void> {
-  const about = { doing: `create the firewall ${wanted.name}`, scope: "firewall:create" };
-  const post = () => client.change(z.unknown(), (sdk) => sdk.firewalls.createFirewall(bodyOf(wanted)), about, signal);
-  await post().catch(async (error: unknown) => {
-    signal.throwIfAborted();
-    if (faultOf(error)?.kind === "answer") throw error;
-    await post().catch((again: unknown) => {
-      if (!isDuplicate(again)) throw again;
-    });
-  });
-}
-
-async function replace(client: Client, found: Firewall, wanted: DesiredFirewall, signal: AbortSignal): Promise<void> {
-  const about = { doing: `change the firewall ${wanted.name}`, scope: "firewall:update" };
-  const body = { ...bodyOf(wanted), id: found.id, droplet_ids: found.droplet_ids ?? [] };
-  await client.change(z.unknown(), (sdk) => sdk.firewalls.updateFirewall(body), about, signal);
-}
-
 async function remove(client: Client, { id, name }: Firewall, signal: AbortSignal): Promise<void> {
   const about = { doing: `remove the firewall ${name}`, scope: "firewall:delete" };
-  await client
-    .change(z.unknown(), (sdk) => sdk.firewalls.deleteFirewall(id), about, signal)
-    .catch((error: unknown) => {
-      if (!isGone(error)) throw error;
-    });
+  await client.change(z.unknown(), (sdk) => sdk.firewalls.deleteFirewall(id), about, signal).catch(unlessGone);
 }
 
 /** All outbound traffic is allowed; inbound traffic only by the rules. */
-function bodyOf({ name, tag, clusterId, inbound }: DesiredFirewall) {
+function bodyOf(spec: ProviderSpec, step: FirewallStep<Firewall>) {
+  const { name, inbound } = step;
   const none = { droplet_ids: [], load_balancer_uids: [] };
   const everywhere = { ...none, addresses: ["0.0.0.0/0", "::/0"], tags: [] };
   return {
     name,
     droplet_ids: [],
-    tags: [tag],
+    tags: [tagOf(spec, step)],
     inbound_rules: inbound.map(({ protocol, ports, addresses, peers }) => ({
       protocol,
       ports,
-      sources: { ...none, addresses: [...addresses], tags: peers.length > 0 ? [clusterTag(clusterId)] : [] },
+      sources: { ...none, addresses: [...addresses], tags: peers.length > 0 ? [clusterTag(spec.clusterId)] : [] },
     })),
     outbound_rules: ["tcp", "udp", "icmp"].map((protocol) => ({ protocol, ports: "0", destinations: everywhere })),
   };
-}
-
-function isDuplicate(error: unknown): boolean {
-  const fault = faultOf(error);
-  return fault?.kind === "answer" && (fault.status === 409 || /duplicate name/i.test(fault.message));
 }

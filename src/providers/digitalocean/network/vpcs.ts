@@ -1,11 +1,13 @@
 import { z } from "zod";
-import type { Clock } from "../../../util/async/clock.ts";
-import { poll } from "../../../util/async/wait.ts";
+import type { Waiter } from "../../../util/async/wait.ts";
 import { BeltError } from "../../../util/errors.ts";
-import { faultOf } from "../../cloud/fault.ts";
+import { removedMeanwhile } from "../../cloud/api/explain.ts";
+import { faultOf, unlessGone } from "../../cloud/api/fault.ts";
+import type { Tenant } from "../../cloud/names.ts";
 import { isNameOf, nameFor } from "../../cloud/names.ts";
+import { removeWhenUnused } from "../../cloud/waits.ts";
 import type { Client } from "../api/client.ts";
-import { isGone } from "../api/fault.ts";
+import { says } from "../api/errors.ts";
 import { optionsOf } from "../options.ts";
 
 const vpcSchema = z.object({
@@ -19,26 +21,18 @@ const vpcSchema = z.object({
 /** A private network in the account. */
 type Vpc = z.infer<typeof vpcSchema>;
 
-/** The tenant and its VPC. */
-export interface Tenant {
-  readonly clusterId: string;
-  readonly clusterName: string;
-  readonly options: unknown;
-}
-
-/** How long a VPC may still have members after its droplets left the list, and the pause between attempts to remove it. */
+/** How long a VPC may still have members after its droplets left the list. */
 const emptyingMs = 3 * 60_000;
-const pauseMs = 5000;
 
 /** The private networks of clusters: one of their own per region, or one that the cluster file names. */
 export class Vpcs {
   readonly #client: Client;
-  readonly #clock: Clock;
+  readonly #waiter: Waiter;
   readonly #ids = new Map<string, string>();
 
-  constructor(client: Client, clock: Clock) {
+  constructor(client: Client, waiter: Waiter) {
     this.#client = client;
-    this.#clock = clock;
+    this.#waiter = waiter;
   }
 
   /** The id of a tenant's VPC, requested once. @throws BeltError `provider.refused` if it does not exist. */
@@ -105,24 +99,18 @@ export class Vpcs {
     const about = { doing: "create the cluster's VPC", scope: "vpc:create" };
     const description = `The machines of the beltkit cluster ${tenant.clusterName}`;
     const range = ipRange === undefined ? {} : { ip_range: ipRange };
-    const call = {
-      ...({ method: "POST", path: "/vpcs" } as const),
-      body: { name: nameOf(tenant), description, region, ...range },
-    };
+    const body = { name: nameOf(tenant), description, region, ...range };
+    const call = { method: "POST", path: "/vpcs", body } as const;
     return (await this.#client.send(call, z.object({ vpc: vpcSchema }), about, signal)).vpc;
   }
 
   async #removeOne({ id, name }: Vpc, signal: AbortSignal): Promise<void> {
     const about = { doing: `remove the VPC ${name}`, scope: "vpc:delete" };
     const call = { method: "DELETE", path: `/vpcs/${id}` } as const;
-    const wait = { ms: emptyingMs, everyMs: pauseMs, what: `the VPC ${name} is in use`, retryIf: hasMembers };
-    const isRemoved = await poll({ clock: this.#clock }, wait, signal, async () => {
-      await this.#client
-        .send(call, z.unknown(), about, signal)
-        .catch((error) => isGone(error) || Promise.reject(error));
-      return true;
-    });
-    if (!isRemoved) throw inUse(name);
+    const isInUse = (error: unknown): boolean => says(error, [403, 409, 422], /member/i);
+    const remove = () => this.#client.send(call, z.unknown(), about, signal).catch(unlessGone);
+    const wait = { what: `the VPC ${name}`, ms: emptyingMs, isInUse };
+    if (!(await removeWhenUnused(this.#waiter, wait, signal, remove))) throw inUse(name);
   }
 }
 
@@ -136,23 +124,15 @@ function nameOf(tenant: Tenant): string {
 }
 
 function findIn(vpcs: readonly Vpc[], tenant: Tenant): Vpc | undefined {
-  const { vpc: wanted, region } = optionsOf(tenant.options);
+  const { vpc: named, region } = optionsOf(tenant.options);
   const isIt = (vpc: Vpc): boolean =>
-    wanted === undefined ? vpc.name === nameOf(tenant) : vpc.id === wanted || vpc.name === wanted;
+    named === undefined ? vpc.name === nameOf(tenant) : vpc.id === named || vpc.name === named;
   return vpcs.find((vpc) => vpc.region === region && isIt(vpc));
-}
-
-function hasMembers(error: unknown): boolean {
-  const fault = faultOf(error);
-  return fault?.kind === "answer" && [403, 409, 422].includes(fault.status) && /member/i.test(fault.message);
 }
 
 function notThere(tenant: Tenant): BeltError {
   const { vpc, region } = optionsOf(tenant.options);
-  if (vpc === undefined)
-    return new BeltError("provider.refused", `the VPC of the cluster ${tenant.clusterName} does not exist`, {
-      hint: "It was removed while machines were being created. Run the same command again to recreate it.",
-    });
+  if (vpc === undefined) return removedMeanwhile("the VPC", tenant);
   return new BeltError("provider.refused", `there is no VPC ${vpc} in ${region}`, {
     hint: "Correct digitalocean.vpc in the cluster file, or remove it to use a VPC of the cluster's own.",
   });

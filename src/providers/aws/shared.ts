@@ -1,26 +1,29 @@
-import { BeltError } from "../../../util/errors.ts";
-import type { ProviderSpec, SharedResources } from "../../provider.ts";
-import type { Cloud } from "../cloud.ts";
-import { ensureKey, listOwnKeys, removeKeys } from "../keys.ts";
-import { releaseAddresses } from "./addresses.ts";
-import { Networks, type Tenant } from "./networks.ts";
+import { BeltError } from "../../util/errors.ts";
+import { removedMeanwhile } from "../cloud/api/explain.ts";
+import type { Tenant } from "../cloud/names.ts";
+import { tenantOf } from "../cloud/names.ts";
+import type { ProviderSpec, SharedResources } from "../provider.ts";
+import type { Cloud } from "./cloud.ts";
+import { ensureKey, listOwnKeys, removeKeys } from "./keys.ts";
+import { releaseAddresses } from "./network/addresses.ts";
+import { Networks } from "./network/networks.ts";
 import {
+  compareSecurityGroups,
   ensureSecurityGroups,
-  inspectSecurityGroups,
   removeSecurityGroups,
   securityGroupNames,
   securityGroupsOf,
-} from "./security-groups.ts";
+} from "./network/security-groups.ts";
 
 /** What a cluster's machines share: a network, an authorized key, security groups. Removed last, and only what beltkit made. */
-export class SharedInfrastructure implements SharedResources {
+export class Shared implements SharedResources {
   readonly networks: Networks;
   readonly #cloud: Cloud;
   readonly #groups = new Map<string, ReadonlyMap<string, string>>();
 
   constructor(cloud: Cloud) {
     this.#cloud = cloud;
-    this.networks = new Networks(cloud.client, cloud.catalog, cloud.clock);
+    this.networks = new Networks(cloud);
   }
 
   async inspect(spec: ProviderSpec, signal: AbortSignal): Promise<readonly string[]> {
@@ -32,7 +35,7 @@ export class SharedInfrastructure implements SharedResources {
       listOwnKeys(client, spec.clusterId, signal).then((keys) =>
         keys.length > 0 ? [] : ["add the cluster's SSH key to the region"],
       ),
-      inspectSecurityGroups(client, spec, signal),
+      compareSecurityGroups(client, spec, signal).then(({ changes }) => changes),
     ]);
     return parts.flat();
   }
@@ -72,9 +75,7 @@ export class SharedInfrastructure implements SharedResources {
       this.#groups.set(clusterId, known);
       return ids;
     }
-    throw new BeltError("provider.refused", `the security group of the cluster ${tenant.clusterName} does not exist`, {
-      hint: "It was removed while machines were being created. Run the same command again to recreate it.",
-    });
+    throw removedMeanwhile("the security group", tenant);
   }
 
   /** The zones that the machines to be created may be in; none if nothing is to be created. */
@@ -86,9 +87,4 @@ export class SharedInfrastructure implements SharedResources {
     );
     return [...new Set(all.flat())].sort();
   }
-}
-
-/** The cluster itself. Its network comes from the file's block: a group cannot have another. */
-function tenantOf({ clusterId, clusterName, options, requests }: ProviderSpec): Tenant {
-  return { clusterId, clusterName, options: requests[0]?.options ?? options };
 }

@@ -11,17 +11,17 @@ export interface StoredKey {
 
 /** Public keys by their fingerprints, each once. @throws BeltError `usage.invalid` for one that is not valid. */
 export function storedKeys(lines: readonly string[]): readonly StoredKey[] {
-  const keys = lines.map((line) => {
-    const key = parsePublicKey(line);
-    if (!key) throw invalid();
-    const digest = createHash("md5").update(key.blob).digest("hex");
-    return { fingerprint: digest.replace(/(..)(?!$)/g, "$1:"), line: publicKeyLine(key) };
-  });
+  const keys = lines.map(storedKey);
   return [...new Map(keys.map((key) => [key.fingerprint, key])).values()];
 }
 
-function invalid(): BeltError {
-  return new BeltError("usage.invalid", "an authorized public key is not valid", {
-    hint: "Check the files in ssh.authorizedKeys: each line must have a type, the key, and a comment.",
-  });
+/** @throws BeltError `usage.invalid` for a public key that is not valid. */
+export function storedKey(line: string): StoredKey {
+  const key = parsePublicKey(line);
+  if (!key)
+    throw new BeltError("usage.invalid", "an authorized public key is not valid", {
+      hint: "Check the files in ssh.authorizedKeys: each line must have a type, the key, and a comment.",
+    });
+  const digest = createHash("md5").update(key.blob).digest("hex");
+  return { fingerprint: digest.replace(/(..)(?!$)/g, "$1:"), line: publicKeyLine(key) };
 }

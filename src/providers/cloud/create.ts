@@ -1,3 +1,4 @@
+import { mapBounded } from "../../util/async/concurrency.ts";
 import { BeltError, messageOf } from "../../util/errors.ts";
 import type { CreateOutcome, Machine, MachineRequest } from "../provider.ts";
 import type { Inventory } from "./inventory.ts";
@@ -23,7 +24,7 @@ export async function createMissing(
   for (const outcome of await make(missing)) outcomes.set(nameOf(outcome), outcome);
   signal.throwIfAborted();
   return requests.map(
-    ({ name }) => outcomes.get(name) ?? refusal(name, new BeltError("internal", `${name} was not asked for`)),
+    ({ name }) => outcomes.get(name) ?? refusal(name, new BeltError("internal", `${name} was not requested`)),
   );
 }
 
@@ -42,8 +43,49 @@ export function outcomesFrom(
 
 /** A refused request, with the reason. */
 export function refusal(name: string, reason: unknown): CreateOutcome {
-  const error = reason instanceof Error ? reason : new BeltError("internal", messageOf(reason));
-  return { kind: "refused", name, error };
+  return { kind: "refused", name, error: errorOf(reason) };
+}
+
+/** What was thrown, as an error. */
+export function errorOf(reason: unknown): Error {
+  return reason instanceof Error ? reason : new BeltError("internal", messageOf(reason));
+}
+
+/** Creates machines with one call each; what a call throws refuses its machine. */
+export async function createEach(
+  requests: readonly MachineRequest[],
+  parallel: number,
+  create: (request: MachineRequest) => Promise<CreateOutcome>,
+): Promise<readonly CreateOutcome[]> {
+  const results = await mapBounded(requests, parallel, create);
+  return results.map((result, index) =>
+    result.status === "fulfilled" ? result.value : refusal(requests[index]?.name ?? "", result.reason),
+  );
+}
+
+/** Requests that one call can create together: they differ only in name. */
+export type Batch = readonly [MachineRequest, ...MachineRequest[]];
+
+/** Creates machines with one call for each batch; what a call throws refuses its machines. */
+export async function createBatches(
+  batches: readonly (readonly MachineRequest[])[],
+  parallel: number,
+  create: (batch: Batch) => Promise<readonly CreateOutcome[]>,
+): Promise<readonly CreateOutcome[]> {
+  const outcomes: CreateOutcome[] = [];
+  await mapBounded(batches, parallel, async ([first, ...rest]) => {
+    if (!first) return;
+    const batch: Batch = [first, ...rest];
+    outcomes.push(...(await create(batch).catch((error) => batch.map(({ name }) => refusal(name, error)))));
+  });
+  return outcomes;
+}
+
+/** Splits a list into parts of at most `size` items. */
+export function chunks<T>(items: readonly T[], size: number): readonly (readonly T[])[] {
+  return Array.from({ length: Math.ceil(items.length / size) }, (_, index) =>
+    items.slice(index * size, (index + 1) * size),
+  );
 }
 
 /** The name that an outcome is about. */

@@ -1,9 +1,10 @@
 import { z } from "zod";
-import type { Clock } from "../../util/async/clock.ts";
-import { type ApiCall, type ApiContext, type Dialect, JsonApi, type Refusal, textIn } from "../cloud/json-api.ts";
-import { inWords, parsedReply } from "../cloud/parse-reply.ts";
-import { TokenBucket } from "../cloud/token-bucket.ts";
-import { type About, explain, missingToken } from "./errors.ts";
+import type { Clock } from "../../../util/async/clock.ts";
+import { explained } from "../../cloud/api/explain.ts";
+import { type ApiCall, type ApiContext, type Dialect, JsonApi, textIn } from "../../cloud/api/json-api.ts";
+import { TokenBucket } from "../../cloud/api/rate-limits.ts";
+import { parsedReply } from "../../cloud/api/send.ts";
+import { type About, explainer, missingToken } from "./errors.ts";
 
 /** The API as this provider calls it. Replies are parsed first. @throws BeltError in the user's words. */
 export interface Client {
@@ -43,8 +44,8 @@ export function openClient(context: ApiContext): Client {
   };
   return {
     send: (call, schema, about, signal) =>
-      inWords(explain, about, async () => parsedReply(schema, await transport.send(call, signal))),
-    list: (listing, about, signal) => inWords(explain, about, () => allPages(listing, signal)),
+      explained(explainer, about, async () => parsedReply(schema, await transport.send(call, signal))),
+    list: (listing, about, signal) => explained(explainer, about, () => allPages(listing, signal)),
   };
 }
 
@@ -52,7 +53,7 @@ export function openClient(context: ApiContext): Client {
 const projectBucket = { size: 3550, perSecond: 0.98 };
 
 /** Sends calls to Hetzner's API. The endpoint is without its `/v1`. */
-export function openTransport({ endpoint, ...context }: ApiContext): JsonApi {
+function openTransport({ endpoint, ...context }: ApiContext): JsonApi {
   return new JsonApi({ ...context, endpoint: `${endpoint}/v1` }, dialectOf(context.clock));
 }
 
@@ -60,7 +61,7 @@ function dialectOf(clock: Clock): Dialect {
   const bucket = new TokenBucket(projectBucket, clock);
   return {
     missingToken,
-    takeTurn: async (_call, _mostMs, signal) => {
+    throttle: async (_call, signal) => {
       await bucket.take(1, signal);
       return 0;
     },
@@ -73,11 +74,11 @@ function dialectOf(clock: Clock): Dialect {
     },
     refusalIn,
     // Nothing happened: the resource changed while the call was handled. Source: Hetzner's API reference, errors.
-    passing: new Set(["conflict"]),
+    transient: new Set(["conflict"]),
   };
 }
 
-function refusalIn(body: unknown, headers: Headers): Refusal {
+function refusalIn(body: unknown, headers: Headers): ReturnType<Dialect["refusalIn"]> {
   const error = typeof body === "object" && body !== null && "error" in body ? body.error : undefined;
   return {
     id: textIn(error, "code") ?? "unknown",

@@ -1,13 +1,13 @@
 import { z } from "zod";
-import { reservesAddress, unneededAddresses } from "../cloud/reserved.ts";
-import type { PlannedMachine, ReservedAddresses } from "../provider.ts";
-import { mustFind } from "./actions.ts";
-import type { Candidate } from "./candidates.ts";
-import type { Client } from "./client.ts";
-import type { Cloud } from "./cloud.ts";
-import { addressLabels, machineIn, ofCluster } from "./labels.ts";
-import { optionsOf } from "./options.ts";
-import { removePart } from "./parts.ts";
+import { reservesAddress, unneededAddresses } from "../../cloud/reserved.ts";
+import type { PlannedMachine, ReservedAddresses } from "../../provider.ts";
+import type { Client } from "../api/client.ts";
+import type { Candidate } from "../candidates.ts";
+import type { Cloud } from "../cloud.ts";
+import { addressLabels, machineIn, ofCluster } from "../labels.ts";
+import { optionsOf } from "../options.ts";
+import { removePart } from "../parts.ts";
+import { mustFind } from "../power.ts";
 
 const addressSchema = z.object({
   id: z.int(),
@@ -18,7 +18,7 @@ const addressSchema = z.object({
 });
 
 /** A primary IP that stays when its server is deleted. */
-type Address = z.infer<typeof addressSchema>;
+export type Address = z.infer<typeof addressSchema>;
 
 /**
  * Primary IPs. A server gets one with its creation, which Hetzner deletes with it; the labels and `auto_delete: false` make it stay.
@@ -36,13 +36,13 @@ export function openAddresses(cloud: Cloud): ReservedAddresses {
       await cloud.client.send(call, z.unknown(), { doing: `reserve the address of ${machine.name}` }, signal);
       return { ...machine, publicAddress: ipv4.ip };
     },
-    release: async (clusterId, wanted, signal) => {
+    release: async (clusterId, desired, signal) => {
       const all = (await listAddresses(cloud.client, clusterId, signal)).map((one) => ({
         ...one,
         machine: machineIn(one.labels),
         isInUse: typeof one.assignee_id === "number",
       }));
-      return await releaseAll(cloud, unneededAddresses(all, wanted, optionsOf), signal);
+      return await releaseAll(cloud, unneededAddresses(all, desired, optionsOf), signal);
     },
   };
 }

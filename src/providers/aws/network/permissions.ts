@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { type InboundRule, isIpv6, members } from "../cloud/firewall-rules.ts";
+import { type InboundRule, isIpv6, members } from "../../cloud/firewall-rules.ts";
 
 /** A rule of a security group, as EC2 writes it: ports, and everyone who may reach them. */
 export const permissionSchema = z.object({
@@ -52,7 +52,7 @@ export function permissionsFrom(rules: readonly InboundRule[], groupId: string):
 /** EC2's rules in the format shared by all clouds. */
 export function rulesFrom(permissions: readonly Permission[], groupId: string): readonly InboundRule[] {
   return permissions.map(({ IpProtocol, FromPort, ToPort, IpRanges, Ipv6Ranges, UserIdGroupPairs }) => ({
-    protocol: words[IpProtocol] ?? "all",
+    protocol: protocols[IpProtocol] ?? "all",
     ports: portText(FromPort, ToPort),
     addresses: [...IpRanges.map(({ CidrIp }) => CidrIp), ...Ipv6Ranges.map(({ CidrIpv6 }) => CidrIpv6)],
     peers: UserIdGroupPairs.map((pair) => (pair.GroupId === groupId ? members : `the security group ${pair.GroupId}`)),
@@ -61,7 +61,12 @@ export function rulesFrom(permissions: readonly Permission[], groupId: string): 
 
 /** Source: IANA's protocol numbers; EC2 writes `-1` for all. */
 const numbers: Readonly<Record<string, string>> = { esp: "50", all: "-1" };
-const words: Readonly<Record<string, InboundRule["protocol"]>> = { tcp: "tcp", udp: "udp", icmp: "icmp", "50": "esp" };
+const protocols: Readonly<Record<string, InboundRule["protocol"]>> = {
+  tcp: "tcp",
+  udp: "udp",
+  icmp: "icmp",
+  "50": "esp",
+};
 
 function bare(protocol: string): Pick<Permission, "FromPort" | "ToPort"> {
   return protocol === "icmp" ? { FromPort: -1, ToPort: -1 } : {};

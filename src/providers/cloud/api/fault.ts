@@ -1,3 +1,5 @@
+import { isBeltError } from "../../../util/errors.ts";
+
 /** How one call to a cloud's API failed. None of the texts contains a secret. */
 export type Fault =
   /** The API answered with an error. */
@@ -41,14 +43,43 @@ export function mayHaveHappened(error: unknown): boolean {
   return fault.kind === "answer" ? fault.status >= 500 : fault.kind !== "unreached";
 }
 
-/** Makes a change that can be made twice, a second time if the first may have taken effect although no reply came. */
-export async function repeatIfLost(change: () => Promise<unknown>, signal: AbortSignal): Promise<void> {
-  await change().catch((error: unknown) => {
-    signal.throwIfAborted();
-    if (!mayHaveHappened(error)) throw error;
-    return change();
-  });
+/** An error reply from a cloud's API. */
+export type Answer = Extract<Fault, { kind: "answer" }>;
+
+/** The API's error reply behind an error, if there was one. */
+export function answerOf(error: unknown): Answer | undefined {
+  const fault = faultOf(error);
+  return fault?.kind === "answer" ? fault : undefined;
 }
+
+/** Whether the API's own code for an error, such as `InvalidInstanceID.NotFound`, matches a pattern. */
+export function hasCode(error: unknown, pattern: RegExp): boolean {
+  return pattern.test(answerOf(error)?.id ?? "");
+}
+
+/** Whether the API replied with status 404. */
+export function isGone(error: unknown): boolean {
+  return answerOf(error)?.status === 404;
+}
+
+/** For `catch`: an expected error becomes `undefined`. */
+export function unless(isExpected: (error: unknown) => boolean): (error: unknown) => undefined {
+  return (error) => {
+    if (!isExpected(error)) throw error;
+    return undefined;
+  };
+}
+
+/** For `catch`: expects an error with one of these codes. */
+export function unlessCode(pattern: RegExp): (error: unknown) => undefined {
+  return unless((error) => hasCode(error, pattern));
+}
+
+/** For `catch` on calls about something that need not exist. */
+export const unlessGone = unless(isGone);
+
+/** For `catch` on a check that is repeated anyway. */
+export const unlessRetryable = unless((error) => isBeltError(error) && error.retryable);
 
 /** Errors of connections that were never established: nothing can have happened. Source: Node's and undici's error codes. */
 const neverConnected =
@@ -59,15 +90,15 @@ const endings = ["UND_ERR_SOCKET", "ECONNRESET", "EPIPE"];
 
 /** The fault for a Node network error on the way to an endpoint (a URL). */
 export function networkFault(error: unknown, endpoint: string): Fault {
-  const code = codeOf(error) ?? "unknown reason";
+  const code = networkCode(error) ?? "unknown reason";
   if (neverConnected.test(code)) return { kind: "unreached", reason: `${endpoint} (${code})` };
   return { kind: "lost", reason: `the connection broke${endings.includes(code) ? "" : ` (${code})`}` };
 }
 
 /** The code of a network error, or of its cause. If several addresses failed, the code of the first. */
-function codeOf(error: unknown): string | undefined {
-  if (error instanceof AggregateError) return codeOf(error.errors[0]);
+function networkCode(error: unknown): string | undefined {
+  if (error instanceof AggregateError) return networkCode(error.errors[0]);
   if (!(error instanceof Error)) return undefined;
   if ("code" in error && typeof error.code === "string") return error.code;
-  return codeOf(error.cause);
+  return networkCode(error.cause);
 }

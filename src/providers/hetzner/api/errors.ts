@@ -1,6 +1,8 @@
-import { BeltError, type ErrorCode } from "../../util/errors.ts";
-import { type Fault, faultOf } from "../cloud/fault.ts";
-import { type Answer, type Callee, errorFrom, messageWithoutAnswer, type Words } from "../cloud/messages.ts";
+import { BeltError } from "../../../util/errors.ts";
+import type { Explainer, Explanation, Refusal } from "../../cloud/api/explain.ts";
+import { requestIn } from "../../cloud/api/explain.ts";
+import type { Answer } from "../../cloud/api/fault.ts";
+import { unlessCode } from "../../cloud/api/fault.ts";
 
 /** The environment variables with the token and another endpoint: those of Hetzner's own tools. */
 export const tokenVariable = "HCLOUD_TOKEN";
@@ -13,34 +15,22 @@ export interface About {
 }
 
 const tokenHint = `Create one with read and write access in the project's console (https://console.hetzner.com, Security, API tokens), then: export ${tokenVariable}=…`;
-const callee: Callee = { name: "Hetzner", reach: "this host's network", endpointVariable };
 
 /** The error for a missing token. */
 export function missingToken(): BeltError {
   return new BeltError("provider.requirements", `${tokenVariable} is not set`, { hint: tokenHint });
 }
 
-/** A failed call in the user's words: what could not be done, and what to do about it. The fault stays as the cause. */
-export function explain(fault: Fault, { doing }: About): BeltError {
-  return errorFrom(
-    fault,
-    fault.kind === "answer" ? messageOfAnswer(fault, doing) : messageWithoutAnswer(fault, doing, callee),
-  );
-}
+/** How Hetzner's failed calls are explained. */
+export const explainer: Explainer<About> = {
+  name: "Hetzner",
+  endpointVariable,
+  statusPage: "https://status.hetzner.com",
+  known: explainAnswer,
+};
 
-/** Hetzner's own code for what went wrong with a call. */
-export function codeOf(error: unknown): string | undefined {
-  const fault = faultOf(error);
-  return fault?.kind === "answer" ? fault.id : undefined;
-}
-
-interface Refusal {
-  readonly code: ErrorCode;
-  /** The end of "Hetzner did not …: ". */
-  readonly what: string;
-  readonly hint: string;
-  readonly retryable?: boolean;
-}
+/** For `catch` on calls about something that need not exist any more. */
+export const unlessNotFound = unlessCode(/^not_found$/);
 
 const full: Refusal = {
   code: "provider.capacity",
@@ -91,9 +81,8 @@ const refusals: Readonly<Record<string, Refusal>> = {
   },
 };
 
-function messageOfAnswer(fault: Answer, doing: string): Words {
-  const { status, id, message: said, requestId } = fault;
-  const request = requestId === undefined ? "" : `, request ${requestId}`;
+function explainAnswer(answer: Answer, { doing }: About): Explanation | undefined {
+  const { status, id, message: said } = answer;
   if (status === 401)
     return {
       code: "provider.requirements",
@@ -114,20 +103,5 @@ function messageOfAnswer(fault: Answer, doing: string): Words {
       retryable: true,
     };
   const known = refusals[id];
-  if (known) return { ...known, message: `Hetzner did not ${doing}: ${known.what} ("${said}"${request})` };
-  if (status >= 500)
-    return {
-      code: "provider.unavailable",
-      message: `Hetzner could not ${doing}: ${said} (${id}, status ${status}${request})`,
-      hint: "Check https://status.hetzner.com, then run the same command again.",
-      retryable: true,
-    };
-  return {
-    code: "provider.refused",
-    message: `Hetzner did not ${doing}: "${said}" (${id}, status ${status}${request})`,
-    hint:
-      id === "not_found"
-        ? "It may have been removed. Check with: belt refresh"
-        : "Correct the cluster file, then run the same command again.",
-  };
+  return known && { ...known, message: `Hetzner did not ${doing}: ${known.what} ("${said}"${requestIn(answer)})` };
 }

@@ -23,16 +23,16 @@ export const defaultImage = "ubuntu-24.04";
 export const ltsImage = "ubuntu";
 
 /** Whether the cluster file's image setting names an image. */
-export function isImageName(word: string): boolean {
-  return /^(ubuntu|ubuntu-\d\d\.\d\d|debian-\d\d|ami-[0-9a-f]+)$/.test(word);
+export function isImageName(imageName: string): boolean {
+  return /^(ubuntu|ubuntu-\d\d\.\d\d|debian-\d\d|ami-[0-9a-f]+)$/.test(imageName);
 }
 
 /** How to find the image for machines of an architecture. */
-export function searchFor(word: string, architecture: Architecture): ImageSearch {
-  if (word.startsWith("ami-")) return { kind: "id", id: word };
+export function searchFor(imageName: string, architecture: Architecture): ImageSearch {
+  if (imageName.startsWith("ami-")) return { kind: "id", id: imageName };
   const short = architecture === "arm64" ? "arm64" : "amd64";
-  if (word.startsWith("debian-")) return { kind: "name", owner: debian, name: `${word}-${short}-*` };
-  const release = word === ltsImage ? "??.04" : word.slice("ubuntu-".length);
+  if (imageName.startsWith("debian-")) return { kind: "name", owner: debian, name: `${imageName}-${short}-*` };
+  const release = imageName === ltsImage ? "??.04" : imageName.slice("ubuntu-".length);
   return { kind: "name", owner: canonical, name: `ubuntu/images/hvm-ssd*/ubuntu-*-${release}-${short}-server-*` };
 }
 
