@@ -115,10 +115,10 @@ export class Bench {
     );
   }
 
-  /** Repeats `look` at the provider's pace until it returns something, or the case's deadline passes. */
-  async eventually<T>(what: string, look: () => Promise<T | undefined | false>, signal: AbortSignal): Promise<T> {
+  /** Repeats `check` at the provider's pace until it returns something, or the case's deadline passes. */
+  async eventually<T>(what: string, check: () => Promise<T | undefined | false>, signal: AbortSignal): Promise<T> {
     for (;;) {
-      const seen = await look();
+      const seen = await check();
       if (seen !== undefined && seen !== false) return seen;
       try {
         await systemClock.sleep(this.#pollMs, signal);

@@ -28,18 +28,18 @@ export type OptionsSchema = OptionsParser | Readonly<Record<string, unknown>>;
  *
  * @throws Error for an unusable JSON Schema.
  */
-export function optionsSchema(given: OptionsSchema): z.ZodType {
-  if (!isParser(given)) return z.fromJSONSchema(given);
-  if (given instanceof z.ZodType && tellsItself(given)) return given;
-  return wrapped(given);
+export function optionsSchema(schema: OptionsSchema): z.ZodType {
+  if (!isParser(schema)) return z.fromJSONSchema(schema);
+  if (schema instanceof z.ZodType && exportsJsonSchema(schema)) return schema;
+  return wrapped(schema);
 }
 
-function isParser(given: OptionsSchema): given is OptionsParser {
-  return "safeParse" in given && typeof given.safeParse === "function";
+function isParser(schema: OptionsSchema): schema is OptionsParser {
+  return "safeParse" in schema && typeof schema.safeParse === "function";
 }
 
 /** Another copy of zod may have a version whose schemas ours does not fully understand. */
-function tellsItself(schema: z.ZodType): boolean {
+function exportsJsonSchema(schema: z.ZodType): boolean {
   try {
     z.toJSONSchema(schema, { io: "input", unrepresentable: "any" });
     return true;
@@ -64,12 +64,12 @@ const wrongType = z.object({
   expected: z.enum(["string", "number", "int", "boolean", "array", "object", "record"]),
 });
 const wrongValue = z.object({ code: z.literal("invalid_value"), values: z.array(z.string()) });
-const telling = z.discriminatedUnion("code", [unrecognized, wrongType, wrongValue]);
+const structured = z.discriminatedUnion("code", [unrecognized, wrongType, wrongValue]);
 
 /** Issues that beltkit words better itself are passed on in structured form; all others keep the schema's message. */
 function rawIssue(issue: OptionsIssue): Parameters<z.core.$RefinementCtx["addIssue"]>[0] {
   const common = { message: issue.message, path: [...issue.path] };
-  const { data } = telling.safeParse(issue);
+  const { data } = structured.safeParse(issue);
   switch (data?.code) {
     case "unrecognized_keys":
       return { ...common, code: data.code, keys: data.keys };
@@ -84,8 +84,12 @@ function rawIssue(issue: OptionsIssue): Parameters<z.core.$RefinementCtx["addIss
 
 function jsonSchemaOf(schema: OptionsParser): Readonly<Record<string, unknown>> {
   try {
-    const { $schema: _, id: __, ...told } = schema["~standard"]?.jsonSchema?.input({ target: "draft-2020-12" }) ?? {};
-    return told;
+    const {
+      $schema: _,
+      id: __,
+      ...exported
+    } = schema["~standard"]?.jsonSchema?.input({ target: "draft-2020-12" }) ?? {};
+    return exported;
   } catch {
     return {}; // a part that JSON Schema cannot express
   }

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { loadSpec } from "../../src/core/load-spec.ts";
-import { hostCgroups, processesIn } from "../../src/providers/local/cgroup.ts";
+import { hostCgroups, processesIn } from "../../src/providers/local/host/cgroup.ts";
 import { testDependencies } from "../support/dependencies.ts";
 import { outside } from "../support/outside.ts";
 import type { Rig } from "../support/rig.ts";

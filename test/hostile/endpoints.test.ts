@@ -2,7 +2,7 @@ import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import { afterEach, describe, expect, it, vi } from "vitest";
 import { providerContext } from "../../src/conformance/index.ts";
-import { loadSdk } from "../../src/providers/aws/api/load-sdk.ts";
+import { loadSdk } from "../../src/providers/aws/api/sdk.ts";
 import { providers } from "../../src/providers/registry.ts";
 import { temporaryFolder } from "../support/temporary.ts";
 

@@ -4,7 +4,7 @@ import { chmod, copyFile, mkdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { entryFolders, hostCgroups } from "../../src/providers/local/cgroup.ts";
+import { entryFolders, hostCgroups } from "../../src/providers/local/host/cgroup.ts";
 import { local } from "../../src/providers/local/index.ts";
 import { hostLockFile, hostLockFolder, hostStateFile } from "../../src/providers/local/layout.ts";
 import type { Machine } from "../../src/providers/provider.ts";

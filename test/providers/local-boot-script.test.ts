@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { chmodSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { describe, expect, it } from "vitest";
-import { type BootPlan, launchScript, supervisorScript } from "../../src/providers/local/boot-script.ts";
+import { type BootPlan, launchScript, supervisorScript } from "../../src/providers/local/machines/boot-script.ts";
 import { temporaryFolder } from "../support/temporary.ts";
 
 const plan: BootPlan = {

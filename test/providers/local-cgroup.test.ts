@@ -10,7 +10,7 @@ import {
   removeCgroup,
   removeParentCgroup,
   runsFolder,
-} from "../../src/providers/local/cgroup.ts";
+} from "../../src/providers/local/host/cgroup.ts";
 import { pathExists } from "../../src/util/fs/host-files.ts";
 import { temporaryFolder } from "../support/temporary.ts";
 

@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { chmod, mkdir, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { describe, expect, it } from "vitest";
-import { hostsOf, refuseElsewhere } from "../../src/providers/local/other-providers.ts";
+import { hostsOf, refuseElsewhere } from "../../src/providers/local/requirements.ts";
 import type { ProviderContext } from "../../src/providers/provider.ts";
 import { FakeClock } from "../support/clock.ts";
 import { temporaryFolder } from "../support/temporary.ts";

@@ -1,7 +1,7 @@
 import { readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { raiseKnobs, releaseKnobs } from "../../src/providers/local/sysctls.ts";
+import { raiseSysctls, releaseSysctls } from "../../src/providers/local/host/sysctls.ts";
 import { pathExists } from "../../src/util/fs/host-files.ts";
 import { temporaryFolder } from "../support/temporary.ts";
 
@@ -21,7 +21,7 @@ beforeEach(async () => {
 afterEach(() => folder[Symbol.asyncDispose]());
 
 const raise = (clusterId: string) =>
-  raiseKnobs(clusterId, state, [
+  raiseSysctls(clusterId, state, [
     { file: forward, least: 1 },
     { file: watches, least: 8192 },
   ]);
@@ -32,9 +32,9 @@ describe("the host's kernel settings", () => {
     await raise("a");
     await raise("b");
     expect(await values()).toEqual(["1", "8192"]);
-    expect(await releaseKnobs("a", state)).toBe(false);
+    expect(await releaseSysctls("a", state)).toBe(false);
     expect(await values()).toEqual(["1", "8192"]);
-    expect(await releaseKnobs("b", state)).toBe(true);
+    expect(await releaseSysctls("b", state)).toBe(true);
     expect(await values()).toEqual(["0", "128"]);
     expect(await pathExists(state)).toBe(false);
   });
@@ -44,21 +44,21 @@ describe("the host's kernel settings", () => {
     await writeFile(watches, "65536\n");
     await raise("a");
     expect(await values()).toEqual(["1", "65536"]);
-    await releaseKnobs("a", state);
+    await releaseSysctls("a", state);
     expect(await values()).toEqual(["1", "65536"]);
   });
 
   it("are left alone where somebody changed them in between", async () => {
     await raise("a");
     await writeFile(watches, "16384\n");
-    await releaseKnobs("a", state);
+    await releaseSysctls("a", state);
     expect(await values()).toEqual(["0", "16384"]);
   });
 
   it("keep the first value when they are raised again", async () => {
     await raise("a");
     await raise("a");
-    await releaseKnobs("a", state);
+    await releaseSysctls("a", state);
     expect(await values()).toEqual(["0", "128"]);
   });
 
@@ -66,7 +66,7 @@ describe("the host's kernel settings", () => {
     await raise("a");
     const text = await readFile(state, "utf8");
     await writeFile(state, JSON.stringify({ ...JSON.parse(text), boot: "another" }));
-    expect(await releaseKnobs("a", state)).toBe(true);
+    expect(await releaseSysctls("a", state)).toBe(true);
     expect(await values()).toEqual(["1", "8192"]);
   });
 });

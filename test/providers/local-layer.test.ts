@@ -1,7 +1,7 @@
 import { mkdir, readdir, readFile, symlink, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { describe, expect, it } from "vitest";
-import { cleanLayer } from "../../src/providers/local/images.ts";
+import { cleanLayer } from "../../src/providers/local/images/images.ts";
 import { temporaryFolder } from "../support/temporary.ts";
 
 async function put(root: string, files: readonly string[]): Promise<void> {

@@ -1,7 +1,7 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { describe, expect, it } from "vitest";
-import { hostMirror, parseMirror, sourceLines, sourcesOf } from "../../src/providers/local/base-image.ts";
+import { hostMirror, parseMirror, sourceLines, sourcesOf } from "../../src/providers/local/images/base-image.ts";
 import { temporaryFolder } from "../support/temporary.ts";
 
 const debian = { archive: "http://deb.debian.org/debian", security: "http://deb.debian.org/debian-security" };

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { addressing, deletions, desiredRules } from "../../src/providers/local/network.ts";
-import type { ClusterRecord } from "../../src/providers/local/record.ts";
+import { addressing, deletions, desiredRules } from "../../src/providers/local/host/network.ts";
+import type { ClusterRecord } from "../../src/providers/local/store.ts";
 
 const cluster: ClusterRecord = {
   version: 1,

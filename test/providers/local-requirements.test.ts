@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { moduleProblems } from "../../src/providers/local/kernel.ts";
-import { movedSubnet } from "../../src/providers/local/moved-subnet.ts";
-import type { ClusterRecord } from "../../src/providers/local/record.ts";
+import { moduleProblems } from "../../src/providers/local/host/kernel.ts";
+import { movedSubnet } from "../../src/providers/local/host/network.ts";
 import { requestProblems } from "../../src/providers/local/requirements.ts";
+import type { ClusterRecord } from "../../src/providers/local/store.ts";
 import type { ProviderSpec } from "../../src/providers/provider.ts";
 import { aProviderSpec } from "../support/provider-spec.ts";
 

@@ -10,7 +10,7 @@ import {
   parseSubnet,
   type Subnet,
   subnetOf,
-} from "../../src/providers/local/subnet.ts";
+} from "../../src/providers/local/host/subnet.ts";
 
 const net = (text: string): Subnet => {
   const subnet = parseSubnet(text);

@@ -1,11 +1,11 @@
 import { expect, it } from "vitest";
 import type { ProviderCluster, ProviderContext } from "../../src/providers/provider.ts";
-import type { TakenHost } from "../../src/providers/ssh/memory.ts";
-import { observeTaken } from "../../src/providers/ssh/observe.ts";
+import type { AdoptedHost } from "../../src/providers/ssh/memory.ts";
+import { observeAdopted } from "../../src/providers/ssh/observe.ts";
 import { BeltError } from "../../src/util/errors.ts";
 import { JumpingClock } from "../support/jumping-clock.ts";
 
-const host: TakenHost = {
+const host: AdoptedHost = {
   name: "node1",
   group: "workers",
   id: "h1",
@@ -24,7 +24,7 @@ const host: TakenHost = {
 async function seen(connect: ProviderCluster["connect"]) {
   const context = { clock: new JumpingClock(0) } as unknown as ProviderContext;
   const cluster = { name: "shop", hosts: [], connect } as unknown as ProviderCluster;
-  return (await observeTaken(host, { context, cluster }, new AbortController().signal))?.state;
+  return (await observeAdopted(host, { context, cluster }, new AbortController().signal))?.state;
 }
 
 it("a host that does not answer in time may only be slow; one that refuses is not", async () => {

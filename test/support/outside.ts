@@ -4,7 +4,7 @@ import { readdir, readFile } from "node:fs/promises";
 import { get, request } from "node:http";
 import { text } from "node:stream/consumers";
 import { promisify } from "node:util";
-import { hostCgroups, processesIn } from "../../src/providers/local/cgroup.ts";
+import { hostCgroups, processesIn } from "../../src/providers/local/host/cgroup.ts";
 import type { Machine } from "../../src/providers/provider.ts";
 import { sendSignal } from "../../src/util/process/signals.ts";
 import { until } from "./sshd.ts";

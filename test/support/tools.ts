@@ -1,7 +1,7 @@
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
-import { programFolders } from "../../src/providers/local/host.ts";
-import { unloadedModules } from "../../src/providers/local/kernel.ts";
+import { programFolders } from "../../src/providers/local/host/host.ts";
+import { unloadedModules } from "../../src/providers/local/host/kernel.ts";
 import { missingPackages as missingForMachines } from "../../src/providers/local/requirements.ts";
 import { reasonToLeaveOut, type TestHost, thisHost } from "./needs.ts";
 import { withoutServices } from "./without-services.ts";

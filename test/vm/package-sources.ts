@@ -1,7 +1,7 @@
 import { readdir, readFile } from "node:fs/promises";
 import { homedir } from "node:os";
 import path from "node:path";
-import { hostMirror, sourceLines } from "../../src/providers/local/base-image.ts";
+import { hostMirror, sourceLines } from "../../src/providers/local/images/base-image.ts";
 import type { Suite } from "./suites.ts";
 
 /** How this host reaches packages: a machine inside it reaches them in the same way and in no other. */

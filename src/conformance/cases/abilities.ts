@@ -66,7 +66,7 @@ export const abilityCases: readonly Case[] = [
         await bench.eventually("the reserved address to be listed", isListed, signal);
         return machine;
       };
-      const release = (wanted: readonly PlannedMachine[]) => addresses.release(clusterId, wanted, signal);
+      const release = (desired: readonly PlannedMachine[]) => addresses.release(clusterId, desired, signal);
       const first = await create();
       assert.deepEqual(await release([]), [], "an address was released that a machine has");
       await provider.remove([first], signal);
@@ -84,14 +84,14 @@ export const abilityCases: readonly Case[] = [
     run: async (bench, signal) => {
       const { prices } = await bench.provider();
       assert.match(prices?.currency ?? "", /^[A-Z]{3}$/);
-      const asked = planned(bench.request("a"));
+      const machine = planned(bench.request("a"));
       const { unknownSize } = bench.subject;
-      const unknown = unknownSize === undefined ? [] : [{ ...asked, size: unknownSize }];
-      const told = (await prices?.hourly([asked, ...unknown, asked], signal)) ?? [];
-      assert.equal(told.length, 2 + unknown.length);
-      assert.ok(told[0] === undefined || told[0] >= 0, `${told[0]} is not a price`);
-      assert.equal(told.at(-1), told[0]);
-      if (unknown.length > 0) assert.equal(told[1], undefined, `there is a price for ${unknownSize}`);
+      const unknown = unknownSize === undefined ? [] : [{ ...machine, size: unknownSize }];
+      const hourly = (await prices?.hourly([machine, ...unknown, machine], signal)) ?? [];
+      assert.equal(hourly.length, 2 + unknown.length);
+      assert.ok(hourly[0] === undefined || hourly[0] >= 0, `${hourly[0]} is not a price`);
+      assert.equal(hourly.at(-1), hourly[0]);
+      if (unknown.length > 0) assert.equal(hourly[1], undefined, `there is a price for ${unknownSize}`);
     },
   },
   {

@@ -14,8 +14,8 @@ export const foundationCases: readonly Case[] = [
       const { plugin } = bench.subject;
       const { options } = bench.request("a");
       const described = plugin.describe(options);
-      for (const word of [described.image, described.region, described.defaultSize])
-        assert.equal(typeof word, "string");
+      for (const text of [described.image, described.region, described.defaultSize])
+        assert.equal(typeof text, "string");
       assert.deepEqual(plugin.describe(options), described);
     },
   },

@@ -24,7 +24,7 @@ export const mishapCases: readonly Case[] = [
       const creating = provider.create([bench.request("e")], AbortSignal.any([signal, interrupt.signal]));
       interrupt.abort(new Error("interrupted"));
       await creating.catch((error: unknown) => assert.match(String(error), /interrupted/));
-      await askAgain(bench, bench.request("e"), signal);
+      await requestAgain(bench, bench.request("e"), signal);
     },
   },
   {
@@ -36,7 +36,7 @@ export const mishapCases: readonly Case[] = [
       const provider = await bench.provider();
       const request = bench.request("f");
       await provider.create([request], signal).catch(() => {}); // both an error and the machine are valid results
-      await askAgain(bench, request, signal);
+      await requestAgain(bench, request, signal);
     },
   },
   {
@@ -70,17 +70,17 @@ async function listsDuring(
   const working = work.finally(() => {
     isDone = true;
   });
-  const look = async (): Promise<boolean> => {
+  const check = async (): Promise<boolean> => {
     const isLast = isDone;
     lists.push(await bench.list(signal));
     return isLast;
   };
-  await Promise.all([working, bench.eventually("others to come and go", look, signal)]);
+  await Promise.all([working, bench.eventually("others to come and go", check, signal)]);
   return lists;
 }
 
 /** However the first request ended, a second one must result in exactly one machine with this name. */
-async function askAgain(bench: Bench, request: MachineRequest, signal: AbortSignal): Promise<void> {
+async function requestAgain(bench: Bench, request: MachineRequest, signal: AbortSignal): Promise<void> {
   const there = await bench.find(request.name, signal);
   const [outcome] = await bench.create([request], signal);
   assert.ok(outcome, `create returned no outcome for ${request.name}`);

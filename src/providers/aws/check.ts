@@ -1,13 +1,15 @@
-import { checkWith, didYouMean, distinct, optionBlocks } from "../cloud/check.ts";
+import { checkWith, didYouMean, distinct, newMachines, optionBlocks } from "../cloud/check.ts";
 import type { PlannedMachine, Problem, ProviderSpec } from "../provider.ts";
+import { quotasPage } from "./api/errors.ts";
 import { type Image, typesHint } from "./catalog.ts";
 import type { Cloud } from "./cloud.ts";
 import type { Architecture } from "./images.ts";
-import { networkProblems } from "./network/network-problems.ts";
-import { optionsOf, userDataLimit, zoneIn } from "./options.ts";
-import { quotaProblems } from "./quota-problems.ts";
+import { findInstances } from "./instances.ts";
+import { networkProblems } from "./network/check.ts";
+import { listVpcs } from "./network/vpc-calls.ts";
+import { hasOwnVpc, instanceType, optionsOf, typesOf, userDataLimit, zoneIn } from "./options.ts";
 import type { Shared } from "./shared.ts";
-import { instanceType } from "./sizes.ts";
+import { ofCluster } from "./tags.ts";
 
 /** Finds everything that would make a creation fail: credentials, zones, sizes, images, networks, user data. */
 export async function findProblems(
@@ -29,7 +31,7 @@ export async function findProblems(
     const problems = (await Promise.all(kinds.map((kind) => problemsOf(cloud, offered, kind, signal)))).flat();
     return [
       ...(problems.length > 0 ? problems : await quotaProblems(cloud, spec, signal)),
-      ...(await networkProblems({ client: cloud.client, shared }, spec, signal)),
+      ...(await networkProblems(cloud, shared, spec, signal)),
     ];
   });
 }
@@ -58,11 +60,6 @@ async function load(
 }
 
 type MachineKind = Pick<PlannedMachine, "size" | "options">;
-
-function typesOf({ size, options }: MachineKind): readonly string[] {
-  const { size: usual, otherSizes } = optionsOf(options);
-  return [size ?? usual, ...otherSizes].map(instanceType);
-}
 
 async function problemsOf(
   cloud: Cloud,
@@ -149,4 +146,83 @@ function problemsOfImage(
       hint: "Increase aws.disk.",
     },
   ];
+}
+
+/** The quotas that new clusters run into. Source: Service Quotas, for EC2 and Amazon VPC. */
+const quotas = {
+  onDemand: { service: "ec2", code: "L-1216C47A" },
+  spot: { service: "ec2", code: "L-34B43A08" },
+  vpcs: { service: "vpc", code: "L-F678F1CE" },
+} as const;
+
+/** The families of instance types that the quotas of vCPUs count together. */
+const standard = /^[acdhimrtz]\d/;
+
+/** Reports quotas that the new ones of these machines would exceed, as far as the account may read its quotas. */
+export async function quotaProblems(
+  cloud: Cloud,
+  spec: ProviderSpec,
+  signal: AbortSignal,
+): Promise<readonly Problem[]> {
+  if (spec.requests.length === 0) return [];
+  const missing = await newMachines(cloud.inventory, spec, signal);
+  if (missing.length === 0) return [];
+  const kinds = Map.groupBy(missing, ({ options }) => (optionsOf(options).spot ? "spot" : "onDemand"));
+  const cores = [...kinds].map(([kind, machines]) => coreProblems(cloud, kind, machines, signal));
+  return (await Promise.all([...cores, vpcProblems(cloud, spec, missing, signal)])).flat();
+}
+
+async function coreProblems(
+  cloud: Cloud,
+  kind: "onDemand" | "spot",
+  machines: readonly PlannedMachine[],
+  signal: AbortSignal,
+): Promise<readonly Problem[]> {
+  const types = machines.map(({ size, options }) => instanceType(size ?? optionsOf(options).size));
+  const needed = await coresOf(cloud, types, signal);
+  const limit = needed === 0 ? undefined : await cloud.client.quota(quotas[kind], signal);
+  if (limit === undefined) return [];
+  const filters = [{ Name: "instance-state-name", Values: ["pending", "running"] }];
+  const running = (await findInstances(cloud.client, filters, signal)).filter(
+    ({ InstanceLifecycle }) => (InstanceLifecycle === "spot") === (kind === "spot"),
+  );
+  const used = await coresOf(
+    cloud,
+    running.map(({ InstanceType }) => InstanceType),
+    signal,
+  );
+  if (used + needed <= limit) return [];
+  const what = kind === "spot" ? "vCPUs of spot instances" : "vCPUs of on-demand instances";
+  return [exceeded(what, { limit, used, needed })];
+}
+
+async function coresOf({ catalog }: Cloud, types: readonly string[], signal: AbortSignal): Promise<number> {
+  const counted = types.filter((type) => standard.test(type));
+  if (counted.length === 0) return 0;
+  const cores = await catalog.cores(counted, signal);
+  return counted.reduce((sum, type) => sum + (cores.get(type) ?? 0), 0);
+}
+
+async function vpcProblems(
+  { client }: Cloud,
+  { clusterId }: ProviderSpec,
+  machines: readonly PlannedMachine[],
+  signal: AbortSignal,
+): Promise<readonly Problem[]> {
+  if (!machines.some(({ options }) => hasOwnVpc(optionsOf(options)))) return [];
+  const limit = await client.quota(quotas.vpcs, signal);
+  if (limit === undefined) return [];
+  const [all, own] = await Promise.all([listVpcs(client, [], signal), listVpcs(client, ofCluster(clusterId), signal)]);
+  if (own.length > 0 || all.length < limit) return [];
+  return [exceeded("VPCs", { limit, used: all.length, needed: 1 })];
+}
+
+function exceeded(
+  what: string,
+  { limit, used, needed }: { readonly limit: number; readonly used: number; readonly needed: number },
+): Problem {
+  return {
+    message: `the account's quota of ${what} in this region is ${limit}, with ${used} in use; this needs ${needed} more`,
+    hint: `Ask for a higher quota at ${quotasPage}, or choose fewer or smaller machines, or another region.`,
+  };
 }

@@ -2,18 +2,17 @@ import { BeltError } from "../../util/errors.ts";
 import { compressNames, parseRange } from "../../util/ranges/ranges.ts";
 import { hasCode } from "../cloud/api/fault.ts";
 import { isKeptApart, zonesRoundRobin } from "../cloud/catalog.ts";
-import type { Batch } from "../cloud/create.ts";
-import { createBatches, createMissing, nameOf, refusal } from "../cloud/create.ts";
+import { type Batch, createBatches, createMissing, nameOf } from "../cloud/create.ts";
 import { nameFor } from "../cloud/names.ts";
 import { buildUserData, refuseSecrets, type UserDataPart } from "../cloud/user-data.ts";
+import { refusal } from "../outcomes.ts";
 import type { CreateOutcome, MachineRequest } from "../provider.ts";
 import { noCapacity, roomHint } from "./api/errors.ts";
 import type { Cloud } from "./cloud.ts";
 import { fitsTag, type Launch, launch } from "./launch.ts";
 import { machineOf } from "./map.ts";
-import { optionsOf, userDataLimit } from "./options.ts";
+import { instanceType, optionsOf, typesOf, userDataLimit } from "./options.ts";
 import type { Shared } from "./shared.ts";
-import { instanceType } from "./sizes.ts";
 
 /** How many calls run in parallel. */
 const parallel = 4;
@@ -94,8 +93,7 @@ async function candidatesFor(
 ): Promise<readonly Candidate[]> {
   const options = optionsOf(first.options);
   const zones = zonesRoundRobin(first, options.zones, await shared.networks.zonesFor(first, signal));
-  const types = [first.size ?? options.size, ...options.otherSizes].map(instanceType);
-  return [...new Set(types)].flatMap((type) => zones.map((zone) => ({ type, zone })));
+  return typesOf(first).flatMap((type) => zones.map((zone) => ({ type, zone })));
 }
 
 interface Made {

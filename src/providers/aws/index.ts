@@ -5,12 +5,11 @@ import { createMachines } from "./create.ts";
 import { findInstances } from "./instances.ts";
 import { providerName } from "./map.ts";
 import { openAddresses } from "./network/addresses.ts";
-import { awsOptions, optionsOf } from "./options.ts";
+import { awsOptions, instanceType, optionsOf } from "./options.ts";
 import { policy } from "./policy.ts";
 import { openPower } from "./power.ts";
 import { openRemove } from "./remove.ts";
 import { Shared } from "./shared.ts";
-import { instanceType } from "./sizes.ts";
 import { clusterNameKey, readMarks } from "./tags.ts";
 
 /** EC2 instances, with the credentials that every AWS tool finds. */

@@ -1,8 +1,10 @@
 import { z } from "zod";
+import { addressesOption } from "../cloud/addresses.ts";
+import { sizeByTiers } from "../cloud/catalog.ts";
 import { commonOptions, privateRange, reachesMetadata } from "../cloud/options.ts";
-import { addressesOption } from "../cloud/reserved.ts";
 import type { UserDataLimit } from "../cloud/user-data.ts";
 import { parseOptions } from "../parse-options.ts";
+import type { PlannedMachine } from "../provider.ts";
 import { defaultImage, isImageName } from "./images.ts";
 import { type Tag, tagPrefix } from "./tags.ts";
 
@@ -109,6 +111,12 @@ export function optionsOf(options: unknown): AwsOptions {
   return parseOptions("aws", awsOptions, options);
 }
 
+/** The instance types that the file allows for a machine, its own first. */
+export function typesOf({ size, options }: Pick<PlannedMachine, "size" | "options">): readonly string[] {
+  const { size: usual, otherSizes } = optionsOf(options);
+  return [...new Set([size ?? usual, ...otherSizes].map(instanceType))];
+}
+
 /** The user's own tags. */
 export function ownTags(options: unknown): readonly Tag[] {
   return Object.entries(optionsOf(options).tags).map(([Key, Value]) => ({ Key, Value }));
@@ -131,3 +139,15 @@ export const userDataLimit: UserDataLimit = {
   machines: "instances",
   option: "aws.userData",
 };
+
+/** The instance type of a size. For an amount of memory, as belt and docker-machine did: what EC2 sells for them today. */
+export const instanceType = sizeByTiers([
+  [512, "t3.nano"],
+  [1024, "t3.micro"],
+  [2048, "t3.small"],
+  [4096, "t3.medium"],
+  [8192, "t3.large"],
+  [16_384, "t3.xlarge"],
+  [32_768, "t3.2xlarge"],
+  [65_536, "m7i.4xlarge"],
+]);

@@ -6,7 +6,7 @@ import type { Machine, PowerControl } from "../provider.ts";
 import type { Cloud } from "./cloud.ts";
 import type { Instance } from "./instances.ts";
 import { isAlive } from "./map.ts";
-import { instanceType } from "./sizes.ts";
+import { instanceType } from "./options.ts";
 
 type StateName = Instance["State"]["Name"];
 

@@ -1,8 +1,8 @@
 import { messageOf } from "../../util/errors.ts";
 import { hasCode } from "../cloud/api/fault.ts";
 import { chunks } from "../cloud/create.ts";
-import type { RemovalErrors } from "../cloud/remove.ts";
 import { refusedAll, removeWith } from "../cloud/remove.ts";
+import type { RemovalErrors } from "../outcomes.ts";
 import type { Machine, Provider } from "../provider.ts";
 import type { Cloud } from "./cloud.ts";
 import { disown, terminateInstances } from "./instances.ts";

@@ -1,10 +1,13 @@
+import { z } from "zod";
 import { BeltError } from "../../util/errors.ts";
 import { removedMeanwhile } from "../cloud/api/explain.ts";
-import type { Tenant } from "../cloud/names.ts";
-import { tenantOf } from "../cloud/names.ts";
+import { unlessCode } from "../cloud/api/fault.ts";
+import { storedKey } from "../cloud/keys.ts";
+import { nameFor, type Tenant, tenantOf } from "../cloud/names.ts";
 import type { ProviderSpec, SharedResources } from "../provider.ts";
+import type { Client } from "./api/client.ts";
+import { notFound } from "./api/errors.ts";
 import type { Cloud } from "./cloud.ts";
-import { ensureKey, listOwnKeys, removeKeys } from "./keys.ts";
 import { releaseAddresses } from "./network/addresses.ts";
 import { Networks } from "./network/networks.ts";
 import {
@@ -14,6 +17,8 @@ import {
   securityGroupNames,
   securityGroupsOf,
 } from "./network/security-groups.ts";
+import { ownTags } from "./options.ts";
+import { clusterTags, ofCluster } from "./tags.ts";
 
 /** What a cluster's machines share: a network, an authorized key, security groups. Removed last, and only what beltkit made. */
 export class Shared implements SharedResources {
@@ -87,4 +92,48 @@ export class Shared implements SharedResources {
     );
     return [...new Set(all.flat())].sort();
   }
+}
+
+const keySchema = z.object({ KeyName: z.string(), PublicKey: z.string().optional() });
+
+/** The cluster's own keys in the region. */
+export async function listOwnKeys(
+  client: Client,
+  clusterId: string,
+  signal: AbortSignal,
+): Promise<readonly z.infer<typeof keySchema>[]> {
+  const input = { IncludePublicKey: true, Filters: ofCluster(clusterId) };
+  return await client.list(
+    "describeKeyPairs",
+    input,
+    { key: "KeyPairs", item: keySchema, doing: "list key pairs" },
+    signal,
+  );
+}
+
+/** Makes sure that the cluster's own public key is in the region under its name; replaces an older one with this name. */
+export async function ensureKey(client: Client, spec: ProviderSpec, line: string, signal: AbortSignal): Promise<void> {
+  const name = nameFor(spec);
+  const found = (await listOwnKeys(client, spec.clusterId, signal)).find(({ KeyName }) => KeyName === name);
+  if (found && (found.PublicKey === undefined || storedKey(found.PublicKey).line === storedKey(line).line)) return;
+  if (found) await removeKey(client, name, signal);
+  const input = {
+    KeyName: name,
+    PublicKeyMaterial: Buffer.from(storedKey(line).line),
+    TagSpecifications: [{ ResourceType: "key-pair" as const, Tags: [...clusterTags(spec), ...ownTags(spec.options)] }],
+  };
+  await client
+    .change("importKeyPair", input, "import the cluster's SSH key", signal)
+    .catch(unlessCode(/^InvalidKeyPair\.Duplicate$/));
+}
+
+/** Removes the cluster's own keys from the region. */
+export async function removeKeys(client: Client, clusterId: string, signal: AbortSignal): Promise<readonly string[]> {
+  const own = await listOwnKeys(client, clusterId, signal);
+  for (const { KeyName } of own) await removeKey(client, KeyName, signal);
+  return own.map(({ KeyName }) => `the SSH key ${KeyName}`);
+}
+
+async function removeKey(client: Client, KeyName: string, signal: AbortSignal): Promise<void> {
+  await client.change("deleteKeyPair", { KeyName }, "remove the cluster's SSH key", signal).catch(unlessCode(notFound));
 }

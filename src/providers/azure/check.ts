@@ -8,15 +8,12 @@ import {
   refusalAsProblem,
   subnetProblems,
 } from "../cloud/check.ts";
-import type { Tenant } from "../cloud/names.ts";
-import { tenantOf } from "../cloud/names.ts";
+import { type Tenant, tenantOf } from "../cloud/names.ts";
 import type { PlannedMachine, Problem, ProviderSpec } from "../provider.ts";
 import { candidatesFor, sizesFor } from "./candidates.ts";
-import { noSize, type Quota, type Size, sizeNamed, sizesHint } from "./catalog.ts";
+import { imageFor, noSize, type Quota, type Size, sizeNamed, sizesHint } from "./catalog.ts";
 import type { Cloud } from "./cloud.ts";
-import { imageFor } from "./images.ts";
-import { existingGroupRef } from "./network/network-names.ts";
-import { findSubnet, noSubnet } from "./network/networks.ts";
+import { existingGroupRef, findSubnet, noSubnet } from "./network/networks.ts";
 import { hasSecurityGroup } from "./network/security-groups.ts";
 import { type AzureOptions, optionsOf, rangeOf, userDataLimit } from "./options.ts";
 import { findGroup, noGroup } from "./resource-groups.ts";

@@ -1,7 +1,6 @@
 import type { Clock } from "../../util/async/clock.ts";
 import { Batcher } from "../cloud/api/batcher.ts";
-import type { CloudContext } from "../cloud/waits.ts";
-import { cloudContext } from "../cloud/waits.ts";
+import { type CloudContext, cloudContext } from "../cloud/waits.ts";
 import type { Machine, ProviderContext } from "../provider.ts";
 import { type Client, openClient } from "./api/client.ts";
 import { Catalog } from "./catalog.ts";

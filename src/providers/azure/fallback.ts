@@ -29,7 +29,7 @@ interface Following {
 /**
  * Recreates machines elsewhere if Azure had no capacity for them. Azure first accepts a machine and reports missing capacity only
  * later; the machine then remains in a failed state. Each check of the machines takes one step: it deletes the failed machine,
- * and once that is gone, requests it in the next place that the file allows. Meanwhile the machine counts as being created.
+ * and once that is gone, requests it in the next zone or size that the file allows. Meanwhile the machine counts as being created.
  */
 export class Fallback {
   readonly #client: Client;
@@ -82,7 +82,7 @@ export class Fallback {
     const { machine, next } = following.attempt;
     try {
       const attempt = await next?.(signal);
-      if (!attempt) throw new Error("no other place is allowed");
+      if (!attempt) throw new Error("no other zone or size is allowed");
       if (attempt.next) this.#following.set(key, { attempt, isClearing: false });
       else this.#following.delete(key);
       return underWay(attempt.machine);

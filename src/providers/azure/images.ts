@@ -1,36 +1,41 @@
-import { BeltError } from "../../util/errors.ts";
-import type { Catalog, Size } from "./catalog.ts";
-import { type ImageReference, ltsImage, parseImage, ubuntuOffer } from "./image-names.ts";
+/** The release that beltkit is tested with. It is named, so that machines created later get the same one. */
+export const defaultImage = "ubuntu-24.04";
 
-/** The image for machines of a size, in its newest version by name if that is known. @throws BeltError `provider.refused` if there is none. */
-export async function imageFor(
-  catalog: Catalog,
-  { image, location }: { readonly image: string; readonly location: string },
-  size: Size,
-  signal: AbortSignal,
-): Promise<ImageReference> {
-  const named = parseImage(image);
-  if (named) return named;
-  const offer = ubuntuOffer(image === ltsImage ? await catalog.ltsRelease(location, signal) : image);
-  if (offer === undefined || !(await catalog.offers(location, signal)).includes(offer)) throw noImage(image, location);
-  const sku = skuFor(size);
-  const version = (await catalog.newestBuild({ location, offer, sku }, signal)) ?? "latest";
-  return { publisher: "Canonical", offer, sku, version };
+/** The name for the release that a cluster's machines of this name have; without any, for the newest long-term release. */
+export const ltsImage = "ubuntu-lts";
+
+/** An image as a machine's PUT takes it. */
+export type ImageReference =
+  | { readonly id: string }
+  | { readonly publisher: string; readonly offer: string; readonly sku: string; readonly version: string };
+
+/** Whether a text names an image. */
+export function readsAsImage(text: string): boolean {
+  return text === ltsImage || ubuntuOffer(text) !== undefined || parseImage(text) !== undefined;
 }
 
-/** The exact build of an image: the version of a platform image. */
-export function buildOf(image: ImageReference): string | undefined {
-  return "version" in image && image.version !== "latest" ? image.version : undefined;
+/** Canonical's offer for a long-term release, named like `ubuntu-24.04`; `undefined` for any other text. */
+export function ubuntuOffer(text: string): string | undefined {
+  const year = /^ubuntu-(\d[02468])\.04$/.exec(text)?.[1];
+  return year === undefined ? undefined : `ubuntu-${year}_04-lts`;
 }
 
-/** Canonical has one image for each architecture and generation. */
-function skuFor({ isArm, isSecondGeneration }: Size): string {
-  if (isArm) return "server-arm64";
-  return isSecondGeneration ? "server" : "server-gen1";
+/** The inverse of {@link ubuntuOffer}. */
+export function releaseOfOffer(offer: string): string | undefined {
+  const year = /^ubuntu-(\d[02468])_04-lts$/.exec(offer)?.[1];
+  return year === undefined ? undefined : `ubuntu-${year}.04`;
 }
 
-function noImage(image: string, location: string): BeltError {
-  return new BeltError("provider.refused", `there is no image "${image}" in ${location}`, {
-    hint: "Set azure.image to another release, such as ubuntu-24.04, or to publisher:offer:sku:version.",
-  });
+/**
+ * The image that a text names: an id, or publisher, offer, SKU and version separated by colons. `undefined` for anything
+ * else.
+ */
+export function parseImage(text: string): ImageReference | undefined {
+  if (
+    /^\/subscriptions\/[^/]+\/resourceGroups\/[^/]+\/providers\/Microsoft\.Compute\/(images|galleries)\/.+$/i.test(text)
+  )
+    return { id: text };
+  const [, publisher, offer, sku, version] = /^([^:\s]+):([^:\s]+):([^:\s]+):([^:\s]+)$/.exec(text) ?? [];
+  if (publisher === undefined || offer === undefined || sku === undefined || version === undefined) return undefined;
+  return { publisher, offer, sku, version };
 }

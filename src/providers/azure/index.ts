@@ -1,10 +1,9 @@
 import type { Provider, ProviderContext, ProviderPlugin } from "../provider.ts";
 import { requestedSize } from "./candidates.ts";
-import { sizeNamed } from "./catalog.ts";
+import { buildOf, imageFor, sizeNamed } from "./catalog.ts";
 import { advise, findProblems } from "./check.ts";
 import { type Cloud, openCloud } from "./cloud.ts";
 import { createMachines } from "./create.ts";
-import { buildOf, imageFor } from "./images.ts";
 import { providerName } from "./map.ts";
 import { openAddresses } from "./network/addresses.ts";
 import { azureOptions, optionsOf } from "./options.ts";

@@ -1,5 +1,5 @@
 import type { Machine, MachineState } from "../provider.ts";
-import { ltsImage, releaseOfOffer } from "./image-names.ts";
+import { ltsImage, releaseOfOffer } from "./images.ts";
 import { readMarks } from "./tags.ts";
 import type { Power, Vm } from "./vms.ts";
 

@@ -1,9 +1,9 @@
 import { z } from "zod";
+import { addressesOption } from "../cloud/addresses.ts";
 import { commonOptions, privateRange, reachesMetadata } from "../cloud/options.ts";
-import { addressesOption } from "../cloud/reserved.ts";
 import type { UserDataLimit } from "../cloud/user-data.ts";
 import { parseOptions } from "../parse-options.ts";
-import { defaultImage, readsAsImage } from "./image-names.ts";
+import { defaultImage, readsAsImage } from "./images.ts";
 import { tagPrefix } from "./tags.ts";
 
 const size = z.string().regex(/^[A-Za-z][A-Za-z0-9_-]{1,63}$/, { error: "must be a size such as Standard_B2s_v2" });

@@ -1,12 +1,12 @@
+import { reservesAddress } from "../cloud/addresses.ts";
 import { nameFor } from "../cloud/names.ts";
-import { reservesAddress } from "../cloud/reserved.ts";
 import { buildUserData, refuseSecrets } from "../cloud/user-data.ts";
 import type { MachineRequest, PlannedMachine } from "../provider.ts";
 import type { VmBody } from "./api/sdk.ts";
 import { type Candidate, requestedSize } from "./candidates.ts";
-import type { ImageReference } from "./image-names.ts";
-import { buildOf } from "./images.ts";
-import { networkId, subnetId, subnetRef } from "./network/network-names.ts";
+import { buildOf } from "./catalog.ts";
+import type { ImageReference } from "./images.ts";
+import { networkId, subnetId, subnetRef } from "./network/networks.ts";
 import { type AzureOptions, optionsOf, userDataLimit } from "./options.ts";
 import { tagsFor } from "./tags.ts";
 

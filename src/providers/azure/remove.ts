@@ -1,4 +1,5 @@
-import { deleteEach, removeWith } from "../cloud/remove.ts";
+import { removeWith } from "../cloud/remove.ts";
+import { removeEach } from "../outcomes.ts";
 import type { Provider } from "../provider.ts";
 import type { Cloud } from "./cloud.ts";
 import { deleteVm } from "./vms.ts";
@@ -12,7 +13,7 @@ export function openRemove(cloud: Cloud): Provider["remove"] {
     everyMs: 5000,
     request: async (clusterId, machines, signal) => {
       const present = await inventory.present(clusterId, machines, signal);
-      return await deleteEach(machines, 16, async (id) => {
+      return await removeEach(machines, 16, async ({ id }) => {
         const vm = present.get(id);
         if (vm) await deleteVm(client, vm, signal);
       });

@@ -1,8 +1,7 @@
 import { z } from "zod";
 import { BeltError } from "../../util/errors.ts";
 import { unlessGone } from "../cloud/api/fault.ts";
-import type { Tenant } from "../cloud/names.ts";
-import { nameFor } from "../cloud/names.ts";
+import { nameFor, type Tenant } from "../cloud/names.ts";
 import type { ProviderContext } from "../provider.ts";
 import type { Client } from "./api/client.ts";
 import { optionsOf } from "./options.ts";

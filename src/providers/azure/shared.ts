@@ -1,6 +1,5 @@
 import { BeltError } from "../../util/errors.ts";
-import type { Tenant } from "../cloud/names.ts";
-import { tenantOf } from "../cloud/names.ts";
+import { type Tenant, tenantOf } from "../cloud/names.ts";
 import type { ProviderSpec, SharedResources } from "../provider.ts";
 import type { Cloud } from "./cloud.ts";
 import { partKind, removeNetworkPart } from "./network/interfaces.ts";

@@ -1,12 +1,10 @@
 import { generateKeyPair } from "../../ssh/keys.ts";
-import type { BeltError } from "../../util/errors.ts";
-import { isBeltError } from "../../util/errors.ts";
+import { type BeltError, isBeltError } from "../../util/errors.ts";
 import { type Ipv4Network, networksOverlap, parseIpv4Network } from "../../util/net/ipv4-network.ts";
 import { nearest } from "../../util/text/nearest.ts";
 import type { PlannedMachine, Problem, ProviderContext, ProviderSpec } from "../provider.ts";
 import type { Inventory } from "./inventory.ts";
-import type { UserDataParts } from "./user-data.ts";
-import { buildUserData, refuseSecrets } from "./user-data.ts";
+import { buildUserData, refuseSecrets, type UserDataParts } from "./user-data.ts";
 import type { CloudContext } from "./waits.ts";
 
 /** The different option blocks of the machines to be created; without any, the cluster's own. */

@@ -1,5 +1,6 @@
 import { mapBounded } from "../../util/async/concurrency.ts";
-import { BeltError, messageOf } from "../../util/errors.ts";
+import { BeltError } from "../../util/errors.ts";
+import { refusal } from "../outcomes.ts";
 import type { CreateOutcome, Machine, MachineRequest } from "../provider.ts";
 import type { Inventory } from "./inventory.ts";
 
@@ -39,28 +40,6 @@ export function outcomesFrom(
     const machine = byName.get(name);
     return machine ? { kind: "accepted", machine } : refusal(name, why());
   });
-}
-
-/** A refused request, with the reason. */
-export function refusal(name: string, reason: unknown): CreateOutcome {
-  return { kind: "refused", name, error: errorOf(reason) };
-}
-
-/** What was thrown, as an error. */
-export function errorOf(reason: unknown): Error {
-  return reason instanceof Error ? reason : new BeltError("internal", messageOf(reason));
-}
-
-/** Creates machines with one call each; what a call throws refuses its machine. */
-export async function createEach(
-  requests: readonly MachineRequest[],
-  parallel: number,
-  create: (request: MachineRequest) => Promise<CreateOutcome>,
-): Promise<readonly CreateOutcome[]> {
-  const results = await mapBounded(requests, parallel, create);
-  return results.map((result, index) =>
-    result.status === "fulfilled" ? result.value : refusal(requests[index]?.name ?? "", result.reason),
-  );
 }
 
 /** Requests that one call can create together: they differ only in name. */

@@ -1,14 +1,9 @@
-import { mapBounded } from "../../util/async/concurrency.ts";
-import type { Waiter } from "../../util/async/wait.ts";
-import { poll } from "../../util/async/wait.ts";
+import { poll, type Waiter } from "../../util/async/wait.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
+import { errorOf, type RemovalErrors, removeOutcomes } from "../outcomes.ts";
 import type { Machine, Provider } from "../provider.ts";
 import { notYet } from "./api/explain.ts";
-import { errorOf } from "./create.ts";
 import type { Inventory } from "./inventory.ts";
-
-/** The errors of machines whose removal failed, by machine id. */
-export type RemovalErrors = ReadonlyMap<string, Error>;
 
 /** How one cloud removes machines. */
 interface Removal {
@@ -37,27 +32,13 @@ export function removeWith(cloud: Remover, removal: Removal): Provider["remove"]
       for (const { id, name } of await waitUntilGone(cloud, removal, accepted, signal))
         errors.set(id, notYet(removal.stillThere(name)));
     }
-    return machines.map((machine) => {
-      const error = errors.get(machine.id);
-      return error ? { kind: "failed", machine, error } : { kind: "removed", machine };
-    });
+    return removeOutcomes(machines, errors);
   };
 }
 
 /** The same error for every machine of a failed call. */
 export function refusedAll(machines: readonly Machine[], reason: unknown): RemovalErrors {
   return new Map(machines.map(({ id }) => [id, errorOf(reason)]));
-}
-
-/** Deletes machines with one call each. */
-export async function deleteEach(
-  machines: readonly Machine[],
-  parallel: number,
-  remove: (id: string) => Promise<unknown>,
-): Promise<RemovalErrors> {
-  const errors = new Map<string, Error>();
-  await mapBounded(machines, parallel, ({ id }) => remove(id).catch((reason) => errors.set(id, errorOf(reason))));
-  return errors;
 }
 
 /** Resolves with those of one cluster's machines that are still there in the end. */

@@ -25,12 +25,12 @@ export interface UserDataPart {
   readonly text: string;
 }
 
-/** How much user data a cloud accepts, and the words for the message. */
+/** How much user data a cloud accepts, and the terms for the message. */
 export interface UserDataLimit {
   readonly bytes: number;
   /** The cloud's name, as the subject of "… takes 65536". */
   readonly cloud: string;
-  /** The cloud's word for machines, in the plural: `droplets`. */
+  /** The cloud's term for machines, in the plural: `droplets`. */
   readonly machines: string;
   /** The option in the cluster file: `digitalocean.userData`. */
   readonly option: string;

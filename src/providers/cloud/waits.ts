@@ -1,7 +1,6 @@
 import type { Clock } from "../../util/async/clock.ts";
 import { retry } from "../../util/async/retry.ts";
-import type { Waiter } from "../../util/async/wait.ts";
-import { poll } from "../../util/async/wait.ts";
+import { poll, type Waiter } from "../../util/async/wait.ts";
 import { BeltError } from "../../util/errors.ts";
 import type { ProviderContext } from "../provider.ts";
 import { mayHaveHappened, unless } from "./api/fault.ts";

@@ -1,7 +1,7 @@
 import { nearest } from "../../util/text/nearest.ts";
+import { reservesAddress } from "../cloud/addresses.ts";
 import { checkWith, didYouMean, newMachines, optionBlocks, poolProblems, subnetProblems } from "../cloud/check.ts";
-import { firewallProblems } from "../cloud/existing-firewalls.ts";
-import { reservesAddress } from "../cloud/reserved.ts";
+import { firewallProblems } from "../cloud/firewalls.ts";
 import type { PlannedMachine, Problem, ProviderSpec } from "../provider.ts";
 import {
   type Account,
@@ -14,10 +14,9 @@ import {
   type Size,
 } from "./catalog.ts";
 import type { Cloud } from "./cloud.ts";
-import { findExisting } from "./network/existing-firewalls.ts";
+import { findExisting } from "./network/firewalls.ts";
 import type { Vpcs } from "./network/vpcs.ts";
-import { type DigitaloceanOptions, optionsOf } from "./options.ts";
-import { sizeSlug } from "./sizes.ts";
+import { type DigitaloceanOptions, optionsOf, sizeSlug } from "./options.ts";
 import { always } from "./user-data.ts";
 
 const slugsHint = "https://slugs.do-api.dev lists them all.";

@@ -1,18 +1,21 @@
 import { Batcher } from "../cloud/api/batcher.ts";
 import { Cache } from "../cloud/api/cache.ts";
 import { apiContext } from "../cloud/api/json-api.ts";
-import type { Inventory } from "../cloud/inventory.ts";
-import { openInventory } from "../cloud/inventory.ts";
-import type { CloudContext } from "../cloud/waits.ts";
-import { cloudContext } from "../cloud/waits.ts";
+import { type Inventory, openInventory } from "../cloud/inventory.ts";
+import { type CloudContext, cloudContext } from "../cloud/waits.ts";
 import type { Machine, ProviderContext } from "../provider.ts";
-import type { Client } from "./api/client.ts";
-import { openClient } from "./api/client.ts";
+import { type Client, openClient } from "./api/client.ts";
 import { endpointVariable, tokenVariable } from "./api/errors.ts";
-import type { Size } from "./catalog.ts";
-import { listSizes } from "./catalog.ts";
-import type { Action, Begun, Droplet } from "./droplets.ts";
-import { deleteDroplet, findActions, findDroplet, listDroplets } from "./droplets.ts";
+import { listSizes, type Size } from "./catalog.ts";
+import {
+  type Action,
+  type Begun,
+  type Droplet,
+  deleteDroplet,
+  findActions,
+  findDroplet,
+  listDroplets,
+} from "./droplets.ts";
 import { machineOf } from "./map.ts";
 import { Vpcs } from "./network/vpcs.ts";
 import { clusterTag } from "./tags.ts";

@@ -1,7 +1,6 @@
 import { BeltError } from "../../util/errors.ts";
 import { mayHaveHappened, unlessRetryable } from "../cloud/api/fault.ts";
-import type { Batch } from "../cloud/create.ts";
-import { chunks, createBatches, createMissing, outcomesFrom } from "../cloud/create.ts";
+import { type Batch, chunks, createBatches, createMissing, outcomesFrom } from "../cloud/create.ts";
 import { storedKeys } from "../cloud/keys.ts";
 import { buildUserData, refuseSecrets } from "../cloud/user-data.ts";
 import { findSoon } from "../cloud/waits.ts";
@@ -10,8 +9,7 @@ import type { Cloud } from "./cloud.ts";
 import { type DropletOrder, mostNames, orderDroplets } from "./droplets.ts";
 import { imageOrder, imageSlug } from "./images.ts";
 import { machineOf } from "./map.ts";
-import { optionsOf } from "./options.ts";
-import { sizeSlug } from "./sizes.ts";
+import { optionsOf, sizeSlug } from "./options.ts";
 import { tagsFor } from "./tags.ts";
 import { always } from "./user-data.ts";
 

@@ -7,15 +7,13 @@ import { createMachines } from "./create.ts";
 import { imageSlug } from "./images.ts";
 import { providerName } from "./map.ts";
 import { openAddresses } from "./network/addresses.ts";
-import { digitaloceanOptions, optionsOf } from "./options.ts";
+import { digitaloceanOptions, optionsOf, sizeSlug } from "./options.ts";
 import { policy } from "./policy.ts";
 import { openPower } from "./power.ts";
 import { openPrices } from "./prices.ts";
 import { openRemove } from "./remove.ts";
 import { openShared } from "./shared.ts";
-import { sizeSlug } from "./sizes.ts";
-import { listTags } from "./tag-calls.ts";
-import { clusterIdIn } from "./tags.ts";
+import { clusterIdIn, listTags } from "./tags.ts";
 
 /** Droplets, with the token in DIGITALOCEAN_ACCESS_TOKEN. */
 export const digitalocean: ProviderPlugin = {

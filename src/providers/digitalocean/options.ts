@@ -1,7 +1,8 @@
 import { z } from "zod";
-import { firewallsOption } from "../cloud/existing-firewalls.ts";
+import { addressesOption } from "../cloud/addresses.ts";
+import { sizeByTiers } from "../cloud/catalog.ts";
+import { firewallsOption } from "../cloud/firewalls.ts";
 import { commonOptions, privateRange, reachesMetadata } from "../cloud/options.ts";
-import { addressesOption } from "../cloud/reserved.ts";
 import { parseOptions } from "../parse-options.ts";
 import { defaultImage } from "./images.ts";
 import { tagPrefix } from "./tags.ts";
@@ -57,3 +58,15 @@ export type DigitaloceanOptions = z.infer<typeof digitaloceanOptions>;
 export function optionsOf(options: unknown): DigitaloceanOptions {
   return parseOptions("digitalocean", digitaloceanOptions, options);
 }
+
+/** The slug of a size. For an amount of memory, as belt and docker-machine did: what DigitalOcean sells for them today. */
+export const sizeSlug = sizeByTiers([
+  [512, "s-1vcpu-512mb-10gb"],
+  [1024, "s-1vcpu-1gb"],
+  [2048, "s-1vcpu-2gb"],
+  [4096, "s-2vcpu-4gb"],
+  [8192, "s-4vcpu-8gb"],
+  [16_384, "s-8vcpu-16gb"],
+  [32_768, "g-8vcpu-32gb"],
+  [65_536, "g-16vcpu-64gb"],
+]);

@@ -5,9 +5,8 @@ import type { Machine, PowerControl } from "../provider.ts";
 import type { DropletCall } from "./api/client.ts";
 import { isBusy } from "./api/errors.ts";
 import type { Cloud } from "./cloud.ts";
-import type { Action, Droplet } from "./droplets.ts";
-import { actionSchema } from "./droplets.ts";
-import { sizeSlug } from "./sizes.ts";
+import { type Action, actionSchema, type Droplet } from "./droplets.ts";
+import { sizeSlug } from "./options.ts";
 
 /** An action on a droplet. */
 interface DropletAction {

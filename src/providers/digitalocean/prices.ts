@@ -1,7 +1,6 @@
 import type { PriceList } from "../provider.ts";
 import type { Cloud } from "./cloud.ts";
-import { optionsOf } from "./options.ts";
-import { sizeSlug } from "./sizes.ts";
+import { optionsOf, sizeSlug } from "./options.ts";
 
 /** The hourly prices of droplets, from the API's list of sizes. */
 export function openPrices(cloud: Cloud): PriceList {

@@ -1,4 +1,5 @@
-import { deleteEach, refusedAll, removeWith } from "../cloud/remove.ts";
+import { refusedAll, removeWith } from "../cloud/remove.ts";
+import { removeEach } from "../outcomes.ts";
 import type { Machine, Provider } from "../provider.ts";
 import type { Cloud } from "./cloud.ts";
 import { deleteDroplet, deleteDropletsByTag, listDroplets } from "./droplets.ts";
@@ -14,7 +15,7 @@ export function openRemove(cloud: Cloud): Provider["remove"] {
     everyMs: 3000,
     request: async (clusterId, machines, signal) => {
       const isAll = machines.length > 1 && (await areAll(cloud, clusterId, machines, signal));
-      if (!isAll) return await deleteEach(machines, 8, (id) => deleteDroplet(client, id, signal));
+      if (!isAll) return await removeEach(machines, 8, ({ id }) => deleteDroplet(client, id, signal));
       return await deleteDropletsByTag(client, clusterTag(clusterId), signal).then(
         () => new Map(),
         (error) => refusedAll(machines, error),

@@ -2,18 +2,23 @@ import { z } from "zod";
 import { unless, unlessGone } from "../cloud/api/fault.ts";
 import { distinct, optionBlocks } from "../cloud/check.ts";
 import { storedKeys } from "../cloud/keys.ts";
-import type { Tenant } from "../cloud/names.ts";
-import { isNameOf, nameFor, tenantOf } from "../cloud/names.ts";
+import { isNameOf, nameFor, type Tenant, tenantOf } from "../cloud/names.ts";
 import { repeatIfLost } from "../cloud/waits.ts";
 import type { ProviderSpec, SharedResources } from "../provider.ts";
 import type { Client } from "./api/client.ts";
 import { says } from "./api/errors.ts";
 import type { Cloud } from "./cloud.ts";
 import { releaseAddresses } from "./network/addresses.ts";
-import { applyExisting, inspectExisting, releaseExisting } from "./network/existing-firewalls.ts";
-import { compareFirewalls, ensureFirewalls, removeFirewalls } from "./network/firewalls.ts";
+import {
+  applyExisting,
+  compareFirewalls,
+  ensureFirewalls,
+  inspectExisting,
+  releaseExisting,
+  removeFirewalls,
+} from "./network/firewalls.ts";
 import { optionsOf } from "./options.ts";
-import { removeTags } from "./tag-calls.ts";
+import { removeTags } from "./tags.ts";
 
 /** What a cluster's machines share: a VPC, authorized keys, and firewalls. Removed last, with reserved addresses, and only what beltkit made. */
 export function openShared(cloud: Cloud): SharedResources {

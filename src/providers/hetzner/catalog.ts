@@ -1,7 +1,10 @@
 import { z } from "zod";
 import { Cache } from "../cloud/api/cache.ts";
+import { zonesRoundRobin } from "../cloud/catalog.ts";
+import type { PlannedMachine } from "../provider.ts";
 import type { Client } from "./api/client.ts";
 import { unlessNotFound } from "./api/errors.ts";
+import { optionsOf, serverType } from "./options.ts";
 
 const typeSchema = z.object({
   name: z.string(),
@@ -90,4 +93,32 @@ export class Catalog {
     const read = () => this.#client.send(call, pricingSchema, { doing: "read the prices" }, signal);
     return await this.#pricing.get("", async () => (await read()).pricing);
   }
+}
+
+/** One way to create a machine: a server type, a location, and the address reserved there, if any. */
+export interface Candidate {
+  readonly size: string;
+  readonly zone: string;
+  readonly addressId?: number;
+}
+
+/** The server types that the file allows for a machine, its own first. */
+export function sizesOf({ size, options }: PlannedMachine): readonly string[] {
+  const { size: usual, otherSizes } = optionsOf(options);
+  return [...new Set([size ?? usual, ...otherSizes].map(serverType))];
+}
+
+/**
+ * All ways in which the file allows a machine to be created, the best first: its own size in its location, then in the other
+ * locations that have it, then the other sizes. Managers without zones in the file take the locations in turn.
+ */
+export function candidatesFor(machine: PlannedMachine, { locations, types }: Offers): readonly Candidate[] {
+  const { zones, region } = optionsOf(machine.options);
+  const inRegion = locations.flatMap(({ name, network_zone }) => (network_zone === region ? [name] : []));
+  const allowed = zones.length > 0 ? zones.filter((zone) => inRegion.includes(zone)) : inRegion;
+  const ordered = zonesRoundRobin(machine, zones, allowed);
+  return sizesOf(machine).flatMap((size) => {
+    const sold = types.find(({ name }) => name === size)?.locations.map(({ name }) => name) ?? [];
+    return ordered.flatMap((zone) => (sold.includes(zone) ? [{ size, zone }] : []));
+  });
 }

@@ -2,11 +2,10 @@ import { z } from "zod";
 import { nearest } from "../../util/text/nearest.ts";
 import { hasCode, unless } from "../cloud/api/fault.ts";
 import { checkWith, optionBlocks, poolProblems, refusalAsProblem } from "../cloud/check.ts";
-import { firewallProblems } from "../cloud/existing-firewalls.ts";
+import { firewallProblems } from "../cloud/firewalls.ts";
 import type { FileFault, FileWish } from "../file-request.ts";
 import type { PlannedMachine, Problem, ProviderSpec } from "../provider.ts";
-import { candidatesFor, sizesOf } from "./candidates.ts";
-import type { Image, Offers, ServerType } from "./catalog.ts";
+import { candidatesFor, type Image, type Offers, type ServerType, sizesOf } from "./catalog.ts";
 import type { Cloud } from "./cloud.ts";
 import { optionsOf, userDataLimit } from "./options.ts";
 

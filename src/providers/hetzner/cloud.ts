@@ -1,19 +1,15 @@
 import { Batcher } from "../cloud/api/batcher.ts";
 import { apiContext } from "../cloud/api/json-api.ts";
-import type { Inventory } from "../cloud/inventory.ts";
-import { openInventory } from "../cloud/inventory.ts";
-import type { CloudContext } from "../cloud/waits.ts";
-import { cloudContext } from "../cloud/waits.ts";
+import { type Inventory, openInventory } from "../cloud/inventory.ts";
+import { type CloudContext, cloudContext } from "../cloud/waits.ts";
 import type { Machine, ProviderContext } from "../provider.ts";
-import type { Client } from "./api/client.ts";
-import { openClient } from "./api/client.ts";
+import { type Client, openClient } from "./api/client.ts";
 import { endpointVariable, tokenVariable } from "./api/errors.ts";
 import { Catalog } from "./catalog.ts";
 import { ofCluster } from "./labels.ts";
 import { machineOf } from "./map.ts";
 import { Resources } from "./resources.ts";
-import type { Action, Server } from "./servers.ts";
-import { deleteServer, findActions, findServer, listServers } from "./servers.ts";
+import { type Action, deleteServer, findActions, findServer, listServers, type Server } from "./servers.ts";
 
 /** What every part of the provider uses. */
 export interface Cloud extends CloudContext {

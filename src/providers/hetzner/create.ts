@@ -1,16 +1,16 @@
 import { digest } from "../../util/digest.ts";
 import { BeltError } from "../../util/errors.ts";
 import { hasCode, mayHaveHappened, unlessRetryable } from "../cloud/api/fault.ts";
-import { createEach, createMissing } from "../cloud/create.ts";
+import { createMissing } from "../cloud/create.ts";
 import { buildUserData, refuseSecrets } from "../cloud/user-data.ts";
 import { findSoon } from "../cloud/waits.ts";
+import { createEach } from "../outcomes.ts";
 import type { CreateOutcome, MachineRequest } from "../provider.ts";
-import { type Candidate, candidatesFor, sizesOf } from "./candidates.ts";
+import { type Candidate, candidatesFor, sizesOf } from "./catalog.ts";
 import type { Cloud } from "./cloud.ts";
 import { keyMark, readMarks, serverLabels } from "./labels.ts";
 import { machineOf } from "./map.ts";
-import type { Address } from "./network/addresses.ts";
-import { addressesFor, candidatesAt } from "./network/addresses.ts";
+import { type Address, addressesFor, candidatesAt } from "./network/addresses.ts";
 import { optionsOf, userDataLimit } from "./options.ts";
 import { findServerNamed, orderServer, type Server, type ServerOrder } from "./servers.ts";
 

@@ -5,14 +5,13 @@ import { createMachines } from "./create.ts";
 import { ofClustersNamed } from "./labels.ts";
 import { machineOf, providerName } from "./map.ts";
 import { openAddresses } from "./network/addresses.ts";
-import { hetznerOptions, optionsOf } from "./options.ts";
+import { hetznerOptions, optionsOf, serverType } from "./options.ts";
 import { policy } from "./policy.ts";
 import { openPower } from "./power.ts";
 import { openPrices } from "./prices.ts";
 import { openRemove } from "./remove.ts";
 import { listServers } from "./servers.ts";
 import { openShared } from "./shared.ts";
-import { serverType } from "./sizes.ts";
 
 /** Servers of Hetzner Cloud, with the token in HCLOUD_TOKEN. */
 export const hetzner: ProviderPlugin = {

@@ -1,7 +1,8 @@
 import { z } from "zod";
-import { firewallsOption } from "../cloud/existing-firewalls.ts";
+import { addressesOption } from "../cloud/addresses.ts";
+import { sizeByTiers } from "../cloud/catalog.ts";
+import { firewallsOption } from "../cloud/firewalls.ts";
 import { commonOptions, privateRange, reachesMetadata } from "../cloud/options.ts";
-import { addressesOption } from "../cloud/reserved.ts";
 import type { UserDataLimit } from "../cloud/user-data.ts";
 import { parseOptions } from "../parse-options.ts";
 import { labelPrefix } from "./labels.ts";
@@ -94,3 +95,12 @@ export const userDataLimit: UserDataLimit = {
   machines: "servers",
   option: "hetzner.userData",
 };
+
+/** The server type of a size. For an amount of memory: the cheapest x86 server type with that much. Source: Hetzner's price list. */
+export const serverType = sizeByTiers([
+  [4096, "cx23"],
+  [8192, "cx33"],
+  [16_384, "cx43"],
+  [32_768, "cx53"],
+  [65_536, "ccx43"],
+]);

@@ -5,10 +5,8 @@ import { goesOff, machineMissing, withResize } from "../cloud/power.ts";
 import { retryWhile, waitForAction } from "../cloud/waits.ts";
 import type { Machine, PowerControl } from "../provider.ts";
 import type { Cloud } from "./cloud.ts";
-import { optionsOf } from "./options.ts";
-import type { Server } from "./servers.ts";
-import { actionSchema } from "./servers.ts";
-import { serverType } from "./sizes.ts";
+import { optionsOf, serverType } from "./options.ts";
+import { actionSchema, type Server } from "./servers.ts";
 
 /** An action on a server. */
 interface ServerAction {

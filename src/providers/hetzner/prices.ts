@@ -1,6 +1,5 @@
 import type { PlannedMachine, PriceList } from "../provider.ts";
-import { candidatesFor } from "./candidates.ts";
-import type { Offers, Pricing } from "./catalog.ts";
+import { candidatesFor, type Offers, type Pricing } from "./catalog.ts";
 import type { Cloud } from "./cloud.ts";
 import { optionsOf } from "./options.ts";
 

@@ -1,5 +1,6 @@
-import { deleteEach, removeWith } from "../cloud/remove.ts";
+import { removeWith } from "../cloud/remove.ts";
 import { retryWhile } from "../cloud/waits.ts";
+import { removeEach } from "../outcomes.ts";
 import type { Provider } from "../provider.ts";
 import type { Cloud } from "./cloud.ts";
 import { isBusy } from "./power.ts";
@@ -12,7 +13,7 @@ export function openRemove(cloud: Cloud): Provider["remove"] {
     timeoutMs: 3 * 60_000,
     everyMs: 3000,
     request: (_clusterId, machines, signal) =>
-      deleteEach(machines, 8, (id) =>
+      removeEach(machines, 8, ({ id }) =>
         retryWhile(isBusy, cloud.clock, signal, () => deleteServer(cloud.client, id, signal)),
       ),
   });

@@ -3,15 +3,16 @@ import type { Waiter } from "../../util/async/wait.ts";
 import { BeltError } from "../../util/errors.ts";
 import { Cache } from "../cloud/api/cache.ts";
 import { removedMeanwhile } from "../cloud/api/explain.ts";
-import { namedIn } from "../cloud/existing-firewalls.ts";
+import { hasCode } from "../cloud/api/fault.ts";
+import { namedIn } from "../cloud/firewalls.ts";
 import { storedKeys } from "../cloud/keys.ts";
-import type { Tenant } from "../cloud/names.ts";
-import { nameFor, tenantOf } from "../cloud/names.ts";
+import { nameFor, type Tenant, tenantOf } from "../cloud/names.ts";
+import { removeWhenUnused, repeatIfLost } from "../cloud/waits.ts";
 import type { MachineRequest, ProviderSpec } from "../provider.ts";
 import type { Client } from "./api/client.ts";
+import { unlessNotFound } from "./api/errors.ts";
 import { clusterLabels, ofCluster } from "./labels.ts";
 import { optionsOf } from "./options.ts";
-import { listParts, makePart, type Part, removePart } from "./parts.ts";
 
 const partSchema = z.object({ id: z.int(), name: z.string() });
 const networkSchema = partSchema.extend({
@@ -70,7 +71,7 @@ export class Resources {
     return names.length === 0 ? [] : namedIn(await this.#listFirewalls(signal), names).missing;
   }
 
-  /** What `ensure` would do, in the user's words. Keys are created by the first change; until then only their absence can be told. */
+  /** What `ensure` would do, for the user. Keys are created by the first change; until then only their absence can be told. */
   async inspect(spec: ProviderSpec, signal: AbortSignal): Promise<readonly string[]> {
     const tenant = tenantOf(spec);
     const { region, network } = optionsOf(tenant.options);
@@ -132,7 +133,7 @@ export class Resources {
     };
   }
 
-  /** Removes what beltkit made for a cluster. Resolves with what that was, in the user's words. */
+  /** Removes what beltkit made for a cluster. Resolves with what that was, for the user. */
   async remove(clusterId: string, waiter: Waiter, signal: AbortSignal): Promise<readonly string[]> {
     this.#found.delete(clusterId);
     const client = this.#client;
@@ -189,4 +190,63 @@ export function spreadName(
   if (spread === "none" || (spread === "managers" && machine.role !== "manager")) return undefined;
   const alike = machine.name.replace(/\d(?=\D*$)/, "");
   return alike === "" ? nameFor(machine) : nameFor(machine, alike);
+}
+
+/** What a cluster has besides its servers, as the API names its lists. */
+export type PartKind = "firewalls" | "networks" | "placement_groups" | "primary_ips" | "ssh_keys";
+
+/** Something that servers share. Its name is unique among its kind in the project. */
+export interface Part {
+  readonly id: number;
+  readonly name: string;
+}
+
+const nouns: Readonly<Record<PartKind, string>> = {
+  firewalls: "firewall",
+  networks: "network",
+  placement_groups: "placement group",
+  primary_ips: "reserved address",
+  ssh_keys: "SSH key",
+};
+
+/** How long a part may still be in use after its servers left the list. */
+const releasingMs = 3 * 60_000;
+
+/** The cluster's resources of one type. */
+export async function listParts<T extends Part>(
+  client: Client,
+  kind: PartKind,
+  { clusterId, item }: { readonly clusterId: string; readonly item: z.ZodType<T> },
+  signal: AbortSignal,
+): Promise<readonly T[]> {
+  const query = { label_selector: ofCluster(clusterId) };
+  return await client.list({ kind, query, item }, { doing: `list the ${nouns[kind]}s` }, signal);
+}
+
+/** Creates a part. After a lost reply the call is repeated; if the API then says that the name is taken, the first one took effect. */
+export async function makePart(
+  client: Client,
+  kind: PartKind,
+  body: { readonly name: string; readonly [field: string]: unknown },
+  signal: AbortSignal,
+): Promise<void> {
+  const about = { doing: `create the ${nouns[kind]} ${body.name}` };
+  const post = () => client.send({ method: "POST", path: `/${kind}`, body }, z.unknown(), about, signal);
+  await repeatIfLost(post, signal, (error) => hasCode(error, /^uniqueness_error$/));
+}
+
+/** Removes a part once nothing uses it any more. Resolves with what it was, for the user. */
+export async function removePart(
+  cloud: Waiter & { readonly client: Client },
+  kind: PartKind,
+  { id, name }: Part,
+  signal: AbortSignal,
+): Promise<string> {
+  const what = `the ${nouns[kind]} ${name}`;
+  const call = { method: "DELETE", path: `/${kind}/${id}` } as const;
+  const remove = () => cloud.client.send(call, z.unknown(), { doing: `remove ${what}` }, signal).catch(unlessNotFound);
+  const isInUse = (error: unknown): boolean => hasCode(error, /^(resource_in_use|locked|conflict)$/);
+  // The last attempt fails with Hetzner's own reason.
+  if (!(await removeWhenUnused(cloud, { what, ms: releasingMs, isInUse }, signal, remove))) await remove();
+  return what;
 }

@@ -1,27 +1,25 @@
 import { parseOptions } from "../parse-options.ts";
 import type { Machine, Provider, ProviderContext, ProviderPlugin, ProviderSpec } from "../provider.ts";
-import { ensureCluster } from "./allocate.ts";
-import { hostCgroups } from "./cgroup.ts";
-import { openConsole } from "./console.ts";
-import { createMachines, sideBySide } from "./create.ts";
-import { fileFaults } from "./file-faults.ts";
-import { type Host, openHost } from "./host.ts";
-import { openImages } from "./images.ts";
-import { observeMachine, providerName } from "./machine.ts";
-import { lacksRules } from "./network.ts";
+import { hostCgroups } from "./host/cgroup.ts";
+import { type Host, openHost } from "./host/host.ts";
+import { lacksRules } from "./host/network.ts";
+import { openImages } from "./images/images.ts";
+import { ensureCluster } from "./machines/allocate.ts";
+import { openConsole } from "./machines/console.ts";
+import { createMachines, parallel } from "./machines/create.ts";
+import { observeMachine, providerName } from "./machines/machine.ts";
+import { openPower } from "./machines/power.ts";
+import { removeClusterIfEmpty, removeMachines } from "./machines/remove.ts";
+import { openResize } from "./machines/resize.ts";
+import { unlimited } from "./machines/size.ts";
 import { localOptions } from "./options.ts";
-import { refuseElsewhere } from "./other-providers.ts";
-import { openPower } from "./power.ts";
-import { removeClusterIfEmpty, removeMachines } from "./remove.ts";
-import { findProblems } from "./requirements.ts";
-import { openResize } from "./resize.ts";
-import { unlimited } from "./size.ts";
+import { fileFaults, findProblems, refuseElsewhere } from "./requirements.ts";
 
 /** Real machines on this Linux host, each a Debian with its own systemd and network, run by systemd-nspawn. Needs root. */
 export const local: ProviderPlugin = {
   name: providerName,
   title: "Machines on this Linux host (systemd-nspawn)",
-  pace: { pollMs: 100, batch: 1, parallel: sideBySide },
+  pace: { pollMs: 100, batch: 1, parallel: parallel },
   hostKeys: "each",
   firewall: "none",
   options: localOptions,

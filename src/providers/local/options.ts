@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { parseSubnet } from "./subnet.ts";
+import { parseSubnet } from "./host/subnet.ts";
 
 /** The images for machines; those that end in `-docker` are layers with the engine on top of the base with the same name. */
 export const imageNames = ["debian-13-docker", "debian-13", "debian-12-docker", "debian-12"] as const;

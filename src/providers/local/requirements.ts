@@ -1,13 +1,13 @@
-import { messageOf } from "../../util/errors.ts";
 import { readTextIfThere } from "../../util/fs/files.ts";
 import { findProgram, pathExists } from "../../util/fs/host-files.ts";
+import type { FileFault, FileWish } from "../file-request.ts";
 import type { Problem, ProviderContext, ProviderSpec } from "../provider.ts";
-import { roomFault } from "./file-faults.ts";
-import { type Host, programFolders } from "./host.ts";
-import { moduleProblems, unloadedModules } from "./kernel.ts";
-import { movedSubnet } from "./moved-subnet.ts";
+import { type Host, programFolders } from "./host/host.ts";
+import { moduleProblems, unloadedModules } from "./host/kernel.ts";
+import { movedSubnet } from "./host/network.ts";
+import { capacityOf, formatSubnet, parseSubnet, type Subnet, widened } from "./host/subnet.ts";
+import { sizeError, unlimited } from "./machines/size.ts";
 import { localOptions } from "./options.ts";
-import { parseSize, unlimited } from "./size.ts";
 
 /** Each program that the provider runs, and its Debian package. */
 const programs: Readonly<Record<string, string>> = {
@@ -64,7 +64,7 @@ export async function missingPackages(context: Pick<ProviderContext, "env">): Pr
 /** Problems with the requested sizes and network. */
 export function requestProblems(spec: ProviderSpec): readonly Problem[] {
   const sizes = new Set(spec.requests.map(({ size }) => size ?? unlimited));
-  const messages = [...sizes].flatMap((size) => problemOf(() => parseSize(size)));
+  const messages = [...sizes].flatMap((size) => sizeError(size) ?? []);
   const hint = "Use sizes such as 512mb, 2gb, 2cpu or 2cpu-4gb.";
   return [
     ...messages.map((message) => ({ message, hint })),
@@ -73,10 +73,10 @@ export function requestProblems(spec: ProviderSpec): readonly Problem[] {
 }
 
 async function subnetProblems({ store }: Host, spec: ProviderSpec): Promise<readonly Problem[]> {
-  const wanted = [...subnetsIn(spec)];
-  if (wanted.length === 0) return []; // also without a cluster, as for images
+  const desired = [...subnetsIn(spec)];
+  if (desired.length === 0) return []; // also without a cluster, as for images
   const known = await store.readCluster(spec.clusterId);
-  return wanted.flatMap((subnet) => movedSubnet(known, subnet) ?? []);
+  return desired.flatMap((subnet) => movedSubnet(known, subnet) ?? []);
 }
 
 function subnetsIn({ requests }: ProviderSpec): ReadonlySet<string> {
@@ -86,15 +86,6 @@ function subnetsIn({ requests }: ProviderSpec): ReadonlySet<string> {
 function tooSmall(text: string, spec: ProviderSpec): readonly Problem[] {
   const message = roomFault(spec.requests.length, text);
   return message === undefined ? [] : [{ message, hint: "Set `local.subnet` in the cluster file." }];
-}
-
-function problemOf(check: () => unknown): readonly string[] {
-  try {
-    check();
-    return [];
-  } catch (error) {
-    return [messageOf(error)];
-  }
 }
 
 function lacking(host: Host, packages: readonly string[]): Problem {
@@ -130,4 +121,85 @@ async function kernelProblems(): Promise<readonly Problem[]> {
       hint: "Mount one with: mount -t cgroup2 none /sys/fs/cgroup",
     });
   return problems;
+}
+
+/** The network size of a cluster whose file has no subnet. */
+const usualPrefix = 24;
+
+/** Reports invalid sizes, and more machines than the cluster's network can hold. */
+export function fileFaults({ sizes, machineCount, options }: FileWish): readonly FileFault[] {
+  const { subnet } = localOptions.parse(options ?? {});
+  const room = roomFault(machineCount, subnet);
+  return [...sizes.flatMap(sizeFault), ...(room === undefined ? [] : [{ option: "subnet", message: room }])];
+}
+
+/** The message if a network is too small for this many machines, with one that is large enough; undefined if they fit. */
+export function roomFault(machineCount: number, text: string | undefined): string | undefined {
+  const subnet = text === undefined ? { base: exampleBase, prefix: usualPrefix } : parseSubnet(text);
+  if (!subnet || capacityOf(subnet) >= machineCount) return undefined;
+  const network = text ?? `the default network (/${usualPrefix})`;
+  return `${machineCount} machines do not fit into ${network}: it has room for ${capacityOf(subnet)}; set a larger one, such as ${formatSubnet(largeEnough(subnet, machineCount))}`;
+}
+
+/** 10.80.0.0, for examples. */
+const exampleBase = 10 * 2 ** 24 + 80 * 2 ** 16;
+
+function largeEnough(subnet: Subnet, machineCount: number): Subnet {
+  return capacityOf(subnet) >= machineCount ? subnet : largeEnough(widened(subnet), machineCount);
+}
+
+function sizeFault(size: string): readonly FileFault[] {
+  const error = sizeError(size);
+  return error === undefined ? [] : [{ size, message: `${error}; use 512mb, 2gb, 2cpu or 2cpu-4gb` }];
+}
+
+import path from "node:path";
+
+/** Environment variables that show that the user has an account with a cloud. */
+const clouds: readonly (readonly [string, string])[] = [
+  ["DIGITALOCEAN_ACCESS_TOKEN", "DigitalOcean"],
+  ["AWS_ACCESS_KEY_ID", "AWS"],
+  ["AWS_PROFILE", "AWS"],
+  ["AZURE_SUBSCRIPTION_ID", "Azure"],
+];
+
+/** Why this user cannot create machines on this system at all, with the one command that would work; `undefined` if they can. */
+export async function refuseElsewhere(context: ProviderContext): Promise<Problem | undefined> {
+  if (context.platform === "linux" && context.uid === 0) return undefined;
+  const seen = cloudsIn(context.env);
+  const remark =
+    seen.length === 0 ? "" : ` (credentials for ${seen.join(", ")} are set, but the local provider does not use them)`;
+  if (context.platform === "linux")
+    return { message: `the local provider needs root to create machines${remark}`, hint: "Run: sudo belt up" };
+  const [host] = await sshHosts(context.env);
+  return {
+    message: `the local provider needs Linux, but this is ${systemName(context.platform)}${remark}`,
+    hint:
+      host === undefined
+        ? "On a Linux machine, run: sudo belt up"
+        : `If ${host} from your SSH configuration runs Linux, run it there: ssh -t ${host} sudo belt up`,
+  };
+}
+
+/** The clouds that the environment has credentials for. */
+export function cloudsIn(env: ProviderContext["env"]): readonly string[] {
+  return [...new Set(clouds.filter(([variable]) => (env[variable] ?? "") !== "").map(([, cloud]) => cloud))];
+}
+
+/** The host names in an SSH configuration, without patterns. Source: ssh_config(5). */
+export function hostsOf(config: string): readonly string[] {
+  return config.split("\n").flatMap((line) => {
+    const names = /^\s*host\s+(.*)$/i.exec(line)?.[1]?.trim().split(/\s+/) ?? [];
+    return names.filter((name) => /^[A-Za-z0-9][A-Za-z0-9._-]*$/.test(name));
+  });
+}
+
+async function sshHosts(env: ProviderContext["env"]): Promise<readonly string[]> {
+  const { HOME: home } = env;
+  if (home === undefined) return [];
+  return hostsOf((await readTextIfThere(path.join(home, ".ssh/config")).catch(() => undefined)) ?? "");
+}
+
+function systemName(platform: string): string {
+  return platform === "darwin" ? "macOS" : platform === "win32" ? "Windows" : platform;
 }

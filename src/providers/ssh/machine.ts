@@ -1,14 +1,14 @@
 import type { HostEntry } from "../hosts.ts";
 import type { Machine, MachineState } from "../provider.ts";
-import type { TakenHost } from "./memory.ts";
+import type { AdoptedHost } from "./memory.ts";
 import { wayTo } from "./route.ts";
 
 /** The name of this provider, on every machine. */
 export const providerName = "ssh";
 
 /** An adopted host as a machine. The connection settings in the current cluster file override those from when it was adopted. */
-export function takenMachine(
-  host: TakenHost,
+export function adoptedMachine(
+  host: AdoptedHost,
   entry: HostEntry | undefined,
   state: MachineState,
 ): Machine & Required<Pick<Machine, "given">> {

@@ -6,7 +6,7 @@ import { readTextIfThere, removePath, writeFileAtomic } from "../../util/fs/file
 import { namePattern } from "../../util/text/names.ts";
 
 /** What OpenSSH accepts as a host, user or jump host: not an option, and nothing that a shell could interpret. */
-const word = z.string().regex(/^(?![-.])[^\s\p{C}'"`$;&<>|(){}]+$/u);
+const sshArgument = z.string().regex(/^(?![-.])[^\s\p{C}'"`$;&<>|(){}]+$/u);
 
 const hostSchema = z.object({
   name: z.string().regex(namePattern),
@@ -17,13 +17,13 @@ const hostSchema = z.object({
   createdAt: z.string(),
   specHash: z.string(),
   /** The address in the file when the host was adopted, in case the file no longer lists it. */
-  address: word,
+  address: sshArgument,
   /** How SSH resolved it: the real address, and the jump hosts. */
-  hostname: word,
+  hostname: sshArgument,
   port: z.int().min(1).max(65_535),
-  jump: word.optional(),
+  jump: sshArgument.optional(),
   /** The SSH login user. */
-  user: word,
+  user: sshArgument,
   publicAddress: z.string().optional(),
   privateAddress: z.string().optional(),
   /** `ssh-ed25519 AAAA…` */
@@ -33,7 +33,7 @@ const hostSchema = z.object({
 });
 
 /** An adopted host. */
-export type TakenHost = Readonly<z.infer<typeof hostSchema>>;
+export type AdoptedHost = Readonly<z.infer<typeof hostSchema>>;
 
 const schema = z.object({ version: z.literal(1), hosts: z.array(hostSchema) });
 
@@ -42,11 +42,11 @@ const schema = z.object({ version: z.literal(1), hosts: z.array(hostSchema) });
  * of its machines. The markers on the hosts are authoritative; entries lost here come back when the hosts are adopted again.
  */
 export interface Memory {
-  list(): Promise<readonly TakenHost[]>;
+  list(): Promise<readonly AdoptedHost[]>;
   /** Remembers a host, and replaces one with the same name. */
-  put(host: TakenHost): Promise<void>;
+  put(host: AdoptedHost): Promise<void>;
   /** Remembers a host as pending before `work` adds or removes the cluster's key. It is not listed here meanwhile. */
-  whilePending(host: TakenHost, work: () => Promise<void>): Promise<void>;
+  whilePending(host: AdoptedHost, work: () => Promise<void>): Promise<void>;
   /** No longer lists a pending host that lacks the key. Writes nothing, as readers have no lock: the next change forgets it. */
   dismiss(id: string): void;
   /** Forgets the host with this id. */
@@ -56,12 +56,12 @@ export interface Memory {
 /** Opens the memory in a folder, which is created by the first {@link Memory.put}. */
 export function openMemory(folder: string): Memory {
   const file = path.join(folder, "hosts.json");
-  const turn = new Mutex();
+  const mutex = new Mutex();
   const [busy, dismissed] = [new Set<string>(), new Set<string>()];
-  const read = async (): Promise<readonly TakenHost[]> =>
+  const read = async (): Promise<readonly AdoptedHost[]> =>
     parse(file, await readTextIfThere(file)).filter(({ id, pending }) => !(pending && dismissed.has(id)));
-  const change = (edit: (hosts: readonly TakenHost[]) => readonly TakenHost[]): Promise<void> =>
-    turn.run(async () => {
+  const change = (edit: (hosts: readonly AdoptedHost[]) => readonly AdoptedHost[]): Promise<void> =>
+    mutex.run(async () => {
       const hosts = edit(await read());
       if (hosts.length === 0) await removePath(file);
       else await writeFileAtomic(file, `${JSON.stringify({ version: 1, hosts }, undefined, 2)}\n`, 0o600);
@@ -82,7 +82,7 @@ export function openMemory(folder: string): Memory {
   };
 }
 
-function parse(file: string, text: string | undefined): readonly TakenHost[] {
+function parse(file: string, text: string | undefined): readonly AdoptedHost[] {
   if (text === undefined) return [];
   try {
     return schema.parse(JSON.parse(text)).hosts;

@@ -1,18 +1,19 @@
 import type { Connection } from "../../ssh/connection.ts";
+import { readSshSettings } from "../../ssh/openssh/settings.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { isBeltError, messageOf } from "../../util/errors.ts";
 import { engineUnits, type GivenHost, type HostEntry } from "../hosts.ts";
 import type { Machine, MachineState, ProviderCluster, ProviderContext } from "../provider.ts";
-import { providerName, takenMachine } from "./machine.ts";
+import { adoptedMachine, providerName } from "./machine.ts";
 import { type Marker, parseMarker, printMarker } from "./marker.ts";
-import type { TakenHost } from "./memory.ts";
-import { publicAddressOf, resolveWay, wayTo } from "./route.ts";
+import type { AdoptedHost } from "./memory.ts";
+import { publicAddressOf, wayTo } from "./route.ts";
 
 /** How long a host may take to report which cluster it belongs to. */
 const answerMs = 6000;
 
 /** What observing hosts needs. */
-export interface Looking {
+export interface Observer {
   readonly context: ProviderContext;
   readonly cluster: ProviderCluster;
 }
@@ -22,13 +23,13 @@ export interface Looking {
  * reason, if it does not answer; `undefined` if its marker is missing or another cluster's, or if it is pending and lacks
  * the cluster's key.
  */
-export async function observeTaken(
-  host: TakenHost,
-  { context, cluster }: Looking,
+export async function observeAdopted(
+  host: AdoptedHost,
+  { context, cluster }: Observer,
   signal: AbortSignal,
 ): Promise<Machine | undefined> {
   const entry = cluster.hosts.find(({ name }) => name === host.name);
-  const machine = takenMachine(host, entry, { kind: "running" });
+  const machine = adoptedMachine(host, entry, { kind: "running" });
   const from = context.clock.elapsed();
   try {
     const deadline = {
@@ -37,7 +38,7 @@ export async function observeTaken(
       code: "ssh.unreachable",
     } as const;
     const found = await withDeadline(deadline, context.clock, signal, async (inner) =>
-      readWhereabouts(await cluster.connect(machine, inner), host.privateAddress, inner),
+      readSelfReport(await cluster.connect(machine, inner), host.privateAddress, inner),
     );
     if (found.marker?.id !== host.id) return undefined;
     const { maskedUnits } = found;
@@ -47,31 +48,31 @@ export async function observeTaken(
   } catch (error) {
     signal.throwIfAborted();
     if (host.pending && isBeltError(error, "ssh.auth-refused")) return undefined;
-    return { ...machine, state: silence(error, context.clock.elapsed() - from) };
+    return { ...machine, state: unreachableState(error, context.clock.elapsed() - from) };
   }
 }
 
 /** The state of a host that could not be asked. Whatever may pass was tried again until the time was over. */
-function silence(error: unknown, waitedMs: number): MachineState {
+function unreachableState(error: unknown, waitedMs: number): MachineState {
   const isLate = isBeltError(error) && error.retryable;
   return { kind: "failed", reason: messageOf(error), ...(isLate && { waitedMs }) };
 }
 
-interface Elsewhere {
-  readonly host: TakenHost;
+interface Moved {
+  readonly host: AdoptedHost;
   readonly entry: HostEntry | undefined;
-  readonly found: Whereabouts;
+  readonly found: SelfReport;
 }
 
 /** A host that has other addresses than when it was last brought up, or another one in the file. */
 async function atPresent(
   machine: Machine & Required<Pick<Machine, "given">>,
-  { host, entry, found: { hasMoved, ownAddress } }: Elsewhere,
+  { host, entry, found: { hasMoved, ownAddress } }: Moved,
   context: ProviderContext,
   signal: AbortSignal,
 ): Promise<Machine> {
   const { way } = machine.given;
-  const settings = await resolveWay(way, context, signal);
+  const settings = await readSshSettings(way, context, signal);
   const { hostname, proxyJump } = settings;
   return {
     ...machine,
@@ -93,11 +94,11 @@ async function atPresent(
 export async function observeLinked(
   entry: HostEntry & { readonly node: string },
   clusterId: string,
-  { context, cluster }: Looking,
+  { context, cluster }: Observer,
   signal: AbortSignal,
 ): Promise<Machine> {
   const way = wayTo(entry);
-  const settings = await resolveWay(way, context, signal);
+  const settings = await readSshSettings(way, context, signal);
   const publicAddress = publicAddressOf(settings);
   const machine = {
     id: `node-${entry.node}`,
@@ -122,17 +123,17 @@ export async function observeLinked(
   const from = context.clock.elapsed();
   try {
     const connection = await cluster.connect(machine, signal);
-    const { ownAddress, maskedUnits } = await readWhereabouts(connection, undefined, signal);
+    const { ownAddress, maskedUnits } = await readSelfReport(connection, undefined, signal);
     const given = { ...machine.given, ...(maskedUnits && { maskedUnits }) };
     return { ...machine, privateAddress: machine.privateAddress ?? ownAddress, given };
   } catch (error) {
     signal.throwIfAborted();
-    return { ...machine, state: silence(error, context.clock.elapsed() - from) };
+    return { ...machine, state: unreachableState(error, context.clock.elapsed() - from) };
   }
 }
 
 /** What a host says of itself. */
-export interface Whereabouts extends Pick<GivenHost, "maskedUnits"> {
+export interface SelfReport extends Pick<GivenHost, "maskedUnits"> {
   readonly marker: Marker | undefined;
   /** Its own address that this connection reached. */
   readonly ownAddress: string | undefined;
@@ -154,18 +155,18 @@ const script = [
  *
  * @throws BeltError `ssh.*`, `state.*`
  */
-export async function readWhereabouts(
+export async function readSelfReport(
   connection: Connection,
   known: string | undefined,
   signal: AbortSignal,
-): Promise<Whereabouts> {
+): Promise<SelfReport> {
   const { stdout } = await connection.exec(["sh", "-c", script, "sh", known ?? ""], { signal });
-  const [ownAddress = "", place, masked = "", ...marker] = stdout.split("\n");
+  const [ownAddress = "", presence, masked = "", ...marker] = stdout.split("\n");
   const maskedUnits = masked.split(" ").filter((unit) => unit !== "");
   return {
     marker: parseMarker(connection.name, marker.join("\n")),
     ownAddress: ownAddress === "" ? undefined : ownAddress,
-    hasMoved: known !== undefined && place === "moved",
+    hasMoved: known !== undefined && presence === "moved",
     ...(maskedUnits.length > 0 && { maskedUnits }),
   };
 }

@@ -1,11 +1,11 @@
 import type { Connection } from "../../ssh/connection.ts";
 import { connectAsOperator } from "../../ssh/openssh/connect-as-operator.ts";
+import { readSshSettings } from "../../ssh/openssh/settings.ts";
 import { operatorComment } from "../../ssh/public-key.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import type { Machine, ProviderCluster, ProviderContext } from "../provider.ts";
 import { type Marker, markerFile, readMarker } from "./marker.ts";
 import type { Memory } from "./memory.ts";
-import { resolveWay } from "./route.ts";
 
 /** What releasing hosts needs. */
 export interface Releasing {
@@ -50,7 +50,7 @@ async function openFor(machine: Machine, { context, cluster }: Releasing, signal
     return { ...(await cluster.connect(machine, signal)), [Symbol.asyncDispose]: async () => {} };
   } catch (error) {
     if (!isBeltError(error, "ssh.auth-refused", "ssh.host-key") || !machine.given) throw error;
-    const { user } = await resolveWay(machine.given.way, context, signal);
+    const { user } = await readSshSettings(machine.given.way, context, signal);
     const login = { name: machine.name, host: machine.given.way, user, hostKeys: "strict" } as const;
     return await connectAsOperator(login, context, signal);
   }

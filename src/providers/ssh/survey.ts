@@ -60,13 +60,13 @@ function sectionsOf(text: string): ReadonlyMap<string, string> {
  * fingerprint shows which of them ssh verified.
  */
 async function verifiedKey(connection: OwnConnection, files: string, signal: AbortSignal): Promise<string> {
-  const wanted = connection.verified?.fingerprint;
+  const expected = connection.verified?.fingerprint;
   const find = (text: string): string | undefined => {
     const keys = text
       .split("\n")
       .map(parsePublicKey)
       .filter((key) => key !== undefined);
-    const verified = keys.find((key) => fingerprint(key.blob) === wanted);
+    const verified = keys.find((key) => fingerprint(key.blob) === expected);
     return verified && publicKeyLine(verified);
   };
   const type = /ed25519|ecdsa|rsa/.exec(connection.verified?.type ?? "")?.[0] ?? "ed25519,ecdsa,rsa";
@@ -75,7 +75,7 @@ async function verifiedKey(connection: OwnConnection, files: string, signal: Abo
   if (found !== undefined) return found;
   throw new BeltError(
     "ssh.host-key",
-    `${connection.name} presented the host key ${wanted ?? "(none)"}, but its sshd has a different one`,
+    `${connection.name} presented the host key ${expected ?? "(none)"}, but its sshd has a different one`,
     { hint: "Another server may be answering in its place. Check what listens on its SSH port." },
   );
 }

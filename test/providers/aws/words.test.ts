@@ -4,9 +4,8 @@ import { isImageName, loginOf, newest, searchFor } from "../../../src/providers/
 import { aws } from "../../../src/providers/aws/index.ts";
 import type { Instance } from "../../../src/providers/aws/instances.ts";
 import { machineOf } from "../../../src/providers/aws/map.ts";
-import { awsOptions, zoneIn } from "../../../src/providers/aws/options.ts";
+import { awsOptions, instanceType, zoneIn } from "../../../src/providers/aws/options.ts";
 import { policy } from "../../../src/providers/aws/policy.ts";
-import { instanceType } from "../../../src/providers/aws/sizes.ts";
 import { type Marks, readMarks, tagsFor } from "../../../src/providers/aws/tags.ts";
 import { TokenBucket } from "../../../src/providers/cloud/api/rate-limits.ts";
 import { FakeClock } from "../../support/clock.ts";

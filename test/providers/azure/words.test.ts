@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
 import { candidatesFor } from "../../../src/providers/azure/candidates.ts";
-import { parseImage } from "../../../src/providers/azure/image-names.ts";
+import { parseImage } from "../../../src/providers/azure/images.ts";
 import { azure } from "../../../src/providers/azure/index.ts";
 import { machineOf } from "../../../src/providers/azure/map.ts";
-import { subnetId, subnetRef } from "../../../src/providers/azure/network/network-names.ts";
+import { subnetId, subnetRef } from "../../../src/providers/azure/network/networks.ts";
 import { azureOptions } from "../../../src/providers/azure/options.ts";
 import { policy } from "../../../src/providers/azure/policy.ts";
 import { readSettings } from "../../../src/providers/azure/settings.ts";

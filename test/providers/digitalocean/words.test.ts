@@ -5,9 +5,8 @@ import { secretIn } from "../../../src/providers/cloud/user-data.ts";
 import { imageOrder, imageSlug } from "../../../src/providers/digitalocean/images.ts";
 import { digitalocean } from "../../../src/providers/digitalocean/index.ts";
 import { machineOf } from "../../../src/providers/digitalocean/map.ts";
-import { digitaloceanOptions } from "../../../src/providers/digitalocean/options.ts";
+import { digitaloceanOptions, sizeSlug } from "../../../src/providers/digitalocean/options.ts";
 import { policy } from "../../../src/providers/digitalocean/policy.ts";
-import { sizeSlug } from "../../../src/providers/digitalocean/sizes.ts";
 import { clusterIdIn, isTagOf, readMarks, tagsFor } from "../../../src/providers/digitalocean/tags.ts";
 
 describe("sizes", () => {

@@ -1,7 +1,7 @@
 import path from "node:path";
-import { describeImage } from "../../../src/providers/local/base-image.ts";
-import type { Host } from "../../../src/providers/local/host.ts";
-import { cleanLayer } from "../../../src/providers/local/images.ts";
+import type { Host } from "../../../src/providers/local/host/host.ts";
+import { describeImage } from "../../../src/providers/local/images/base-image.ts";
+import { cleanLayer } from "../../../src/providers/local/images/images.ts";
 import { imageFolder } from "../../../src/providers/local/layout.ts";
 import { lockFile } from "../../../src/util/fs/file-lock.ts";
 import { makeFolder, movePath, writeFileAtomic } from "../../../src/util/fs/files.ts";

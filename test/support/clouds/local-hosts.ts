@@ -1,8 +1,8 @@
 import { randomBytes, randomInt } from "node:crypto";
 import { mkdir, symlink, writeFile } from "node:fs/promises";
 import path from "node:path";
-import { hostCgroups, killCgroup } from "../../../src/providers/local/cgroup.ts";
-import { type Host, openHost } from "../../../src/providers/local/host.ts";
+import { hostCgroups, killCgroup } from "../../../src/providers/local/host/cgroup.ts";
+import { type Host, openHost } from "../../../src/providers/local/host/host.ts";
 import { local } from "../../../src/providers/local/index.ts";
 import { imageFolder, machineFolder } from "../../../src/providers/local/layout.ts";
 import type { Machine, Provider } from "../../../src/providers/provider.ts";

@@ -1,6 +1,6 @@
 import { randomInt } from "node:crypto";
-import type { Host } from "../../../src/providers/local/host.ts";
-import { deletions } from "../../../src/providers/local/network.ts";
+import type { Host } from "../../../src/providers/local/host/host.ts";
+import { deletions } from "../../../src/providers/local/host/network.ts";
 
 /** One machine as the world meets it: a public address that leads to a private one. */
 export interface Mapping {

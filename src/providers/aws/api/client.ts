@@ -4,15 +4,12 @@ import { retry } from "../../../util/async/retry.ts";
 import type { Waiter } from "../../../util/async/wait.ts";
 import { BeltError, isBeltError } from "../../../util/errors.ts";
 import { explained } from "../../cloud/api/explain.ts";
-import type { Fault } from "../../cloud/api/fault.ts";
-import { hasCode, mayHaveHappened, unlessCode } from "../../cloud/api/fault.ts";
+import { type Fault, hasCode, mayHaveHappened, unlessCode } from "../../cloud/api/fault.ts";
 import { type Bucket, TokenBucket } from "../../cloud/api/rate-limits.ts";
-import type { Call } from "../../cloud/api/send.ts";
-import { parsedReply, scrubbed, sendWithRetries } from "../../cloud/api/send.ts";
+import { type Call, parsedReply, scrubbed, sendWithRetries } from "../../cloud/api/send.ts";
 import { findSoon, removeWhenUnused } from "../../cloud/waits.ts";
 import { explainer, noCapacity, notFound, throttled, unsigned } from "./errors.ts";
-import { readQuota } from "./read-quota.ts";
-import { type Ec2, faultFrom } from "./sdk-errors.ts";
+import { type Ec2, faultFrom, readQuota } from "./sdk.ts";
 
 /** The SDK's methods, each an action of EC2, with their inputs. */
 export type Method = Exclude<keyof Ec2, "config" | "middlewareStack" | "initConfig" | "send" | "destroy">;
@@ -21,7 +18,7 @@ export type Input<M extends Method> = Ec2[M] extends (input: infer I, ...rest: n
 /** The filters of a list: each has a name and its accepted values. */
 export type Filters = { Name: string; Values: string[] }[];
 
-/** EC2's API as this provider calls it. `doing` ends "EC2 could not …". @throws BeltError in the user's words. */
+/** EC2's API as this provider calls it. `doing` ends "EC2 could not …". @throws BeltError with a message for the user. */
 export interface Client {
   /** The region that all calls go to. @throws BeltError `provider.requirements` if none is set. */
   region(signal: AbortSignal): Promise<string>;

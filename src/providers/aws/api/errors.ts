@@ -1,6 +1,5 @@
 import { BeltError } from "../../../util/errors.ts";
-import type { Explainer, Explanation } from "../../cloud/api/explain.ts";
-import { requestIn } from "../../cloud/api/explain.ts";
+import { type Explainer, type Explanation, requestIn } from "../../cloud/api/explain.ts";
 import type { Answer } from "../../cloud/api/fault.ts";
 
 /** What a call does, for messages. */

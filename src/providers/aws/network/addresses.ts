@@ -1,6 +1,6 @@
 import { z } from "zod";
+import { reservesAddress, unneededAddresses } from "../../cloud/addresses.ts";
 import { unlessCode } from "../../cloud/api/fault.ts";
-import { reservesAddress, unneededAddresses } from "../../cloud/reserved.ts";
 import type { Machine, ReservedAddresses } from "../../provider.ts";
 import { createOnce, onceSeen, removeOnceUnused } from "../api/client.ts";
 import type { Cloud } from "../cloud.ts";
@@ -39,7 +39,7 @@ export function openAddresses(cloud: Cloud): ReservedAddresses {
   };
 }
 
-/** Releases all addresses of a cluster whose instances are gone. Resolves with what was released, in the user's words. */
+/** Releases all addresses of a cluster whose instances are gone. Resolves with what was released, for the user. */
 export async function releaseAddresses(
   cloud: Cloud,
   clusterId: string,

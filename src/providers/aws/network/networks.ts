@@ -3,10 +3,8 @@ import { BeltError } from "../../../util/errors.ts";
 import { parseIpv4Network } from "../../../util/net/ipv4-network.ts";
 import { removedMeanwhile } from "../../cloud/api/explain.ts";
 import { unlessCode } from "../../cloud/api/fault.ts";
-import type { Tenant } from "../../cloud/names.ts";
-import { nameFor } from "../../cloud/names.ts";
-import type { Client } from "../api/client.ts";
-import { createOnce, onceSeen } from "../api/client.ts";
+import { nameFor, type Tenant } from "../../cloud/names.ts";
+import { type Client, createOnce, onceSeen } from "../api/client.ts";
 import type { Cloud } from "../cloud.ts";
 import { hasOwnVpc, optionsOf, ownTags, zoneIn } from "../options.ts";
 import { clusterTags } from "../tags.ts";
@@ -75,7 +73,7 @@ export class Networks {
     return known;
   }
 
-  /** What `ensure` would do for machines in these zones, in the user's words. */
+  /** What `ensure` would do for machines in these zones, for the user. */
   async inspect(tenant: Tenant, zones: readonly string[], signal: AbortSignal): Promise<readonly string[]> {
     const options = optionsOf(tenant.options);
     if (!hasOwnVpc(options)) return [];

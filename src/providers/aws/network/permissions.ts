@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { type InboundRule, isIpv6, members } from "../../cloud/firewall-rules.ts";
+import { type InboundRule, isIpv6, members } from "../../cloud/firewalls.ts";
 
 /** A rule of a security group, as EC2 writes it: ports, and everyone who may reach them. */
 export const permissionSchema = z.object({

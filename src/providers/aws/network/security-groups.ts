@@ -1,14 +1,18 @@
 import { z } from "zod";
 import { notYet } from "../../cloud/api/explain.ts";
 import { unlessCode } from "../../cloud/api/fault.ts";
-import type { FirewallPlan, FirewallStep, InboundRule } from "../../cloud/firewall-rules.ts";
-import { describeChanges, members, planFirewalls } from "../../cloud/firewall-rules.ts";
-import type { Tenant } from "../../cloud/names.ts";
-import { nameFor } from "../../cloud/names.ts";
+import {
+  describeChanges,
+  type FirewallPlan,
+  type FirewallStep,
+  type InboundRule,
+  members,
+  planFirewalls,
+} from "../../cloud/firewalls.ts";
+import { nameFor, type Tenant } from "../../cloud/names.ts";
 import { findSoon } from "../../cloud/waits.ts";
 import type { ProviderSpec } from "../../provider.ts";
-import type { Client, Filters } from "../api/client.ts";
-import { onceSeen, removeOnceUnused } from "../api/client.ts";
+import { type Client, type Filters, onceSeen, removeOnceUnused } from "../api/client.ts";
 import type { Cloud } from "../cloud.ts";
 import { ownTags } from "../options.ts";
 import { clusterTags, ofCluster } from "../tags.ts";
@@ -175,7 +179,7 @@ const recheckAfterMs: readonly number[] = [0, 1000, 3000, 5000, 8000];
  * is already there, or already gone: after a lost reply, or because its list was late. The rules are then changed one by one, and
  * read again.
  *
- * @throws BeltError `provider.unavailable` if the rules are not as wanted in the end.
+ * @throws BeltError `provider.unavailable` if the rules are not as desired in the end.
  */
 export async function setRules(
   cloud: Pick<Cloud, "client" | "clock">,
@@ -195,7 +199,7 @@ export async function setRules(
   throw notYet(`EC2 reports that rules of the security group ${change.name} ${state}`);
 }
 
-/** Resolves with whether the call took effect; otherwise, at least one of the rules was as wanted before. */
+/** Resolves with whether the call took effect; otherwise, at least one of the rules was as desired before. */
 async function callOnce(
   { client, clock }: Pick<Cloud, "client" | "clock">,
   { id, name, action }: RuleChange,

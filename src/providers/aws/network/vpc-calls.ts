@@ -1,7 +1,6 @@
 import { z } from "zod";
 import { unlessCode } from "../../cloud/api/fault.ts";
-import type { Client, Filters } from "../api/client.ts";
-import { removeOnceUnused } from "../api/client.ts";
+import { type Client, type Filters, removeOnceUnused } from "../api/client.ts";
 import type { Cloud } from "../cloud.ts";
 import { ofCluster } from "../tags.ts";
 

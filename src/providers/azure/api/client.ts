@@ -5,12 +5,9 @@ import { CallFailed, unlessGone } from "../../cloud/api/fault.ts";
 import { parsedReply } from "../../cloud/api/send.ts";
 import type { ProviderContext } from "../../provider.ts";
 import type { Settings } from "../settings.ts";
-import { missingSubscription } from "./credentials.ts";
-import type { About } from "./errors.ts";
-import { explainer } from "./errors.ts";
+import { type About, explainer, missingSubscription } from "./errors.ts";
 import { type CallOptions, loadSdk, type Sdk } from "./sdk.ts";
-import type { CallKind, Reply } from "./transport.ts";
-import { operationFault, Transport } from "./transport.ts";
+import { type CallKind, operationFault, type Reply, Transport } from "./transport.ts";
 
 /** A list as the SDK returns it, page by page. */
 interface Pages {
@@ -27,14 +24,14 @@ interface Poller {
 export interface Begun {
   /** The body of the reply that accepted it. */
   readonly body: unknown;
-  /** Waits for it to finish. @throws BeltError in the user's words if it fails. */
+  /** Waits for it to finish. @throws BeltError with a message for the user if it fails. */
   end(signal: AbortSignal): Promise<void>;
 }
 
 /** A call of one of the SDK's methods. */
 type Work<T> = (sdk: Sdk, options: CallOptions) => T;
 
-/** The API as this provider calls it. Replies are parsed first. @throws BeltError in the user's words. */
+/** The API as this provider calls it. Replies are parsed first. @throws BeltError with a message for the user. */
 export interface Client {
   readonly subscription: string;
   /** Reads one object. */

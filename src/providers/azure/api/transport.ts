@@ -1,11 +1,8 @@
 import type { Clock } from "../../../util/async/clock.ts";
-import type { Answer } from "../../cloud/api/fault.ts";
-import { type Fault, networkFault } from "../../cloud/api/fault.ts";
-import type { Window } from "../../cloud/api/rate-limits.ts";
-import { Budget } from "../../cloud/api/rate-limits.ts";
-import type { Call } from "../../cloud/api/send.ts";
-import { longestWaitMs, scrubbed, sendWithRetries } from "../../cloud/api/send.ts";
-import { explainCredentials, isAboutCredentials, signInFault } from "./credentials.ts";
+import { type Answer, type Fault, networkFault } from "../../cloud/api/fault.ts";
+import { Budget, type Window } from "../../cloud/api/rate-limits.ts";
+import { type Call, longestWaitMs, scrubbed, sendWithRetries } from "../../cloud/api/send.ts";
+import { explainCredentials, isAboutCredentials, signInFault } from "./errors.ts";
 import type { CallOptions } from "./sdk.ts";
 
 /** What the transport needs from outside. */

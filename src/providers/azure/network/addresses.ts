@@ -1,4 +1,4 @@
-import { unneededAddresses } from "../../cloud/reserved.ts";
+import { unneededAddresses } from "../../cloud/addresses.ts";
 import type { ReservedAddresses } from "../../provider.ts";
 import type { Cloud } from "../cloud.ts";
 import { optionsOf } from "../options.ts";

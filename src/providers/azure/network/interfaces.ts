@@ -4,7 +4,7 @@ import type { Client } from "../api/client.ts";
 import { optionsOf } from "../options.ts";
 import { keepsAddress, type Order, partNames, securityGroupId, subnetOf, tagsOf } from "../order.ts";
 import { reservedTag } from "../tags.ts";
-import { networkId } from "./network-names.ts";
+import { networkId } from "./networks.ts";
 
 /** Creates a machine's public address and interface separately, where Azure does not accept them together with the machine. */
 export async function makeInterface(client: Client, order: Order, signal: AbortSignal): Promise<void> {

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { unlessGone } from "../../cloud/api/fault.ts";
-import { describeChanges, type InboundRule, inboundFor, isIpv6, members } from "../../cloud/firewall-rules.ts";
+import { describeChanges, type InboundRule, inboundFor, isIpv6, members } from "../../cloud/firewalls.ts";
 import { isNameOf, nameFor } from "../../cloud/names.ts";
 import type { ProviderSpec } from "../../provider.ts";
 import type { Client } from "../api/client.ts";
@@ -54,7 +54,7 @@ export async function hasSecurityGroup(
   return (await client.read(z.unknown(), work, about, signal).catch(unlessGone)) !== undefined;
 }
 
-/** What `ensureSecurityGroups` would change, in the user's words. */
+/** What `ensureSecurityGroups` would change, for the user. */
 export async function inspectSecurityGroups(
   client: Client,
   spec: ProviderSpec,

@@ -1,5 +1,5 @@
-import { Gathering } from "../../../util/async/concurrency.ts";
 import type { Clock } from "../../../util/async/clock.ts";
+import { Gathering } from "../../../util/async/concurrency.ts";
 
 /** How long a call waits for others to join it. */
 const openMs = 50;
@@ -10,11 +10,11 @@ interface Pending<Q, A> {
   answer?: A | undefined;
 }
 
-/** Combines questions about single things that come at the same time, so that one call can answer them all. */
+/** Combines queries about single things that come at the same time, so that one call can answer them all. */
 export class Batcher<Q, A> {
   readonly #pending: Gathering<Pending<Q, A>>;
 
-  /** @param answer resolves with the answers in the order of the questions. */
+  /** @param answer resolves with the answers in the order of the queries. */
   constructor(
     clock: Clock,
     answer: (queries: readonly Q[], signal: AbortSignal) => Promise<readonly (A | undefined)[]>,

@@ -1,7 +1,6 @@
 import { BeltError, type ErrorCode } from "../../../util/errors.ts";
 import type { Tenant } from "../names.ts";
-import type { Answer } from "./fault.ts";
-import { CallFailed, type Fault } from "./fault.ts";
+import { type Answer, CallFailed, type Fault } from "./fault.ts";
 
 /** The user-facing error of a failed call. */
 export interface Explanation {

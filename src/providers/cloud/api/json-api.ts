@@ -3,10 +3,8 @@ import type { BeltError } from "../../../util/errors.ts";
 import { Secret } from "../../../util/secret.ts";
 import type { ProviderContext } from "../../provider.ts";
 import { safeEndpoint } from "../endpoint.ts";
-import type { Answer } from "./fault.ts";
-import { CallFailed, networkFault } from "./fault.ts";
-import type { Call } from "./send.ts";
-import { scrubbed, sendWithRetries } from "./send.ts";
+import { type Answer, CallFailed, networkFault } from "./fault.ts";
+import { type Call, scrubbed, sendWithRetries } from "./send.ts";
 
 /** One API call. */
 export interface ApiCall {

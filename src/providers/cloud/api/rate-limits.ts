@@ -7,7 +7,7 @@ export interface Window {
   readonly ms: number;
 }
 
-/** Lets calls go out only as fast as allowed; the others wait their turn, in the order of asking. */
+/** Lets calls go out only as fast as allowed; the others wait, in the order of arrival. */
 export class Budget {
   readonly #windows: readonly Window[];
   readonly #clock: Clock;
@@ -61,7 +61,7 @@ export interface Bucket {
   readonly perSecond: number;
 }
 
-/** Lets calls go out only as fast as a bucket fills; the others wait, in the order of asking. */
+/** Lets calls go out only as fast as a bucket fills; the others wait, in the order of arrival. */
 export class TokenBucket {
   readonly #bucket: Bucket;
   readonly #clock: Clock;

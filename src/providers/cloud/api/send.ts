@@ -2,8 +2,7 @@ import type { z } from "zod";
 import { withDeadline } from "../../../util/async/deadline.ts";
 import { isBeltError } from "../../../util/errors.ts";
 import type { CloudContext } from "../waits.ts";
-import type { Answer, Fault } from "./fault.ts";
-import { CallFailed } from "./fault.ts";
+import { type Answer, CallFailed, type Fault } from "./fault.ts";
 
 /** The longest wait, in milliseconds, that an API may ask for before a call is given up. No retry happens sooner than it asks. */
 export const longestWaitMs = 5 * 60_000;

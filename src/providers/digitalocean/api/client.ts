@@ -15,7 +15,7 @@ import { type About, explainer, missingToken } from "./errors.ts";
  * instead, and reads use that directly.
  */
 export interface Client {
-  /** Reads one object. @throws BeltError in the user's words. */
+  /** Reads one object. @throws BeltError with a message for the user. */
   read<T>(path: string, schema: z.ZodType<T>, about: About, signal: AbortSignal): Promise<T>;
   /** Reads a whole list, page by page. */
   list<T>(listing: Listing<T>, about: About, signal: AbortSignal): Promise<readonly T[]>;

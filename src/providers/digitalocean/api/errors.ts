@@ -1,8 +1,6 @@
 import { BeltError } from "../../../util/errors.ts";
-import type { Explainer, Explanation, Refusal } from "../../cloud/api/explain.ts";
-import { requestIn, soon } from "../../cloud/api/explain.ts";
-import type { Answer } from "../../cloud/api/fault.ts";
-import { answerOf } from "../../cloud/api/fault.ts";
+import { type Explainer, type Explanation, type Refusal, requestIn, soon } from "../../cloud/api/explain.ts";
+import { type Answer, answerOf } from "../../cloud/api/fault.ts";
 import { longestWaitMs } from "../../cloud/api/send.ts";
 
 /** The environment variable with the token. */

@@ -2,8 +2,8 @@ import { z } from "zod";
 import { Mutex } from "../../../util/async/concurrency.ts";
 import { poll } from "../../../util/async/wait.ts";
 import { BeltError } from "../../../util/errors.ts";
+import { reservesAddress, unneededAddresses } from "../../cloud/addresses.ts";
 import { answerOf, mayHaveHappened, unless, unlessGone } from "../../cloud/api/fault.ts";
-import { reservesAddress, unneededAddresses } from "../../cloud/reserved.ts";
 import { findSoon } from "../../cloud/waits.ts";
 import type { Machine, ReservedAddresses } from "../../provider.ts";
 import type { Client } from "../api/client.ts";
@@ -11,10 +11,8 @@ import { isBusy } from "../api/errors.ts";
 import type { Cloud } from "../cloud.ts";
 import { findDroplet } from "../droplets.ts";
 import { optionsOf } from "../options.ts";
-import type { Project } from "../projects.ts";
-import { ensureProject, findProject, removeProject } from "../projects.ts";
-import { ensureTag, listTags, removeTag, tagDroplet } from "../tag-calls.ts";
-import { addressTag, clusterTag, readAddressTag } from "../tags.ts";
+import { addressTag, clusterTag, ensureTag, listTags, readAddressTag, removeTag, tagDroplet } from "../tags.ts";
+import { ensureProject, findProject, type Project, removeProject } from "./projects.ts";
 
 /** After a lost reply: the pauses before each check for the address that the call reserved. */
 const recheckAfterMs: readonly number[] = [1000, 3000, 8000];
@@ -48,7 +46,7 @@ export function openAddresses(cloud: Cloud): ReservedAddresses {
   };
 }
 
-/** Releases all addresses of a cluster whose droplets are gone, and removes their project. Resolves with what was released, in the user's words. */
+/** Releases all addresses of a cluster whose droplets are gone, and removes their project. Resolves with what was released, for the user. */
 export async function releaseAddresses(
   cloud: Cloud,
   clusterId: string,

@@ -3,8 +3,7 @@ import type { Waiter } from "../../../util/async/wait.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { removedMeanwhile } from "../../cloud/api/explain.ts";
 import { faultOf, unlessGone } from "../../cloud/api/fault.ts";
-import type { Tenant } from "../../cloud/names.ts";
-import { isNameOf, nameFor } from "../../cloud/names.ts";
+import { isNameOf, nameFor, type Tenant } from "../../cloud/names.ts";
 import { removeWhenUnused } from "../../cloud/waits.ts";
 import type { Client } from "../api/client.ts";
 import { says } from "../api/errors.ts";
@@ -49,7 +48,7 @@ export class Vpcs {
     return findIn(await this.#list(signal), tenant)?.ip_range ?? optionsOf(tenant.options).ipRange;
   }
 
-  /** What `ensure` would do, in the user's words. */
+  /** What `ensure` would do, for the user. */
   async inspect(tenant: Tenant, signal: AbortSignal): Promise<readonly string[]> {
     if (findIn(await this.#list(signal), tenant)) return [];
     const { vpc, region, ipRange } = optionsOf(tenant.options);

@@ -6,7 +6,7 @@ import { TokenBucket } from "../../cloud/api/rate-limits.ts";
 import { parsedReply } from "../../cloud/api/send.ts";
 import { type About, explainer, missingToken } from "./errors.ts";
 
-/** The API as this provider calls it. Replies are parsed first. @throws BeltError in the user's words. */
+/** The API as this provider calls it. Replies are parsed first. @throws BeltError with a message for the user. */
 export interface Client {
   send<T>(call: ApiCall, schema: z.ZodType<T>, about: About, signal: AbortSignal): Promise<T>;
   /** Reads a whole list, page by page. */

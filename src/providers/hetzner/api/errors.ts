@@ -1,8 +1,6 @@
 import { BeltError } from "../../../util/errors.ts";
-import type { Explainer, Explanation, Refusal } from "../../cloud/api/explain.ts";
-import { requestIn } from "../../cloud/api/explain.ts";
-import type { Answer } from "../../cloud/api/fault.ts";
-import { unlessCode } from "../../cloud/api/fault.ts";
+import { type Explainer, type Explanation, type Refusal, requestIn } from "../../cloud/api/explain.ts";
+import { type Answer, unlessCode } from "../../cloud/api/fault.ts";
 
 /** The environment variables with the token and another endpoint: those of Hetzner's own tools. */
 export const tokenVariable = "HCLOUD_TOKEN";

@@ -1,13 +1,13 @@
 import { z } from "zod";
-import { reservesAddress, unneededAddresses } from "../../cloud/reserved.ts";
+import { reservesAddress, unneededAddresses } from "../../cloud/addresses.ts";
 import type { PlannedMachine, ReservedAddresses } from "../../provider.ts";
 import type { Client } from "../api/client.ts";
-import type { Candidate } from "../candidates.ts";
+import type { Candidate } from "../catalog.ts";
 import type { Cloud } from "../cloud.ts";
 import { addressLabels, machineIn, ofCluster } from "../labels.ts";
 import { optionsOf } from "../options.ts";
-import { removePart } from "../parts.ts";
 import { mustFind } from "../power.ts";
+import { removePart } from "../resources.ts";
 
 const addressSchema = z.object({
   id: z.int(),
@@ -47,7 +47,7 @@ export function openAddresses(cloud: Cloud): ReservedAddresses {
   };
 }
 
-/** Releases all addresses of a cluster whose servers are gone. Resolves with what was released, in the user's words. */
+/** Releases all addresses of a cluster whose servers are gone. Resolves with what was released, for the user. */
 export async function releaseAddresses(
   cloud: Cloud,
   clusterId: string,

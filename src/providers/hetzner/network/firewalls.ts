@@ -1,13 +1,19 @@
 import { z } from "zod";
 import { unlessCode } from "../../cloud/api/fault.ts";
-import type { FirewallPlan, FirewallStep } from "../../cloud/firewall-rules.ts";
-import { describeChanges, type InboundRule, members, planFirewalls } from "../../cloud/firewall-rules.ts";
+import {
+  describeChanges,
+  type FirewallPlan,
+  type FirewallStep,
+  type InboundRule,
+  members,
+  planFirewalls,
+} from "../../cloud/firewalls.ts";
 import { repeatIfLost } from "../../cloud/waits.ts";
 import type { ProviderSpec } from "../../provider.ts";
 import type { Client } from "../api/client.ts";
 import type { Cloud } from "../cloud.ts";
 import { clusterLabels, ofCluster, ofGroup } from "../labels.ts";
-import { listParts, makePart, removePart } from "../parts.ts";
+import { listParts, makePart, removePart } from "../resources.ts";
 
 const firewallSchema = z.object({
   id: z.int(),
@@ -41,7 +47,7 @@ export async function ensureFirewalls(cloud: Cloud, spec: ProviderSpec, signal: 
   for (const firewall of surplus) await remove(cloud, firewall, signal);
 }
 
-/** Removes a cluster's firewalls. Resolves with what they were, in the user's words. */
+/** Removes a cluster's firewalls. Resolves with what they were, for the user. */
 export async function removeFirewalls(
   cloud: Cloud,
   clusterId: string,

@@ -1,0 +1,185 @@
+import type { Connection } from "../../ssh/connection.ts";
+import { commandArguments } from "../../ssh/exec.ts";
+import { connectAsOperator } from "../../ssh/openssh/connect-as-operator.ts";
+import type { OwnHost } from "../../ssh/openssh/own-host.ts";
+import { readSshSettings, type SshSettings } from "../../ssh/openssh/settings.ts";
+import { notWritten, writeCommand } from "../../ssh/write-file.ts";
+import { BeltError, isBeltError } from "../../util/errors.ts";
+import { quoteCommand } from "../../util/process/shell.ts";
+import { randomHex } from "../../util/random.ts";
+import type { HostEntry } from "../hosts.ts";
+import type { CreateOutcome, Machine, MachineRequest, ProviderContext } from "../provider.ts";
+import { adoptedMachine } from "./machine.ts";
+import { foreignMarker, type Marker, markerFile, markerText, readMarker } from "./marker.ts";
+import type { AdoptedHost, Memory } from "./memory.ts";
+import { undoMarker } from "./release.ts";
+import { publicAddressOf, wayTo } from "./route.ts";
+import { type Survey, surveyHost } from "./survey.ts";
+
+/**
+ * Adopts a host into the cluster over the operator's own SSH: writes its marker, then adds the authorized keys. Nothing else on
+ * it is changed, and nothing at all if it is refused.
+ *
+ * @throws BeltError `ssh.*` if the operator cannot log in, `provider.refused` for a host of another cluster or machine, and what
+ *   `request.inspect` finds.
+ */
+export async function adoptHost(
+  request: MachineRequest,
+  { context, memory }: { readonly context: ProviderContext; readonly memory: Memory },
+  signal: AbortSignal,
+): Promise<CreateOutcome> {
+  const entry = hostOf(request);
+  const way = wayTo(entry);
+  const settings = await readSshSettings(way, context, signal);
+  const login = { name: request.name, host: way, user: settings.user, hostKeys: "strict" } as const;
+  await using connection = await connectAsOperator(login, context, signal);
+  const survey = await surveyHost(connection, request.authorizedKeys, signal);
+  const foreign = survey.marker && foreignMarker(survey.marker, { ...request, address: entry.address });
+  if (foreign) throw foreign;
+  const marker = markerFor(request, { user: settings.user, nowMs: context.clock.now() }, survey);
+  const host = recordOf({ request, entry, way, settings, survey, marker });
+  const taken = adoptedMachine(host, entry, { kind: "running" });
+  const machine: Machine = { ...taken, given: { ...taken.given, settings } };
+  if (!survey.marker) await request.inspect?.(connection, machine, signal);
+  await memory.whilePending(host, async () => {
+    const claim = { marker, before: survey.marker, keys: missingKeys(request, survey) };
+    await claimHost(connection, claim, signal).catch(async (error: unknown) => {
+      if (!survey.marker && isBeltError(error, "ssh.command-failed", "provider.refused")) await memory.drop(host.id);
+      throw error;
+    });
+    await memory.put(host);
+  });
+  return { kind: survey.marker ? "exists" : "accepted", machine };
+}
+
+function hostOf({ name, host, size }: MachineRequest): HostEntry {
+  if (size !== undefined)
+    throw new BeltError("provider.refused", `${name} cannot have the size ${size}: existing hosts have no sizes`, {
+      hint: "Remove size from the groups of the provider ssh.",
+    });
+  if (host) return host;
+  throw new BeltError("provider.refused", `the cluster file lists no host for ${name}`, {
+    hint: "List existing hosts in the cluster file, in a group of the provider ssh. belt init prints an example.",
+  });
+}
+
+function markerFor(
+  request: MachineRequest,
+  { user, nowMs }: { readonly user: string; readonly nowMs: number },
+  survey: Survey,
+): Marker {
+  const { clusterId, clusterName, name: machine, group, specHash } = request;
+  const before = survey.marker;
+  const createdAt = before?.createdAt ?? new Date(nowMs).toISOString();
+  return {
+    version: 1,
+    clusterId,
+    clusterName,
+    machine,
+    group,
+    id: before?.id ?? `ssh-${randomHex(8)}`,
+    createdAt,
+    specHash,
+    user,
+    keys: [...new Set([...(before?.keys ?? []), ...missingKeys(request, survey)])],
+  };
+}
+
+function missingKeys(request: MachineRequest, survey: Survey): readonly string[] {
+  return request.authorizedKeys.filter((key) => !survey.presentKeys.includes(key));
+}
+
+interface Adoption {
+  readonly request: MachineRequest;
+  readonly entry: HostEntry;
+  readonly way: OwnHost;
+  readonly settings: SshSettings;
+  readonly survey: Survey;
+  readonly marker: Marker;
+}
+
+function recordOf({ request, entry, way, settings, survey, marker }: Adoption): AdoptedHost {
+  const { name, group, clusterId, clusterName } = request;
+  const { id, createdAt, specHash, user } = marker;
+  return {
+    name,
+    group,
+    id,
+    clusterId,
+    clusterName,
+    createdAt,
+    specHash,
+    user,
+    address: way.address,
+    hostname: settings.hostname,
+    port: settings.port,
+    jump: way.jump ?? settings.proxyJump,
+    hostKey: survey.hostKey,
+    publicAddress: publicAddressOf(settings),
+    privateAddress: entry.privateAddress ?? survey.ownAddress,
+  };
+}
+
+/** What makes a host a machine of the cluster. */
+interface Claim {
+  readonly marker: Marker;
+  /** The marker that the host has already. */
+  readonly before: Marker | undefined;
+  /** The public keys that its login user lacks. */
+  readonly keys: readonly string[];
+}
+
+/**
+ * Writes a host's marker as root, then authorizes the keys as the login user, in one session. If the keys cannot be added, a new
+ * marker is removed again.
+ *
+ * @throws BeltError `provider.refused` if somebody else has claimed the host since it was surveyed; `ssh.*`.
+ */
+export async function claimHost(
+  connection: Connection,
+  { marker, before, keys }: Claim,
+  signal: AbortSignal,
+): Promise<void> {
+  const content = markerText(marker);
+  if (before && content === markerText(before) && keys.length === 0) return;
+  const { argv, stdin } = writeCommand({ path: markerFile, content, mode: 0o644, isNew: !before });
+  const command = ["sh", "-c", scriptFor(keys), "sh", ...commandArguments(connection, argv, true)];
+  const result = await connection.exec(command, { signal, stdin });
+  if (result.code === 0) return;
+  const { name, user, address } = connection;
+  if (!result.stdout.includes("marked")) {
+    const winner = before ? undefined : await readMarker(connection, signal);
+    throw winner ? claimedMeanwhile(winner, marker, connection) : notWritten(name, markerFile, result);
+  }
+  if (!before) await undoMarker(connection, marker, signal);
+  throw new BeltError(
+    "ssh.command-failed",
+    `${name}: cannot add the cluster's key to ~${user}/.ssh/authorized_keys: ${result.stderr.trim().split("\n").at(-1)}`,
+    { hint: `Check that the home folder there is writable: ssh ${address}` },
+  );
+}
+
+function claimedMeanwhile(winner: Marker, { clusterId }: Marker, { name, address }: Connection): BeltError {
+  return (
+    foreignMarker(winner, { name, clusterId, address }) ??
+    new BeltError("provider.refused", `${name} (${address}) was just adopted by another operator of this cluster`, {
+      hint: "Run the same command again when theirs has ended.",
+    })
+  );
+}
+
+/** Runs its arguments as a command, then appends the keys to the user's own file, without duplicates. */
+function scriptFor(keys: readonly string[]): string {
+  return `set -eu
+"$@"
+echo marked
+${quoteCommand(["set", "--", ...keys])}
+[ $# -gt 0 ] || exit 0
+umask 077
+[ -d "$HOME/.ssh" ] || mkdir -p "$HOME/.ssh"
+file=$HOME/.ssh/authorized_keys
+: >>"$file"
+if [ -n "$(tail -c 1 "$file")" ]; then echo >>"$file"; fi
+for key; do grep -qxF -- "$key" "$file" || printf '%s\\n' "$key" >>"$file"; done
+if command -v restorecon >/dev/null 2>&1; then restorecon -R "$HOME/.ssh" || :; fi`;
+}
