@@ -7,7 +7,7 @@ import { blockOf } from "../core/kept-defaults.ts";
 import { loadSpec, nameOf } from "../core/load-spec.ts";
 import { placeOf, registryFor } from "../core/plugins/registry-for.ts";
 import { operatorLogin, reachWith, reportWaiting, Sessions } from "../core/sessions.ts";
-import { nothingGiven, readGiven, type VariableOptions } from "../core/variables.ts";
+import { noVariables, readVariables, type VariableOptions } from "../core/variables.ts";
 import { findUndoable, lastStepMs } from "../ops/rollout/history.ts";
 import { readPublicKeys } from "../ssh/keys.ts";
 import { openKnownHosts } from "../ssh/known-hosts.ts";
@@ -48,14 +48,14 @@ export async function openTarget(
   if ((await clusterNames(home)).includes(name)) return await openNamed(home, name, deps, values);
   const own = { kind: "file", path: clusterFolder(home, name).ownFile } as const;
   const source = (await deps.store.specs.read(own.path)) === undefined ? target : own;
-  return await openDescribed(home, { ...(await readGiven(source, values, nothingGiven, deps)), source }, deps);
+  return await openDescribed(home, { ...(await readVariables(source, values, noVariables, deps)), source }, deps);
 }
 
 async function openFile(home: Home, target: FileTarget, values: VariableOptions, deps: Dependencies): Promise<Cluster> {
   const source = { kind: "file", path: target.path } as const;
   const name = await ownerOf(home, target, values.sets, deps);
   const journal = name === undefined ? undefined : (await recallNamed(home, name, deps)).journal;
-  const read = await readGiven(source, values, journal?.state.given ?? nothingGiven, deps);
+  const read = await readVariables(source, values, journal?.state.given ?? noVariables, deps);
   if (name !== undefined && read.spec.name !== name)
     throw await renamedIn(home, { name, now: read.spec.name, source }, deps);
   return await openDescribed(home, { ...read, source, journal }, deps);
@@ -136,7 +136,7 @@ async function readAgain(
 ): Promise<Described> {
   const hasOwn = before.kind === "template" && (await deps.store.specs.read(folder.ownFile)) !== undefined;
   const source: SpecSource = hasOwn ? { kind: "file", path: folder.ownFile } : before;
-  const read = await readGiven(source, { sets: [] }, given, deps);
+  const read = await readVariables(source, { sets: [] }, given, deps);
   if (read.spec.name === spec.name) return { ...read, source };
   throw await renamedIn(home, { name: spec.name, now: read.spec.name, source }, deps);
 }
@@ -165,7 +165,7 @@ export async function describeNamed(
 ): Promise<Described & { readonly journal: Journal }> {
   const { journal, source } = await recallNamed(home, name, deps);
   const { state } = journal;
-  const read = await readGiven(source, values, state.given ?? nothingGiven, deps).catch((error: unknown) => {
+  const read = await readVariables(source, values, state.given ?? noVariables, deps).catch((error: unknown) => {
     if (values.sets.length > 0 || (values.unset ?? []).length > 0) throw error;
     if (isBeltError(error, "usage.invalid") && state.clusterId === undefined) throw journalLost(home, name, error);
     const spec = fromStored(state.spec);
@@ -240,7 +240,7 @@ async function contextFor(home: Home, described: Described, outside: Dependencie
     id: journal.state.clusterId ?? randomHex(16),
     spec,
     source,
-    given: described.given ?? journal.state.given ?? nothingGiven,
+    given: described.given ?? journal.state.given ?? noVariables,
     stale: described.stale,
     home,
     folder,

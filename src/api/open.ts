@@ -1,6 +1,6 @@
 import path from "node:path";
 import type { Finding } from "../core/plan/planned.ts";
-import { withGiven } from "../core/plugins/registry-for.ts";
+import { withPlugins } from "../core/plugins/registry-for.ts";
 import type { Sealed } from "../ops/access/import-cluster.ts";
 import type { ProviderPlugin } from "../providers/provider.ts";
 import { providers } from "../providers/registry.ts";
@@ -111,7 +111,7 @@ function workspaceFor(options: WorkspaceOptions): Workspace & ClusterOpener {
   const { providers: own = {}, trust = [], trustFolder = false } = options;
   const parts = {
     run: runProcess,
-    providers: withGiven(providers, own),
+    providers: withPlugins(providers, own),
     connect: createConnect({ clock: systemClock }),
   };
   return workspaceOn(surroundingsOf(options), async () => parts, {

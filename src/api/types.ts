@@ -57,7 +57,7 @@ export interface Cluster extends AsyncDisposable {
   /** The hosts whose beltkit firewall no longer matches the last `up`. Connects to each host. */
   firewallFaults(observed: Observed, signal: AbortSignal): Promise<readonly FirewallFault[]>;
   /**
-   * What endangers the swarm's managers, in words: their number, their zones, full disks. Connects to each manager. With `measures`,
+   * What endangers the swarm's managers, as text: their number, their zones, full disks. Connects to each manager. With `measures`,
    * each writes 80 KiB, for 5 seconds at most, and slow disks are named too.
    */
   warnings(

@@ -50,7 +50,7 @@ export interface OptionSpec {
 /** The parsed command line of one command. */
 export interface Call {
   readonly args: readonly string[];
-  /** The words after `--`; `undefined` without `--`. If all words belong to another program: all of them. */
+  /** The arguments after `--`; `undefined` without `--`. If all words belong to another program: all of them. */
   readonly rest: readonly string[] | undefined;
   /** Whether a flag was given. */
   flag(name: `--${string}`): boolean;

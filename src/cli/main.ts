@@ -77,7 +77,7 @@ async function runCommand(
   const definition = await entry.load();
   failing.json = definition.json;
   const { parseCall } = await import("./arguments/parse.ts");
-  // Docker gets all words after it, except a lone --help: its own help is `belt docker help`.
+  // Docker gets all arguments after it, except a lone --help: its own help is `belt docker help`.
   const [first = "", ...more] = leading.args;
   const ownHelp = definition.rest === "everything" && more.length === 0 && ["--help", "-h"].includes(first);
   const { options, hosts, args } = leading;
@@ -150,14 +150,14 @@ const elsewhere: ReadonlyMap<string, string> = new Map([
   ["stack", "docker stack"],
 ]);
 
-function unknownCommand(word: string, known: readonly string[], given: readonly string[]): BeltError {
-  const message = `there is no command "${word}"`;
-  if (ofServices.has(word)) {
-    const command = quoteCommand(["belt", "docker", "service", word, ...(given.length > 0 ? given : ["NAME"])]);
+function unknownCommand(arg: string, known: readonly string[], given: readonly string[]): BeltError {
+  const message = `there is no command "${arg}"`;
+  if (ofServices.has(arg)) {
+    const command = quoteCommand(["belt", "docker", "service", arg, ...(given.length > 0 ? given : ["NAME"])]);
     const hint = `\`belt docker service ls\` lists the services. Then: ${command}`;
     return new BeltError("usage.invalid", message, { hint });
   }
-  const near = elsewhere.get(word) ?? nearest(word, known.length > 0 ? known : topCommands());
+  const near = elsewhere.get(arg) ?? nearest(arg, known.length > 0 ? known : topCommands());
   return new BeltError("usage.invalid", message, {
     hint: near ? `Did you mean \`belt ${near}\`? \`belt --help\` lists all.` : "`belt --help` lists all commands.",
   });
@@ -170,12 +170,12 @@ function wantsDebug(argv: readonly string[], io: Io): boolean {
 /** The value of `--cluster`, wherever it is on the command line. */
 function clusterIn(argv: readonly string[]): string | undefined {
   const own = argv.slice(0, endOfOwnArguments(argv));
-  const index = own.findIndex((word) => word === "--cluster" || word.startsWith("--cluster="));
+  const index = own.findIndex((arg) => arg === "--cluster" || arg.startsWith("--cluster="));
   return own[index] === "--cluster" ? own[index + 1] : own[index]?.slice("--cluster=".length);
 }
 
-function isOwnArgument(word: string, argv: readonly string[]): boolean {
-  return argv.slice(0, endOfOwnArguments(argv)).includes(word);
+function isOwnArgument(arg: string, argv: readonly string[]): boolean {
+  return argv.slice(0, endOfOwnArguments(argv)).includes(arg);
 }
 
 /** Words for docker or for a remote command are not belt's options. */

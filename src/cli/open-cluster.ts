@@ -50,9 +50,9 @@ export async function clusterName(context: CliContext): Promise<string> {
  *
  * @throws BeltError `usage.invalid` if it names two.
  */
-export function clusterNamed({ args: [word] }: Call, { globals: { cluster } }: CliContext): string | undefined {
-  if (word !== undefined) refuseTwoClusters(word, cluster);
-  return word ?? cluster;
+export function clusterNamed({ args: [arg] }: Call, { globals: { cluster } }: CliContext): string | undefined {
+  if (arg !== undefined) refuseTwoClusters(arg, cluster);
+  return arg ?? cluster;
 }
 
 /** Prints notes about the cluster file, and which machines belt waits for. */

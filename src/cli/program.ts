@@ -122,15 +122,15 @@ export type Match =
   | { readonly kind: "family"; readonly family: string; readonly rest: readonly string[] }
   | { readonly kind: "unknown"; readonly word: string; readonly known: readonly string[] };
 
-/** Finds the command at the start of `words`. */
-export function findCommand(words: readonly string[]): Match {
-  const [first = "", second] = words;
+/** Finds the command at the start of `args`. */
+export function findCommand(args: readonly string[]): Match {
+  const [first = "", second] = args;
   const nested = program.find((entry) => entry.name === `${first} ${second}`);
-  if (nested) return { kind: "command", entry: nested, rest: words.slice(2) };
+  if (nested) return { kind: "command", entry: nested, rest: args.slice(2) };
   const direct = program.find((entry) => entry.name === first);
-  if (direct) return { kind: "command", entry: direct, rest: words.slice(1) };
+  if (direct) return { kind: "command", entry: direct, rest: args.slice(1) };
   if (!Object.hasOwn(families, first)) return { kind: "unknown", word: first, known: topCommands() };
-  if (second === undefined || second.startsWith("-")) return { kind: "family", family: first, rest: words.slice(1) };
+  if (second === undefined || second.startsWith("-")) return { kind: "family", family: first, rest: args.slice(1) };
   const known = membersOf(first).map((entry) => entry.name);
   return { kind: "unknown", word: `${first} ${second}`, known };
 }

@@ -13,7 +13,7 @@ const grace = 1.2;
 const listMs = 3000;
 
 /**
- * What would make a loss worse or likelier, in words: a backup that is overdue, and whatever endangers the managers. Measuring their
+ * What would make a loss worse or likelier, as text: a backup that is overdue, and whatever endangers the managers. Measuring their
  * disks takes some seconds.
  */
 export async function warningsOf(

@@ -30,7 +30,7 @@ export type Reading = Pick<Dependencies, "env" | "cwd" | "clock" | "emit" | "pro
 /**
  * Reads a cluster file or a built-in template.
  *
- * @param sets the words of `--set`, each `key=value`.
+ * @param sets the arguments of `--set`, each `key=value`.
  * @throws BeltError `spec.invalid` with every problem and its place, `usage.invalid` if the file does not exist.
  */
 export async function loadSpec(source: SpecSource, sets: readonly string[], deps: Reading): Promise<ClusterSpec> {

@@ -8,7 +8,7 @@ import { BeltError, isBeltError } from "../util/errors.ts";
 import { quoteCommand } from "../util/process/shell.ts";
 import { type Reading, readSpecText, readWith } from "./load-spec.ts";
 
-export const nothingGiven: Given = { sets: [], env: {}, hidden: [] };
+export const noVariables: Given = { sets: [], env: {}, hidden: [] };
 
 /** The `--set` and `--unset` options of one command. */
 export interface VariableOptions {
@@ -28,7 +28,7 @@ export interface SpecWithVariables {
  *
  * @throws BeltError `spec.invalid`, `usage.invalid`
  */
-export async function readGiven(
+export async function readVariables(
   source: SpecSource,
   { sets, unset = [] }: VariableOptions,
   remembered: Given,
@@ -57,7 +57,7 @@ function withWayToForget(error: unknown, sets: readonly string[]): unknown {
   });
 }
 
-/** The words of `--set` and the environment for reading a file again. */
+/** The arguments of `--set` and the environment for reading a file again. */
 export function paramsOf(
   given: Given,
   env: Reading["env"],

@@ -39,13 +39,13 @@ export async function execute(link: Link, argv: readonly string[], options: Exec
   });
 }
 
-/** A command's words, after `sudo -n --` if root is required and the user is not root. */
+/** A command's arguments, after `sudo -n --` if root is required and the user is not root. */
 export function commandArguments(
   { user }: { readonly user: string },
   argv: readonly string[],
   sudo: boolean,
 ): readonly string[] {
-  if (argv.length === 0 || argv.some((word) => word.includes("\0")))
+  if (argv.length === 0 || argv.some((arg) => arg.includes("\0")))
     throw new BeltError("usage.invalid", "a command needs at least one word, and no word can contain a NUL character");
   return sudo && user !== "root" ? ["sudo", "-n", "--", ...argv] : argv;
 }

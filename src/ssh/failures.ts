@@ -93,8 +93,8 @@ export function handshakeFailed(target: Target, end: HandshakeEnd, cause: unknow
 }
 
 /** The start of the sentence for a handshake that took too long: `… within 15 s`. */
-export function handshakeLate(target: Target, owes: string): string {
-  return `${endpointOf(target)} did not ${owes}`;
+export function handshakeLate(target: Target, waitingFor: string): string {
+  return `${endpointOf(target)} did not ${waitingFor}`;
 }
 
 /** sshd's plain-text reply while it accepts no connections from here (MaxStartups, PerSourcePenalties in sshd_config(5)). */
@@ -123,10 +123,10 @@ export function oldSsh(target: Target, version: string): BeltError {
 }
 
 /** `ssh.too-much`: the handshake does not end. */
-export function sentTooMuch(target: Target, bytes: number, owes: string): BeltError {
+export function sentTooMuch(target: Target, bytes: number, waitingFor: string): BeltError {
   return new BeltError(
     "ssh.too-much",
-    `${endpointOf(target)} sent more than ${bytes / 1024} KiB, but did not ${owes}`,
+    `${endpointOf(target)} sent more than ${bytes / 1024} KiB, but did not ${waitingFor}`,
     {
       hint: `Check what answers at ${target.address} port ${target.port}: it does not behave like an SSH server`,
     },

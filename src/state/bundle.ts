@@ -1,8 +1,8 @@
 import { z } from "zod";
 import { BeltError } from "../util/errors.ts";
+import { parseJson } from "../util/text/json.ts";
 import { clusterIdPattern, namePattern } from "../util/text/names.ts";
 import { clusterEngineSchema, isShallow } from "./journal/records.ts";
-import { jsonOrNothing } from "./json.ts";
 
 /** The files of a cluster's `keys` folder that are exported. */
 export const keyFiles = ["ssh", "ssh.pub", "ca.pem", "ca-key.pem", "unlock-key"] as const;
@@ -84,7 +84,7 @@ export type Backup = Bundle & { readonly swarm: z.infer<typeof swarm> };
 
 /** Reads a bundle. @throws BeltError `usage.invalid`, `state.newer`. */
 export function parseBundle(text: string): Bundle {
-  const document: unknown = text.length > longest ? undefined : jsonOrNothing(text);
+  const document: unknown = text.length > longest ? undefined : parseJson(text);
   const version = z.object({ version: z.number() }).safeParse(document);
   if (version.success && version.data.version > newest)
     throw new BeltError("state.newer", "this cluster was exported by a newer version of beltkit", {

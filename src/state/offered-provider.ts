@@ -1,7 +1,7 @@
 import type { ProviderPlugin } from "../providers/provider.ts";
 
 /** Where to look for third-party providers. */
-export interface PluginPlace {
+export interface PluginLocation {
   /** The base for paths and for the package search: the folder of the cluster file. */
   readonly folder: string;
   /** The paths that the cluster file names, by the provider's name. */
@@ -41,5 +41,5 @@ export interface OfferedProvider extends FoundPlugin {
 
 /** Finds third-party providers without running them. */
 export interface PluginSource {
-  find(place: PluginPlace): Promise<readonly OfferedProvider[]>;
+  find(place: PluginLocation): Promise<readonly OfferedProvider[]>;
 }

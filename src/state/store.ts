@@ -8,7 +8,7 @@ import type { Emit } from "./events.ts";
  */
 export interface Store {
   journal(path: string): JournalLines;
-  lock(path: string, requester: LockRequester): LockPlace;
+  lock(path: string, requester: LockRequester): LockStore;
   readonly specs: SpecFiles;
 }
 
@@ -35,7 +35,7 @@ export interface SpecFiles {
 }
 
 /** One cluster's lock: only one command at a time changes a cluster. */
-export interface LockPlace {
+export interface LockStore {
   /** @throws BeltError `guard.lock`, naming the holder. */
   take(claim: Claim): Promise<Lock>;
   /** The current lock; `undefined` if nobody holds it. */

@@ -135,7 +135,7 @@ export interface SwarmService {
   readonly isOwnersUpdate?: boolean;
   /** Rises with every change, also of the state of its update. */
   readonly version?: number;
-  /** Which of its specs has the note of {@link awaySpec}: its own, or only the one that a rollback would restore. */
+  /** Which of its specs has the note of {@link excludingSpec}: its own, or only the one that a rollback would restore. */
   readonly note: "none" | "current" | "previous";
   /** What the spec mounts in each of its tasks. */
   readonly mounts?: readonly Mount[];

@@ -1,7 +1,7 @@
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import { expect, test } from "vitest";
-import { nothingGiven, readGiven } from "../../src/core/variables.ts";
+import { noVariables, readVariables } from "../../src/core/variables.ts";
 import { testDependencies } from "../support/dependencies.ts";
 import { temporaryFolder } from "../support/temporary.ts";
 
@@ -10,10 +10,10 @@ test("a key that was set to a credential is not dropped without a word", async (
   const deps = testDependencies("/nowhere", { emit: (event) => event.event === "note" && notes.push(event.message) });
   const source = { kind: "template", name: "quickstart" } as const;
   const sets = ["engine.proxy.http=http://bob:hunter2@10.9.9.9:1"];
-  const { given } = await readGiven(source, { sets }, nothingGiven, deps);
-  await readGiven(source, { sets }, given, deps);
+  const { given } = await readVariables(source, { sets }, noVariables, deps);
+  await readVariables(source, { sets }, given, deps);
   expect(notes).toEqual([]);
-  await readGiven(source, { sets: [] }, given, deps);
+  await readVariables(source, { sets: [] }, given, deps);
   expect(notes).toEqual([expect.stringContaining("--set engine.proxy.http had a credential")]);
 });
 
@@ -26,10 +26,10 @@ test("a registry's password is not stored, whatever its variable is called, and 
     `version: 1\nname: shop\nprovider: local\n${engine}\ngroups: { all: { role: manager, machines: mg1 } }\n`,
   );
   const withPassword = (REG: string) => testDependencies(folder.path, { env: { WHO: "bob", REG } });
-  const { given } = await readGiven(source, { sets: [] }, nothingGiven, withPassword("hunter2"));
+  const { given } = await readVariables(source, { sets: [] }, noVariables, withPassword("hunter2"));
   expect(given).toEqual({ sets: [], env: { WHO: "bob" }, hidden: ["REG"] });
-  const { spec } = await readGiven(source, { sets: [] }, given, withPassword("hunter3"));
+  const { spec } = await readVariables(source, { sets: [] }, given, withPassword("hunter3"));
   expect(spec.engine.registries?.[0]?.password.reveal()).toBe("hunter3");
-  const typed = await readGiven(source, { sets: ["REG=hunter4"] }, given, withPassword(""));
+  const typed = await readVariables(source, { sets: ["REG=hunter4"] }, given, withPassword(""));
   expect(typed.given).toEqual(given);
 });

@@ -46,7 +46,7 @@ export const logOptions: readonly OptionSpec[] = [
   },
 ];
 
-/** The options before the command, and the words from the command on. */
+/** The options before the command, and the arguments from the command on. */
 export interface Leading {
   readonly options: readonly string[];
   readonly hosts: readonly string[];
@@ -82,9 +82,9 @@ export function splitLeading(argv: readonly string[]): Leading {
   const seen = { wantsHelp: false, wantsVersion: false };
   let index = 0;
   for (; index < argv.length; index += 1) {
-    const word = argv[index] ?? "";
-    if (!word.startsWith("-")) break;
-    const [name = word, inline] = splitInline(word);
+    const arg = argv[index] ?? "";
+    if (!arg.startsWith("-")) break;
+    const [name = arg, inline] = splitInline(arg);
     if (help.includes(name)) seen.wantsHelp = true;
     else if (version.includes(name)) seen.wantsVersion = true;
     else if (plain.includes(name)) options.push(name);
@@ -98,9 +98,9 @@ export function splitLeading(argv: readonly string[]): Leading {
   return { options, hosts, args: argv.slice(index), ...seen };
 }
 
-function splitInline(word: string): readonly [name: string, value: string | undefined] {
-  const equals = word.indexOf("=");
-  return word.startsWith("--") && equals > 0 ? [word.slice(0, equals), word.slice(equals + 1)] : [word, undefined];
+function splitInline(arg: string): readonly [name: string, value: string | undefined] {
+  const equals = arg.indexOf("=");
+  return arg.startsWith("--") && equals > 0 ? [arg.slice(0, equals), arg.slice(equals + 1)] : [arg, undefined];
 }
 
 function required(name: string, value: string | undefined): string {

@@ -23,7 +23,7 @@ export type Parsed =
       readonly typed: string | undefined;
     };
 
-/** What is parsed: a command with its entry in the table, and the words that the user typed. */
+/** What is parsed: a command with its entry in the table, and the arguments that the user typed. */
 export interface Typed {
   readonly entry: Entry;
   readonly definition: CliCommand;
@@ -36,7 +36,7 @@ export interface Typed {
 }
 
 /**
- * Parses the words of one command.
+ * Parses the arguments of one command.
  *
  * @throws BeltError `usage.invalid`, with the nearest known option if there is one.
  */
@@ -76,10 +76,10 @@ function takeRest(
 
 /** Refuses to take an option away from a remote command, as in `belt ssh node1 apt-get upgrade -y`. */
 function refuseAmbiguous({ entry, args }: Typed): void {
-  const [, second] = args.flatMap((word, index) =>
-    word.startsWith("-") || optionsWithValue.includes(args[index - 1] ?? "") ? [] : [index],
+  const [, second] = args.flatMap((arg, index) =>
+    arg.startsWith("-") || optionsWithValue.includes(args[index - 1] ?? "") ? [] : [index],
   );
-  const option = second === undefined ? undefined : args.slice(second).find((word) => word.startsWith("-"));
+  const option = second === undefined ? undefined : args.slice(second).find((arg) => arg.startsWith("-"));
   if (option === undefined) return;
   throw new BeltError("usage.invalid", `${option} could be an option of belt or of the command`, {
     hint: quoteCommand(["belt", entry.name, ...args.slice(0, second), "--", ...args.slice(second)]),
@@ -249,9 +249,9 @@ function typedOptions(command: Command, { options = [] }: CliCommand): readonly 
   });
 }
 
-function mayBeSecret(word: string): boolean {
-  const equals = word.indexOf("=");
-  return looksLikeCredential(word) || (equals > 0 && saysCredential(word.slice(0, equals)));
+function mayBeSecret(arg: string): boolean {
+  const equals = arg.indexOf("=");
+  return looksLikeCredential(arg) || (equals > 0 && saysCredential(arg.slice(0, equals)));
 }
 
 function isTyped(command: Command, option: Option): boolean {

@@ -69,23 +69,23 @@ function noSuchMachine(cluster: string, views: readonly MachineView[], missing: 
   });
 }
 
-/** The first word of a call whose usage requires one. */
+/** The first argument of a call whose usage requires one. */
 export function firstArgument(call: Call): string {
-  const [word] = call.args;
-  if (word === undefined) throw new BeltError("internal", "a required argument is missing");
-  return word;
+  const [arg] = call.args;
+  if (arg === undefined) throw new BeltError("internal", "a required argument is missing");
+  return arg;
 }
 
 /**
  * Parses `key=value` args.
  *
- * @throws BeltError `usage.invalid` for a word without a key or without `=`.
+ * @throws BeltError `usage.invalid` for an argument without a key or without `=`.
  */
 export function parseSettings(args: readonly string[], where: string): readonly Setting[] {
-  return args.map((word) => {
-    const equals = word.indexOf("=");
-    if (equals > 0) return { key: word.slice(0, equals), value: word.slice(equals + 1) };
-    throw new BeltError("usage.invalid", `${where}: "${word}" is not of the form key=value`, {
+  return args.map((arg) => {
+    const equals = arg.indexOf("=");
+    if (equals > 0) return { key: arg.slice(0, equals), value: arg.slice(equals + 1) };
+    throw new BeltError("usage.invalid", `${where}: "${arg}" is not of the form key=value`, {
       hint: `For example: ${where} region=sgp1`,
     });
   });

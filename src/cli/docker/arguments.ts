@@ -12,7 +12,7 @@ export interface TypedJoin {
   readonly listenAddress: string | undefined;
 }
 
-/** Options of the docker command itself that take a value in the next word (`docker --help`). */
+/** Options of the docker command itself that take a value in the next argument (`docker --help`). */
 const globalsWithValue = [
   "--config",
   "-c",
@@ -50,7 +50,7 @@ export function findSwarmJoin(args: readonly string[]): TypedJoin | undefined {
   const values = new Map(typed.map(({ rawName, value = "" }) => [rawName, value]));
   const token = values.get("--token");
   if (token === undefined) return undefined;
-  if (args.slice(0, start).some((word) => /^(-H|--host|-c|--context)/.test(word))) {
+  if (args.slice(0, start).some((arg) => /^(-H|--host|-c|--context)/.test(arg))) {
     throw new BeltError(
       "usage.invalid",
       "swarm join goes to the machine's own engine, not to another host or context",

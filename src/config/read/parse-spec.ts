@@ -22,7 +22,7 @@ export interface SpecInput {
   readonly text: string;
   /** The values for `${VAR}`. */
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** The words after each `--set`: see `parseSets`. */
+  /** The arguments after each `--set`: see `parseSets`. */
   readonly sets: readonly string[];
   /** Whether the file is only checked: credentials are then allowed where they would otherwise need the user's permission. */
   readonly onlyChecked?: boolean;

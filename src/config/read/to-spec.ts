@@ -1,4 +1,4 @@
-import { inTurn } from "../../util/async/serial.ts";
+import { rotated } from "../../util/async/serial.ts";
 import { parseRange } from "../../util/ranges/ranges.ts";
 import { Secret } from "../../util/secret.ts";
 import { parseDurationMs } from "../../util/text/durations.ts";
@@ -139,5 +139,5 @@ function hostOf(
 }
 
 function zonesOf({ zones }: Group, name: string, index: number): Pick<MachineSpec, "zones"> {
-  return zones.length === 0 ? {} : { zones: inTurn(zones, name, index).map(String) };
+  return zones.length === 0 ? {} : { zones: rotated(zones, name, index).map(String) };
 }

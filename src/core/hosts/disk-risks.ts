@@ -58,7 +58,7 @@ export async function inspectDisk(
 }
 
 /**
- * What is wrong with the managers' disks, in words: little space left, and slow writes if they are to be measured. Managers that do
+ * What is wrong with the managers' disks, as text: little space left, and slow writes if they are to be measured. Managers that do
  * not answer are left out.
  */
 export async function diskRisks(
@@ -93,7 +93,7 @@ export function requireRoom(name: string, freeMiB: number): void {
   });
 }
 
-/** What a disk means for a manager, in words. Pure. */
+/** What a disk means for a manager, as text. Pure. */
 export function risksOf(name: string, { freeMiB, writeMs = 0 }: DiskProbe): readonly string[] {
   return [
     ...(freeMiB < leastMiB ? [`${name} has only ${freeMiB} MiB free for its engine, which is a manager`] : []),

@@ -112,7 +112,7 @@ rm -rf "$new"`;
  * @param at when the state was copied.
  * @throws BeltError `ssh.*`
  */
-export async function placeSwarmState(
+export async function putSwarmState(
   connection: Connection,
   { rootFolder, archive, at }: { readonly rootFolder: string; readonly archive: Uint8Array; readonly at: string },
   signal: AbortSignal,

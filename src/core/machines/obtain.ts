@@ -8,7 +8,7 @@ import { type DesiredMachine, optionsOf, providerSpec } from "../desired.ts";
 import type { OpenProvider } from "../fleet.ts";
 import { nodesByMachine } from "../observe/identity.ts";
 import { querySwarm, readingDeadlineMs } from "../observe/query-swarm.ts";
-import { asItRuns } from "../observe/running-machine.ts";
+import { runningMachine } from "../observe/running-machine.ts";
 import { guardCount } from "../plan/guards.ts";
 import type { PhaseResult } from "../run/results.ts";
 import { bakeImage } from "./bake.ts";
@@ -144,7 +144,7 @@ export async function startStopped(
   if (!power) return { effect: "unchanged", machine };
   await context.journal.around("power", machine.name, () => power.start(machine, signal));
   emit(context, { event: "note", machine: machine.name, message: "was stopped; started" });
-  return { effect: "changed", machine: await asItRuns(context, machine, signal) };
+  return { effect: "changed", machine: await runningMachine(context, machine, signal) };
 }
 
 /**

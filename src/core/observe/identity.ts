@@ -19,7 +19,7 @@ const queryDeadlineMs = 3000;
 const maxAtOnce = 32;
 
 /** Reads an engine's own node from its info. A locked manager cannot read which one it is. */
-export function wordOf({ state, nodeId }: LocalSwarm): OwnWord {
+export function selfReportOf({ state, nodeId }: LocalSwarm): OwnWord {
   if (state === "locked") return { kind: "silent", why: "it waits for the unlock key" };
   return state === "inactive" || nodeId === "" ? { kind: "none" } : { kind: "node", nodeId };
 }
@@ -37,7 +37,7 @@ export async function queryOwnNode(
     const { swarm } = await withDeadline(deadline, context.deps.clock, signal, async (inner) =>
       (await reach(context, machine, inner)).engine.info(inner),
     );
-    return wordOf(swarm);
+    return selfReportOf(swarm);
   } catch (error) {
     signal.throwIfAborted();
     return { kind: "silent", why: messageOf(error), hasOtherKey: isBeltError(error, "ssh.host-key") };

@@ -7,9 +7,9 @@ import { type ClusterContext, type LiveCluster, machinesByName } from "../contex
 import { optionsOf } from "../desired.ts";
 import { hostFirewallProviders } from "./host-firewall-providers.ts";
 import { copiesAmong, isLeftBehind, nodesByMachine, queryDoubtful } from "./identity.ts";
+import { whenNodesKnown } from "./known-nodes.ts";
 import { type Leader, leaderIn } from "./leader.ts";
 import type { MachineView, Observed, OwnWord, WantedMake } from "./observed.ts";
-import { onceClear } from "./once-clear.ts";
 import { querySwarm, type SwarmAnswer } from "./query-swarm.ts";
 
 /** Observes the cluster: the providers' machines joined with the swarm's nodes. `deadlineMs` is for each manager's answer. */
@@ -57,10 +57,10 @@ async function observeWithAnswer(
 }
 
 /** {@link observe}, once the managers know the state of all running machines' nodes again: for choosing among them. */
-export async function observeClear(context: LiveCluster, signal: AbortSignal): Promise<Observed> {
+export async function observeKnownNodes(context: LiveCluster, signal: AbortSignal): Promise<Observed> {
   const nodesOf = ({ machines }: Observed) =>
     machines.flatMap(({ machine, node }) => (machine?.state.kind === "running" && node ? [node] : []));
-  return await onceClear(context, () => observe(context, true, signal), nodesOf, signal);
+  return await whenNodesKnown(context, () => observe(context, true, signal), nodesOf, signal);
 }
 
 /** The swarm's nodes, and what engines reported about themselves, by machine id. */

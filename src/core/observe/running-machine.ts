@@ -8,7 +8,7 @@ import { bootDeadlineMs, type ClusterContext } from "../context.ts";
  *
  * @throws BeltError `timeout`
  */
-export async function asItRuns(
+export async function runningMachine(
   { fleet, deps }: Pick<ClusterContext, "fleet" | "deps">,
   machine: Machine,
   signal: AbortSignal,

@@ -128,10 +128,10 @@ export function refuseBadEngines(versions: readonly string[], { allowBadEngine =
 export function refuseBadPin(
   { engine }: Pick<ClusterSpec, "engine">,
   changes: readonly Change[],
-  word: Allowing,
+  allowing: Allowing,
 ): void {
   if (engine.version !== undefined && changes.some(({ action }) => installing.has(action)))
-    refuseBadEngines([engine.version], word);
+    refuseBadEngines([engine.version], allowing);
 }
 
 /** Whether the cluster file lets engines come from Docker's repository. */

@@ -8,7 +8,7 @@ import { driftOf } from "./drift.ts";
 import { nodeName, staleNodesIn } from "./findings.ts";
 import { availabilityToSet, keysToDrop, wasCordoned } from "./owned-labels.ts";
 import type { Change, ChangeAction, Risk } from "./planned.ts";
-import { settingsToChange, wordsFor } from "./swarm-settings.ts";
+import { describeChange, settingsToChange } from "./swarm-settings.ts";
 
 /** Every action in the order in which `up` runs it: additions before removals. */
 export const changeActions: readonly ChangeAction[] = [
@@ -80,7 +80,7 @@ function configuring({ provider, what }: SharedChange): Change {
 }
 
 function swarmText({ swarm: desired }: ClusterSpec, { swarm }: Observed): readonly string[] {
-  return swarm ? wordsFor(swarm, settingsToChange(desired, swarm)) : [];
+  return swarm ? describeChange(swarm, settingsToChange(desired, swarm)) : [];
 }
 
 /** Managers join before workers, and leave after them. */

@@ -20,7 +20,7 @@ export function settingsToChange(spec: SwarmSpec, actual: SwarmSettings): LiveCh
 }
 
 /** {@link settingsToChange} as text, one sentence each. */
-export function wordsFor(actual: SwarmSettings, change: LiveChange): readonly string[] {
+export function describeChange(actual: SwarmSettings, change: LiveChange): readonly string[] {
   return keys.flatMap((key) => {
     const desired = change[key];
     return desired === undefined ? [] : [`${live[key](asText(key, actual[key]))}, should be ${asText(key, desired)}`];

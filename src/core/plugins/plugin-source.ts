@@ -3,7 +3,7 @@ import { z } from "zod";
 import { checkedPlugin } from "../../providers/define.ts";
 import type { ProviderPlugin } from "../../providers/provider.ts";
 import type { Home } from "../../state/home/home.ts";
-import type { FoundPlugin, PluginPlace, PluginSource, Trust } from "../../state/offered-provider.ts";
+import type { FoundPlugin, PluginLocation, PluginSource, Trust } from "../../state/offered-provider.ts";
 import type { Clock } from "../../util/async/clock.ts";
 import { BeltError, messageOf } from "../../util/errors.ts";
 import { contentsOf, filesBelow, kindOf, LinkOutside, realPath, type Selection } from "../../util/fs/file-contents.ts";
@@ -85,7 +85,7 @@ const prefix = "beltkit-provider-";
  * Finds the third-party providers for a folder, without running any: those that the cluster file names by path, then the packages
  * `beltkit-provider-NAME` in each `node_modules` from the folder upward. If a name repeats, the first one counts.
  */
-export async function findPlugins({ folder, paths }: PluginPlace): Promise<readonly FoundPlugin[]> {
+export async function findPlugins({ folder, paths }: PluginLocation): Promise<readonly FoundPlugin[]> {
   const found = new Map<string, FoundPlugin>();
   for (const [name, file] of Object.entries(paths)) {
     const full = path.resolve(folder, file);

@@ -3,15 +3,15 @@ import { isFileKey } from "../../config/schema/provider-blocks.ts";
 import type { ProviderPlugin } from "../../providers/provider.ts";
 import { providers as builtIn } from "../../providers/registry.ts";
 import type { Dependencies, ProviderRegistry, SpecSource } from "../../state/dependencies.ts";
-import type { OfferedProvider, PluginPlace } from "../../state/offered-provider.ts";
+import type { OfferedProvider, PluginLocation } from "../../state/offered-provider.ts";
 import { BeltError } from "../../util/errors.ts";
 
 /** Where to look for a cluster's third-party providers. */
 export function placeOf(
   source: SpecSource,
-  spec: { readonly providerPaths?: PluginPlace["paths"] | undefined },
+  spec: { readonly providerPaths?: PluginLocation["paths"] | undefined },
   cwd: string,
-): PluginPlace {
+): PluginLocation {
   const folder = source.kind === "file" ? path.dirname(source.path) : cwd;
   return { folder, paths: spec.providerPaths ?? {} };
 }
@@ -19,7 +19,7 @@ export function placeOf(
 /** The available providers: the built-in ones, and the third-party ones that are {@link isUsed used}. Runs none. */
 export async function registryFor(
   { providers, plugins }: Pick<Dependencies, "providers" | "plugins">,
-  place: PluginPlace,
+  place: PluginLocation,
 ): Promise<ProviderRegistry> {
   const registry = { ...providers };
   for (const one of (await plugins?.find(place)) ?? [])
@@ -44,7 +44,7 @@ export async function isUsed(offered: OfferedProvider, providers: ProviderRegist
  *
  * @throws BeltError `usage.invalid` for a reserved name.
  */
-export function withGiven(
+export function withPlugins(
   builtIn: ProviderRegistry,
   given: Readonly<Record<string, ProviderPlugin>>,
 ): ProviderRegistry {

@@ -1,7 +1,7 @@
 import path from "node:path";
 import { z } from "zod";
 import { type Home, makeHome } from "../../state/home/home.ts";
-import { jsonOrNothing } from "../../state/json.ts";
+import { parseJson } from "../../state/json.ts";
 import type { Standing, UntrustedProvider } from "../../state/offered-provider.ts";
 import type { Clock } from "../../util/async/clock.ts";
 import { inodeOf } from "../../util/fs/file-contents.ts";
@@ -45,7 +45,7 @@ export async function remember(
  * decide what its user trusts. An unreadable list is ignored too: the user is then asked again.
  */
 async function read(home: Home): Promise<readonly Entry[]> {
-  const document = file.safeParse(jsonOrNothing(await readTextIfThere(fileOf(home)))).data;
+  const document = file.safeParse(parseJson(await readTextIfThere(fileOf(home)))).data;
   return document && document.home === (await inodeOf(home.path)) ? document.trusted : [];
 }
 

@@ -25,12 +25,12 @@ export async function keepKeys(
   how: "look" | "write",
   signal: AbortSignal,
 ): Promise<KeysKept> {
-  const words = operators.flatMap(({ name, key, until, ended }) => [
+  const args = operators.flatMap(({ name, key, until, ended }) => [
     operatorComment(name),
     ended ? "" : String(Math.floor(Date.parse(until) / 1000)),
     key,
   ]);
-  const { code, stdout, stderr } = await connection.exec(["sh", "-s", "--", how, ...words], { stdin: script, signal });
+  const { code, stdout, stderr } = await connection.exec(["sh", "-s", "--", how, ...args], { stdin: script, signal });
   if (code !== 0)
     throw new BeltError(
       "ssh.command-failed",

@@ -228,7 +228,7 @@ async function bootstrap(
   signal: AbortSignal,
 ): Promise<HostFacts> {
   const { machine } = session;
-  const wall = firewalls.around(machine);
+  const hostFirewall = firewalls.around(machine);
   let wasActive: boolean | undefined;
   let isPostponed = false;
   const host: HostAtWork = {
@@ -238,13 +238,13 @@ async function bootstrap(
     before,
     isNode: role !== undefined,
     canRecover,
-    wall,
+    hostFirewall,
     ...(role && { swarmAddresses: (facts) => swarmAddresses(context.spec.swarm, machine, facts) }),
     engineChoice,
     beforeRestart: () => {
       if (wasActive) restarts.requireApproved(machine); // one that this command has started ran nothing before
     },
-    inTurn: (work) => restarts.restart(machine, work),
+    rolling: (work) => restarts.restart(machine, work),
     inPlace: async (work) => {
       await restarts.inPlace(machine, work);
       isPostponed = !restarts.isInStep(machine.name);
@@ -263,7 +263,7 @@ async function bootstrap(
   };
   const { spec } = context;
   const engine = (await restarts.keepsVersion(machine)) ? { ...spec.engine, version: undefined } : spec.engine;
-  const steps = wall ? stepsWithFirewall : bootstrapSteps;
+  const steps = hostFirewall ? stepsWithFirewall : bootstrapSteps;
   const { facts } = await runSteps({ ...context, spec: { ...spec, engine } }, host, steps, signal);
   if (restarts.isInStep(machine.name))
     await results.phase(machine.name, "host", async () => {

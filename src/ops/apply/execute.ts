@@ -27,7 +27,7 @@ import { keepSwarmSettings } from "../membership/swarm-settings.ts";
 import { closedWindow } from "../rollout/order.ts";
 import { closeRollout } from "../rollout/runner.ts";
 import { upgradeIn } from "../rollout/upgrade.ts";
-import { bringAbout, type Work } from "./bring-about.ts";
+import { bringUpAll, type Work } from "./bring-up-all.ts";
 import { replaceRolling } from "./replace.ts";
 
 /** What the executor needs beside the proposal. */
@@ -163,7 +163,7 @@ async function runPipelines(run: Run, signal: AbortSignal): Promise<void> {
   const { waiting } = upgradesIn(run);
   const found = { existing: machinesIn(observed), through, readings, unasked: unapproved(run), replaced: outdated };
   run.running = run.running.concat(
-    await bringAbout(context, machines, { ...found, waiting, results, overrides }, signal),
+    await bringUpAll(context, machines, { ...found, waiting, results, overrides }, signal),
   );
 }
 

@@ -12,6 +12,7 @@ import { hasHostFirewall, hostFirewallProviders } from "../../core/observe/host-
 import type { RunResults } from "../../core/run/results.ts";
 import type { Session } from "../../core/sessions.ts";
 import type { Machine } from "../../providers/provider.ts";
+import { once } from "../../util/async/concurrency.ts";
 
 /** The firewalls that beltkit manages on one command's hosts. */
 export interface Firewalls {
@@ -90,12 +91,4 @@ async function keepOthers(
   const names = new Set(tasks.map(({ name }) => name));
   const hosts = members.filter(({ name }) => !names.has(name));
   if (await keepFirewallsOf(context, { members, hosts }, signal)) results.changed = true;
-}
-
-function once<T>(make: () => Promise<T>): () => Promise<T> {
-  let made: Promise<T> | undefined;
-  return () => {
-    made ??= make();
-    return made;
-  };
 }

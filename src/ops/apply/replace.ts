@@ -12,7 +12,7 @@ import { reconcileRoles } from "../membership/reconcile-roles.ts";
 import { removeObserved } from "../membership/remove.ts";
 import { rollOrder } from "../rollout/order.ts";
 import { type RolloutKind, Runner } from "../rollout/runner.ts";
-import { bringAbout, type Work } from "./bring-about.ts";
+import { bringUpAll, type Work } from "./bring-up-all.ts";
 
 /**
  * Replaces machines by new ones of the same names, as a rollout. A surge machine joins first and takes
@@ -82,7 +82,7 @@ async function replaceOne(
 async function bring(context: ClusterContext, desired: MachineSpec, work: Work, signal: AbortSignal): Promise<void> {
   const existing = await machinesByName(context, signal);
   const through = isNodeSpec(desired) ? await leaderToJoin(context, existing, signal) : undefined;
-  await bringAbout(context, [desired], { ...work, existing, through }, signal);
+  await bringUpAll(context, [desired], { ...work, existing, through }, signal);
   refuseFailed(work);
 }
 

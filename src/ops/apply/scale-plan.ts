@@ -1,6 +1,6 @@
 import { type ClusterSpec, isNodeSpec } from "../../config/types.ts";
 import type { ClusterContext, SwarmContext } from "../../core/context.ts";
-import { observeClear } from "../../core/observe/observe.ts";
+import { observeKnownNodes } from "../../core/observe/observe.ts";
 import { type MachineView, machinesIn, type Observed } from "../../core/observe/observed.ts";
 import { querySwarm } from "../../core/observe/query-swarm.ts";
 import { looseNodes } from "../../core/plan/findings.ts";
@@ -56,7 +56,7 @@ export async function planScale(
   targets: readonly ScaleTarget[],
   signal: AbortSignal,
 ): Promise<ScalePlan> {
-  const observed = await observeClear(context, signal);
+  const observed = await observeKnownNodes(context, signal);
   const groups = groupsOf(context);
   const taken = new Set([...groups.values()].flat().concat(observed.machines.map(({ name }) => name)));
   const scene: Scene = { observed, taken, spec: context.spec, tasks: await taskCounts(context, observed, signal) };

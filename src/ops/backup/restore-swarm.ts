@@ -11,7 +11,7 @@ import { swarmAddresses } from "../../core/hosts/advertise.ts";
 import { recordRunning } from "../../core/hosts/cluster-engine.ts";
 import { readHostFacts } from "../../core/hosts/inspect/host-facts.ts";
 import { hasSecondEngine } from "../../core/hosts/second-engine.ts";
-import { openNodeKey, placeSwarmState, swarmTraces, usualRoot } from "../../core/hosts/swarm-state.ts";
+import { openNodeKey, putSwarmState, swarmTraces, usualRoot } from "../../core/hosts/swarm-state.ts";
 import { parseText } from "../../core/load-spec.ts";
 import { leaderAmong } from "../../core/observe/leader.ts";
 import type { Allowing } from "../../core/plan/known-bad.ts";
@@ -295,7 +295,7 @@ async function startFrom(
         const archive = Buffer.from(backup.archive, "base64");
         const isMoved = backup.address !== addresses.advertiseAddress; // then it sends its snapshot to a second engine
         if (isMoved && !allowBadEngine) await upgradeSender(context, session, archive, signal);
-        await placeSwarmState(connection, { rootFolder, archive, at: backup.at }, signal);
+        await putSwarmState(connection, { rootFolder, archive, at: backup.at }, signal);
       }
       const unlockKeys = backup.unlockKey === undefined ? [] : [new Secret(backup.unlockKey)];
       const autolock = unlockKeys.length > 0;

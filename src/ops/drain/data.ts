@@ -127,7 +127,7 @@ function isSystem(path: string, rootFolder: string): boolean {
   return systemPaths.test(path) || systemTrees.test(path) || [rootFolder, "/var/lib/docker"].some(isEngines);
 }
 
-/** What it is, in words: `volume pgdata`. */
+/** What it is, as text: `volume pgdata`. */
 export function titleOf({ kind, name, users: [user] }: Holding): string {
   if (kind !== "anonymous") return visibleLine(`${kind === "bind" ? "bind mount" : "volume"} ${name}`);
   return visibleLine(`anonymous volume ${user ? `${name.slice(0, 12)} at ${user.mount.target}` : name}`);

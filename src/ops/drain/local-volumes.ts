@@ -160,7 +160,7 @@ export interface LocalVolume {
   readonly bytes?: number | undefined;
   /** Whether a running container mounts it. */
   readonly isInUse?: boolean;
-  /** All of this in words: `volume pgdata (service db, 1.5 GiB)`. */
+  /** All of this as text: `volume pgdata (service db, 1.5 GiB)`. */
   readonly description?: string;
 }
 

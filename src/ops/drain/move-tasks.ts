@@ -1,5 +1,5 @@
 import { emit } from "../../core/context.ts";
-import { onceClear } from "../../core/observe/once-clear.ts";
+import { whenNodesKnown } from "../../core/observe/known-nodes.ts";
 import { cordonLabel } from "../../core/plan/owned-labels.ts";
 import { nodeNow } from "../../core/run/node-wait.ts";
 import type { Engine, NodeUpdate, SwarmNode, SwarmService } from "../../swarm/engine.ts";
@@ -12,7 +12,7 @@ import { poll } from "../../util/async/wait.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
-import { beginMs, longDelayMs, type Recorder, restoreSpecs, sendAway, stopwatch } from "./service-specs.ts";
+import { beginMs, excludeNodes, longDelayMs, type Recorder, restoreSpecs, stopwatch } from "./service-specs.ts";
 
 /** How long new tasks may take to run elsewhere, unless the user says otherwise. */
 const startDeadlineMs = 300_000;
@@ -186,8 +186,12 @@ async function moveTasks(
     if (!isPaused && due.length > 0) await changeEach(context, { manager, nodes }, paused, signal);
     isPaused ||= due.length > 0;
     for (const [again, services] of Map.groupBy(due, ({ id }) => sent.get(id) ?? 0)) {
-      const away = { nodeIds: [...leaving], tasks: only ? (left.get(only.id) ?? 1) : 0, ...(again > 0 && { again }) };
-      for (const id of await sendAway(context, { manager, services, away }, signal)) sent.set(id, again + 1);
+      const exclusion = {
+        nodeIds: [...leaving],
+        tasks: only ? (left.get(only.id) ?? 1) : 0,
+        ...(again > 0 && { again }),
+      };
+      for (const id of await excludeNodes(context, { manager, services, exclusion }, signal)) sent.set(id, again + 1);
     }
     return left.values().reduce((sum, tasks) => sum + tasks, 0);
   };
@@ -218,7 +222,7 @@ export async function readWorkload(
     ]);
     return { services, tasks, nodes };
   };
-  return await onceClear(
+  return await whenNodesKnown(
     context,
     () => retry(election, context.deps, signal, read),
     ({ nodes }) => nodes,

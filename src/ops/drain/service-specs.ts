@@ -3,8 +3,8 @@ import type { Engine, RawObject, ServiceSpecs, SwarmNode, SwarmService } from ".
 import { election } from "../../swarm/managers.ts";
 import { isHalfway, isOwnerUpdating } from "../../swarm/tasks/moving.ts";
 import {
-  type Away,
-  awaySpec,
+  type Exclusion,
+  excludingSpec,
   isOwnersUpdate,
   keepingPrevious,
   nodesLeft,
@@ -66,9 +66,9 @@ export function stopwatch({ clock }: Recorder["deps"]): (key: string, isSo: bool
  *
  * @returns the ids of the services that were changed: not those that someone else has just updated.
  */
-export async function sendAway(
+export async function excludeNodes(
   context: Recorder,
-  { away, manager, services }: Changing & { readonly away: Away },
+  { exclusion, manager, services }: Changing & { readonly exclusion: Exclusion },
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   // A write of its own: if the engine rolls the move back, it returns to this spec and forgets the one before.
@@ -84,7 +84,12 @@ export async function sendAway(
   const updated = services.filter(({ isOwnersUpdate, note }) => isOwnersUpdate && note !== "current");
   await rewriteAll(context, { manager, services: updated }, keep, signal);
   const rest = services.map((one) => (updated.includes(one) ? { ...one, isOwnersUpdate: false } : one));
-  return await rewriteAll(context, { manager, services: rest }, (now) => awaySpec(keepingPrevious(now), away), signal);
+  return await rewriteAll(
+    context,
+    { manager, services: rest },
+    (now) => excludingSpec(keepingPrevious(now), exclusion),
+    signal,
+  );
 }
 
 /** What {@link restoreSpecs} did. */

@@ -181,8 +181,8 @@ export async function promote(
   { manager, node, view, allowBadEngine }: NodeAtHand & Allowing,
   signal: AbortSignal,
 ): Promise<void> {
-  const word = await queryOwnNode(context, view.machine, signal);
-  if (word.kind === "none" || (word.kind === "node" && word.nodeId !== node.id))
+  const report = await queryOwnNode(context, view.machine, signal);
+  if (report.kind === "none" || (report.kind === "node" && report.nodeId !== node.id))
     throw new BeltError("swarm.not-in", `${view.name} has left the swarm on its own: it is no longer node ${node.id}`, {
       hint: "belt up joins it again.",
     });

@@ -39,7 +39,7 @@ export function hasLargeSnapshot(archive: Buffer): boolean {
   return false;
 }
 
-/** The leader's snapshot in words, unless it is known to be small. */
+/** The leader's snapshot as text, unless it is known to be small. */
 async function snapshotAtRisk(
   context: LiveCluster,
   nodes: readonly SwarmNode[],

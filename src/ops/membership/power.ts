@@ -152,11 +152,11 @@ async function switchPower(
   if (action === "start" && machine.state.kind === "running")
     return { effect: "unchanged", detail: "is already running" };
   if (action === "stop" && stopped) return { effect: "unchanged", detail: "is already stopped" };
-  const verb = action === "restart" && stopped ? "start" : action;
+  const method = action === "restart" && stopped ? "start" : action;
   await holdUnlockKey(context, { machine, node }, signal);
   await context.journal.around("power", machine.name, async () => {
     await context.sessions.drop(machine); // only now: the lock in the swarm may have been taken over this connection
-    await power[verb](machine, signal);
+    await power[method](machine, signal);
   });
   if (action === "stop") return { effect: "changed", detail: "stopped" };
   const { engine, certified } = await reachAgain(context, machine, signal);

@@ -7,7 +7,7 @@ import { settingsDigests } from "../../core/hosts/settings-drift.ts";
 import { certificates } from "../../core/hosts/steps/certificates.ts";
 import { managerNow } from "../../core/observe/manager-client.ts";
 import { observe } from "../../core/observe/observe.ts";
-import { asItRuns } from "../../core/observe/running-machine.ts";
+import { runningMachine } from "../../core/observe/running-machine.ts";
 import { settingsLabel } from "../../core/plan/owned-labels.ts";
 import { type PresentView, pickAgain } from "../../core/plan/pick.ts";
 import { until } from "../../core/run/node-wait.ts";
@@ -39,7 +39,7 @@ export async function reachAgain(
   machine: Machine,
   signal: AbortSignal,
 ): Promise<Session & { readonly certified: Certified | undefined }> {
-  const now = await asItRuns(context, machine, signal);
+  const now = await runningMachine(context, machine, signal);
   const session = await context.sessions.open(now, bootDeadlineMs, signal);
   const isElsewhere = now.publicAddress !== machine.publicAddress;
   const { spec, journal } = context;

@@ -11,7 +11,7 @@ import { poll } from "../../util/async/wait.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 
 /** How many hosts are released at a time. */
-const sideBySide = 16;
+const maxAtOnce = 16;
 
 /** How long an engine may take to start a swarm, in milliseconds. */
 const initMs = 30_000;
@@ -35,7 +35,7 @@ export async function releaseMachines(
   const ours = new Set(all.flatMap(({ privateAddress, publicAddress }) => [privateAddress, publicAddress]));
   for (const { name, given } of machines)
     if (given?.taken && given.abandoned) emit(context, { event: "note", machine: name, message: leftBehind });
-  const results = await mapBounded(taken, sideBySide, (machine) => release(context, { machine, ours }, signal));
+  const results = await mapBounded(taken, maxAtOnce, (machine) => release(context, { machine, ours }, signal));
   signal.throwIfAborted();
   return taken.flatMap((machine, index): readonly RemoveOutcome[] => {
     const result = results[index];

@@ -1,7 +1,7 @@
 import { type ClusterContext, emit, type SwarmContext } from "../../core/context.ts";
 import type { Leader } from "../../core/observe/leader.ts";
 import { querySwarm, readingDeadlineMs, type SwarmAnswer } from "../../core/observe/query-swarm.ts";
-import { settingsToChange, wordsFor } from "../../core/plan/swarm-settings.ts";
+import { describeChange, settingsToChange } from "../../core/plan/swarm-settings.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { SwarmObject, SwarmSettings } from "../../swarm/engine.ts";
 import { throughElection } from "../../swarm/managers.ts";
@@ -51,11 +51,11 @@ export async function keepSwarmSettings(
   const { settings } = swarm;
   await remember(context, settings);
   const change = mayChange ? settingsToChange(context.spec.swarm, settings) : {};
-  const words = wordsFor(settings, change);
-  if (words.length > 0)
+  const changes = describeChange(settings, change);
+  if (changes.length > 0)
     await context.journal.around("update", name, () => patiently(() => engine.swarm.configure(change, signal)));
   if (change.autolock ?? settings.autolock) await rememberUnlockKey(context, engine, signal);
-  if (words.length === 0) return { swarm, isChanged: false };
-  emit(context, { event: "note", message: `the swarm is changed: ${words.join("; ")}` });
+  if (changes.length === 0) return { swarm, isChanged: false };
+  emit(context, { event: "note", message: `the swarm is changed: ${changes.join("; ")}` });
   return { swarm, isChanged: true };
 }

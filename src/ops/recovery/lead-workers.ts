@@ -10,7 +10,7 @@ import { hostIn } from "../../swarm/ports.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 
 /** How many workers are led at a time. */
-const sideBySide = 32;
+const maxAtOnce = 32;
 
 /** How long a worker may take to answer, in milliseconds. */
 const answerMs = 60_000;
@@ -37,7 +37,7 @@ export async function leadWorkers(
   }: { readonly machines: readonly Machine[]; readonly results: RunResults; readonly swarm: Restored },
   signal: AbortSignal,
 ): Promise<void> {
-  await mapBounded(machines, sideBySide, (machine) =>
+  await mapBounded(machines, maxAtOnce, (machine) =>
     results.phase(machine.name, "node", () => leadWorker(context, machine, swarm, signal)),
   );
   signal.throwIfAborted();
@@ -62,7 +62,7 @@ export async function pointWorkers(
   signal: AbortSignal,
 ): Promise<() => Promise<unknown>> {
   const pointed: Connection[] = [];
-  await mapBounded(machines, sideBySide, async (machine) => {
+  await mapBounded(machines, maxAtOnce, async (machine) => {
     const { connection, engine } = await reach(context, machine, signal, timeoutMs);
     const { swarm } = await engine.info(signal);
     if (!isWorker(swarm)) return;
@@ -70,7 +70,7 @@ export async function pointWorkers(
     await pointWorker(connection, swarm, manager, signal);
   });
   signal.throwIfAborted();
-  return () => mapBounded(pointed, sideBySide, (connection) => endRedirection(connection, signal));
+  return () => mapBounded(pointed, maxAtOnce, (connection) => endRedirection(connection, signal));
 }
 
 function isWorker({ state, isManager }: LocalSwarm): boolean {

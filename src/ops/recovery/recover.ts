@@ -122,7 +122,7 @@ async function switchOn(work: Work, signal: AbortSignal): Promise<void> {
       results.phase(machine.name, "power", () => applyPower(context, "start", { machine }, signal)),
     ),
     ...locked.map((machine) => results.phase(machine.name, "node", () => unlockManager(context, machine, signal))),
-    restartSilent(work, signal),
+    restartUnreachable(work, signal),
   ]);
   signal.throwIfAborted();
 }
@@ -131,7 +131,7 @@ async function switchOn(work: Work, signal: AbortSignal): Promise<void> {
  * Restarts silent managers one at a time, and no more after a failure: from here, a healthy swarm behind a closed network looks the
  * same. Once a manager answers, only those are restarted that it does not reach either.
  */
-async function restartSilent(work: Work, signal: AbortSignal): Promise<void> {
+async function restartUnreachable(work: Work, signal: AbortSignal): Promise<void> {
   const { context, results } = work;
   for (const [index, machine] of (await machinesFor(work, "restart", signal)).entries()) {
     if (index > 0 && (await staysReachable(context, machine, signal))) continue;

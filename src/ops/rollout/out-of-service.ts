@@ -6,8 +6,8 @@ import {
   machinesByName,
   reach,
 } from "../../core/context.ts";
+import { whenNodesKnown } from "../../core/observe/known-nodes.ts";
 import { type ManagerClient, managerAmong, managerNow } from "../../core/observe/manager-client.ts";
-import { onceClear } from "../../core/observe/once-clear.ts";
 import type { Allowing } from "../../core/plan/known-bad.ts";
 import { beforeCordon, cordonLabel, noteOf, wasCordoned } from "../../core/plan/owned-labels.ts";
 import type { PresentView } from "../../core/plan/pick.ts";
@@ -218,7 +218,7 @@ async function uncordon(
   signal: AbortSignal,
 ): Promise<void> {
   const manager = await findManager(signal);
-  const now = await onceClear(
+  const now = await whenNodesKnown(
     context,
     () => nodeNow(manager, node, signal),
     (seen) => [seen],

@@ -1,7 +1,7 @@
 import { rolloutOf } from "../../config/types.ts";
 import { emit, type HostKeeper, type LiveCluster, machinesByName } from "../../core/context.ts";
 import { managerNow } from "../../core/observe/manager-client.ts";
-import { observeClear } from "../../core/observe/observe.ts";
+import { observeKnownNodes } from "../../core/observe/observe.ts";
 import type { Observed } from "../../core/observe/observed.ts";
 import { enforce, type GuardedChange, judgeManagers } from "../../core/plan/guards.ts";
 import { type PresentView, pickAgain } from "../../core/plan/pick.ts";
@@ -141,7 +141,7 @@ export class Runner {
     this.#results = results;
   }
 
-  /** Who has paused it, in words. */
+  /** Who has paused it, as text. */
   get pausedBy(): string | undefined {
     return this.#pause?.by;
   }
@@ -224,7 +224,7 @@ export class Runner {
   /** Changes the next of these machines, unless the rollout pauses or halts instead. @throws BeltError `guard.*` */
   async step(left: readonly Machine[], signal: AbortSignal): Promise<void> {
     const context = this.#context;
-    const observed = await observeClear(context, signal); // the leader may be another one by now
+    const observed = await observeKnownNodes(context, signal); // the leader may be another one by now
     const views = pickAgain(left, observed.machines);
     const gone = left.filter(({ id }) => !views.some(({ machine }) => machine.id === id));
     for (const { name } of gone) await this.#report(name, async () => throwGone(name)).catch(this.#fail(name));
@@ -287,7 +287,7 @@ export class Runner {
     if (this.#policy.repairs && !observed.nodes) return;
     let report = judgeManagers(guard, next, observed);
     const isPossible = async (): Promise<boolean> => {
-      const now = await observeClear(this.#context, signal);
+      const now = await observeKnownNodes(this.#context, signal);
       report = judgeManagers(guard, pickAgain(machinesOf(next), now.machines), now);
       return report.verdict !== "refused";
     };

@@ -1,4 +1,4 @@
-import { inTurn } from "../../util/async/serial.ts";
+import { rotated } from "../../util/async/serial.ts";
 import type { Machine, PlannedMachine } from "../provider.ts";
 
 /** The size that a cloud sells for each amount of memory in MiB, smallest first. */
@@ -37,7 +37,7 @@ export function zonesRoundRobin(
   zonesInFile: readonly string[],
   all: readonly string[],
 ): readonly string[] {
-  return isKeptApart(machine, zonesInFile) ? inTurn(all, machine.name) : all;
+  return isKeptApart(machine, zonesInFile) ? rotated(all, machine.name) : all;
 }
 
 /** Whether several managers are to be created. */

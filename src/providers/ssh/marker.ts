@@ -1,6 +1,7 @@
 import { z } from "zod";
 import type { Connection } from "../../ssh/connection.ts";
 import { BeltError } from "../../util/errors.ts";
+import { parseJson } from "../../util/text/json.ts";
 
 const markerFolder = "/etc/beltkit";
 
@@ -53,7 +54,7 @@ export function markerText(marker: Marker): string {
 /** Parses a marker; `undefined` if there is none. @throws BeltError `state.damaged`, `state.newer` naming the host. */
 export function parseMarker(name: string, text: string): Marker | undefined {
   if (text.trim() === "") return undefined;
-  const document = jsonOf(text);
+  const document = parseJson(text);
   const parsed = schema.safeParse(document);
   if (parsed.success) return parsed.data;
   const version = z.object({ version: z.number() }).safeParse(document);
@@ -71,12 +72,4 @@ export function parseMarker(name: string, text: string): Marker | undefined {
 export async function readMarker(connection: Connection, signal: AbortSignal): Promise<Marker | undefined> {
   const result = await connection.exec(["sh", "-c", printMarker], { signal });
   return parseMarker(connection.name, result.stdout);
-}
-
-function jsonOf(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }

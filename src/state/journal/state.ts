@@ -260,7 +260,7 @@ export class JournalFold {
 }
 
 /**
- * The values that a cluster was brought up with, in addition to its file: the words of `--set`, and the environment variables
+ * The values that a cluster was brought up with, in addition to its file: the arguments of `--set`, and the environment variables
  * that the file uses, `null` for one that was not set. Of values that look like credentials, only the name is stored.
  */
 export interface Given {

@@ -16,7 +16,7 @@ import { poll, waitFor } from "../../util/async/wait.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { randomHex } from "../../util/random.ts";
 import type { OpenIntent } from "../journal/state.ts";
-import type { Claim, Holder, Lock, LockPlace, LockRequester } from "../store.ts";
+import type { Claim, Holder, Lock, LockRequester, LockStore } from "../store.ts";
 import { hasEnded, heldBy } from "./folder-lock.ts";
 
 /** How often the lock in the swarm is renewed while it is held. */
@@ -32,10 +32,10 @@ const unreleased = new Set<string>();
 /** The lock of the current command; none while nothing is being changed. */
 export class HeldLock {
   /** Where the lock is kept. */
-  readonly place: LockPlace;
+  readonly place: LockStore;
   #lock: ClusterLock | undefined;
 
-  constructor(place: LockPlace) {
+  constructor(place: LockStore) {
     this.place = place;
   }
 
@@ -72,7 +72,7 @@ export class HeldLock {
  *   have held it since, or if the lease cannot be renewed. Otherwise it carries on, as it may be the repair.
  */
 export async function takeClusterLock(
-  place: LockPlace,
+  place: LockStore,
   claim: Claim,
   requester: LockRequester,
   isStrict = false,

@@ -15,7 +15,7 @@ import {
 } from "../../util/fs/files.ts";
 import { pathExists } from "../../util/fs/host-files.ts";
 import { bootId, processStartTime } from "../../util/process/liveness.ts";
-import { jsonOrNothing } from "../json.ts";
+import { parseJson } from "../../util/text/json.ts";
 import type { Claim, Holder, Lock, LockRequester, SeenLock } from "../store.ts";
 
 const holderSchema = z.object({
@@ -76,7 +76,7 @@ async function isAlive(file: string, seen: SeenLock, requester: LockRequester): 
 
 /** The current lock; `undefined` if nobody holds it. */
 export async function readLock(file: string, requester: LockRequester): Promise<SeenLock | undefined> {
-  const holder = holderSchema.safeParse(jsonOrNothing(await readTextIfThere(file))).data; // nobody holds what no version wrote
+  const holder = holderSchema.safeParse(parseJson(await readTextIfThere(file))).data; // nobody holds what no version wrote
   const beatMs = await changedAt(file);
   if (holder === undefined || beatMs === undefined) return undefined;
   if (await hasEnded(holder, requester)) return { ...holder, beatMs, owner: "gone" };

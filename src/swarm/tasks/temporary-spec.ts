@@ -13,7 +13,7 @@ const noteLabel = "belt.away";
 const previousLabel = "belt.previous";
 
 /** Which nodes a service's tasks should leave. */
-export interface Away {
+export interface Exclusion {
   readonly nodeIds: readonly string[];
   /** How many tasks move before the update rests, so that the spec can be restored. 0 for all. */
   readonly tasks: number;
@@ -22,7 +22,7 @@ export interface Away {
 }
 
 /** What {@link noteLabel} holds. */
-interface Note extends Away {
+interface Note extends Exclusion {
   readonly before: RawObject;
   /** Absent in the notes of 0.1.0, which replaced all update settings. */
   readonly keepsPace?: boolean;
@@ -41,13 +41,13 @@ const usualSettings = { Parallelism: 1, FailureAction: "pause", MaxFailureRatio:
  * the engine replaces only tasks whose node no longer fits. Pace and failure action stay the owner's, because any update that is made
  * meanwhile inherits them.
  */
-export function awaySpec(spec: RawObject, away: Away): RawObject {
+export function excludingSpec(spec: RawObject, exclusion: Exclusion): RawObject {
   const own = ownSpec(spec);
-  const note = { ...away, keepsPace: true, before: changedPart(own) };
-  return withPart(withLabel(own, noteLabel, JSON.stringify(note)), partAway(note));
+  const note = { ...exclusion, keepsPace: true, before: changedPart(own) };
+  return withPart(withLabel(own, noteLabel, JSON.stringify(note)), partExcluded(note));
 }
 
-/** A service's spec without what {@link awaySpec} changed, with everything that was changed since. */
+/** A service's spec without what {@link excludingSpec} changed, with everything that was changed since. */
 export function ownSpec(spec: RawObject): RawObject {
   const text = objectAt(spec, "Labels")[noteLabel];
   if (typeof text !== "string") return spec;
@@ -55,14 +55,14 @@ export function ownSpec(spec: RawObject): RawObject {
   const own = withLabel(spec, noteLabel, undefined);
   if (!note) return own;
   const now = changedPart(spec);
-  const restored = Object.entries(partAway(note)).map(([key, ours]) => {
+  const restored = Object.entries(partExcluded(note)).map(([key, ours]) => {
     const isPartly = key !== "Placement" && !isDeepStrictEqual(now[key], ours);
     return [key, undo(now[key], ours, isPartly ? (note.before[key] ?? usualSettings) : note.before[key])];
   });
   return withPart(own, { ...now, ...Object.fromEntries(restored) });
 }
 
-/** Whether the labels of a spec have the note of {@link awaySpec}. */
+/** Whether the labels of a spec have the note of {@link excludingSpec}. */
 export function isNoted(labels: RawObject | undefined): boolean {
   return labels?.[noteLabel] !== undefined;
 }
@@ -125,7 +125,7 @@ function withPart(spec: RawObject, { Placement, UpdateConfig, RollbackConfig }: 
   return present({ ...spec, TaskTemplate, UpdateConfig, RollbackConfig });
 }
 
-function partAway({ before, nodeIds, tasks, keepsPace }: Note): RawObject {
+function partExcluded({ before, nodeIds, tasks, keepsPace }: Note): RawObject {
   const placement = objectAt(before, "Placement");
   const { Constraints: constraints } = placement;
   const own = Array.isArray(constraints) ? constraints : [];

@@ -6,9 +6,9 @@ declare global {
 }
 
 /** The value of a JSON text; `undefined` if it is none. */
-export function parseJson(text: string): unknown {
+export function parseJson(text: string | undefined): unknown {
   try {
-    return JSON.parse(text);
+    return JSON.parse(text ?? "");
   } catch {
     return undefined;
   }

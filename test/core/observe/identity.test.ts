@@ -1,6 +1,12 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { copiesAmong, isDoubtful, isLeftBehind, nodesByMachine, wordOf } from "../../../src/core/observe/identity.ts";
+import {
+  copiesAmong,
+  isDoubtful,
+  isLeftBehind,
+  nodesByMachine,
+  selfReportOf,
+} from "../../../src/core/observe/identity.ts";
 import type { OwnWord } from "../../../src/core/observe/observed.ts";
 import type { Machine } from "../../../src/providers/provider.ts";
 import type { SwarmNode } from "../../../src/swarm/engine.ts";
@@ -30,7 +36,7 @@ const nameOf = (id: string): string => id.replace("machine-", "");
 
 it("takes a locked manager, which cannot tell its node, for the node that is linked to it", () => {
   const locked = { state: "locked", nodeId: "", nodeAddress: "", isManager: false, error: "", managers: [] } as const;
-  const words = new Map([[a.id, wordOf({ ...locked, swarmId: undefined })]]);
+  const words = new Map([[a.id, selfReportOf({ ...locked, swarmId: undefined })]]);
   expect(nodesByMachine([a], [node("a", { status: "down" })], words).get(a.id)?.id).toBe("node-a");
 });
 

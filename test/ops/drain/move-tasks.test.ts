@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { drainedByHand } from "../../../src/ops/drain/empty.ts";
 import { changeEach, type Evacuation, evacuate } from "../../../src/ops/drain/move-tasks.ts";
 import { openJournal } from "../../../src/state/journal/journal.ts";
-import { awaySpec, ownersSpec } from "../../../src/swarm/tasks/temporary-spec.ts";
+import { excludingSpec, ownersSpec } from "../../../src/swarm/tasks/temporary-spec.ts";
 import { testDependencies } from "../../support/dependencies.ts";
 import { JumpingClock } from "../../support/jumping-clock.ts";
 import { memoryStore } from "../../support/memory-store.ts";
@@ -147,7 +147,7 @@ describe("evacuating nodes", () => {
     "continues with %s after a kill in the middle, whatever was to be evacuated",
     async (name) => {
       const { go, specs, now, before, write } = await scene();
-      write((spec) => awaySpec(spec, { nodeIds: ["n-node1"], tasks: 0 }));
+      write((spec) => excludingSpec(spec, { nodeIds: ["n-node1"], tasks: 0 }));
       await go([name]);
       expect(now()).toMatchObject({ fewest: whole });
       expect(specs()).toEqual(before);
@@ -158,7 +158,7 @@ describe("evacuating nodes", () => {
     const { go, now, swarm, clock } = await scene();
     swarm.run("many", ["node1", "node1", "node1"], { UpdateConfig: update });
     const { "id-many": many, ...others } = swarm.state.services;
-    const away = withSpec(many, awaySpec(many.spec, { nodeIds: ["n-node1"], tasks: 0 }));
+    const away = withSpec(many, excludingSpec(many.spec, { nodeIds: ["n-node1"], tasks: 0 }));
     swarm.change({ services: { ...others, "id-many": away } });
     await clock.sleep(1000, signal);
     await go(["node1"]);

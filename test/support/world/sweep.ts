@@ -33,7 +33,7 @@ export async function madeOf(folder: string, workers: string): Promise<void> {
 }
 
 /** How many runs go on at a time. */
-const sideBySide = 2;
+const maxAtOnce = 2;
 /** How often points that other runs passed by in another order are tried again. */
 const extraRounds = 4;
 
@@ -55,7 +55,7 @@ export async function sweepKills(sweep: Sweep): Promise<void> {
   ]);
   let kills = 0;
   for (let round = 0; round <= extraRounds && missing.size > 0; round += 1) {
-    const results = await mapBounded(all, sideBySide, async (kill) => {
+    const results = await mapBounded(all, maxAtOnce, async (kill) => {
       await using own = await temporaryFolder();
       return await killAndMend(path.join(own.path, "world"), base, { sweep, kill });
     });

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { describe, expect, it } from "vitest";
 import type { RawObject } from "../../../src/swarm/engine.ts";
 import {
-  awaySpec,
+  excludingSpec,
   keepingPrevious,
   ownersPrevious,
   ownSpec,
@@ -30,7 +30,7 @@ const constraints = (spec: RawObject): unknown => at(spec, "TaskTemplate", "Plac
 
 describe("a spec that sends tasks away", () => {
   it("excludes the nodes, starts new tasks first, and keeps the pace", () => {
-    const away = awaySpec(full, { nodeIds: ["n1", "n2"], tasks: 0 });
+    const away = excludingSpec(full, { nodeIds: ["n1", "n2"], tasks: 0 });
     expect(constraints(away)).toEqual(["node.role==worker", "node.id!=n1", "node.id!=n2"]);
     expect(at(away, "TaskTemplate", "Placement", "MaxReplicas")).toBe(3);
     expect(at(away, "UpdateConfig")).toEqual({ ...update, Order: "start-first" });
@@ -43,14 +43,16 @@ describe("a spec that sends tasks away", () => {
     ["one with all of it", full],
     ["one with empty parts", { ...plain, UpdateConfig: null, TaskTemplate: { Placement: {} } }],
   ])("gives back the own spec exactly: %s", (_, spec) => {
-    expect(JSON.stringify(ownSpec(awaySpec(spec, { nodeIds: ["n1", "n2"], tasks: 0 })))).toBe(JSON.stringify(spec));
-    const twice = awaySpec(awaySpec(spec, { nodeIds: ["n1"], tasks: 2 }), { nodeIds: ["n3"], tasks: 0 });
-    expect(twice).toEqual(awaySpec(spec, { nodeIds: ["n3"], tasks: 0 }));
+    expect(JSON.stringify(ownSpec(excludingSpec(spec, { nodeIds: ["n1", "n2"], tasks: 0 })))).toBe(
+      JSON.stringify(spec),
+    );
+    const twice = excludingSpec(excludingSpec(spec, { nodeIds: ["n1"], tasks: 2 }), { nodeIds: ["n3"], tasks: 0 });
+    expect(twice).toEqual(excludingSpec(spec, { nodeIds: ["n3"], tasks: 0 }));
     expect(ownSpec(spec)).toBe(spec);
   });
 
   it("keeps what its owner has changed in the meantime, wherever that is", () => {
-    const away = awaySpec(full, { nodeIds: ["n2"], tasks: 0 });
+    const away = excludingSpec(full, { nodeIds: ["n2"], tasks: 0 });
     const changed = {
       ...away,
       Mode: { Replicated: { Replicas: 9 } },
@@ -85,7 +87,7 @@ describe("a spec that sends tasks away", () => {
   });
 
   it("is also replaced as the one that a rollback would restore", () => {
-    const away = awaySpec(full, { nodeIds: ["n2"], tasks: 0 });
+    const away = excludingSpec(full, { nodeIds: ["n2"], tasks: 0 });
     expect(specToRestore({ id: "s1", spec: away, previous: full })).toEqual(full);
     expect(specToRestore({ id: "s1", spec: full, previous: away })).toBe(full);
     expect(specToRestore({ id: "s1", spec: full, previous: full })).toBeUndefined();
@@ -100,7 +102,7 @@ describe("the owner's previous spec", () => {
 
   it("comes back exactly, also during a move, and from an engine that adds unset fields", () => {
     expect(JSON.stringify(ownersPrevious({ id: "s1", spec, previous: spec }))).toBe(JSON.stringify(previous));
-    const away = awaySpec(spec, { nodeIds: ["n1"], tasks: 0 });
+    const away = excludingSpec(spec, { nodeIds: ["n1"], tasks: 0 });
     expect(ownersPrevious({ id: "s1", spec: away, previous: spec })).toEqual(previous);
     expect(ownersPrevious({ id: "s1", spec: { Added: { Key: 0 }, ...spec }, previous: spec })).toMatchObject(previous);
   });

@@ -211,13 +211,13 @@ export async function backupKey(context: CliContext, call: Call): Promise<Backup
 /** The named backup, or the newest in a place. @throws BeltError `usage.invalid` if there is none. */
 export async function fileToOpen(
   context: CliContext,
-  word: string | undefined,
+  arg: string | undefined,
 ): Promise<Required<NamedStore> & { readonly file: string }> {
-  if (word !== undefined) {
-    const { place, file } = storeNamed(word, context.io);
+  if (arg !== undefined) {
+    const { place, file } = storeNamed(arg, context.io);
     if (file !== undefined) return { place, file };
   }
-  const { store, backups } = await find(context, word);
+  const { store, backups } = await find(context, arg);
   const [newest] = backups;
   if (newest) return { place: store, file: newest.name };
   throw new BeltError("usage.invalid", `there are no backups in ${store.name}`, { hint: "Make one: belt backup" });
@@ -230,10 +230,10 @@ interface Found {
 }
 
 /** The backups in a place, or those of the cluster where its file keeps them. */
-async function find(context: CliContext, word: string | undefined): Promise<Found> {
+async function find(context: CliContext, arg: string | undefined): Promise<Found> {
   const { io, signal } = context;
-  await using cluster = word === undefined ? await openCluster(context) : undefined;
-  const { place: store } = cluster ? storeOf(cluster, io) : storeNamed(word ?? "", io);
+  await using cluster = arg === undefined ? await openCluster(context) : undefined;
+  const { place: store } = cluster ? storeOf(cluster, io) : storeNamed(arg ?? "", io);
   return { store, backups: await backupsIn(store, cluster?.name, signal), keep: cluster?.spec.backup?.keep };
 }
 

@@ -62,9 +62,9 @@ function managersOf(call: Call): HostsFrom["managers"] {
   });
 }
 
-/** The document with the hosts, from standard input or a file; `undefined` if the words are the hosts. */
+/** The document with the hosts, from standard input or a file; `undefined` if the arguments are the hosts. */
 async function inputOf(args: readonly string[], context: CliContext): Promise<HostsFrom["input"]> {
-  const [word = "-", ...others] = args;
+  const [arg = "-", ...others] = args;
   if (others.length > 0) {
     const file = args.find(isFileName);
     if (file === undefined) return undefined;
@@ -72,19 +72,19 @@ async function inputOf(args: readonly string[], context: CliContext): Promise<Ho
       hint: "Name one file by itself, or only hosts.",
     });
   }
-  if (word === "-") return { text: await readInput(context) };
-  const file = path.resolve(context.io.cwd, word);
-  if (!isFileName(word) && (await kindOf(file)) !== "file") return undefined;
+  if (arg === "-") return { text: await readInput(context) };
+  const file = path.resolve(context.io.cwd, arg);
+  if (!isFileName(arg) && (await kindOf(file)) !== "file") return undefined;
   const text = await readTextIfThere(file);
-  if (text !== undefined) return { text, file: word };
-  throw new BeltError("usage.invalid", `the file ${word} does not exist`, {
+  if (text !== undefined) return { text, file: arg };
+  throw new BeltError("usage.invalid", `the file ${arg} does not exist`, {
     hint: "Name a file with hosts, or the hosts themselves: belt init mg1=ops@203.0.113.11",
   });
 }
 
-/** Whether a word can only be a file: it has a folder, or an ending that no domain has. */
-function isFileName(word: string): boolean {
-  return /^[^:]*\/.|\.(?:json|ya?ml|ini|csv|txt)$/i.test(word);
+/** Whether an argument can only be a file: it has a folder, or an ending that no domain has. */
+function isFileName(arg: string): boolean {
+  return /^[^:]*\/.|\.(?:json|ya?ml|ini|csv|txt)$/i.test(arg);
 }
 
 async function readInput({ io }: CliContext): Promise<string> {

@@ -82,7 +82,7 @@ async function act(context: CliContext, call: Call, cluster: Cluster, plan: Scal
   };
 }
 
-/** @throws BeltError `usage.invalid` for a word in place of a number, such as `workers=many`, unless a machine has that name. */
+/** @throws BeltError `usage.invalid` for an argument in place of a number, such as `workers=many`, unless a machine has that name. */
 async function planTo({ signal }: CliContext, cluster: Cluster, targets: readonly ScaleTarget[]): Promise<ScalePlan> {
   for (const { group, to } of targets) {
     const [name = "", ...others] = "names" in to ? to.names : [];
@@ -136,11 +136,11 @@ function readTargets(args: readonly string[]): readonly ScaleTarget[] {
 }
 
 /** `workers=30`, `workers=node[1:30]`. */
-function readTarget(word: string): ScaleTarget {
-  const equals = word.indexOf("=");
-  const [group, value] = [word.slice(0, equals), word.slice(equals + 1)];
+function readTarget(arg: string): ScaleTarget {
+  const equals = arg.indexOf("=");
+  const [group, value] = [arg.slice(0, equals), arg.slice(equals + 1)];
   if (equals < 1 || value === "")
-    throw new BeltError("usage.invalid", `"${word}" is not of the form GROUP=SIZE`, {
+    throw new BeltError("usage.invalid", `"${arg}" is not of the form GROUP=SIZE`, {
       hint: "Write belt scale workers=5, or belt scale 'workers=node[1:5]'.",
     });
   if (/^\d+$/.test(value)) return { group, to: { count: Number(value) } };

@@ -55,9 +55,9 @@ interface Location {
 }
 
 /** `node[1:4]:/srv/` is on machines; a path without a colon, or with a slash before it, is local. A range may contain colons. */
-function readLocation(word: string): Location {
-  const match = /^((?:[^:/[\]]|\[[^\]]*\])+):(.*)$/s.exec(word);
-  return match ? { names: parseRange(match[1] ?? ""), path: match[2] ?? "" } : { names: undefined, path: word };
+function readLocation(arg: string): Location {
+  const match = /^((?:[^:/[\]]|\[[^\]]*\])+):(.*)$/s.exec(arg);
+  return match ? { names: parseRange(match[1] ?? ""), path: match[2] ?? "" } : { names: undefined, path: arg };
 }
 
 function namesOf(from: readonly Location[], to: Location): readonly string[] {

@@ -65,7 +65,7 @@ function refuseWithoutCommand(call: Call, names: readonly string[]): void {
   });
 }
 
-/** Without dashes, the command begins at the first word that neither names a machine nor could be a mistyped name of one. */
+/** Without dashes, the command begins at the first argument that neither names a machine nor could be a mistyped name of one. */
 function splitArguments(
   { args, rest }: Call,
   views: readonly MachineView[],
@@ -73,21 +73,21 @@ function splitArguments(
   if (rest !== undefined) return { ranges: args, command: rest };
   const machines = views.map(({ name }) => name);
   const isMeant = (name: string): boolean => machines.includes(name) || nearest(name, machines) !== undefined;
-  const begin = args.findIndex((word, index) => index > 0 && !namesIn(word).some(isMeant));
+  const begin = args.findIndex((arg, index) => index > 0 && !namesIn(arg).some(isMeant));
   return begin < 0 ? { ranges: args, command: [] } : { ranges: args.slice(0, begin), command: args.slice(begin) };
 }
 
-/** The names that a word stands for; none if it is no range. */
-function namesIn(word: string): readonly string[] {
+/** The names that an argument stands for; none if it is no range. */
+function namesIn(arg: string): readonly string[] {
   try {
-    return parseRange(word);
+    return parseRange(arg);
   } catch (error) {
     if (isBeltError(error, "usage.invalid")) return [];
     throw error;
   }
 }
 
-/** One word is a line for the remote shell, as with ssh; several words are a command's arguments, run without a shell. */
+/** One argument is a line for the remote shell, as with ssh; several arguments are a command's arguments, run without a shell. */
 function remoteArgv(args: readonly string[]): readonly string[] {
   const [line] = args;
   return args.length === 1 && line !== undefined ? ["sh", "-c", line] : args;

@@ -124,10 +124,10 @@ export const swarmLabel: CliCommand = {
   completes: "machines",
   run: async (call, context) => {
     // No machine's name contains an equals sign or ends with a hyphen, so the order does not matter.
-    const isLabel = (word: string): boolean => word.includes("=") || word.endsWith("-");
+    const isLabel = (arg: string): boolean => arg.includes("=") || arg.endsWith("-");
     const change = labelChange([...call.args.filter(isLabel), ...(call.rest ?? [])]);
     return await workOnNamed(context, {
-      ranges: call.args.filter((word) => !isLabel(word)),
+      ranges: call.args.filter((arg) => !isLabel(arg)),
       doing: "Labeling",
       run: async (cluster, names) => {
         const already = `${subject(names, "already has", "already have")} these labels`;
@@ -192,10 +192,10 @@ function summary(outcome: Outcome, done: string, names: readonly string[], alrea
 function labelChange(args: readonly string[]): NodeChange {
   const set: Record<string, string> = {};
   const drop: string[] = [];
-  for (const word of args) {
-    const [, key = "", value] = /^([A-Za-z0-9][A-Za-z0-9._/-]*?)(?:-$|=(.*)$)/.exec(word) ?? [];
+  for (const arg of args) {
+    const [, key = "", value] = /^([A-Za-z0-9][A-Za-z0-9._/-]*?)(?:-$|=(.*)$)/.exec(arg) ?? [];
     if (key === "" || key.startsWith("belt."))
-      throw new BeltError("usage.invalid", `"${word}" is not a label to set or remove`, {
+      throw new BeltError("usage.invalid", `"${arg}" is not a label to set or remove`, {
         hint: "Write key=value or key-",
       });
     if (value === undefined) drop.push(key);

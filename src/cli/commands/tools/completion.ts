@@ -17,10 +17,10 @@ export const completion: CliCommand = {
   json: "none",
   completes: "shells",
   run: async (call, context) => {
-    const word = firstArgument(call);
-    const shell = completionShells.find((name) => name === word);
+    const arg = firstArgument(call);
+    const shell = completionShells.find((name) => name === arg);
     if (!shell) {
-      throw new BeltError("usage.invalid", `there is no completion for "${word}"`, {
+      throw new BeltError("usage.invalid", `there is no completion for "${arg}"`, {
         hint: `Supported shells: ${completionShells.join(", ")}`,
       });
     }

@@ -28,20 +28,20 @@ const WORD =
  * Reads hosts as typed by the user: `[name=][user@]host[:port]` or a URI, with ranges in names, SSH host names and addresses, such as
  * `mg[1:3]=ops@10.0.0.[11:13]`.
  *
- * @throws BeltError `usage.invalid` for a word that is not a host.
+ * @throws BeltError `usage.invalid` for an argument that is not a host.
  */
 export function parseHostArguments(args: readonly string[]): readonly ListedHost[] {
-  return args.flatMap((word) => {
-    const { name, uri, user, v6, host, port } = WORD.exec(word)?.groups ?? {};
-    if (v6 === undefined && host === undefined) throw noHost(word);
+  return args.flatMap((arg) => {
+    const { name, uri, user, v6, host, port } = WORD.exec(arg)?.groups ?? {};
+    if (v6 === undefined && host === undefined) throw noHost(arg);
     const addresses = v6 === undefined ? expandAddresses(host ?? "") : [v6];
     const names = name === undefined ? [] : parseRange(name);
     if (name !== undefined && names.length !== addresses.length)
-      throw new BeltError("usage.invalid", `"${word}" has ${names.length} names for ${addresses.length} hosts`, {
+      throw new BeltError("usage.invalid", `"${arg}" has ${names.length} names for ${addresses.length} hosts`, {
         hint: "Give both sides ranges of the same length: mg[1:3]=10.0.0.[11:13]",
       });
     const access = {
-      user: uri && user ? decoded(user, word) : user,
+      user: uri && user ? decoded(user, arg) : user,
       port: port === undefined ? undefined : Number(port),
     };
     return addresses.map((address, index) => ({ name: names[index], address, ...access }));
@@ -49,16 +49,16 @@ export function parseHostArguments(args: readonly string[]): readonly ListedHost
 }
 
 /** In a URI, characters of the user may be escaped. */
-function decoded(user: string, word: string): string {
+function decoded(user: string, arg: string): string {
   try {
     return decodeURIComponent(user);
   } catch {
-    throw noHost(word);
+    throw noHost(arg);
   }
 }
 
-function noHost(word: string): BeltError {
-  return new BeltError("usage.invalid", `"${word}" is not a host`, {
+function noHost(arg: string): BeltError {
+  return new BeltError("usage.invalid", `"${arg}" is not a host`, {
     hint: "Use an address or an SSH host name, optionally with a machine name, a user and a port: mg1=ops@203.0.113.11:2222",
   });
 }

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
-import { jsonOrNothing } from "../../../state/json.ts";
+import { parseJson } from "../../../state/json.ts";
 import type { ManagerAddresses } from "../../../swarm/engine.ts";
 import { hostAndPort, hostIn, managementPort } from "../../../swarm/ports.ts";
 import { assertNever, BeltError } from "../../../util/errors.ts";
@@ -180,7 +180,7 @@ export function readdressed(
   present: (facts: HostFacts) => ManagerAddresses,
 ): SwarmAddressFile | undefined {
   const { swarmAddressFile } = facts;
-  const known = swarmAddressFile && schema.safeParse(jsonOrNothing(swarmAddressFile.text)).data;
+  const known = swarmAddressFile && schema.safeParse(parseJson(swarmAddressFile.text)).data;
   if (!known) return undefined;
   const { LocalAddr, ListenAddr, AdvertiseAddr, DataPathAddr } = known;
   if (![LocalAddr, DataPathAddr, hostIn(ListenAddr), hostIn(AdvertiseAddr)].includes(former)) return undefined;

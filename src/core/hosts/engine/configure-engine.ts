@@ -43,7 +43,7 @@ export const configureEngine: Step = inspectingFirst({
         detail,
         changes: changesOf(application, fields, context.facts),
         restarts: application.restart && context.facts.engineActive,
-        act: async (acting, inner) => ({ effect: await bringAbout(acting, application, inner), detail }),
+        act: async (acting, inner) => ({ effect: await bringUpAll(acting, application, inner), detail }),
       };
     if (field(fields, "service.ActiveState") === "active") return { detail, changes: [] };
     const wait: Inspection["act"] = async (acting, inner) => {
@@ -74,7 +74,7 @@ export const readCertificatesAnew: Step = inspectingFirst({
       changes: ["let the engine read its certificates anew"],
       restarts: context.facts.engineActive,
       act: async (acting, inner) => ({
-        effect: await bringAbout(acting, { ...files, restart: true, hasSocket }, inner),
+        effect: await bringUpAll(acting, { ...files, restart: true, hasSocket }, inner),
         detail,
       }),
     };
@@ -101,7 +101,7 @@ function changesOf(
 }
 
 /** Changes nothing if restarts of engines are paused when its turn comes. */
-async function bringAbout(context: StepContext, application: Application, signal: AbortSignal): Promise<Effect> {
+async function bringUpAll(context: StepContext, application: Application, signal: AbortSignal): Promise<Effect> {
   const restarts = application.restart && context.facts.engineActive;
   if (restarts) context.beforeRestart?.();
   let effect: Effect = "unchanged";
@@ -112,7 +112,7 @@ async function bringAbout(context: StepContext, application: Application, signal
     await untilItAnswers(context, signal);
     effect = "changed";
   };
-  if (restarts && context.facts.swarmState && context.inTurn) {
+  if (restarts && context.facts.swarmState && context.rolling) {
     const { daemonJson } = application;
     // Asked before tasks leave the machine for its restart.
     if (daemonJson !== undefined)
@@ -121,7 +121,7 @@ async function bringAbout(context: StepContext, application: Application, signal
         { title: "try the engine's new settings", text: validationScript(daemonJson) },
         signal,
       );
-    await context.inTurn(work, signal);
+    await context.rolling(work, signal);
   } else await work();
   context.facts = { ...context.facts, engineActive: true };
   return effect;

@@ -84,7 +84,7 @@ export async function requireSameStorage(
   const changed = set.filter((key) => (key === "data-root" ? !isThere : now[key] !== next[key]));
   if (changed.length === 0) return;
   const changes = changed.map((key) => `${key} from ${now[key] || "unset"} to ${next[key] || "unset"}`).join(", and ");
-  const ssh = (...words: readonly string[]) => quoteCommand(["belt", "ssh", machine.name, "--", "sudo", ...words]);
+  const ssh = (...args: readonly string[]) => quoteCommand(["belt", "ssh", machine.name, "--", "sudo", ...args]);
   const way =
     changed.join() === "data-root"
       ? `move its data, without the anonymous volumes of tasks, which end with them: ${ssh("systemctl", "stop", "docker.socket", "docker.service")}, then ${ssh("cp", "-aT", from, to)}, then belt bootstrap ${machine.name}`

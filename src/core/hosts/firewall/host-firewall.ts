@@ -42,8 +42,8 @@ export async function keepFirewall(
   membership: Membership,
   signal: AbortSignal,
 ): Promise<PhaseResult> {
-  const wall = hostFirewallOf(context, session.machine, membership);
-  const { last } = await runSteps(context, { session, operation: "firewall", wall }, firewallSteps, signal);
+  const hostFirewall = hostFirewallOf(context, session.machine, membership);
+  const { last } = await runSteps(context, { session, operation: "firewall", hostFirewall }, firewallSteps, signal);
   return last;
 }
 

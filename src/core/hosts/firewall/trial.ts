@@ -13,7 +13,7 @@ export interface Trial {
   readonly rules: RuleTexts;
   /** The connection that was open before. */
   readonly connection: Connection;
-  readonly wall: HostFirewallSpec;
+  readonly hostFirewall: HostFirewallSpec;
   readonly arrival: Arrival;
   /** The networks in the file's `firewall.operators`. */
   readonly operators: readonly string[];
@@ -28,11 +28,11 @@ export interface Trial {
  *   that it had before.
  */
 export async function putOnTrial(trial: Trial, signal: AbortSignal): Promise<void> {
-  const { connection, clock, wall } = trial;
+  const { connection, clock, hostFirewall } = trial;
   const from = clock.elapsed();
   await load(connection, trial.rules, signal);
   try {
-    await using fresh = await wall.reconnect(signal);
+    await using fresh = await hostFirewall.reconnect(signal);
     await confirm(fresh, signal);
   } catch (error) {
     if (signal.aborted) throw error; // the host's timer rolls them back

@@ -31,27 +31,27 @@ export const firewall: Step = inspectingFirst({
   title: "Firewall",
   reads: reading,
   look: async (context, signal) => {
-    const { wall, connection } = context;
-    if (wall === undefined) return { detail: "none on the host", changes: [] };
+    const { hostFirewall, connection } = context;
+    if (hostFirewall === undefined) return { detail: "none on the host", changes: [] };
     const fields = await mustRunScript(connection, reading, signal);
-    if (!wall.spec) return withoutFirewall(fields);
+    if (!hostFirewall.spec) return withoutFirewall(fields);
     const [arrival, members] = await Promise.all([
       arrivalOf(connection, { reported: field(fields, "connection"), port: context.machine.port }, signal),
-      wall.members(signal),
+      hostFirewall.members(signal),
     ]);
-    const common = { firewall: wall.spec, group: context.machine.group, members };
+    const common = { firewall: hostFirewall.spec, group: context.machine.group, members };
     const rules = {
       own: firewallRules({ ...common, sshPort: arrival.port, outsideBridges: fields.get("bridge") ?? [] }),
       links: linkRules({ ...common, links: fields.get("link") ?? [] }),
     };
-    const detail = detailOf(wall.spec, members);
+    const detail = detailOf(hostFirewall.spec, members);
     if (isThere(fields, rules)) return { detail, changes: [] };
-    const { operators } = wall.spec;
+    const { operators } = hostFirewall.spec;
     const hasNft = field(fields, "nft") === "yes";
     const changes = [...(hasNft ? [] : ["install nftables"]), "load the rules of the cluster file, also at boot"];
     return changing(detail, changes, async (acting, inner) => {
       if (!hasNft) await installNft(acting, inner);
-      await putOnTrial({ ...acting, wall, rules, arrival, operators }, inner);
+      await putOnTrial({ ...acting, hostFirewall, rules, arrival, operators }, inner);
     });
   },
 });

@@ -43,7 +43,7 @@ export interface InspectContext {
   /** The addresses at which the swarm is to find the engine, if the host has moved. */
   readonly swarmAddresses?: ((facts: HostFacts) => ManagerAddresses) | undefined;
   /** Absent if the machine needs no firewall of its own. */
-  readonly wall?: HostFirewallSpec | undefined;
+  readonly hostFirewall?: HostFirewallSpec | undefined;
   readonly clock: Clock;
 }
 
@@ -75,7 +75,7 @@ export interface StepContext extends InspectContext {
    * Runs work that restarts a node's engine when it is its turn: one node at a time, managers under the quorum guard. Absent if
    * no other node is affected.
    */
-  readonly inTurn?: ((work: () => Promise<void>, signal: AbortSignal) => Promise<void>) | undefined;
+  readonly rolling?: ((work: () => Promise<void>, signal: AbortSignal) => Promise<void>) | undefined;
   /** Runs work that changes a node while it runs: on one node first, on the others once that has proven itself. */
   readonly inPlace?: ((work: () => Promise<void>, signal: AbortSignal) => Promise<void>) | undefined;
   /** Shows a note to the user: what happens or, `about` the host, what is true of it anyway. */

@@ -22,12 +22,12 @@ function trial(
     if (fresh instanceof Error) throw fresh;
     return fresh;
   };
-  const wall = { spec: undefined, members: async () => [], reconnect };
+  const hostFirewall = { spec: undefined, members: async () => [], reconnect };
   const arrival = { from: "198.51.100.9", port: 22 };
   return {
     connection,
     clock,
-    wall,
+    hostFirewall,
     arrival,
     rules: { own: "the rules", links: "" },
     operators: ["203.0.113.7/32"],
@@ -105,14 +105,14 @@ describe("rules on trial", () => {
   it("go back by the timer alone when the command is interrupted", async () => {
     const stop = new AbortController();
     const given = trial([load], unreachable);
-    const wall = {
-      ...given.wall,
+    const hostFirewall = {
+      ...given.hostFirewall,
       reconnect: async (): Promise<Connection> => {
         stop.abort(new BeltError("interrupted", "stopped"));
         throw stop.signal.reason;
       },
     };
-    await expect(putOnTrial({ ...given, wall }, stop.signal)).rejects.toMatchObject({ code: "interrupted" });
+    await expect(putOnTrial({ ...given, hostFirewall }, stop.signal)).rejects.toMatchObject({ code: "interrupted" });
     expect(given.connection.unused).toEqual([]);
   });
 });

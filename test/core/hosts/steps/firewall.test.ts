@@ -47,7 +47,7 @@ async function run({ fields, more = [], file = spec }: Scene) {
   const connection = new ScriptedConnection([said(fields), ...(isAsked ? [arrives] : []), ...more]);
   const fresh = new ScriptedConnection([{ command: "confirm the firewall", answer: {} }]);
   let changes = 0;
-  const wall: HostFirewallSpec = {
+  const hostFirewall: HostFirewallSpec = {
     spec: file === "none" ? undefined : file,
     members: async () => ["10.0.0.6", "10.0.0.5"],
     reconnect: async () => fresh,
@@ -55,7 +55,7 @@ async function run({ fields, more = [], file = spec }: Scene) {
   const beforeChange = async () => {
     changes += 1;
   };
-  const result = await firewall.run(contextOver(connection, { wall, beforeChange }), signal());
+  const result = await firewall.run(contextOver(connection, { hostFirewall, beforeChange }), signal());
   expect(connection.unused).toEqual([]);
   return { effect: result.effect, changes, confirmed: fresh.unused.length === 0, connection };
 }

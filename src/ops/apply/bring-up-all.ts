@@ -36,7 +36,7 @@ export interface Work {
 }
 
 /** Creates or finds these machines of the file and joins them to the swarm in their roles, verified by a manager. */
-export async function bringAbout(
+export async function bringUpAll(
   context: ClusterContext,
   desired: readonly MachineSpec[],
   { results, overrides, existing, through, readings, ...rest }: Work & Found,

@@ -9,7 +9,7 @@ const wait = { ms: 90_000, everyMs: 1000, what: "the new leader does not know th
  * Polls again until the managers know the state of all nodes that were seen. After a change of leader, a node is `unknown` until it
  * has found the new one: usually for a moment, at most half a minute. It runs its tasks meanwhile, and gets no new ones.
  */
-export async function onceClear<Seen>(
+export async function whenNodesKnown<Seen>(
   context: Pick<ClusterContext, "deps">,
   read: () => Promise<Seen>,
   nodesOf: (seen: Seen) => readonly Pick<SwarmNode, "status">[],
