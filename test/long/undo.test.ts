@@ -64,7 +64,7 @@ const undo = ["rollout", "undo", "--yes", "--json"];
 it("a setting that the engine does not start with stops after one machine, and undo restores all as it was", async () => {
   const before = await everything();
   const { least } = await leastOfEach(machines, ["web"], async () => {
-    await rig.describe(`engine: { daemon: { storage-driver: none-such } }\n${groups}`);
+    await rig.describe(`engine: { daemon: { seccomp-profile: /none-such.json } }\n${groups}`);
     const up = await rig.up();
     expect(failuresOf(up), up.stderr).toHaveLength(3);
     const { stop, ...failed } = await rollout();
@@ -110,7 +110,7 @@ it("undo restores the only manager, although no manager answers", async () => {
   const manager = "groups:\n  managers: { role: manager, machines: mg1 }\n";
   await using alone = await openRig("un-do-one", manager);
   expect(endingOf(await alone.up())).toBe("done");
-  await alone.describe(`engine: { daemon: { storage-driver: none-such } }\n${manager}`);
+  await alone.describe(`engine: { daemon: { seccomp-profile: /none-such.json } }\n${manager}`);
   expect(failuresOf(await alone.up())).toEqual(["mg1 configure engine.unreachable"]);
   const undone = await alone.belt(...undo);
   expect(endingOf(undone), undone.stdout + undone.stderr).toBe("done");

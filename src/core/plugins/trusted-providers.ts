@@ -1,11 +1,11 @@
 import path from "node:path";
 import { z } from "zod";
 import { type Home, makeHome } from "../../state/home/home.ts";
-import { parseJson } from "../../state/json.ts";
 import type { Standing, UntrustedProvider } from "../../state/offered-provider.ts";
 import type { Clock } from "../../util/async/clock.ts";
 import { inodeOf } from "../../util/fs/file-contents.ts";
 import { readTextIfThere, writeFileAtomic } from "../../util/fs/files.ts";
+import { parseJson } from "../../util/text/json.ts";
 
 const entry = z.object({ name: z.string(), sha256: z.string(), path: z.string(), at: z.string() });
 const file = z.object({ version: z.literal(1), home: z.string(), trusted: z.array(entry) });

@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
-import { parseJson } from "../../../state/json.ts";
 import type { ManagerAddresses } from "../../../swarm/engine.ts";
 import { hostAndPort, hostIn, managementPort } from "../../../swarm/ports.ts";
 import { assertNever, BeltError } from "../../../util/errors.ts";
+import { parseJson } from "../../../util/text/json.ts";
 import type { HostFacts, SwarmAddressFile } from "../inspect/facts.ts";
 import { daemonJsonFile } from "../steps/paths.ts";
 import { proxyDropIn, proxyVariables } from "../steps/proxy.ts";
