@@ -68,6 +68,8 @@ function keepCompiled(folder: string): void {
     if (path.dirname(file) !== own) return others(module, file);
     const kept = path.join(folder, `${made}-${path.basename(file)}`);
     const source = fs.readFileSync(file);
+    // On Node.js 20, kept code cannot import.
+    if (least === "20.19" && source.includes("import(")) return others(module, file);
     const cachedData = read(kept, source);
     const code = `(function (exports, require, module, __filename, __dirname) {${source.toString("latin1")}\n})`;
     const importing = { importModuleDynamically: vm.constants.USE_MAIN_CONTEXT_DEFAULT_LOADER };

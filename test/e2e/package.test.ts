@@ -144,11 +144,14 @@ describe.each([...oldestNodes, process.versions.node])("on Node.js %s", (version
     expect((await execute(node(), [path.join(folder.path, "library.mjs")])).stdout).toBe("function\n");
   });
 
-  it("plans a cluster", async () => {
+  it("plans a cluster, also from kept code and behind a proxy, whose modules are imported late", async () => {
     // Only root may read the host's own folder of machines, if there is one.
-    const env = { ...process.env, BELT_LOCAL_ROOT: path.join(folder.path, "machines") };
-    const { stdout } = await execute(node(), [belt(), "plan", "ha"], { cwd: folder.path, env });
-    expect(stdout).toContain("8 to create, 8 to bootstrap, 8 to join.");
+    const own = { HOME: folder.path, BELT_LOCAL_ROOT: path.join(folder.path, "machines") };
+    const env = { ...process.env, ...own, HTTPS_PROXY: "http://127.0.0.1:1" };
+    for (const run of ["first", "second"]) {
+      const { stdout } = await execute(node(), [belt(), "plan", "ha"], { cwd: folder.path, env });
+      expect(stdout, run).toContain("8 to create, 8 to bootstrap, 8 to join.");
+    }
   });
 });
 
