@@ -9,7 +9,7 @@ export class KeptStreams {
   readonly #isWanted: () => boolean;
 
   /** `isWanted` tells whether something waits for a session, so that a stream is not kept at all. */
-  constructor(isWanted: () => boolean = () => false) {
+  constructor(isWanted: () => boolean) {
     this.#isWanted = isWanted;
   }
 
@@ -30,6 +30,8 @@ export class KeptStreams {
   /** Closes one stream that nobody uses at the moment, if there is one. */
   makeRoom(): void {
     const [stream] = this.#idle;
-    stream?.destroy();
+    if (!stream) return;
+    this.#idle.delete(stream); // it reports its end later, and the next caller needs another one
+    stream.destroy();
   }
 }

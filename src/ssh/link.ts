@@ -37,7 +37,7 @@ export class Link {
   readonly sessions = new Semaphore(MAX_SESSIONS);
   readonly dials = new Semaphore(MAX_DIALS);
   /** Streams that replace sockets, and are idle now and then. */
-  readonly kept = new KeptStreams();
+  readonly kept = new KeptStreams(() => this.dials.isContended);
   readonly streams = new Semaphore(MAX_STREAMS);
   /** The host key that the machine presented, once it has matched a pinned one. */
   hostKey = "";

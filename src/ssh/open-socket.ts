@@ -51,7 +51,9 @@ export function dialArguments(path: string): readonly string[] {
 
 async function dial(link: Link, path: string, signal: AbortSignal): Promise<Duplex> {
   const line = markedLine(commandArguments(link.target, dialArguments(path), true));
-  const release = await link.dials.acquire(signal);
+  const slot = link.dials.acquire(signal);
+  if (link.dials.isContended) link.kept.makeRoom();
+  const release = await slot;
   try {
     const channel = await openSession(link, (done) => link.client.exec(line, done), signal);
     channel.once("close", release);

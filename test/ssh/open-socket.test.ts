@@ -218,6 +218,17 @@ describe("a socket that belongs to root", () => {
     );
   });
 
+  it("is opened for others while a client keeps all its streams idle", async () => {
+    await using strict = await startSshd({ config, programs: { docker, sudo } });
+    await using user = await connect(strict.target({ user: strict.plainUser }), signal);
+    await using client = new HttpClient((inner) => user.openSocket(socketPath, inner), 4);
+    await Promise.all(["/a", "/b", "/c", "/d"].map((url) => client.send({ method: "GET", path: url }, signal)));
+    const streams = await Promise.all([1, 2, 3].map(() => user.openSocket(socketPath, signal)));
+    expect(await get(user, "/other")).toBe("you asked for /other");
+    for (const stream of streams) stream.destroy();
+    expect((await client.send({ method: "POST", path: "/e" }, signal)).body).toBe("you asked for /e");
+  });
+
   it("fails with the docker command's own words when no engine is there", async () => {
     await using strict = await startSshd({ config, programs: { docker, sudo } });
     await using user = await connect(strict.target({ user: strict.plainUser }), signal);

@@ -92,6 +92,11 @@ export class Semaphore {
     this.#free = slots;
   }
 
+  /** Whether a caller waits for a slot. */
+  get isContended(): boolean {
+    return this.#waiting.length > 0;
+  }
+
   /** Runs `work` in a slot. Rejects with the signal's reason if it aborts before a slot is free. */
   async run<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
     const leave = await this.acquire(signal);

@@ -63,7 +63,7 @@ describe("one stream", () => {
 });
 
 describe("a stream that is opened ahead", () => {
-  const kept = new KeptStreams();
+  const kept = new KeptStreams(() => false);
   const openAhead = async (ahead: HttpClient): Promise<void> => {
     ahead.prepare(never);
     await expect.poll(() => daemon.open.size).toBe(1);
