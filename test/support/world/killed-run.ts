@@ -110,7 +110,10 @@ export function pointsHit(
   const ofIntents = records.flatMap((record) => {
     if (record.kind !== "intent") return [];
     const name = `${record.operation} ${record.on}`;
-    if (!outcomes.has(record.seq)) return [`${name}: ${ledger.includes(name) ? moments[1] : moments[0]}`];
+    // The ledger names the update of a node by its effect.
+    const effects = record.operation === "update" ? [name, `pause ${record.on}`, `drain ${record.on}`] : [name];
+    const wasCalled = effects.some((effect) => ledger.includes(effect));
+    if (!outcomes.has(record.seq)) return [`${name}: ${wasCalled ? moments[1] : moments[0]}`];
     return last.has(record.seq) ? [`${name}: ${moments[2]}`] : [];
   });
   const others = run.lastLines.filter(({ kind }) => kind !== "intent" && kind !== "outcome" && kind !== "command");
