@@ -41,6 +41,26 @@ const votes = (world: InWorld): readonly (readonly string[])[] =>
     nodes.flatMap(({ hostname, manager }) => (manager ? [hostname] : [])).toSorted(),
   );
 
+it("lets tasks onto the nodes again that were drained when the swarm was stopped", async () => {
+  await using world = await opened();
+  const drained = (node) => ({
+    ...node,
+    availability: "drain",
+    labels: { ...node.labels, "belt.aside": "active stopping" },
+  });
+  world.change(({ swarms }) => ({
+    swarms: Object.fromEntries(
+      Object.entries(swarms).map(([id, swarm]) => [
+        id,
+        { ...swarm, nodes: swarm.nodes.map((node) => (node.hostname === "node1" ? drained(node) : node)) },
+      ]),
+    ),
+  }));
+  await lose(world, "stopped", "mg2", "mg3");
+  expect((await recover(world)).kind).toBe("done");
+  expect(world.news()).toContain("activate node1");
+});
+
 async function opened(store?: Store): Promise<InWorld> {
   const world = await openInWorld(groupsOf("mg[1:3]", "node[1:2]"), { hasPower: true }, store);
   expect((await world.up()).kind).toBe("done");

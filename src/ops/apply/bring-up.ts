@@ -175,7 +175,8 @@ async function runPipeline(shared: Shared, task: Task, signal: AbortSignal): Pro
   } catch (error) {
     // What fails between two phases, such as a manager that stays locked, is the machine's failure, too.
     if (!signal.aborted && !results.failed.has(task.name)) await results.fail(task.name, "join", error);
-    formation.failed(task.name, error);
+    if (signal.aborted) formation.abort(signal.reason);
+    else formation.failed(task.name, error);
     shared.restarts.passed(task.name, error);
     task.failed?.(error);
     throw error;

@@ -85,7 +85,10 @@ export async function withTasksStopped<T>(
     return await work();
   } finally {
     if (nodes.length > 0 && losesQuorum)
-      emit(context, { event: "note", message: `drained until belt start or belt up: ${names}` });
+      emit(context, {
+        event: "note",
+        message: `drained until belt start, recover or up brings the quorum back: ${names}`,
+      });
     else if (nodes.length > 0 && !signal.aborted)
       // The manager of before may have been restarted, and have another address.
       await retry(election, context.deps, signal, () => managerNow(context, signal))

@@ -76,6 +76,13 @@ export class Formation {
     this.#evaluate();
   }
 
+  /** Ends all waiting with this error. */
+  abort(reason: unknown): void {
+    this.#settled = true;
+    this.#leader.reject(reason);
+    for (const waiting of this.#idle.values()) waiting.reject(reason);
+  }
+
   #evaluate(): void {
     if (this.#settled) return;
     const { managers, existing, mayNotFound } = this.#options;
@@ -120,9 +127,6 @@ export class Formation {
   }
 
   #reject({ why, hint = "Run the same command again once the managers answer; `belt status` shows them." }: Why): void {
-    this.#settled = true;
-    const error = new BeltError("swarm.no-leader", `there is no manager to join: ${why}`, { hint });
-    this.#leader.reject(error);
-    for (const waiting of this.#idle.values()) waiting.reject(error);
+    this.abort(new BeltError("swarm.no-leader", `there is no manager to join: ${why}`, { hint }));
   }
 }

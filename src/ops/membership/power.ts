@@ -87,7 +87,7 @@ export async function powerAll(
   if (action === "stop") await withTasksStopped(context, { targets, losesQuorum: !hasQuorum }, change, signal);
   else await change();
   signal.throwIfAborted();
-  if (action === "start" && hasQuorum && results.failures.length === 0) await undrain(context, observed, signal);
+  if (action === "start" && hasQuorum && results.failures.length === 0) await undrain(context, observed.nodes, signal);
   await noteCertificates(context, certified, signal);
   const { failed } = results;
   await context.journal.closeOpen(
@@ -97,7 +97,7 @@ export async function powerAll(
 }
 
 /** Lets tasks onto the nodes again that were drained when the swarm was stopped. */
-async function undrain(context: LiveCluster, { nodes: seen }: Observed, signal: AbortSignal): Promise<void> {
+export async function undrain(context: LiveCluster, seen: Observed["nodes"], signal: AbortSignal): Promise<void> {
   const isDue = (node: SwarmNode): boolean => node.availability === "drain" && unpaused(node) !== undefined;
   if (seen ? !seen.some(isDue) : context.journal.state.swarmId === undefined) return;
   try {

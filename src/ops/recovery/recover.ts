@@ -18,7 +18,7 @@ import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { expiredAs } from "../membership/expired.ts";
 import { allCurrent } from "../membership/mark-rebuilt.ts";
-import { applyPower } from "../membership/power.ts";
+import { applyPower, undrain } from "../membership/power.ts";
 import { unlockManager } from "../membership/unlock-swarm.ts";
 import { claimMachines } from "./claim.ts";
 import { completeManagers } from "./complete-managers.ts";
@@ -72,6 +72,7 @@ export async function recover(context: ClusterContext, options: RecoverOptions, 
     kept = await keptNow(context, signal);
     await completeManagers(context, { results, givenUp, allowBadEngine: options.allowBadEngine }, signal);
   }
+  if (results.failures.length === 0 && results.changed) await undrain(context, undefined, signal);
   if (results.failures.length === 0) await watchSwarm(context, { ...options, results, givenUp, kept }, signal);
   if (results.failures.length === 0) {
     await releaseWorkers?.();
