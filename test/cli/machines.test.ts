@@ -210,7 +210,9 @@ describe("belt status", () => {
     };
     const rest = "still to do: mg0,node[1:2]. To resume it: belt rollout resume\n";
     expect(await told("paused")).toBe(`\`belt up\` of anna on laptop is paused; ${rest}`);
-    expect(await told("failed")).toBe(`\`belt up\` of anna on laptop has failed on node1; ${rest}`);
+    expect(await told("failed")).toBe(
+      `\`belt up\` of anna on laptop has failed on node1; ${rest.replace("To resume it", "See why, and the way back: belt rollout status. To try again")}`,
+    );
     const elsewhere = await belt(["status", "--cluster", "shop"], setting("paused"));
     expect(elsewhere.stderr).toMatch(/^`belt up` .*: belt --cluster shop rollout resume\n$/);
     const interrupted = async () => ({ ...by, next: "belt up" });

@@ -66,7 +66,10 @@ it("an engine that runs no containers blocks every later rollout until it is und
   ).rejects.toMatchObject(blocked);
   world.change(({ tasks }) => ({ tasks: [...tasks, { on: canary, service: "dead", isBroken: true }] }));
   expect(await undo(world, [canary])).toMatchObject({ kind: "done" });
-  expect(world.news().filter((entry) => !entry.startsWith("update "))).toEqual([`restore ${canary}`]);
+  expect(world.news().filter((entry) => !entry.startsWith("update "))).toEqual([
+    `restore ${canary}`,
+    `activate ${canary}`,
+  ]);
   expect(await restart(world, others)).toMatchObject({ kind: "done" });
 });
 
@@ -180,4 +183,30 @@ it("tasks that keep failing on a changed machine stop the rollout, even if other
   expect((await restart(world, ["node1"])).kind).toBe("done");
   expect((await resume(world)).kind).toBe("done");
   expect(restarted(world)).toEqual(workers);
+});
+
+it("a machine that runs no containers gets no tasks until it does", async () => {
+  const { world, canary } = await openBroken();
+  await using _ = world;
+  const availability = () =>
+    world.with(async (cluster) => {
+      const { machines } = await cluster.observe({ swarm: true }, signal);
+      return machines.find(({ name }) => name === canary)?.node?.availability;
+    });
+  expect(await availability()).toBe("pause");
+  await world.with((cluster) => cluster.nodes.rebalance({ services: [], atOnce: 1 }, signal));
+  expect(await availability()).toBe("pause");
+  expect(await world.up()).not.toMatchObject({ kind: "done" });
+  expect(await availability()).toBe("pause");
+  expect(await undo(world, [canary])).toMatchObject({ kind: "done" });
+  expect(await availability()).toBe("active");
+});
+
+it("a corrected file repairs the machine, and lets tasks onto it", async () => {
+  const { world } = await openBroken();
+  await using _ = world;
+  await world.describe(groupsOf("mg1", "node[1:3]"));
+  expect(await world.up()).toMatchObject({ kind: "done" });
+  const { nodes } = await world.with((cluster) => cluster.observe({ swarm: true }, signal));
+  expect(nodes.map(({ availability }) => availability)).toEqual(["active", "active", "active", "active"]);
 });

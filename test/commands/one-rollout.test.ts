@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { folderStore } from "../../src/state/folder-store.ts";
+import { BeltError } from "../../src/util/errors.ts";
 import { accepting, groupsOf, type InWorld, openInWorld } from "../support/in-world.ts";
 import { mustHave } from "../support/world/host.ts";
 
@@ -246,4 +247,34 @@ it("a restart of all machines ends once every node is ready", async () => {
   });
   expect(await restart(world, ["mg1", "node1", "node2"])).toMatchObject({ kind: "done" });
   expect(nodes().map(({ status }) => status)).toEqual(["ready", "ready", "ready"]);
+});
+
+describe("a rollout of host settings that is interrupted", () => {
+  async function interrupted(world: InWorld) {
+    const interrupt = new AbortController();
+    world.watch(() => {
+      if (world.world().ledger.filter((entry) => entry.startsWith("tune ")).length === 2)
+        interrupt.abort(new BeltError("interrupted", "interrupted"));
+    });
+    await expect(world.with((cluster) => cluster.up(accepting, interrupt.signal))).rejects.toThrow();
+    world.watch(() => {});
+  }
+
+  it("is no machine's failure", async () => {
+    await using world = await openUp();
+    await world.describe(groups + tuning);
+    await interrupted(world);
+    const records = await world.with(async (cluster) => cluster.state.journal());
+    expect(records.filter(({ kind }) => kind === "failure")).toEqual([]);
+  });
+
+  it("does not let undo take back the finished rollout before it", async () => {
+    await using world = await openUp();
+    await world.describe(groups, debug);
+    await world.up();
+    await world.describe(groups + tuning, debug);
+    await interrupted(world);
+    const undo = world.with((cluster) => cluster.machines.upgrade(workers, { ...accepting, what: "undo" }, signal));
+    await expect(undo).rejects.toMatchObject({ message: expect.stringContaining("only settings of hosts") });
+  });
 });

@@ -38,6 +38,8 @@ it("a log driver with which no container starts stops at the canary, blocks the 
     const restart = await rig.belt("restart", other, "--yes");
     expect(restart.stderr).toContain(`${stop.machine} has not been healthy since it was changed`);
     expect(await changed()).toBe(1);
+    const closed = await rig.belt("docker", "node", "inspect", stop.machine, "--format", "{{.Spec.Availability}}");
+    expect(closed.stdout).toBe("pause");
     const undone = await rig.belt("rollout", "undo", "--yes", "--json");
     expect(endingOf(undone), undone.stdout + undone.stderr).toBe("done");
   });

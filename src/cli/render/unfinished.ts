@@ -23,7 +23,7 @@ export function unfinishedLines(
     (rollout && leftovers?.nodes.every((name) => rollout.machines.includes(name)));
   return [
     ...(interrupted ? [interruptedText(interrupted, cluster)] : []),
-    ...(rollout && !isSame ? [`${rolloutText(rollout)}: ${forCluster(rollout.next, cluster)}`] : []),
+    ...(rollout && !isSame ? [rolloutText(rollout, cluster)] : []),
     ...(leftovers ? [leftoversText(leftovers, isEnded ? undefined : forCluster(leftovers.next, cluster))] : []),
   ];
 }
@@ -34,15 +34,19 @@ function interruptedText({ command, user, host, next }: Interrupted, cluster: st
   return `\`${command}\` of ${user} on ${host} ${state}. ${how}`;
 }
 
-function rolloutText({ command, user, host, state, machines, failed }: UnfinishedRollout): string {
+function rolloutText(
+  { command, user, host, state, machines, failed, next }: UnfinishedRollout,
+  cluster: string | undefined,
+): string {
   const how = {
     paused: "is paused",
     failed: `has failed on ${compressNames(failed)}`,
     interrupted: "is not finished",
     "under way": "is under way",
   };
-  const then = state === "under way" ? "See how far it is" : "To resume it";
-  return `\`${command}\` of ${user} on ${host} ${how[state]}; still to do: ${compressNames(machines)}. ${then}`;
+  const resuming = state === "failed" ? "See why, and the way back: belt rollout status. To try again" : "To resume it";
+  const then = state === "under way" ? "See how far it is" : resuming;
+  return `\`${command}\` of ${user} on ${host} ${how[state]}; still to do: ${compressNames(machines)}. ${forCluster(`${then}: ${next}`, cluster)}`;
 }
 
 /** `repair` is the command that undoes them; `undefined` if the advice before does that, too. */

@@ -93,6 +93,20 @@ function paused({ availability, labels }: SwarmNode): NodeUpdate | undefined {
 /** The end of the cordon label on a node that is drained only while its engine stops. */
 export const stoppingMark = " stopping";
 
+/** The end of the cordon label on a node that is paused because no container runs there. */
+const unfitMark = " unfit";
+
+/** Keeps new tasks off a node that runs no containers. */
+export function pausedAsUnfit({ availability, labels }: SwarmNode): NodeUpdate | undefined {
+  if (availability !== "active") return undefined;
+  return { availability: "pause", labels: { ...labels, [cordonLabel]: `${availability}${unfitMark}` } };
+}
+
+/** Whether a node is paused by {@link pausedAsUnfit}. */
+export function isUnfit({ labels }: SwarmNode): boolean {
+  return labels[cordonLabel]?.endsWith(unfitMark) === true;
+}
+
 /** Lets tasks onto a node again that {@link evacuate} paused, or that was drained while its engine stopped. */
 export function unpaused({
   availability,
@@ -115,7 +129,7 @@ export async function endInterrupted(
   signal: AbortSignal,
 ): Promise<boolean> {
   const list = seen ?? (await retry(election, context.deps, signal, () => manager.nodes.list(signal)));
-  const nodes = list.filter((node) => unpaused(node));
+  const nodes = list.filter((node) => unpaused(node) && !isUnfit(node));
   return await reopen(context, { manager, nodes }, signal);
 }
 

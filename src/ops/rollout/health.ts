@@ -2,6 +2,8 @@ import { hostSpecFor } from "../../config/schema/host-settings.ts";
 import { emit, type LiveCluster, machinesByName, reach } from "../../core/context.ts";
 import { runHook } from "../../core/hosts/steps/hooks.ts";
 import { type ManagerClient, managerNow } from "../../core/observe/manager-client.ts";
+import { observe } from "../../core/observe/observe.ts";
+import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { FailedTask, SwarmService } from "../../swarm/engine.ts";
 import { mayPass } from "../../swarm/managers.ts";
@@ -10,6 +12,7 @@ import { poll } from "../../util/async/wait.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { visibleLine } from "../../util/text/visible.ts";
+import { changeEach, isUnfit, pausedAsUnfit, unpaused } from "../drain/move-tasks.ts";
 import { probeContainer } from "./probe.ts";
 
 /** How long a container may fail to run: the engine's log collector may be a task that has yet to start. */
@@ -41,6 +44,7 @@ export async function untilHealthy(context: LiveCluster, machine: Machine, signa
       return !fault;
     };
     await poll(context.deps, { ms, everyMs: 5_000, what: () => fault?.message ?? machine.name }, signal, passes);
+    if (fault && check === checkContainer) await admitTasks(context, machine, fault, signal);
     if (fault) throw fault;
   }
   await markUnhealthy(context, machine.name, false);
@@ -54,8 +58,29 @@ export async function faultSinceChange(
 ): Promise<BeltError | undefined> {
   if (!context.journal.state.lacking.get(machine.name)?.unhealthy) return undefined;
   const fault = await faultOn(context, machine, signal);
+  await admitTasks(context, machine, fault, signal);
   if (!fault) await markUnhealthy(context, machine.name, false);
   return fault;
+}
+
+/**
+ * Pauses a machine's node if no container runs there, or else ends that pause: the scheduler prefers an empty node, whatever becomes
+ * of its tasks. Without a manager, nothing is scheduled either.
+ */
+export async function admitTasks(
+  context: LiveCluster,
+  { id }: Machine,
+  fault: BeltError | undefined,
+  signal: AbortSignal,
+): Promise<void> {
+  if (fault && fault.code !== "engine.unfit") return;
+  const { machines } = await observe(context, true, signal, readingDeadlineMs);
+  const node = machines.find(({ machine }) => machine?.id === id)?.node;
+  if (!node || !(fault || isUnfit(node))) return;
+  const manager = await managerNow(context, signal);
+  await changeEach(context, { manager, nodes: [node] }, fault ? pausedAsUnfit : unpaused, signal);
+  if (fault)
+    emit(context, { event: "note", machine: node.hostname, message: "gets no new tasks until it is repaired" });
 }
 
 function faultOn(context: LiveCluster, machine: Machine, signal: AbortSignal): Promise<BeltError | undefined> {

@@ -1,7 +1,7 @@
 import type { WantedMake } from "../../core/observe/observed.ts";
 import { missingMake } from "../../core/plan/drift.ts";
 import type { JournalRecord } from "../../state/journal/records.ts";
-import { isPowerChange, type Rollout, undoing } from "../../state/journal/rollouts.ts";
+import { isPowerChange, lastRollout, type Rollout, undoing, unfinished } from "../../state/journal/rollouts.ts";
 import { BeltError } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 
@@ -69,6 +69,16 @@ export function rolloutToUndo(
         ? "See what was done: belt rollout status"
         : "One that was started from another folder is undone from there. To take back settings of the engine, correct the cluster file, then run: belt up",
     });
+  const last = lastRollout(records);
+  const isLive = records.findLast((record) => record.kind === "rollout")?.live;
+  if (series.isOver && isLive && last && unfinished(last).length > 0)
+    throw new BeltError(
+      "usage.invalid",
+      "the last rollout changes only settings of hosts, which undo does not take back",
+      {
+        hint: "Change `host` back in the cluster file, then run: belt up",
+      },
+    );
   const { command, machines, replaced } = series.undoable;
   const different = differentNow(replaced, existing);
   if (replaced.size > 0 && machines.length === 0)

@@ -10,7 +10,7 @@ import type { Machine } from "../../providers/provider.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { poll } from "../../util/async/wait.ts";
 import { noteSettings } from "../membership/reach-again.ts";
-import { faultOf } from "./health.ts";
+import { admitTasks, faultOf } from "./health.ts";
 import { rollOrder } from "./order.ts";
 import type { UpgradeKind } from "./packages.ts";
 import { probeContainer } from "./probe.ts";
@@ -89,6 +89,7 @@ export async function restoreBroken(context: ClusterContext, request: Undoing, s
     return nodes !== undefined;
   });
   if (!isNoted) emit(context, { event: "note", message: `${wait.what}. Once one does, run: belt up` });
+  else for (const { machine } of runner.done.values()) await admitTasks(context, machine, undefined, signal);
   return true;
 }
 

@@ -74,7 +74,8 @@ export async function withProgress<T>(
     for (let waitedMs = progressEveryMs; waitedMs < ms; waitedMs += progressEveryMs) {
       await clock.sleep(progressEveryMs, over);
       const time = `${waitedMs / 1000} s of at most ${Math.round(ms / 1000)} s`;
-      const message = `still waiting (${time}): ${typeof what === "string" ? what : what()}`;
+      const missing = typeof what === "string" ? what : what(); // worded for the error at the deadline
+      const message = `still waiting (${time}): ${missing.replace(/\bdid not [^:;]*$/, "$& yet")}`;
       emit({ event: "note", at: clock.now(), message });
     }
   };

@@ -44,7 +44,7 @@ test("waitFor reports progress while a check hangs, then says what it waited for
     message: "node1 did not join within 30 s",
   });
   expect(notes.map(({ at }) => at)).toEqual([8000, 16_000, 24_000]);
-  expect(notes[1].message).toBe("still waiting (16 s of at most 30 s): node1 did not join");
+  expect(notes[1].message).toBe("still waiting (16 s of at most 30 s): node1 did not join yet");
 });
 
 test("poll checks a last time at the deadline, then gives undefined", async () => {

@@ -73,7 +73,10 @@ export const rolloutUndo: CliCommand = {
   json: "lines",
   run: async (call, context) => {
     const { command, startedAt, user, host, machines, replaced } = await toUndo(context);
-    say(context, `Brings back what was there before \`${command}\` of ${user} on ${host}, started at ${startedAt}.`);
+    say(
+      context,
+      `Brings engines back to what they were before \`${command}\` of ${user} on ${host}, started at ${startedAt}.`,
+    );
     say(
       context,
       "The cluster file and values from --set stay as they are: change or --unset them with the next belt up.",
