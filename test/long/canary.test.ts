@@ -58,7 +58,9 @@ it("a restart runs the probe on the machine, and leaves nothing of it", async ()
   const restarted = await rig.belt("restart", "mg1", "--yes", "--json");
   expect(endingOf(restarted), restarted.stdout + restarted.stderr).toBe("done");
   const machine = await rig.machine("mg1");
-  const ended = "docker events --since 10m --until 0s --filter event=die --format '{{json .Actor.Attributes}}'";
+  // A duration would be cut to whole seconds, which may be before the event.
+  const ended =
+    "docker events --since 10m --until $(date +%s.%N) --filter event=die --format '{{json .Actor.Attributes}}'";
   expect(JSON.parse(await machine.script(ended))).toMatchObject({ name: "beltkit-probe", exitCode: "0" });
   expect((await machine.script("docker ps -aq; docker images -aq")).trim()).toBe("");
 });
