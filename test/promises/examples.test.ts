@@ -1,5 +1,5 @@
 import { execFile } from "node:child_process";
-import { cp, mkdir, symlink, writeFile } from "node:fs/promises";
+import { cp, mkdir, readFile, symlink, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { JumpingClock } from "../support/jumping-clock.ts";
@@ -70,10 +70,18 @@ describe.each(releases)("of %s,", (release) => {
   });
 
   test.each(examplesOf(release, /\.test\.js$/))("%s passes against the built package", async (file) => {
-    const words = ["--test-reporter=tap", path.join(release, file)];
-    const { code, output } = await run(process.execPath, words, project.path);
-    expect(code, output).toBe(0);
-    expect(Number(/^# pass (\d+)$/m.exec(output)?.[1])).toBeGreaterThan(20);
+    const passed = async (...options: string[]) => {
+      const args = ["--test-reporter=tap", ...options, path.join(release, file)];
+      const { code, output } = await run(process.execPath, args, project.path);
+      expect(code, output).toBe(0);
+      return Number(/^# pass (\d+)$/m.exec(output)?.[1]);
+    };
+    // That test expects requests to outrun a limit that refills every 10 ms, which a busy host does not allow.
+    const racing = "while the rate limit is used up";
+    const heldClock = path.join(import.meta.dirname, "until-limited.ts");
+    expect(await passed(`--test-skip-pattern=${racing}`)).toBeGreaterThan(20);
+    const hasIt = (await readFile(path.join(project.path, release, file), "utf8")).includes(racing);
+    if (hasIt) expect(await passed(`--test-name-pattern=${racing}`, "--import", heldClock)).toBe(1);
   });
 });
 
