@@ -17,15 +17,21 @@ export async function openProgramRig({ text, ...account }: ProgramRigOptions): P
     const cloud = await startAzure({ clock, ...account });
     trust(cloud);
     const env = cloud.env;
-    const connect = paperMachines(keyIn(() => customDataIn(cloud)));
+    const connect = paperMachines(keyIn(customDataOf(cloud)));
     return { cloud, provider: "azure", text, env, connect };
   });
 }
 
-/** The user data of all machines that were asked for. */
-function customDataIn({ ledger }: FakeAzure): readonly string[] {
-  const sent = ledger.calls().map(({ call }) => JSON.stringify(call.body) ?? "");
-  return sent.flatMap((body) =>
-    [...body.matchAll(/"customData":"([^"]+)"/g)].map(([, data = ""]) => Buffer.from(data, "base64").toString()),
-  );
+/** The user data of all machines that were asked for so far. Each call is decoded once, because there may be thousands. */
+function customDataOf({ ledger }: FakeAzure): () => readonly string[] {
+  const found = new Set<string>();
+  let read = 0;
+  return () => {
+    for (const { call } of ledger.calls().slice(read)) {
+      read += 1;
+      for (const [, data = ""] of (JSON.stringify(call.body) ?? "").matchAll(/"customData":"([^"]+)"/g))
+        found.add(Buffer.from(data, "base64").toString());
+    }
+    return [...found];
+  };
 }
