@@ -70,6 +70,17 @@ describe("a host key that came to a machine where others can read it", () => {
     expect(await shown()).toEqual(await pins());
   });
 
+  it("is replaced where systemd holds sshd's socket", async () => {
+    const machine = await rig.machine("node1");
+    await machine.script("systemctl stop ssh.service; systemctl start ssh.socket");
+    const old = await distrust();
+    const run = await rig.up();
+    expect(endingOf(run), run.stdout).toBe("done");
+    expect(await pins()).not.toContain(old);
+    expect(await shown()).toEqual(await pins());
+    expect(await machine.script("systemctl is-active ssh.socket ssh.service")).toBe("active\nactive\n");
+  });
+
   it("is not taken for replaced while sshd goes on showing it, and nothing follows", async () => {
     const machine = await rig.machine("node1");
     const old = await distrust();

@@ -69,7 +69,8 @@ say key "$key"`;
 
 /**
  * Without a public key file, sshd derives the public key from the private one, so the two never mismatch. The image's other host
- * keys are removed. sshd reloads its keys on SIGHUP, which closes no connection.
+ * keys are removed. sshd reloads its keys on SIGHUP, unless systemd holds its socket: then it cannot bind the port again, and dies.
+ * Neither a reload nor a restart closes a connection.
  */
 const installScript = `
 port=$1
@@ -83,7 +84,9 @@ if [ -s beltkit_host_key ]; then
   sync
 fi
 mkdir -p /run/sshd && $(command -v sshd) -t || return
-systemctl reload ssh.service 2>/dev/null || systemctl reload sshd.service || return
+load=reload
+if systemctl is-active --quiet ssh.socket sshd.socket; then load=try-restart; fi
+systemctl $load ssh.service 2>/dev/null || systemctl $load sshd.service || return
 own=$(cut -d' ' -f1,2 ssh_host_ed25519_key.pub)
 for try in 1 2 3 4 5 6 7 8 9 10; do
   for address in 127.0.0.1 $(hostname -I); do
