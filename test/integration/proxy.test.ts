@@ -21,4 +21,10 @@ it("apt goes through the proxy of the file, and a swarm's own connections never 
 
   await rig.belt("upgrade", "engine", "m1", "--yes"); // asks apt for newer engines
   expect(proxy.asked).toContainEqual(expect.stringMatching(/^GET http:.*\/InRelease proxy=me:hunter2$/));
+
+  const before = proxy.asked.length;
+  const engine = `engine: { proxy: { http: "http://me:hunter2@${gateway}:${proxy.port}" } }`;
+  await rig.describe(`${engine}\nhost: { packages: [jq] }\n${groups}`);
+  await rig.up();
+  expect(proxy.asked.slice(before)).toContainEqual(expect.stringMatching(/^GET http:.* proxy=me:hunter2$/));
 });

@@ -1,7 +1,7 @@
 import { type HostFile, type HostSpec, isOfLargeSwarm } from "../../../config/schema/host-settings.ts";
 import type { Connection } from "../../../ssh/connection.ts";
 import { BeltError } from "../../../util/errors.ts";
-import { aptDeadlineMs, aptFunctions, installFailed } from "../packages/apt.ts";
+import { type AptHost, aptFunctions, installFailed, runApt } from "../packages/apt.ts";
 import { sha256, stageFunctions, writeLines } from "./file-scripts.ts";
 import { mustRunScript, runScript } from "./script.ts";
 import { inspectingFirst, type Step, type StepContext, type StepResult } from "./step.ts";
@@ -75,17 +75,12 @@ async function apply(
   return { effect: "changed", detail: "as in the cluster file" };
 }
 
-async function install(
-  { connection }: Pick<StepContext, "connection">,
-  packages: readonly string[],
-  signal: AbortSignal,
-): Promise<void> {
-  const script = { title: "install packages", text: installScript, args: packages, deadlineMs: aptDeadlineMs };
-  const result = await runScript(connection, script, signal);
+async function install(host: AptHost, packages: readonly string[], signal: AbortSignal): Promise<void> {
+  const result = await runApt(host, { title: "install packages", text: installScript, args: packages }, signal);
   if (result.code !== 0) {
     const hint =
       "correct host.packages in the cluster file, or what apt reports on the host, then run the same command again";
-    throw installFailed(connection.name, `cannot install ${packages.join(" ")}`, result, hint);
+    throw installFailed(host.connection.name, `cannot install ${packages.join(" ")}`, result, hint);
   }
 }
 
