@@ -142,7 +142,7 @@ describe("the image that is taken where the file names none", () => {
     });
     const wrong = await rig.up();
     expect(wrong.code, said(wrong)).toBe(1);
-    expect(wrong.stdout).toContain("no public address to advertise");
+    expect(wrong.stdout).toContain("which is on none of its interfaces");
     await rig.describe(groups);
     const run = await rig.up();
     expect(endingOf(run), said(run)).toBe("done");

@@ -39,11 +39,17 @@ export function advertiseAddress(advertise: string, machine: Machine, facts: Hos
         : own.find((one) => one.interface === advertise)?.address;
   if (desired !== undefined && own.some(({ address }) => address === desired)) return desired;
   const there = own.map((one) => `${one.interface} ${one.address}`).join(", ") || "none";
-  if (machine.given && advertise === "private" && desired !== undefined)
+  if (desired === undefined)
+    throw new BeltError("host.unfit", `${machine.name} has no ${advertise} address to advertise (found: ${there})`, {
+      hint: "Set swarm.advertise in the cluster file to private, public, or the name of one of these interfaces.",
+    });
+  if (machine.given && advertise === "private" && facts.swarmState)
     throw new BeltError("host.unfit", `${machine.name} no longer has the address ${desired} (found: ${there})`, {
       hint: "Correct its privateAddress in the cluster file, then run belt up: it tells the swarm.",
     });
-  throw new BeltError("host.unfit", `${machine.name} has no ${advertise} address to advertise (found: ${there})`, {
-    hint: "Set swarm.advertise in the cluster file to private, public, or the name of one of these interfaces.",
+  const message = `${machine.name} cannot advertise ${desired}, which is on none of its interfaces (found: ${there}); belt cannot join nodes through NAT`;
+  const setting = advertise === "private" ? "its privateAddress" : "swarm.advertise: public";
+  throw new BeltError("host.unfit", message, {
+    hint: `If the machines reach each other at such addresses, remove ${setting} from the cluster file. If not, connect them by a tunnel such as WireGuard, and set swarm.advertise to the name of its interface.`,
   });
 }

@@ -90,7 +90,7 @@ const joinCases: readonly Known[] = [
     code: "swarm.unreachable",
     retryable: true,
     hint: (machine) =>
-      `${machine} must be able to reach the manager on TCP port 2377. Check the firewall and the address.`,
+      `${machine} must be able to reach the manager on TCP port 2377. Check the firewall and the address; belt cannot join nodes through NAT.`,
   },
 ];
 

@@ -4,7 +4,7 @@ import type { HostFacts } from "../../../src/core/hosts/inspect/facts.ts";
 import type { Machine } from "../../../src/providers/provider.ts";
 import { aMachine } from "../../support/world.ts";
 
-const facts = { addresses: [{ interface: "eth0", address: "10.0.0.22" }] } as unknown as HostFacts;
+const facts = { addresses: [{ interface: "eth0", address: "10.0.0.22" }], swarmState: true } as unknown as HostFacts;
 
 it("says how to go on if an existing host no longer has the private address of the file", () => {
   const given = { taken: true } as unknown as NonNullable<Machine["given"]>;
@@ -13,6 +13,20 @@ it("says how to go on if an existing host no longer has the private address of t
     expect.objectContaining({
       message: "node2 no longer has the address 10.0.0.12 (found: eth0 10.0.0.22)",
       hint: "Correct its privateAddress in the cluster file, then run belt up: it tells the swarm.",
+    }),
+  );
+});
+
+it.for([
+  ["public", "10.0.0.22", "remove swarm.advertise: public"],
+  ["private", "203.0.113.5", "remove its privateAddress"],
+])("says that the %s address of a new host behind NAT cannot be advertised", ([advertise, privateAddress, way]) => {
+  const given = { taken: true };
+  const host = aMachine("node2", { kind: "running" }, { publicAddress: "203.0.113.5", privateAddress, given });
+  expect(() => advertiseAddress(advertise, host, { ...facts, swarmState: false })).toThrow(
+    expect.objectContaining({
+      message: expect.stringMatching(/cannot advertise 203.0.113.5.*cannot join nodes through NAT/),
+      hint: expect.stringMatching(new RegExp(`${way}.*WireGuard`)),
     }),
   );
 });
