@@ -14,6 +14,7 @@ function scene(found: readonly string[], codes: (argv: readonly string[]) => num
       writeFile: async () => {},
       makeFolder: async (folder) => void folders.push(folder),
       runStreaming: async (argv, _env, output) => {
+        if (argv[0].endsWith("scp-ssh")) return found.includes("bash") ? 0 : 127;
         ran.push(argv.slice(1));
         if (argv.includes("/missing")) output.onStderr(Buffer.from("scp: /missing: No such file\n"));
         return codes(argv);

@@ -34,9 +34,11 @@ export const scp: CliCommand = {
     const program = await context.io.host.findProgram("scp");
     if (program === undefined) throw noScp();
     const views = await selectMachines(cluster, names, context.signal);
-    const config = path.join(path.resolve(context.io.cwd, cluster.folder), "ssh_config");
+    const folder = path.resolve(context.io.cwd, cluster.folder);
+    const config = path.join(folder, "ssh_config");
     await context.io.host.writeFile(config, await plainConfig(context, cluster, views), 0o600);
-    const options = ["-q", "-F", config, ...(call.flag("--recursive") ? ["-r"] : [])];
+    const recursive = call.flag("--recursive") ? ["-r"] : [];
+    const options = ["-q", "-F", config, ...(await pastGreetings(context, folder)), ...recursive];
     const argvFor = (name: string): readonly string[] => {
       const at = (location: Location): string =>
         location.names ? `${name}:${location.path}` : localPath(location.path);
@@ -47,6 +49,27 @@ export const scp: CliCommand = {
     return await stoppable(context, async (inner) => await copyAll(inner, names, argvFor));
   },
 };
+
+/**
+ * Runs ssh for scp, and drops what a login shell prints first, which scp would take for its protocol. Text has no NUL: SFTP begins with
+ * one, and before the older protocol one is printed.
+ */
+const filterScript = `#!/usr/bin/env bash
+[ $# -gt 0 ] || exit 0
+if [ "\${!#}" = sftp ]; then
+  exec ssh "$@" > >(read -r -d '' && printf '\\0' && exec cat)
+fi
+exec ssh "\${@:1:$#-1}" "printf '\\000'; \${!#}" > >(read -r -d '' && exec cat)
+`;
+
+/** The options that make scp use that script; none where it cannot run, for lack of bash or on a file system that forbids it. */
+async function pastGreetings({ io, signal }: CliContext, folder: string): Promise<readonly string[]> {
+  const file = path.join(folder, "scp-ssh");
+  await io.host.writeFile(file, filterScript, 0o700);
+  const ignored = { onStdout: () => {}, onStderr: () => {} };
+  const code = await io.host.runStreaming([file], io.env, ignored, signal).catch(() => signal.throwIfAborted());
+  return code === 0 ? ["-S", file] : [];
+}
 
 /** A location on this host, or on machines. */
 interface Location {

@@ -190,7 +190,7 @@ function noisyLogin(user: string, greeting: string | undefined): readonly string
   if (greeting === undefined) return [];
   const [first = ""] = greeting.split("\n");
   const what = `the login shell of ${user} prints ${JSON.stringify(first.slice(0, 60))} before every command`;
-  return [`${what}: scp, rsync and Docker over SSH fail there until only interactive shells print it`];
+  return [`${what}: plain scp, rsync and Docker over SSH fail there until only interactive shells print it`];
 }
 
 /** An engine may still run with live-restore after it was removed from its files. */
