@@ -18,7 +18,11 @@ export const capabilities: Readonly<Record<string, readonly string[]>> = {
   drain: ["test/long/{data,evacuate,owners-services,requests}.test.ts"],
   hosts: ["test/integration/{given-half-way,host-firewall,moved-hosts,odd-hosts,ssh-provider}.test.ts"],
   kills: ["test/sweeps/*.test.ts", "test/long/kill-sweep.test.ts"],
-  local: ["test/integration/local-provider.test.ts", "test/hostile/{neighbours,other-users}.test.ts"],
+  local: [
+    "test/integration/local-provider.test.ts",
+    "test/long/mishaps.test.ts",
+    "test/hostile/{neighbours,other-users}.test.ts",
+  ],
   membership: ["test/long/{identity,membership,real-swarm,rejoin}.test.ts"],
   operators: ["test/e2e/export.test.ts", "test/integration/access.test.ts"],
   packages: ["test/e2e/{binary,oldest-node}.test.ts", "test/long/package-installs.test.ts"],

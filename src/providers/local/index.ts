@@ -1,8 +1,9 @@
+import { compressNames } from "../../util/ranges/ranges.ts";
 import { parseOptions } from "../parse-options.ts";
 import type { Machine, Provider, ProviderContext, ProviderPlugin, ProviderSpec } from "../provider.ts";
 import { hostCgroups } from "./host/cgroup.ts";
 import { type Host, openHost } from "./host/host.ts";
-import { lacksRules } from "./host/network.ts";
+import { lacksRules, unplugged } from "./host/network.ts";
 import { openImages } from "./images/images.ts";
 import { ensureCluster } from "./machines/allocate.ts";
 import { openConsole } from "./machines/console.ts";
@@ -72,9 +73,12 @@ async function list(host: Host, clusterId: string): Promise<readonly Machine[]> 
 /** The network itself comes and goes with the machines. */
 async function inspectShared(host: Host, { clusterId }: ProviderSpec, signal: AbortSignal): Promise<readonly string[]> {
   const cluster = await host.store.readCluster(clusterId);
-  return cluster && (await lacksRules(host, cluster, signal))
-    ? ["restore the machines' iptables rules on this host"]
-    : [];
+  if (!cluster) return [];
+  const names = (await unplugged(host, cluster)).map(({ name }) => name);
+  return [
+    ...(names.length > 0 ? [`restore the bridge ${cluster.bridge} on this host, for ${compressNames(names)}`] : []),
+    ...((await lacksRules(host, cluster, signal)) ? ["restore the machines' iptables rules on this host"] : []),
+  ];
 }
 
 async function ensureShared(host: Host, spec: ProviderSpec, signal: AbortSignal): Promise<void> {

@@ -1,8 +1,8 @@
 import { z } from "zod";
 import { BeltError } from "../../../util/errors.ts";
-import { pathExists } from "../../../util/fs/host-files.ts";
+import { namesIn, pathExists } from "../../../util/fs/host-files.ts";
 import type { Problem } from "../../provider.ts";
-import type { ClusterRecord } from "../store.ts";
+import type { ClusterRecord, MachineRecord } from "../store.ts";
 import type { Host } from "./host.ts";
 import { gatewayOf, parseSubnet, type Subnet, subnetOf } from "./subnet.ts";
 
@@ -41,7 +41,10 @@ export async function hostNetworks(host: Host, signal: AbortSignal): Promise<Hos
   };
 }
 
-/** Creates a cluster's bridge, and NAT for its machines' outbound traffic; keeps what exists. Call with the host locked. */
+/**
+ * Creates a cluster's bridge with the links of its running machines, and NAT for their outbound traffic; keeps what exists. Call with
+ * the host locked.
+ */
 export async function ensureNetwork(host: Host, cluster: ClusterRecord, signal: AbortSignal): Promise<void> {
   const { bridge } = cluster;
   const { gateway, prefix } = addressing(cluster);
@@ -49,9 +52,18 @@ export async function ensureNetwork(host: Host, cluster: ClusterRecord, signal: 
     ...((await hasLink(bridge)) ? [] : [`link add ${bridge} address ${hardwareAddress(gateway)} type bridge`]),
     `address replace ${gateway}/${prefix} dev ${bridge}`,
     `link set ${bridge} up`,
+    ...(await unplugged(host, cluster)).map(({ id }) => `link set ${id} master ${bridge}`),
   ];
   await host.command(["ip", "-batch", "-"], { signal, stdin: `${lines.join("\n")}\n` });
   await addRules(host, cluster, signal);
+}
+
+/** The machines whose link exists, but not on the cluster's bridge, as after the bridge was deleted. */
+export async function unplugged(host: Host, { clusterId, bridge }: ClusterRecord): Promise<readonly MachineRecord[]> {
+  const ports = new Set(await namesIn(`/sys/class/net/${bridge}/brif`));
+  const links = new Set(await namesIn("/sys/class/net"));
+  const machines = await host.store.machines(clusterId);
+  return machines.filter(({ id, phase }) => phase === "made" && links.has(id) && !ports.has(id));
 }
 
 /** Removes a cluster's bridge and rules, if they still exist. Call with the host locked. */
