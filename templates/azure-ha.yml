@@ -16,7 +16,7 @@ azure:
   location: centralus
   size: Standard_B2s_v2
   otherSizes:
-    - Standard_D2s_v3 # used if no zone has capacity for the size above
+    - Standard_D2s_v5 # used if no zone has capacity for the size above
   ipRange: 10.10.0.0/20 # the cluster's own network
 
 firewall:

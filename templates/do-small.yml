@@ -14,6 +14,8 @@ provider: digitalocean
 digitalocean:
   region: nyc3
   size: s-1vcpu-1gb # or an amount of memory, such as 2gb
+  otherSizes:
+    - s-1vcpu-1gb-amd # used if the size above is sold out
 
 firewall:
   operators:

@@ -30,7 +30,7 @@ const schema = z.object({
 /** A plan as the JSON document of `belt plan --json`, without its version. */
 export function planJson(
   cluster: string,
-  { changes, findings, blockers = [], prices, images = [], engine, swarmError, swarm }: Plan,
+  { changes, findings, blockers = [], prices, images = [], fallbacks, engine, swarmError, swarm }: Plan,
 ): Readonly<Record<string, unknown>> {
   const seen = {
     changes,
@@ -38,6 +38,7 @@ export function planJson(
     blockers,
     prices,
     images,
+    ...(fallbacks && { fallbacks }),
     ...(engine && { engine }),
     swarm,
     swarmError: swarmError ?? null,

@@ -2,7 +2,7 @@ import type { ClusterSpec, GroupRole, MachineSpec } from "../config/types.ts";
 import type { HostEntry } from "../providers/hosts.ts";
 import type { PlannedMachine, ProviderSpec } from "../providers/provider.ts";
 import type { ClusterContext } from "./context.ts";
-import { blockOf } from "./kept-defaults.ts";
+import { blockOf, forgoesFallbacks } from "./kept-defaults.ts";
 
 /** A machine to create, from the cluster file or from `belt create`. */
 export interface DesiredMachine {
@@ -45,7 +45,7 @@ export function plannedMachine(
   context: Pick<ClusterContext, "spec" | "journal">,
   { name, group, size, role, ...rest }: DesiredMachine,
 ): PlannedMachine {
-  return { name, group, size, options: optionsOf(context, rest), ...nodeRole(role) };
+  return { name, group, size, options: optionsOf(context, { ...rest, size }), ...nodeRole(role) };
 }
 
 /** The role as providers know it: machines outside the swarm have none. */
@@ -56,7 +56,13 @@ export function nodeRole(role: GroupRole | undefined): Pick<PlannedMachine, "rol
 /** The provider's options for one machine: the cluster's block, with the machine's own image, zones and fallback sizes, if any. */
 export function optionsOf(
   context: Pick<ClusterContext, "spec" | "journal">,
-  { provider, image, zones, otherSizes }: Pick<DesiredMachine, "provider" | "image" | "zones" | "otherSizes">,
+  {
+    provider,
+    size,
+    image,
+    zones,
+    otherSizes,
+  }: Pick<DesiredMachine, "provider" | "size" | "image" | "zones" | "otherSizes">,
 ): Readonly<Record<string, unknown>> {
   const block = blockOf(context, provider);
   const options = typeof block === "object" && block !== null ? { ...block } : {};
@@ -64,6 +70,7 @@ export function optionsOf(
     ...options,
     ...(image === undefined ? {} : { image }),
     ...(zones && { zones }),
+    ...(forgoesFallbacks(context.spec, provider, size) && { otherSizes: [] }),
     ...(otherSizes && { otherSizes }),
   };
 }

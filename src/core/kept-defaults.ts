@@ -25,9 +25,29 @@ export function blockOf(context: Remembering, provider: string): unknown {
 export function keptDefaults({ spec, journal }: Remembering, provider: string): Options {
   const { defaults, images } = journal.state;
   const open = spec.defaultKeys?.[provider] ?? [];
-  const kept = Object.entries(defaults.get(provider) ?? {}).filter(([key]) => open.includes(key));
+  const kept = Object.entries(defaults.get(provider) ?? {}).filter(
+    ([key, value]) => open.includes(key) && !isImplied(provider, key, value),
+  );
   const image = spec.defaultImages?.[provider] === undefined ? undefined : images.get(provider)?.image;
   return { ...Object.fromEntries(kept), ...(image !== undefined && { image }) };
+}
+
+/** On Azure, earlier releases took an empty list of fallbacks to mean the default ones. */
+function isImplied(provider: string, key: string, value: unknown): boolean {
+  return provider === "azure" && key === "otherSizes" && sizesIn(value).length === 0;
+}
+
+/** Whether the fallback sizes in a provider's block are those of the default size, while the file names another for this machine. */
+export function forgoesFallbacks({ defaultKeys }: ClusterSpec, provider: string, size: string | undefined): boolean {
+  const open = defaultKeys?.[provider] ?? [];
+  return open.includes("otherSizes") && (size !== undefined || !open.includes("size"));
+}
+
+/** The fallbacks of a provider's default size, if the cluster has that size and is older than they are. */
+export function missedFallbacks(context: Remembering, provider: string): readonly string[] {
+  const usual = asOptions(context.spec.providerOptions[provider]);
+  const own = asOptions(blockOf(context, provider));
+  return own["size"] === usual["size"] && sizesIn(own["otherSizes"]).length === 0 ? sizesIn(usual["otherSizes"]) : [];
 }
 
 /** Whether the cluster has machines whose defaults are not known before they were listed. */
@@ -51,7 +71,14 @@ export function settleDefaults(context: Remembering, machines: readonly Machine[
     const own = known ? [] : machines.filter((machine) => machine.provider === provider).toSorted(byAge);
     const first = own[0] ? optionsAtCreation(journal, own[0]) : {};
     const values = fresh.map((key) => [key, recalled([first[key], usual[key]], shownBy(own, key, spec))] as const);
-    journal.assume({ kind: "defaults", provider, values: { ...known, ...Object.fromEntries(values) } });
+    const settled: Record<string, unknown> = { ...known, ...Object.fromEntries(values) };
+    if (fresh.includes("otherSizes") && (known || own.length > 0)) {
+      // An existing cluster has the default fallbacks only if one of its machines shows it.
+      const fallbacks = sizesIn(usual["otherSizes"]);
+      const hasOne = shownBy(own, "size", spec).some((size) => size !== settled["size"] && fallbacks.includes(size));
+      if (!hasOne) settled["otherSizes"] = [];
+    }
+    journal.assume({ kind: "defaults", provider, values: settled });
   }
 }
 
@@ -83,6 +110,10 @@ function optionsAtCreation({ records }: Journal, { name, provider }: Machine): O
 
 function byAge(left: Machine, right: Machine): number {
   return left.createdAt.localeCompare(right.createdAt);
+}
+
+function sizesIn(option: unknown): readonly string[] {
+  return Array.isArray(option) ? option : [];
 }
 
 function asOptions(block: unknown): Options {

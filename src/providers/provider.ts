@@ -260,6 +260,11 @@ export interface ProviderPlugin {
   readonly policy?: string;
   /** The schema of the provider's block in the cluster file (a zod schema). */
   readonly options: import("zod").ZodType;
+  /**
+   * The fallbacks of the default size: the option `otherSizes` of a new cluster whose file does not set it, for machines whose size the
+   * file does not name.
+   */
+  readonly defaultFallbacks?: readonly string[];
   /** The provider's own name for a size in the file, if the file may write it differently. */
   sizeOf?(size: string): string;
   /** What a cluster file asks for that can never be created, as far as that is known without calling the provider. */

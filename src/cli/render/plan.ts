@@ -1,5 +1,14 @@
 import { amount } from "../../core/machines/price.ts";
-import type { Blocker, Change, Finding, Plan, PlannedEngine, PlannedImage, Price } from "../../core/plan/planned.ts";
+import type {
+  Blocker,
+  Change,
+  Finding,
+  Plan,
+  PlannedEngine,
+  PlannedFallback,
+  PlannedImage,
+  Price,
+} from "../../core/plan/planned.ts";
 import { healthLine, isHealthy } from "../../core/plan/swarm-health.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { count } from "../arguments/units.ts";
@@ -11,7 +20,7 @@ import { table } from "./table.ts";
  * @param width the characters of a line, if there is a limit.
  */
 export function planText(
-  { changes, findings, blockers = [], prices, images = [], engine, swarm }: Omit<Plan, "disturbs">,
+  { changes, findings, blockers = [], prices, images = [], fallbacks = [], engine, swarm }: Omit<Plan, "disturbs">,
   width?: number,
 ): string {
   const line = isHealthy(swarm) ? undefined : healthLine(swarm);
@@ -33,6 +42,7 @@ export function planText(
     engine && getEngines(changes) ? engineText(engine) : undefined,
     images.length === 0 ? undefined : images.map(imageText).join(""),
     prices.length === 0 ? undefined : prices.map(priceText).join(""),
+    fallbacks.length === 0 ? undefined : fallbacks.map(fallbackText).join(""),
   ];
   return parts.filter((part) => part !== undefined).join("\n");
 }
@@ -69,6 +79,14 @@ function engineText({ version, install }: PlannedEngine): string {
 
 function imageText({ provider, image, id }: PlannedImage): string {
   return `New machines at ${provider} get ${image}, which is ${id} now.\n`;
+}
+
+function fallbackText({ machines, size, otherSizes, overLimit, currency }: PlannedFallback): string {
+  const tried = otherSizes.map(({ size: other, hourly }) =>
+    hourly === undefined ? other : `${other} (${amount(hourly)} ${currency} an hour each)`,
+  );
+  const over = overLimit.length === 0 ? "" : `; limits.maxHourlyPrice rules out ${overLimit.join(", ")}`;
+  return `If ${size} is sold out, for ${compressNames(machines)}: ${tried.join(", then ") || "no other size"}${over}.\n`;
 }
 
 /** Providers count a month as 730 hours. */

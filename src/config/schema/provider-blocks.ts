@@ -21,7 +21,10 @@ import { clusterFile } from "./schema.ts";
  * The parts of a provider plugin that are needed here: the schema of its block, who enforces a firewall, its zones, its
  * network, and its checks.
  */
-export type PluginOptions = Pick<ProviderPlugin, "options" | "firewall" | "zones" | "mtu" | "fileFaults">;
+export type PluginOptions = Pick<
+  ProviderPlugin,
+  "options" | "firewall" | "zones" | "mtu" | "fileFaults" | "defaultFallbacks"
+>;
 
 /** The providers' part of a cluster file. */
 export interface ProviderBlocks {
@@ -59,12 +62,14 @@ export async function readProviders(tree: MapTree, plugins: Plugins): Promise<Pr
   const firewalls = new Map<string, ProviderPlugin["firewall"]>();
   const zoneless = new Set<string>();
   const faults = new Map<string, NonNullable<ProviderPlugin["fileFaults"]>>();
+  const fallbacks = new Map<string, ProviderPlugin["defaultFallbacks"]>();
   let mtu: number | undefined;
   for (const [name, load] of Object.entries(plugins)) {
     const plugin = used.has(name) || blockNames.includes(name) ? await load() : undefined;
     options[name] = plugin?.options ?? z.unknown();
     if (!plugin || !used.has(name)) continue;
     firewalls.set(name, plugin.firewall);
+    fallbacks.set(name, plugin.defaultFallbacks);
     if (!plugin.zones) zoneless.add(name);
     if (plugin.mtu !== undefined) mtu = Math.min(plugin.mtu, mtu ?? plugin.mtu);
     if (plugin.fileFaults) faults.set(name, plugin.fileFaults);
@@ -86,7 +91,9 @@ export async function readProviders(tree: MapTree, plugins: Plugins): Promise<Pr
         }),
       );
     else {
-      values[name] = block.data;
+      const namesSizes = ["size", "otherSizes"].some((key) => lookUp(tree, [name, key]) !== undefined);
+      const otherSizes = namesSizes ? undefined : fallbacks.get(name);
+      values[name] = otherSizes ? Object.assign({}, block.data, { otherSizes }) : block.data;
       const image = lookUp(tree, [name, "image"]) === undefined ? imageIn(block.data) : undefined;
       if (image !== undefined) defaultImages[name] = image;
       const open = keysWithDefault(options[name] ?? z.unknown()).filter(

@@ -47,6 +47,14 @@ export function advertiseAddress(advertise: string, machine: Machine, facts: Hos
     throw new BeltError("host.unfit", `${machine.name} no longer has the address ${desired} (found: ${there})`, {
       hint: "Correct its privateAddress in the cluster file, then run belt up: it tells the swarm.",
     });
+  if (!machine.given && advertise === "private" && desired === machine.privateAddress)
+    throw new BeltError(
+      "host.unfit",
+      `${machine.name} has no interface with its private address ${desired} (found: ${there})`,
+      {
+        hint: `It may have booted before its network was attached: belt restart ${machine.name}, then belt up. If that does not help, use an image that configures every interface by DHCP.`,
+      },
+    );
   const message = `${machine.name} cannot advertise ${desired}, which is on none of its interfaces (found: ${there}); belt cannot join nodes through NAT`;
   const setting = advertise === "private" ? "its privateAddress" : "swarm.advertise: public";
   throw new BeltError("host.unfit", message, {

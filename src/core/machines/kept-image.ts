@@ -18,7 +18,7 @@ export async function keepImage(
   missing: readonly DesiredMachine[],
 ): Promise<(desired: DesiredMachine, machine: Machine) => Promise<void>> {
   const { journal } = context;
-  const { image } = optionsOf(context, { provider, image: undefined });
+  const { image } = optionsOf(context, { provider, size: undefined, image: undefined });
   if (typeof image !== "string" || missing.every((machine) => machine.image !== undefined)) return async () => {};
   const kept = journal.state.images.get(provider);
   let isKnown = kept?.image === image && kept.id !== undefined;

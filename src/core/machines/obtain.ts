@@ -14,9 +14,9 @@ import type { PhaseResult } from "../run/results.ts";
 import { bakeImage } from "./bake.ts";
 import { Breaker } from "./breaker.ts";
 import { createMachines, type Making } from "./create-machines.ts";
+import { withinPriceLimit } from "./fallbacks.ts";
 import { keepImage } from "./kept-image.ts";
 import { Poller } from "./poller.ts";
-import { withinPriceLimit } from "./price.ts";
 import { withReservedAddress } from "./provider-resources.ts";
 import type { ObtainedMachine } from "./task.ts";
 

@@ -2,10 +2,11 @@ import type { Machine } from "../../providers/provider.ts";
 import { BeltError } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { type ClusterContext, emit, providerNames } from "../context.ts";
-import { type DesiredMachine, optionsOf, plannedMachine } from "../desired.ts";
+import { optionsOf, plannedMachine } from "../desired.ts";
 import type { Price } from "../plan/planned.ts";
 
-type Pricing = Pick<ClusterContext, "fleet" | "journal" | "spec">;
+/** What prices are worked out from. */
+export type Pricing = Pick<ClusterContext, "fleet" | "journal" | "spec">;
 
 /**
  * The total price of all machines of the cluster file for each currency, without providers that have no prices. An existing machine
@@ -21,9 +22,10 @@ export async function priceOf(
     const { plugin, provider } = await context.fleet.open(name);
     if (!provider.prices) return [];
     const planned = machines.map((machine) => {
-      const size = existing.get(machine.name)?.size ?? "";
+      const size = existing.get(machine.name)?.size;
+      if (size === undefined) return plannedMachine(context, machine);
       const isFallback = plugin.describe(optionsOf(context, machine)).otherSizes?.includes(size);
-      return plannedMachine(context, isFallback ? { ...machine, size } : machine);
+      return plannedMachine(context, { ...machine, ...(isFallback && { size }), otherSizes: [] });
     });
     const each = await provider.prices.hourly(planned, signal);
     return [
@@ -78,51 +80,6 @@ export async function guardPrice(
     left.set(currency, most - hourly);
   }
   return left;
-}
-
-/**
- * {@link guardPrice} for machines that are about to be requested. They are returned with only those fallback sizes that stay within
- * the limit even if every machine takes its dearest one. The first machines get what the limit leaves.
- */
-export async function withinPriceLimit(
-  context: Pricing & Pick<ClusterContext, "deps">,
-  {
-    missing,
-    existing,
-  }: { readonly missing: readonly DesiredMachine[]; readonly existing: ReadonlyMap<string, Machine> },
-  signal: AbortSignal,
-): Promise<readonly DesiredMachine[]> {
-  const left = new Map(await guardPrice(context, existing, signal));
-  if (left.size === 0) return missing;
-  const allowed: DesiredMachine[] = [];
-  for (const machine of missing) allowed.push(await withAffordableSizes(context, machine, left, signal));
-  const cut = allowed.flatMap(({ name, otherSizes }) => (otherSizes ? [name] : []));
-  if (cut.length > 0)
-    emit(context, {
-      event: "note",
-      message: `limits.maxHourlyPrice does not cover all fallback sizes for ${compressNames(cut)}; dearer ones are not tried`,
-    });
-  return allowed;
-}
-
-/** Takes what the machine's dearest affordable fallback adds from `left`. */
-async function withAffordableSizes(
-  context: Pricing,
-  machine: DesiredMachine,
-  left: Map<string, number>,
-  signal: AbortSignal,
-): Promise<DesiredMachine> {
-  const { plugin, provider } = await context.fleet.open(machine.provider);
-  const { otherSizes: fallbacks = [] } = plugin.describe(optionsOf(context, machine));
-  if (!provider.prices || fallbacks.length === 0) return machine;
-  const { currency } = provider.prices;
-  const sized = [machine.size, ...fallbacks].map((size) => plannedMachine(context, { ...machine, size }));
-  const [own = 0, ...prices] = await provider.prices.hourly(sized, signal);
-  const room = left.get(currency) ?? 0;
-  const extras = prices.map((price) => (price ?? Number.POSITIVE_INFINITY) - own);
-  const otherSizes = fallbacks.filter((_, index) => (extras[index] ?? 0) <= room);
-  left.set(currency, room - Math.max(0, ...extras.filter((extra) => extra <= room)));
-  return otherSizes.length === fallbacks.length ? machine : { ...machine, otherSizes };
 }
 
 /** The providers of the file that have no prices. */

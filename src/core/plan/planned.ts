@@ -143,6 +143,8 @@ export interface Plan {
   readonly prices: readonly Price[];
   /** The exact images that new machines would get now; absent if there are none, or their providers do not tell. */
   readonly images?: readonly PlannedImage[];
+  /** The sizes that new machines may get if theirs is sold out; absent if there are none. */
+  readonly fallbacks?: readonly PlannedFallback[];
   /** What machines without an engine get; absent with `engine.install: never`. */
   readonly engine?: PlannedEngine;
   /** Why the swarm did not answer, if it did not: the plan may then be incomplete. */
@@ -165,6 +167,19 @@ export interface PlannedImage {
   readonly provider: string;
   readonly image: string;
   readonly id: string;
+}
+
+/** New machines of one size, and the sizes that they may get instead. */
+export interface PlannedFallback {
+  readonly provider: string;
+  readonly machines: readonly string[];
+  readonly size: string;
+  /** In the order in which they are tried, each with the hourly price of one machine if the provider has prices. */
+  readonly otherSizes: readonly { readonly size: string; readonly hourly?: number }[];
+  /** Those that are not tried, because `limits.maxHourlyPrice` does not cover them. */
+  readonly overLimit: readonly string[];
+  /** ISO 4217; absent without prices. */
+  readonly currency?: string;
 }
 
 /** What machines cost together an hour, in one currency. */

@@ -3,6 +3,7 @@ import type { ClusterContext } from "../../core/context.ts";
 import type { NewHosts, probeNewHosts } from "../../core/hosts/adopt/new-hosts.ts";
 import { type EngineDrift, engineDrift } from "../../core/hosts/engine-drift.ts";
 import { settingsDrift, withRestarts } from "../../core/hosts/settings-drift.ts";
+import { fallbackAdvice, fallbacksFor } from "../../core/machines/fallbacks.ts";
 import { imagesFor } from "../../core/machines/kept-image.ts";
 import { namesakes } from "../../core/machines/name-conflicts.ts";
 import { priceOf } from "../../core/machines/price.ts";
@@ -43,7 +44,7 @@ export async function planFor(
   await Promise.allSettled([observing, checking]);
   const [seen, requirements] = [await observing, await checking];
   const absent = missing(spec, seen);
-  const [shared, prices, labelled, engines, advice, images, hosts, alike] = await Promise.all([
+  const [shared, prices, labelled, engines, ofNew, images, hosts, alike] = await Promise.all([
     inspectShared(context, signal),
     priceOf(context, machinesIn(seen), signal),
     settingsDrift(context, seen),
@@ -53,6 +54,8 @@ export async function planFor(
     probeNew(context, { machines: [...(checked ? [] : absent), ...unadopted(spec, seen)], nodes: seen.nodes }, signal),
     namesakes(context, signal),
   ]);
+  const fallbacks = await fallbacksFor(context, absent, prices, signal);
+  const advice = [...ofNew, ...fallbackAdvice(context)];
   const ofHosts = (hosts?.restarting ?? []).map((name) => [name, "daemon"] as const);
   const settings = withRestarts(labelled, [...engines.restarts, ...ofHosts]);
   const observed = { ...seen, shared, requirements, advice, settings, ...(hosts && { filtered: hosts.filtered }) };
@@ -79,6 +82,7 @@ export async function planFor(
     ],
     prices,
     ...(images.length > 0 && { images }),
+    ...(fallbacks.length > 0 && { fallbacks }),
     swarmError: seen.swarmError,
     swarm: swarmHealth(observed),
     disturbs: disruptionsIn(spec, proposal),

@@ -1,4 +1,4 @@
-import { checkWith, didYouMean, distinct, newMachines, optionBlocks } from "../cloud/check.ts";
+import { checkWith, didYouMean, distinct, newMachines, optionBlocks, problemsOfSizes } from "../cloud/check.ts";
 import type { PlannedMachine, Problem, ProviderSpec } from "../provider.ts";
 import { quotasPage } from "./api/errors.ts";
 import { type Image, typesHint } from "./catalog.ts";
@@ -7,7 +7,7 @@ import type { Architecture } from "./images.ts";
 import { findInstances } from "./instances.ts";
 import { networkProblems } from "./network/check.ts";
 import { listVpcs } from "./network/vpc-calls.ts";
-import { hasOwnVpc, instanceType, optionsOf, typesOf, userDataLimit, zoneIn } from "./options.ts";
+import { defaultFallbacks, hasOwnVpc, instanceType, optionsOf, typesOf, userDataLimit, zoneIn } from "./options.ts";
 import type { Shared } from "./shared.ts";
 import { ofCluster } from "./tags.ts";
 
@@ -68,9 +68,13 @@ async function problemsOf(
   signal: AbortSignal,
 ): Promise<readonly Problem[]> {
   const zones = zoneProblems(offered, machine);
-  const types = await Promise.all(typesOf(machine).map((type) => typeProblems(cloud, offered, type, signal)));
-  const sold = zones.length > 0 || types.flat().length > 0 ? [] : soldProblems(offered, machine);
-  return [...zones, ...types.flat(), ...sold, ...(await imageProblems(cloud, offered, machine, signal))];
+  const checks = typesOf(machine).map(async (size) => {
+    const problems = await typeProblems(cloud, offered, size, signal);
+    return { size, exists: problems.length === 0, problems };
+  });
+  const types = problemsOfSizes(await Promise.all(checks), defaultFallbacks);
+  const sold = zones.length > 0 || types.length > 0 ? [] : soldProblems(offered, machine);
+  return [...zones, ...types, ...sold, ...(await imageProblems(cloud, offered, machine, signal))];
 }
 
 function zoneProblems({ region, zones }: Offered, { options }: MachineKind): readonly Problem[] {

@@ -87,13 +87,17 @@ interface Candidate {
 
 /** The candidates that the file allows, the preferred one first: other zones before other sizes. */
 async function candidatesFor(
-  { shared }: Around,
+  { cloud, shared }: Around,
   first: MachineRequest,
   signal: AbortSignal,
 ): Promise<readonly Candidate[]> {
   const options = optionsOf(first.options);
   const zones = zonesRoundRobin(first, options.zones, await shared.networks.zonesFor(first, signal));
-  return typesOf(first).flatMap((type) => zones.map((zone) => ({ type, zone })));
+  const types = typesOf(first);
+  const known = await cloud.catalog.architectures(types, signal);
+  // Not every region has every fallback.
+  const offered = types.filter((type, index) => index === 0 || known.get(type) !== undefined);
+  return offered.flatMap((type) => zones.map((zone) => ({ type, zone })));
 }
 
 interface Made {

@@ -5,7 +5,7 @@ import { createMachines } from "./create.ts";
 import { findInstances } from "./instances.ts";
 import { providerName } from "./map.ts";
 import { openAddresses } from "./network/addresses.ts";
-import { awsOptions, instanceType, optionsOf } from "./options.ts";
+import { awsOptions, defaultFallbacks, instanceType, optionsOf } from "./options.ts";
 import { policy } from "./policy.ts";
 import { openPower } from "./power.ts";
 import { openRemove } from "./remove.ts";
@@ -22,9 +22,10 @@ export const aws: ProviderPlugin = {
   zones: true,
   policy,
   options: awsOptions,
+  defaultFallbacks,
   describe: (options) => {
-    const { image, region = "", size } = optionsOf(options);
-    return { image, region, defaultSize: instanceType(size) };
+    const { image, region = "", size, otherSizes } = optionsOf(options);
+    return { image, region, defaultSize: instanceType(size), otherSizes: otherSizes.map(instanceType) };
   },
   sizeOf: instanceType,
   open: async (context) => openInstances(openCloud(context)),

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { addressesOption } from "../cloud/addresses.ts";
 import { sizeByTiers } from "../cloud/catalog.ts";
-import { commonOptions, privateRange, reachesMetadata } from "../cloud/options.ts";
+import { commonOptions, otherSizesOption, privateRange, reachesMetadata } from "../cloud/options.ts";
 import type { UserDataLimit } from "../cloud/user-data.ts";
 import { parseOptions } from "../parse-options.ts";
 import type { PlannedMachine } from "../provider.ts";
@@ -13,6 +13,11 @@ const size = z.string().regex(/^[a-z0-9][a-z0-9.-]{0,63}$/i, { error: "must be a
 const tagText = z.string().regex(/^[\p{L}\p{N}\s_.:/=+@-]*$/u, {
   error: "may contain letters, digits, spaces and _ . : / = + @ -",
 });
+
+/** The size of machines if the cluster file names none. */
+const defaultSize = "t3.small";
+/** Its fallbacks: as much memory, on other hardware. */
+export const defaultFallbacks: readonly string[] = ["t3a.small", "t2.small"];
 
 /** The `aws` block of a cluster file. */
 export const awsOptions = z
@@ -34,12 +39,9 @@ export const awsOptions = z
         "The allowed zones of machines whose group has none, the preferred one first. Default: managers in turn over the region's zones, all others in any.",
       ),
     size: size
-      .default("t3.small")
+      .default(defaultSize)
       .describe("The default size of machines: an instance type, or an amount of memory such as 2gb."),
-    otherSizes: z
-      .array(size)
-      .default([])
-      .describe("Sizes to use instead, in this order, if no zone has capacity for the requested one."),
+    otherSizes: otherSizesOption(size, defaultFallbacks),
     image: z
       .string()
       .refine(isImageName, { error: "must be ubuntu-24.04, debian-13, or the id of an AMI" })

@@ -1,16 +1,13 @@
 import { isKeptApart, zonesRoundRobin } from "../cloud/catalog.ts";
 import type { PlannedMachine } from "../provider.ts";
 import { type Size, sizeNamed } from "./catalog.ts";
-import { defaultSize, optionsOf } from "./options.ts";
+import { optionsOf } from "./options.ts";
 
 /** One way to create a machine: a size and a zone. Without a zone, Azure chooses the host. */
 export interface Candidate {
   readonly size: string;
   readonly zone: string | undefined;
 }
-
-/** What is used instead of the default size if the file names nothing: as many cores and as much memory, on other hardware. */
-const likeDefault: readonly string[] = ["Standard_B2as_v2", "Standard_D2as_v5", "Standard_D2s_v5"];
 
 /**
  * All ways in which the file allows a machine to be created, the best first: its own size in its assigned zone, then in the other
@@ -26,14 +23,20 @@ export function candidatesFor(machine: PlannedMachine, onSale: readonly Size[]):
   return [best ?? { size: requestedSize(machine), zone: undefined }, ...rest];
 }
 
-/** The sizes that a machine may have, the preferred one first. Those that beltkit chooses itself are on sale, if any is. */
-export function sizesFor(machine: PlannedMachine, onSale: readonly Size[]): readonly string[] {
-  const { otherSizes, zones } = optionsOf(machine.options);
-  const size = requestedSize(machine);
-  if (size !== defaultSize || otherSizes.length > 0) return [size, ...otherSizes];
-  const open = onSale.filter((one) => one.isSold && zones.every((zone) => one.zones.includes(zone)));
-  const usable = [defaultSize, ...likeDefault].filter((name) => open.some((one) => one.name === name));
-  return usable.length > 0 ? usable : [size];
+/** The sizes that the file allows for a machine, its own first. */
+export function sizesOf(machine: PlannedMachine): readonly string[] {
+  return [...new Set([requestedSize(machine), ...optionsOf(machine.options).otherSizes])];
+}
+
+/** Those of them that are on sale in the machine's zones; all if none is, so that Azure says why. */
+function sizesFor(machine: PlannedMachine, onSale: readonly Size[]): readonly string[] {
+  const { zones } = optionsOf(machine.options);
+  const all = sizesOf(machine);
+  const usable = all.filter((name) => {
+    const size = sizeNamed(onSale, name);
+    return size?.isSold && zones.every((zone) => size.zones.includes(zone));
+  });
+  return usable.length > 0 ? usable : all;
 }
 
 /** The size that the file requests for a machine, or the default one. */

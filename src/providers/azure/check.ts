@@ -3,19 +3,21 @@ import {
   asProblem,
   checkWith,
   newMachines,
+  ofNewMachines,
   optionBlocks,
   poolProblems,
+  problemsOfSizes,
   refusalAsProblem,
   subnetProblems,
 } from "../cloud/check.ts";
 import { type Tenant, tenantOf } from "../cloud/names.ts";
 import type { PlannedMachine, Problem, ProviderSpec } from "../provider.ts";
-import { candidatesFor, sizesFor } from "./candidates.ts";
+import { candidatesFor, sizesOf } from "./candidates.ts";
 import { imageFor, noSize, type Quota, type Size, sizeNamed, sizesHint } from "./catalog.ts";
 import type { Cloud } from "./cloud.ts";
 import { existingGroupRef, findSubnet, noSubnet } from "./network/networks.ts";
 import { hasSecurityGroup } from "./network/security-groups.ts";
-import { type AzureOptions, optionsOf, rangeOf, userDataLimit } from "./options.ts";
+import { type AzureOptions, defaultFallbacks, defaultSize, optionsOf, rangeOf, userDataLimit } from "./options.ts";
 import { findGroup, noGroup } from "./resource-groups.ts";
 
 /** Finds everything that would make a creation fail: credentials, location, sizes, zones, quotas, images, existing resources. */
@@ -34,7 +36,7 @@ export async function findProblems(cloud: Cloud, spec: ProviderSpec, signal: Abo
       resourceProblems(cloud, { ...spec, ...tenant }, options, signal),
       imageFor(cloud.catalog, options, anySize, signal).then(() => [], refusalAsProblem),
     ]);
-    const machines = spec.requests.flatMap((request) => sizeProblems(sizes, request));
+    const machines = await ofNewMachines(cloud.inventory, spec, signal, (request) => sizeProblems(sizes, request));
     // Which machines are new is looked up only if that decides whether a quota is exceeded.
     const mayExceed = machines.length === 0 && quotaProblems(quotas, sizes, spec.requests).length > 0;
     const added = mayExceed ? await newMachines(cloud.inventory, spec, signal) : [];
@@ -87,21 +89,27 @@ function noWayOut(subnet: string): Problem {
 }
 
 function sizeProblems(sizes: readonly Size[], request: PlannedMachine): readonly Problem[] {
-  const { location, zones } = optionsOf(request.options);
-  const hint = sizesHint(location);
-  return [...new Set(sizesFor(request, sizes))].flatMap((name): readonly Problem[] => {
-    const size = sizeNamed(sizes, name);
-    if (!size) return [asProblem(noSize(name, location, sizes))];
-    if (!size.isSold)
-      return [{ message: `the size ${name} is not available to this subscription in ${location}`, hint }];
-    const missing = zones.filter((zone) => !size.zones.includes(zone));
-    if (missing.length === 0) return [];
-    const zoneText =
-      size.zones.length === 0 ? "It is not available in any zone." : `It is available in ${size.zones.join(", ")}.`;
+  const options = optionsOf(request.options);
+  const checks = sizesOf(request).map((size) => ({
+    size,
+    exists: sizeNamed(sizes, size) !== undefined,
+    problems: saleProblems(sizes, size, options),
+  }));
+  return problemsOfSizes(checks, [defaultSize, ...defaultFallbacks]);
+}
+
+function saleProblems(sizes: readonly Size[], name: string, { location, zones }: AzureOptions): readonly Problem[] {
+  const size = sizeNamed(sizes, name);
+  if (!size) return [asProblem(noSize(name, location, sizes))];
+  if (!size.isSold)
     return [
-      { message: `the size ${name} is not available in zone ${missing.join(", ")} of ${location}`, hint: zoneText },
+      { message: `the size ${name} is not available to this subscription in ${location}`, hint: sizesHint(location) },
     ];
-  });
+  const missing = zones.filter((zone) => !size.zones.includes(zone));
+  if (missing.length === 0) return [];
+  const hint =
+    size.zones.length === 0 ? "It is not available in any zone." : `It is available in ${size.zones.join(", ")}.`;
+  return [{ message: `the size ${name} is not available in zone ${missing.join(", ")} of ${location}`, hint }];
 }
 
 /** The quotas that each public address counts for. Source: Azure's documentation, "Networking limits". */

@@ -6,7 +6,7 @@ import { type Cloud, openCloud } from "./cloud.ts";
 import { createMachines } from "./create.ts";
 import { providerName } from "./map.ts";
 import { openAddresses } from "./network/addresses.ts";
-import { azureOptions, optionsOf } from "./options.ts";
+import { azureOptions, defaultFallbacks, optionsOf } from "./options.ts";
 import { policy } from "./policy.ts";
 import { openPower } from "./power.ts";
 import { openRemove } from "./remove.ts";
@@ -22,9 +22,10 @@ export const azure: ProviderPlugin = {
   zones: true,
   policy,
   options: azureOptions,
+  defaultFallbacks,
   describe: (options) => {
-    const { image, location, size } = optionsOf(options);
-    return { image, region: location, defaultSize: size };
+    const { image, location, size, otherSizes } = optionsOf(options);
+    return { image, region: location, defaultSize: size, otherSizes };
   },
   open: async (context: ProviderContext) => openMachines(openCloud(context)),
 };

@@ -1,14 +1,12 @@
 import { z } from "zod";
 import { addressesOption } from "../cloud/addresses.ts";
-import { commonOptions, privateRange, reachesMetadata } from "../cloud/options.ts";
+import { commonOptions, otherSizesOption, privateRange, reachesMetadata } from "../cloud/options.ts";
 import type { UserDataLimit } from "../cloud/user-data.ts";
 import { parseOptions } from "../parse-options.ts";
 import { defaultImage, readsAsImage } from "./images.ts";
 import { tagPrefix } from "./tags.ts";
 
 const size = z.string().regex(/^[A-Za-z][A-Za-z0-9_-]{1,63}$/, { error: "must be a size such as Standard_B2s_v2" });
-/** The size of machines if the cluster file names none. */
-export const defaultSize = "Standard_B2s_v2";
 const part = "[A-Za-z0-9_.()-]+";
 const subnetPattern = new RegExp(
   `^(?:/subscriptions/${part}/resourceGroups/${part}/providers/Microsoft\\.Network/virtualNetworks/${part}/subnets/${part}|(?:${part}/)?${part}/${part})$`,
@@ -19,6 +17,11 @@ const securityGroupPattern = new RegExp(
   `^(?:/subscriptions/${part}/resourceGroups/${part}/providers/Microsoft\\.Network/networkSecurityGroups/${part}|${part}/${part})$`,
   "i",
 );
+
+/** The size of machines if the cluster file names none. */
+export const defaultSize = "Standard_B2s_v2";
+/** Its fallbacks: as many cores and as much memory, on other hardware. */
+export const defaultFallbacks: readonly string[] = ["Standard_B2as_v2", "Standard_D2as_v5", "Standard_D2s_v5"];
 
 /** The `azure` block of a cluster file. */
 export const azureOptions = z
@@ -36,12 +39,7 @@ export const azureOptions = z
         "The allowed zones of machines whose group has none, the preferred one first. Default: managers in turn over the location's zones, all others in any.",
       ),
     size: size.default(defaultSize).describe("The default size of machines."),
-    otherSizes: z
-      .array(size)
-      .default([])
-      .describe(
-        "Sizes to use instead, in this order, if the requested one has no capacity. Default: similar ones, for the default size.",
-      ),
+    otherSizes: otherSizesOption(size, defaultFallbacks),
     image: z
       .string()
       .refine(readsAsImage, { error: "must be ubuntu-24.04, publisher:offer:sku:version, or the id of an image" })

@@ -58,6 +58,39 @@ export async function newMachines(
   return requests.filter(({ name }) => !there.has(name));
 }
 
+/** The problems of machines that do not exist yet. Which those are is looked up only if there is any problem. */
+export async function ofNewMachines(
+  inventory: Pick<Inventory, "list">,
+  spec: ProviderSpec,
+  signal: AbortSignal,
+  problemsOf: (machine: PlannedMachine) => readonly Problem[],
+): Promise<readonly Problem[]> {
+  if (spec.requests.every((machine) => problemsOf(machine).length === 0)) return [];
+  return (await newMachines(inventory, spec, signal)).flatMap(problemsOf);
+}
+
+/** A size that a machine may have. */
+export interface SizeCheck {
+  readonly size: string;
+  /** Whether the cloud knows its name. */
+  readonly exists: boolean;
+  /** Why it cannot be ordered; empty if it can. */
+  readonly problems: readonly Problem[];
+}
+
+/**
+ * The problems of a machine's sizes, its own first. One that is not on sale is skipped while another is. An unknown name is a typing
+ * error, unless it is one of beltkit's `defaults`.
+ */
+export function problemsOfSizes(sizes: readonly SizeCheck[], defaults: readonly string[]): readonly Problem[] {
+  const hasOne = sizes.some(({ problems }) => problems.length === 0);
+  const reported = sizes.filter(({ size, exists }, index) => {
+    const isDefault = defaults.includes(size);
+    return hasOne ? !exists && !isDefault : index === 0 || !isDefault;
+  });
+  return reported.flatMap(({ problems }) => problems);
+}
+
 /** Problems with the user data of these options, found before anything is created. */
 function userDataProblems(parts: Omit<UserDataParts, "hostKey">, env: ProviderContext["env"]): readonly Problem[] {
   try {

@@ -19,6 +19,16 @@ export const commonOptions = {
     .describe("User data for cloud-init on each machine's first boot, in addition to beltkit's own. No secrets."),
 };
 
+/** The option with fallback sizes; `defaults` are the plugin's `defaultFallbacks`. */
+export function otherSizesOption(size: z.ZodString, defaults: readonly string[]) {
+  return z
+    .array(size)
+    .default([])
+    .describe(
+      `Sizes to use instead, in this order, if the requested one is sold out. Default: ${defaults.join(", ")} for machines whose size the file does not name.`,
+    );
+}
+
 /** Whether containers reach the cloud's metadata service; `what` ends the sentence with what it reveals. */
 export function reachesMetadata(what: string) {
   return z.boolean().default(false).describe(`Whether containers reach 169.254.169.254, ${what}.`);

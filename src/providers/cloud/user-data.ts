@@ -55,7 +55,8 @@ export function buildUserData(content: UserDataParts): string {
   const { hostKey, own, containersReachMetadata, authorizedKeys = [], more = [], limit } = content;
   const parts = [
     ...(own === undefined ? [] : [ownPart(own)]),
-    textPart("text/cloud-config", `${hostKeyConfig(hostKey)}${loginConfig(authorizedKeys)}`),
+    textPart("text/cloud-config", hostKeyConfig(hostKey)),
+    ...(authorizedKeys.length === 0 ? [] : [textPart("text/cloud-config", loginConfig(authorizedKeys))]),
     ...(containersReachMetadata ? [] : [textPart("text/x-shellscript", metadataGuard)]),
     ...more.map(({ type, text }) => textPart(type, text)),
   ];
@@ -102,10 +103,17 @@ function hostKeyConfig({ publicKey, privateKey }: KeyPair): string {
   ].join("");
 }
 
-/** Source: cloud-init's reference of its SSH module: keys for the image's own user. */
+/**
+ * Keys for the image's own user, added to those in the user's part. It is a part of its own, because cloud-init appends to lists only
+ * in a part that replaces nothing. Source: cloud-init's reference of its SSH module, and its mergers.
+ */
 function loginConfig(authorizedKeys: readonly string[]): string {
-  if (authorizedKeys.length === 0) return "";
-  return `ssh_authorized_keys:\n${authorizedKeys.map((line) => `  - ${JSON.stringify(line.trim())}\n`).join("")}`;
+  return [
+    "#cloud-config\n",
+    "merge_how: dict(no_replace,recurse_list)+list(append)+str()\n",
+    "ssh_authorized_keys:\n",
+    ...authorizedKeys.map((line) => `  - ${JSON.stringify(line.trim())}\n`),
+  ].join("");
 }
 
 /**

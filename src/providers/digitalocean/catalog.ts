@@ -45,6 +45,11 @@ export async function listSizes(client: Client, signal: AbortSignal): Promise<re
   return await client.list({ path: "/sizes", key: "sizes", item: sizeSchema }, about, signal);
 }
 
+/** Whether a size is on sale in a region. */
+export function isSoldIn(region: string, size: Size | undefined): boolean {
+  return size?.available === true && size.regions.includes(region);
+}
+
 /** All regions. */
 export async function listRegions(client: Client, signal: AbortSignal): Promise<readonly Region[]> {
   const about = { doing: "list the regions", scope: "regions:read" };

@@ -1,6 +1,15 @@
 import { nearest } from "../../util/text/nearest.ts";
 import { reservesAddress } from "../cloud/addresses.ts";
-import { checkWith, didYouMean, newMachines, optionBlocks, poolProblems, subnetProblems } from "../cloud/check.ts";
+import {
+  checkWith,
+  didYouMean,
+  newMachines,
+  ofNewMachines,
+  optionBlocks,
+  poolProblems,
+  problemsOfSizes,
+  subnetProblems,
+} from "../cloud/check.ts";
 import { firewallProblems } from "../cloud/firewalls.ts";
 import type { PlannedMachine, Problem, ProviderSpec } from "../provider.ts";
 import {
@@ -8,6 +17,7 @@ import {
   countDroplets,
   findImage,
   type Image,
+  isSoldIn,
   listRegions,
   type Region,
   readAccount,
@@ -16,7 +26,7 @@ import {
 import type { Cloud } from "./cloud.ts";
 import { findExisting } from "./network/firewalls.ts";
 import type { Vpcs } from "./network/vpcs.ts";
-import { type DigitaloceanOptions, optionsOf, sizeSlug } from "./options.ts";
+import { type DigitaloceanOptions, defaultFallbacks, defaultSize, optionsOf, sizeSlug, sizesOf } from "./options.ts";
 import { always } from "./user-data.ts";
 
 const slugsHint = "https://slugs.do-api.dev lists them all.";
@@ -34,7 +44,7 @@ export async function findProblems(cloud: Cloud, spec: ProviderSpec, signal: Abo
       ...accountProblems(offered, added.length),
       ...addressProblems(offered, spec),
       ...blocks.flatMap(({ region }) => regionProblems(offered, region)),
-      ...spec.requests.flatMap((request) => sizeProblems(offered, request)),
+      ...(await ofNewMachines(cloud.inventory, spec, signal, (request) => sizeProblems(offered, request))),
       ...spec.requests.flatMap((request) => imageProblems(offered, request)),
       ...roomProblems(spec, blocks),
       ...(await networkProblems(cloud.vpcs, spec, blocks, signal)),
@@ -136,13 +146,21 @@ function regionProblems({ regions }: Offered, slug: string): readonly Problem[] 
   return [{ message: region ? `the region ${slug} accepts no new droplets` : `there is no region "${slug}"`, hint }];
 }
 
-function sizeProblems({ sizes, regions }: Offered, request: PlannedMachine): readonly Problem[] {
+function sizeProblems(offered: Offered, request: PlannedMachine): readonly Problem[] {
   const options = optionsOf(request.options);
-  const slug = sizeSlug(request.size ?? options.size);
+  const checks = sizesOf(request).map((size) => ({
+    size,
+    exists: offered.sizes.some(({ slug }) => slug === size),
+    problems: saleProblems(offered, size, options),
+  }));
+  return problemsOfSizes(checks, [defaultSize, ...defaultFallbacks]);
+}
+
+function saleProblems({ sizes, regions }: Offered, slug: string, options: DigitaloceanOptions): readonly Problem[] {
   const size = sizes.find((one) => one.slug === slug);
   const slugs = sizes.map((one) => one.slug);
   if (!size) return [{ message: `there is no size "${slug}"`, hint: didYouMean(slug, slugs, slugsHint) }];
-  const isHere = size.available && size.regions.includes(options.region);
+  const isHere = isSoldIn(options.region, size);
   if (isHere || !regions.some((region) => region.slug === options.region && region.available)) return [];
   if (!size.available) return [{ message: `the size ${slug} is no longer available`, hint: slugsHint }];
   return [

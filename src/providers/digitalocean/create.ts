@@ -5,11 +5,12 @@ import { storedKeys } from "../cloud/keys.ts";
 import { buildUserData, refuseSecrets } from "../cloud/user-data.ts";
 import { findSoon } from "../cloud/waits.ts";
 import type { CreateOutcome, Machine, MachineRequest } from "../provider.ts";
+import { lacksSize } from "./api/errors.ts";
 import type { Cloud } from "./cloud.ts";
-import { type DropletOrder, mostNames, orderDroplets } from "./droplets.ts";
+import { type Droplet, type DropletOrder, mostNames, orderDroplets } from "./droplets.ts";
 import { imageOrder, imageSlug } from "./images.ts";
 import { machineOf } from "./map.ts";
-import { optionsOf, sizeSlug } from "./options.ts";
+import { optionsOf, sizeSlug, sizesOf } from "./options.ts";
 import { tagsFor } from "./tags.ts";
 import { always } from "./user-data.ts";
 
@@ -44,7 +45,7 @@ async function makeBatch(cloud: Cloud, batch: Batch, signal: AbortSignal): Promi
   const [first] = batch;
   const { clusterId } = first;
   try {
-    const droplets = await orderDroplets(cloud.client, await orderFor(cloud, batch, signal), signal);
+    const droplets = await orderAnySize(cloud, await orderFor(cloud, batch, signal), sizesOf(first).slice(1), signal);
     const machines = droplets.flatMap((droplet) => machineOf({ ...droplet, tags: tagsOf(first) }, clusterId) ?? []);
     cloud.inventory.promise(machines);
     return outcomesFrom(
@@ -57,6 +58,21 @@ async function makeBatch(cloud: Cloud, batch: Batch, signal: AbortSignal): Promi
     if (!mayHaveHappened(error)) throw error;
     const found = await findCreated(cloud, clusterId, batch, signal);
     return outcomesFrom(batch, found, () => error);
+  }
+}
+
+/** A refused order creates nothing, so the next size can be ordered for all of its names. */
+async function orderAnySize(
+  cloud: Cloud,
+  order: DropletOrder,
+  [size, ...rest]: readonly string[],
+  signal: AbortSignal,
+): Promise<readonly Droplet[]> {
+  try {
+    return await orderDroplets(cloud.client, order, signal);
+  } catch (error) {
+    if (size === undefined || !lacksSize(error)) throw error;
+    return await orderAnySize(cloud, { ...order, size }, rest, signal);
   }
 }
 

@@ -7,7 +7,7 @@ import { createMachines } from "./create.ts";
 import { imageSlug } from "./images.ts";
 import { providerName } from "./map.ts";
 import { openAddresses } from "./network/addresses.ts";
-import { digitaloceanOptions, optionsOf, sizeSlug } from "./options.ts";
+import { defaultFallbacks, digitaloceanOptions, optionsOf, sizeSlug } from "./options.ts";
 import { policy } from "./policy.ts";
 import { openPower } from "./power.ts";
 import { openPrices } from "./prices.ts";
@@ -24,9 +24,10 @@ export const digitalocean: ProviderPlugin = {
   firewall: "provider",
   policy,
   options: digitaloceanOptions,
+  defaultFallbacks,
   describe: (options) => {
-    const { image, region, size } = optionsOf(options);
-    return { image: imageSlug(image), region, defaultSize: sizeSlug(size) };
+    const { image, region, size, otherSizes } = optionsOf(options);
+    return { image: imageSlug(image), region, defaultSize: sizeSlug(size), otherSizes: otherSizes.map(sizeSlug) };
   },
   sizeOf: sizeSlug,
   open: async (context) => openDroplets(openCloud(context)),

@@ -2,8 +2,9 @@ import { z } from "zod";
 import { addressesOption } from "../cloud/addresses.ts";
 import { sizeByTiers } from "../cloud/catalog.ts";
 import { firewallsOption } from "../cloud/firewalls.ts";
-import { commonOptions, privateRange, reachesMetadata } from "../cloud/options.ts";
+import { commonOptions, otherSizesOption, privateRange, reachesMetadata } from "../cloud/options.ts";
 import { parseOptions } from "../parse-options.ts";
+import type { PlannedMachine } from "../provider.ts";
 import { defaultImage } from "./images.ts";
 import { tagPrefix } from "./tags.ts";
 
@@ -16,13 +17,19 @@ const tag = z
   .regex(/^[A-Za-z0-9_:-]{1,255}$/, { error: "must be a tag: letters, digits, colons, hyphens and underscores" })
   .refine((text) => !text.toLowerCase().startsWith(tagPrefix), { error: `must not begin with ${tagPrefix}` });
 
+/** The size of machines if the cluster file names none. */
+export const defaultSize = "s-1vcpu-1gb";
+/** Its fallbacks: at least as large, the cheapest first. */
+export const defaultFallbacks: readonly string[] = ["s-1vcpu-1gb-amd", "s-1vcpu-1gb-intel", "s-1vcpu-2gb"];
+
 /** The `digitalocean` block of a cluster file. */
 export const digitaloceanOptions = z
   .strictObject({
     region: slug.default("nyc3").describe("The region's slug. A swarm stays within one region."),
     size: slug
-      .default("s-1vcpu-1gb")
+      .default(defaultSize)
       .describe("The default size of machines: a slug, or an amount of memory such as 2gb."),
+    otherSizes: otherSizesOption(slug, defaultFallbacks),
     image: slug
       .default(defaultImage)
       .describe("The slug or id of the machines' image; docker is the marketplace image with an engine."),
@@ -57,6 +64,12 @@ export type DigitaloceanOptions = z.infer<typeof digitaloceanOptions>;
 /** The parsed options of one request, or the defaults for a cluster without a block of its own. */
 export function optionsOf(options: unknown): DigitaloceanOptions {
   return parseOptions("digitalocean", digitaloceanOptions, options);
+}
+
+/** The sizes that the file allows for a machine, its own first. */
+export function sizesOf({ size, options }: Pick<PlannedMachine, "size" | "options">): readonly string[] {
+  const { size: usual, otherSizes } = optionsOf(options);
+  return [...new Set([size ?? usual, ...otherSizes].map(sizeSlug))];
 }
 
 /** The slug of a size. For an amount of memory, as belt and docker-machine did: what DigitalOcean sells for them today. */

@@ -1,15 +1,20 @@
 import type { PriceList } from "../provider.ts";
+import { isSoldIn } from "./catalog.ts";
 import type { Cloud } from "./cloud.ts";
-import { optionsOf, sizeSlug } from "./options.ts";
+import { optionsOf, sizesOf } from "./options.ts";
 
-/** The hourly prices of droplets, from the API's list of sizes. */
+/** The hourly prices of droplets, from the API's list of sizes: of the first size that is on sale, or else of their own. */
 export function openPrices(cloud: Cloud): PriceList {
   return {
     currency: "USD",
     hourly: async (machines, signal) => {
       if (machines.length === 0) return [];
-      const prices = new Map((await cloud.sizes(signal)).map((size) => [size.slug, size.price_hourly]));
-      return machines.map(({ size, options }) => prices.get(sizeSlug(size ?? optionsOf(options).size)));
+      const bySlug = new Map((await cloud.sizes(signal)).map((size) => [size.slug, size]));
+      return machines.map((machine) => {
+        const { region } = optionsOf(machine.options);
+        const sizes = sizesOf(machine).map((slug) => bySlug.get(slug));
+        return (sizes.find((size) => isSoldIn(region, size)) ?? sizes[0])?.price_hourly;
+      });
     },
   };
 }

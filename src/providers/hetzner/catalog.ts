@@ -1,4 +1,5 @@
 import { z } from "zod";
+import type { Clock } from "../../util/async/clock.ts";
 import { Cache } from "../cloud/api/cache.ts";
 import { zonesRoundRobin } from "../cloud/catalog.ts";
 import type { PlannedMachine } from "../provider.ts";
@@ -10,7 +11,9 @@ const typeSchema = z.object({
   name: z.string(),
   architecture: z.string(),
   disk: z.number(),
-  locations: z.array(z.object({ name: z.string() })),
+  locations: z.array(
+    z.object({ name: z.string(), deprecation: z.object({ unavailable_after: z.coerce.date() }).nullish() }),
+  ),
 });
 const locationSchema = z.object({ name: z.string(), network_zone: z.string() });
 const imageSchema = z.object({
@@ -48,12 +51,14 @@ export type Pricing = z.infer<typeof pricingSchema>["pricing"];
  */
 export class Catalog {
   readonly #client: Client;
+  readonly #clock: Clock;
   readonly #types = new Cache<readonly ServerType[]>();
   readonly #locations = new Cache<readonly Location[]>();
   readonly #images = new Cache<Image | undefined>();
   readonly #pricing = new Cache<Pricing>();
 
-  constructor(client: Client) {
+  constructor(client: Client, clock: Clock) {
+    this.#clock = clock;
     this.#client = client;
   }
 
@@ -63,9 +68,17 @@ export class Catalog {
     return { locations, types };
   }
 
+  /** The server types, without the locations in which they are retired: the API still lists those. */
   async types(signal: AbortSignal): Promise<readonly ServerType[]> {
     const listing = { kind: "server_types", item: typeSchema };
-    return await this.#types.get("", () => this.#client.list(listing, { doing: "list the server types" }, signal));
+    return await this.#types.get("", async () => {
+      const all = await this.#client.list(listing, { doing: "list the server types" }, signal);
+      const now = new Date(this.#clock.now());
+      return all.map((type) => ({
+        ...type,
+        locations: type.locations.filter(({ deprecation }) => !deprecation || deprecation.unavailable_after > now),
+      }));
+    });
   }
 
   /** All locations, in Hetzner's order. */

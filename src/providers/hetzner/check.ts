@@ -1,13 +1,20 @@
 import { z } from "zod";
 import { nearest } from "../../util/text/nearest.ts";
 import { hasCode, unless } from "../cloud/api/fault.ts";
-import { checkWith, optionBlocks, poolProblems, refusalAsProblem } from "../cloud/check.ts";
+import {
+  checkWith,
+  ofNewMachines,
+  optionBlocks,
+  poolProblems,
+  problemsOfSizes,
+  refusalAsProblem,
+} from "../cloud/check.ts";
 import { firewallProblems } from "../cloud/firewalls.ts";
 import type { FileFault, FileWish } from "../file-request.ts";
 import type { PlannedMachine, Problem, ProviderSpec } from "../provider.ts";
 import { candidatesFor, type Image, type Offers, type ServerType, sizesOf } from "./catalog.ts";
 import type { Cloud } from "./cloud.ts";
-import { optionsOf, userDataLimit } from "./options.ts";
+import { defaultFallbacks, defaultSize, optionsOf, userDataLimit } from "./options.ts";
 
 /** How many servers a network has room for. Hetzner does not raise this limit. Source: its documentation, Networks. */
 const mostInNetwork = 100;
@@ -30,7 +37,7 @@ export async function findProblems(cloud: Cloud, spec: ProviderSpec, signal: Abo
     const offered = await load(cloud, spec, signal);
     const named = new Set(blocks.flatMap(({ firewalls = [] }) => firewalls));
     return [
-      ...spec.requests.flatMap((request) => problemsOf(offered, request)),
+      ...(await ofNewMachines(cloud.inventory, spec, signal, (request) => problemsOf(offered, request))),
       ...firewallProblems(await cloud.resources.missingFirewalls([...named], signal), "hetzner.firewalls"),
       ...(await networkProblems(cloud, spec, signal).catch(refusalAsProblem)),
     ];
@@ -104,19 +111,24 @@ function problemsOf(offered: Offered, request: PlannedMachine): readonly Problem
       message: `there is no zone ${zone} in ${region}`,
       hint: `Its zones are ${here.join(", ")}.`,
     }));
-  const candidates = candidatesFor(request, offered);
-  return sizesOf(request).flatMap((size) => {
+  const onSale = new Set(candidatesFor(request, offered).map(({ size }) => size));
+  const checks = sizesOf(request).map((size) => {
     const type = types.find(({ name }) => name === size);
-    if (!type) return [sizeProblem(size, types)];
-    if (candidates.some((one) => one.size === size)) return imageProblems(offered, request, type);
-    const sold = type.locations.map(({ name }) => name);
-    return [
-      {
-        message: `the size ${size} is not available in ${(zones.length > 0 ? zones : here).join(", ")}`,
-        hint: sold.length === 0 ? "It is no longer sold." : `It is available in ${sold.join(", ")}.`,
-      },
-    ];
+    if (!type) return { size, exists: false, problems: [sizeProblem(size, types)] };
+    return { size, exists: true, problems: onSale.has(size) ? [] : [notSold(type, zones.length > 0 ? zones : here)] };
   });
+  return [
+    ...problemsOfSizes(checks, [defaultSize, ...defaultFallbacks]),
+    ...types.flatMap((type) => (onSale.has(type.name) ? imageProblems(offered, request, type) : [])),
+  ];
+}
+
+function notSold({ name, locations }: ServerType, zones: readonly string[]): Problem {
+  const sold = locations.map((location) => location.name);
+  return {
+    message: `the size ${name} is not available in ${zones.join(", ")}`,
+    hint: sold.length === 0 ? "It is no longer sold." : `It is available in ${sold.join(", ")}.`,
+  };
 }
 
 function sizeProblem(size: string, types: readonly ServerType[]): Problem {

@@ -42,7 +42,7 @@ export function openCloud(context: ProviderContext): Cloud {
     ),
     client,
     options: context.cluster?.options,
-    catalog: new Catalog(client),
+    catalog: new Catalog(client, context.clock),
     resources: new Resources(client),
     actions: new Batcher(context.clock, (ids, signal) => findActions(client, ids, signal)),
   };

@@ -5,7 +5,7 @@ import { createMachines } from "./create.ts";
 import { ofClustersNamed } from "./labels.ts";
 import { machineOf, providerName } from "./map.ts";
 import { openAddresses } from "./network/addresses.ts";
-import { hetznerOptions, optionsOf, serverType } from "./options.ts";
+import { defaultFallbacks, hetznerOptions, optionsOf, serverType } from "./options.ts";
 import { policy } from "./policy.ts";
 import { openPower } from "./power.ts";
 import { openPrices } from "./prices.ts";
@@ -24,6 +24,7 @@ export const hetzner: ProviderPlugin = {
   mtu: 1450, // Source: Hetzner's documentation, Networks, architecture
   policy,
   options: hetznerOptions,
+  defaultFallbacks,
   describe: (options) => {
     const { image, region, size, otherSizes } = optionsOf(options);
     return { image, region, defaultSize: serverType(size), otherSizes: otherSizes.map(serverType) };

@@ -2,7 +2,7 @@ import { z } from "zod";
 import { addressesOption } from "../cloud/addresses.ts";
 import { sizeByTiers } from "../cloud/catalog.ts";
 import { firewallsOption } from "../cloud/firewalls.ts";
-import { commonOptions, privateRange, reachesMetadata } from "../cloud/options.ts";
+import { commonOptions, otherSizesOption, privateRange, reachesMetadata } from "../cloud/options.ts";
 import type { UserDataLimit } from "../cloud/user-data.ts";
 import { parseOptions } from "../parse-options.ts";
 import { labelPrefix } from "./labels.ts";
@@ -14,6 +14,11 @@ const label = z.string().regex(/^([a-z0-9]([a-z0-9._-]{0,61}[a-z0-9])?)?$/i, {
   error:
     "must have at most 63 letters, digits, dots, hyphens and underscores, and begin and end with a letter or digit",
 });
+
+/** The size of machines if the cluster file names none. */
+export const defaultSize = "cx23";
+/** Its fallbacks: x86 and at least as large, the cheaper first. */
+export const defaultFallbacks: readonly string[] = ["cx33", "cpx22"];
 
 /** The `hetzner` block of a cluster file. */
 export const hetznerOptions = z
@@ -30,12 +35,9 @@ export const hetznerOptions = z
         "The allowed locations, such as fsn1, of machines whose group has none, the preferred one first. Default: managers in turn over the region's locations, all others in the first one with capacity.",
       ),
     size: size
-      .default("cx23")
+      .default(defaultSize)
       .describe("The default size of machines: a server type, x86 or ARM (cax11), or an amount of memory such as 4gb."),
-    otherSizes: z
-      .array(size)
-      .default([])
-      .describe("Sizes to use instead, in this order, if no location has capacity for the requested one."),
+    otherSizes: otherSizesOption(size, defaultFallbacks),
     image: z
       .string()
       .regex(/^[a-z0-9]([a-z0-9._-]{0,61}[a-z0-9])?$/i, { error: "must be the name or the id of an image" })

@@ -101,6 +101,7 @@ async function act(
   const begin = () => client.send(call, z.object({ action: actionSchema }), { doing }, signal);
   const begun = await retryWhile(isBusy, clock, signal, begin).catch(unless(mayHaveHappened));
   if (!begun) return;
-  const hasEnded = async () => (await actions.query(begun.action.id, signal))?.status !== "running";
+  // An action that the reply leaves out is not known to have ended.
+  const hasEnded = async () => ((await actions.query(begun.action.id, signal))?.status ?? "running") !== "running";
   await waitForAction(clock, { cloud: "Hetzner", doing, timeoutMs, everyMs: 3000 }, signal, hasEnded);
 }

@@ -1,5 +1,5 @@
 import type { PlannedMachine, PriceList } from "../provider.ts";
-import { candidatesFor, type Offers, type Pricing } from "./catalog.ts";
+import { candidatesFor, type Offers, type Pricing, sizesOf } from "./catalog.ts";
 import type { Cloud } from "./cloud.ts";
 import { optionsOf } from "./options.ts";
 
@@ -20,8 +20,12 @@ function priceOf(
   { currency, server_types, primary_ips }: Pricing,
   offers: Offers,
 ): number | undefined {
-  const [candidate] = candidatesFor(machine, offers);
-  if (!candidate || currency !== "EUR") return undefined;
+  const { region } = optionsOf(machine.options);
+  const [size] = sizesOf(machine);
+  const zone = offers.locations.find(({ network_zone }) => network_zone === region)?.name;
+  // Servers of a retired type are still paid for.
+  const [candidate = { size, zone }] = candidatesFor(machine, offers);
+  if (currency !== "EUR") return undefined;
   const inLocation = (prices: Pricing["primary_ips"][number]["prices"] = []): number | undefined =>
     prices.find(({ location }) => location === candidate.zone)?.price_hourly.net;
   const server = inLocation(server_types.find(({ name }) => name === candidate.size)?.prices);

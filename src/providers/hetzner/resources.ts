@@ -245,7 +245,7 @@ export async function removePart(
   const what = `the ${nouns[kind]} ${name}`;
   const call = { method: "DELETE", path: `/${kind}/${id}` } as const;
   const remove = () => cloud.client.send(call, z.unknown(), { doing: `remove ${what}` }, signal).catch(unlessNotFound);
-  const isInUse = (error: unknown): boolean => hasCode(error, /^(resource_in_use|locked|conflict)$/);
+  const isInUse = (error: unknown): boolean => hasCode(error, /^(resource_in_use|must_be_unassigned|locked|conflict)$/);
   // The last attempt fails with Hetzner's own reason.
   if (!(await removeWhenUnused(cloud, { what, ms: releasingMs, isInUse }, signal, remove))) await remove();
   return what;

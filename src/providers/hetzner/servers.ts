@@ -86,7 +86,7 @@ export async function deleteServer(client: Client, id: string, signal: AbortSign
 
 export type Action = z.infer<typeof actionSchema>;
 
-/** Actions by their ids, in their order; one call for each page of 50. */
+/** Actions by their ids, in their order; the API takes at most 25 ids in one call. */
 export async function findActions(
   client: Client,
   ids: readonly number[],
@@ -94,8 +94,8 @@ export async function findActions(
 ): Promise<readonly (Action | undefined)[]> {
   const schema = z.object({ actions: z.array(actionSchema) });
   const found: Action[] = [];
-  for (const page of chunks(ids, 50)) {
-    const path = `/actions?per_page=50&${page.map((id) => `id=${id}`).join("&")}`;
+  for (const page of chunks(ids, 25)) {
+    const path = `/actions?per_page=25&${page.map((id) => `id=${id}`).join("&")}`;
     found.push(...(await client.send({ method: "GET", path }, schema, { doing: "read actions" }, signal)).actions);
   }
   return ids.map((id) => found.find((action) => action.id === id));

@@ -63,6 +63,21 @@ describe.each(Object.keys(fakeClouds))("a cluster on %s", (provider) => {
       expect(rig.cloud.fake.left()).toEqual(untouched.cloud.fake.left());
     });
 
+    it("gets no fallback sizes that it did not have, but is told of them", async () => {
+      await using rig = await open();
+      const { changes, findings } = JSON.parse(await rig.belt("plan", "--json"));
+      const advice = findings.filter(({ kind, fix }) => kind === "advice" && fix.includes("otherSizes"));
+      expect(changes).toEqual([]);
+      expect(advice).toHaveLength(provider === "azure" ? 0 : 1);
+      await writeFile(
+        rig.at("cluster.yml"),
+        (await readFile(rig.at("cluster.yml"), "utf8")).replace("node1", '"node[1:2]"').replaceAll('""', '"'),
+      );
+      const grown = JSON.parse(await rig.belt("plan", "--json"));
+      expect(grown.summary.create).toBe(1);
+      expect("fallbacks" in grown).toBe(provider === "azure");
+    });
+
     it("is imported from its bundle, and grows there", async () => {
       await using rig = await open();
       const belt = rig.elsewhere;

@@ -194,7 +194,12 @@ describe("options", () => {
       tags: {},
       containersReachMetadata: false,
     });
-    expect(aws.describe({ size: "4gb" })).toEqual({ image: "ubuntu-24.04", region: "", defaultSize: "t3.medium" });
+    expect(aws.describe({ size: "4gb" })).toEqual({
+      image: "ubuntu-24.04",
+      region: "",
+      defaultSize: "t3.medium",
+      otherSizes: [],
+    });
   });
 });
 

@@ -223,17 +223,17 @@ describe("zones", () => {
 
   test("without room for a size are tried with the other sizes that the file names", async () => {
     rig.fake.decideFate(({ size }) => (size === "Standard_B2s_v2" ? "no-room" : "well"));
-    const options = { zones: ["1", "2"], otherSizes: ["Standard_D2s_v3"] };
+    const options = { zones: ["1", "2"], otherSizes: ["Standard_D2s_v5"] };
     machinesIn(await create(someRequests(2, { options })));
     const machines = await running(2);
-    expect(zonesOf()).toEqual(["node1 1 Standard_D2s_v3", "node2 1 Standard_D2s_v3"]);
+    expect(zonesOf()).toEqual(["node1 1 Standard_D2s_v5", "node2 1 Standard_D2s_v5"]);
     // They match the file, which asks for the first size.
     expect(machines.map(({ size }) => size)).toEqual(["Standard_B2s_v2", "Standard_B2s_v2"]);
   });
 
   test("that all have no room leave a failed machine that says why, and can be removed", async () => {
     rig.fake.decideFate(() => "no-room");
-    machinesIn(await create(someRequests(1, { options: { zones: ["1", "2"] } })));
+    machinesIn(await create(someRequests(1, { options: { zones: ["1", "2"], otherSizes: ["Standard_B2as_v2"] } })));
     const machines = await rig.run(untilAll(rig, 1, ({ state }) => state.kind === "failed"));
     expect(machines).toMatchObject([
       { state: { reason: expect.stringMatching(/^Allocation failed\. .*\(ZonalAllocationFailed\)$/) } },

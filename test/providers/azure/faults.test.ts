@@ -212,6 +212,21 @@ describe("what the user reads", () => {
   });
 });
 
+test("an operation that never ends is given up", async () => {
+  rig = await openAzureRig();
+  const machine = await aMachineOf(rig);
+  const reply = { status: 200, body: { status: "InProgress" } };
+  rig.fake.faults.add({
+    on: ({ operation }) => operation.includes("/operations/"),
+    times: always,
+    effect: { kind: "reply", reply },
+  });
+  await expect(rig.run(rig.provider.power.restart(machine, signal))).rejects.toMatchObject({
+    code: "timeout",
+    message: expect.stringMatching(/^Azure did not .*web within 60 minutes$/),
+  });
+});
+
 async function outcomeOf(
   opened: AzureRig,
   env: AzureRigOptions["env"],

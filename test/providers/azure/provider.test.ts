@@ -34,7 +34,7 @@ testProvider(
     existing: existingParts(() => givenByAzure(fake)),
     startsWith: "same address",
     unknownSize: "Standard_Z0s",
-    otherSize: "Standard_D2s_v3",
+    otherSize: "Standard_D2s_v5",
     changes: () =>
       fake.ledger.calls("PUT /resourceGroups/{group}/providers/Microsoft.Compute/virtualMachines/{name}").length,
   },

@@ -56,6 +56,7 @@ describe("options", () => {
       image: "ubuntu-24.04",
       region: "centralus",
       defaultSize: "Standard_B2s_v2",
+      otherSizes: [],
     });
   });
 });
@@ -106,11 +107,12 @@ describe("where a machine may be made", () => {
     expect(of({ size: "A1" })).toEqual(["A1 undefined"]);
   });
 
-  test("is a similar size, if the file names none and the default one is not on sale or has no capacity", () => {
-    expect(of({})).toEqual(["Standard_B2s_v2 undefined", "Standard_D2as_v5 undefined"]);
-    expect(of({ zones: ["1", "3"] })).toEqual(["Standard_D2as_v5 1", "Standard_D2as_v5 3"]);
+  test("leaves out sizes that are not on sale there, unless none is", () => {
+    const otherSizes = azure.defaultFallbacks;
+    expect(of({ otherSizes })).toEqual(["Standard_B2s_v2 undefined", "Standard_D2as_v5 undefined"]);
+    expect(of({ otherSizes, zones: ["1", "3"] })).toEqual(["Standard_D2as_v5 1", "Standard_D2as_v5 3"]);
     expect(of({ zones: ["9"] })).toEqual(["Standard_B2s_v2 9"]);
-    expect(of({ otherSizes: ["B1"] })).toEqual(["Standard_B2s_v2 undefined", "B1 undefined"]);
+    expect(of({})).toEqual(["Standard_B2s_v2 undefined"]);
   });
 });
 

@@ -74,10 +74,11 @@ describe("user data", () => {
     expect(parts[2]?.text.trimEnd()).toBe(more[0]?.text.trimEnd());
   });
 
-  test("lets in further keys as the image's own user", () => {
-    const [config] = partsOf(build({ authorizedKeys: ["ssh-ed25519 AAAA me: here\n"] }));
+  test("lets in further keys as the image's own user, beside those of the user's part", () => {
+    const [, config] = partsOf(build({ authorizedKeys: ["ssh-ed25519 AAAA me: here\n"] }));
     expect(config?.text).toContain('\nssh_authorized_keys:\n  - "ssh-ed25519 AAAA me: here"\n');
-    expect(partsOf(build())[0]?.text).not.toContain("ssh_authorized_keys");
+    expect(config?.text).toContain("\nmerge_how: dict(no_replace,recurse_list)+list(append)+str()\n");
+    expect(build()).not.toContain("ssh_authorized_keys");
   });
 
   test("is ASCII alone, whatever is in it", () => {

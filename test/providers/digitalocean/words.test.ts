@@ -41,6 +41,7 @@ describe("images", () => {
       image: "docker-20-04",
       region: "nyc3",
       defaultSize: "s-1vcpu-2gb",
+      otherSizes: [],
     });
     expect(digitalocean.describe(undefined).image).toBe("ubuntu-24-04-x64");
   });
@@ -184,6 +185,7 @@ describe("options", () => {
     expect(digitaloceanOptions.parse({})).toEqual({
       region: "nyc3",
       size: "s-1vcpu-1gb",
+      otherSizes: [],
       image: "ubuntu-24-04-x64",
       publicAddress: true,
       tags: [],

@@ -131,6 +131,30 @@ describe("what goes wrong", () => {
   });
 });
 
+describe("actions", () => {
+  const queries = "GET /v1/actions";
+
+  test("of many servers are asked for 25 at a time", async () => {
+    rig = await openHetznerRig();
+    const { provider, run, fake } = rig;
+    const machines = await make(rig, someRequests(30));
+    await run(Promise.all(machines.map((machine) => provider.power.restart(machine, signal))));
+    expect([...fake.project.actions.values()].filter(({ status }) => status !== "success")).toEqual([]);
+  });
+
+  test("that a reply leaves out have not ended", async () => {
+    rig = await openHetznerRig({ timings: { actionMs: 60_000 } });
+    const [machine] = await make(rig, someRequests(1));
+    rig.fake.faults.add({
+      on: queries,
+      times: 2,
+      effect: { kind: "reply", reply: { status: 200, body: { actions: [] } } },
+    });
+    await rig.run(rig.provider.power.restart(machine, signal));
+    expect([...rig.fake.project.actions.values()].at(-1)).toMatchObject({ command: "reboot", status: "success" });
+  });
+});
+
 describe("servers", () => {
   test("are made where there is room: in another location, then of another size", async () => {
     rig = await openHetznerRig();

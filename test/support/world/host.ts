@@ -95,6 +95,7 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
     case "inspect the host":
       return said(folder, title, {
         ...facts(host.machine.privateAddress ?? "", { configured, engine, nowMs, inSwarm: local?.state === "active" }),
+        ...(nowMs < (host.interfaceAtMs ?? 0) && { address: "eth0 198.51.100.9" }),
         settings: host.settings ?? "",
         ...(host.files?.[ownedLoginsFile] === undefined ? {} : { logins: "yes" }),
       });

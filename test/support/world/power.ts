@@ -15,7 +15,7 @@ export function powerIn(folder: string): PowerControl {
         ...back,
         machines: {
           ...machines,
-          [machine.name]: { ...mustHave(machines, machine.name), machine: now, isSilent: false },
+          [machine.name]: { ...mustHave(machines, machine.name), machine: now, isSilent: false, interfaceAtMs: 0 },
         },
         ledger: [...world.ledger, `${entry} ${machine.name}`],
       };

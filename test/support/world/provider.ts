@@ -21,6 +21,8 @@ export interface WorldTraits {
   readonly resizeRestarts?: boolean;
   /** The machines that get no other size, for want of room. */
   readonly full?: readonly string[];
+  /** How long after their creation these machines get their private interface, in milliseconds. */
+  readonly lateInterfaces?: Readonly<Record<string, number>>;
   /** Whether machines can be powered off and on. */
   readonly hasPower?: true;
   /** What keeps its machines' addresses; without it they have none of their own. */
@@ -34,7 +36,7 @@ export interface WorldTraits {
 /** A provider whose machines are lines of the world's file; every change that takes effect is in the world's ledger. */
 export function worldProvider(
   folder: string,
-  { resizeRestarts, full = [], hasPower, addresses, firewall = "none", image }: WorldTraits = {},
+  { lateInterfaces = {}, resizeRestarts, full = [], hasPower, addresses, firewall = "none", image }: WorldTraits = {},
   around: Around = { now: Date.now },
 ): ProviderPlugin {
   return {
@@ -47,7 +49,7 @@ export function worldProvider(
     describe: (options) => ({ image: imageIn(options), region: "", defaultSize: "1gb" }),
     open: async () => {
       const provider = {
-        ...openWorld(folder, around),
+        ...openWorld(folder, around, lateInterfaces),
         ...(addresses ? { addresses } : {}),
         ...(hasPower ? { power: powerIn(folder) } : {}),
       };
@@ -60,7 +62,7 @@ function imageIn(options: unknown): string {
   return z.object({ image: z.string() }).safeParse(options).data?.image ?? "";
 }
 
-function openWorld(folder: string, around: Around): Provider {
+function openWorld(folder: string, around: Around, lateInterfaces: Readonly<Record<string, number>>): Provider {
   const call = <T>(title: string, effect: () => T): Promise<T> => handled(folder, around, title, effect);
   return {
     name: "world",
@@ -79,7 +81,11 @@ function openWorld(folder: string, around: Around): Provider {
       return [...new Set(all.filter(({ clusterName }) => clusterName === name).map(({ clusterId }) => clusterId))];
     },
     create: (requests) =>
-      Promise.all(requests.map((request) => call(`create ${request.name}`, () => create(folder, request)))),
+      Promise.all(
+        requests.map((request) =>
+          call(`create ${request.name}`, () => create(folder, request, lateInterfaces[request.name])),
+        ),
+      ),
     remove: (machines) =>
       Promise.all(machines.map((machine) => call(`remove ${machine.name}`, () => remove(folder, machine)))),
     shared: {
@@ -137,7 +143,7 @@ function remove(folder: string, machine: Machine): RemoveOutcome {
   return { kind: "removed", machine };
 }
 
-function create(folder: string, request: MachineRequest): CreateOutcome {
+function create(folder: string, request: MachineRequest, lateMs: number | undefined): CreateOutcome {
   const { name, group, clusterId, clusterName, specHash, authorizedKeys } = request;
   const known = readWorld(folder).machines[name];
   if (known) return { kind: "exists", machine: known.machine };
@@ -162,10 +168,17 @@ function create(folder: string, request: MachineRequest): CreateOutcome {
       hostKey: request.hostKey.publicKey,
     },
   );
-  changeWorld(folder, ({ machines, ledger }) => ({
+  changeWorld(folder, ({ machines, ledger, nowMs }) => ({
     machines: {
       ...machines,
-      [name]: { machine, authorizedKeys, configured: false, local: undefined, swarmId: undefined },
+      [name]: {
+        machine,
+        authorizedKeys,
+        configured: false,
+        local: undefined,
+        swarmId: undefined,
+        ...(lateMs !== undefined && { interfaceAtMs: nowMs + lateMs }),
+      },
     },
     ledger: [...ledger, `create ${name}`],
   }));

@@ -10,6 +10,8 @@ export interface WorldMachine extends Host {
   readonly machine: Machine;
   /** Whether nobody gets through to it from where belt runs, until it is restarted. */
   readonly isSilent?: boolean;
+  /** When its private address gets onto an interface, unless it is restarted before. */
+  readonly interfaceAtMs?: number;
   /** What its engine logs whenever it is started, if that fails because of its swarm state. */
   readonly damage?: string | undefined;
   readonly authorizedKeys: readonly string[];

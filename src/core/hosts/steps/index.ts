@@ -7,6 +7,7 @@ import { certificates } from "./certificates.ts";
 import { firewall } from "./firewall.ts";
 import { hook } from "./hooks.ts";
 import { hostSettings } from "./host-settings.ts";
+import { privateAddress } from "./private-address.ts";
 import { registryLogins } from "./registry-logins.ts";
 import type { Step } from "./step.ts";
 import { swarmPorts } from "./swarm-ports.ts";
@@ -14,6 +15,7 @@ import { swarmPorts } from "./swarm-ports.ts";
 /** The steps that install and configure the engine on a machine that answers. */
 export const bootstrapSteps: readonly Step[] = [
   inspectHost,
+  privateAddress,
   swarmPorts,
   hostSettings,
   hook("afterReach"),

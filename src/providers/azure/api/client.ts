@@ -1,5 +1,6 @@
 import { z } from "zod";
 import type { Clock } from "../../../util/async/clock.ts";
+import { BeltError } from "../../../util/errors.ts";
 import { explained } from "../../cloud/api/explain.ts";
 import { CallFailed, unlessGone } from "../../cloud/api/fault.ts";
 import { parsedReply } from "../../cloud/api/send.ts";
@@ -50,6 +51,8 @@ export interface Client {
 
 /** The pause between checks of an operation, if Azure does not set one, and the maximum. */
 const pauses = { firstMs: 2000, mostMs: 15_000 };
+/** How long an operation may take. The slowest is the deletion of a resource group with all its machines. */
+const operationMs = 60 * 60_000;
 
 /** Opens the API. Calls nothing; the SDK is loaded with the first call. */
 export function openClient(
@@ -90,7 +93,7 @@ export function openClient(
         const { value, body, waitMs } = await send(kind, (sdk, options) => submit(work(sdk, options)), signal);
         return {
           body,
-          end: (inner) => explained(explainer, about, () => follow({ transport, clock }, value, waitMs, inner)),
+          end: (inner) => explained(explainer, about, () => follow({ transport, clock, about }, value, waitMs, inner)),
         };
       }),
     complete: async (work, about, signal) => await (await client.begin(work, about, signal)).end(signal),
@@ -104,20 +107,24 @@ async function submit(poller: Poller): Promise<Poller> {
 }
 
 async function follow(
-  { transport, clock }: { readonly transport: Transport; readonly clock: Clock },
+  { transport, clock, about }: { readonly transport: Transport; readonly clock: Clock; readonly about: About },
   poller: Poller,
   afterMs: number | undefined,
   signal: AbortSignal,
 ): Promise<void> {
   let pauseMs = Math.min(afterMs ?? pauses.firstMs, pauses.mostMs);
-  for (;;) {
+  const untilMs = clock.elapsed() + operationMs;
+  while (clock.elapsed() < untilMs) {
     await clock.sleep(pauseMs, signal);
     const run = ({ abortSignal }: CallOptions) => poller.poll(abortSignal ? { abortSignal } : {});
     const { value } = await transport.send("read", run, signal);
     if (value.status === "succeeded") return;
     if (value.status === "failed") throw new CallFailed(operationFault(undefined));
-    pauseMs = Math.min(pauses.mostMs, pauseMs * 1.5);
+    pauseMs = Math.min(pauses.mostMs, Math.max(pauses.firstMs, pauseMs * 1.5));
   }
+  throw new BeltError("timeout", `Azure did not ${about.doing} within ${operationMs / 60_000} minutes`, {
+    hint: "See the activity log at https://portal.azure.com, then run the same command again.",
+  });
 }
 
 const pageSchema = z.array(z.unknown());

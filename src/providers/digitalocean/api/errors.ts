@@ -50,6 +50,13 @@ export function isBusy(error: unknown): boolean {
   return says(error, [422], /pending event/i);
 }
 
+const noSuchSize = /invalid size|not available in this region|size is not available/i;
+
+/** Whether a size is sold out or retired: the API does not tell these apart. */
+export function lacksSize(error: unknown): boolean {
+  return says(error, [422], noSuchSize);
+}
+
 function explainAnswer(fault: Answer, about: About): Explanation | undefined {
   const { status, message: said } = fault;
   if (status === 401)
@@ -101,7 +108,7 @@ const refusals: readonly (Refusal & { readonly says: RegExp })[] = [
     hint: "Choose a size whose disk is at least as large as the current one.",
   },
   {
-    says: /invalid size|not available in this region|size is not available/i,
+    says: noSuchSize,
     code: "provider.refused",
     what: "this size is not available there",
     hint: "Choose another size or region; https://slugs.do-api.dev lists them all.",

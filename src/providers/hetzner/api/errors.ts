@@ -67,6 +67,12 @@ const refusals: Readonly<Record<string, Refusal>> = {
     hint: "If that server is being deleted, run the same command again in a minute. Otherwise unassign the address in the project's console.",
     retryable: true,
   },
+  must_be_unassigned: {
+    code: "provider.refused",
+    what: "a server still has the address",
+    hint: "If that server is being deleted, run the same command again in a minute. Otherwise unassign the address in the project's console.",
+    retryable: true,
+  },
   protected: {
     code: "provider.refused",
     what: "it is protected",

@@ -27,6 +27,7 @@ export const types: readonly InstanceType[] = [
   { name: "t3.small", vcpus: 2, architecture: "x86_64" },
   { name: "t3.medium", vcpus: 2, architecture: "x86_64" },
   { name: "t3.large", vcpus: 2, architecture: "x86_64" },
+  { name: "t3a.small", vcpus: 2, architecture: "x86_64" },
   { name: "t3a.medium", vcpus: 2, architecture: "x86_64" },
   { name: "m7i.4xlarge", vcpus: 16, architecture: "x86_64" },
   { name: "t4g.small", vcpus: 2, architecture: "arm64" },

@@ -13,15 +13,16 @@ export interface Size {
 /** The location that has machines. */
 export const locations = ["centralus", "eastus", "westeurope"] as const;
 
-/** The sizes that are sold: one with an ARM processor, one in two zones only, one that this subscription may not have. */
+/** The sizes that are sold: one with an ARM processor, one in two zones only, two that this subscription may not have. */
 export const sizes: readonly Size[] = [
   size("Standard_B1s", "standardBSFamily", 1),
   size("Standard_B2s", "standardBSFamily", 2),
   size("Standard_B4ms", "standardBSFamily", 4),
   size("Standard_B2s_v2", "standardBsv2Family", 2),
   size("Standard_B2as_v2", "standardBasv2Family", 2),
-  size("Standard_D2s_v3", "standardDSv3Family", 2),
-  size("Standard_D4s_v3", "standardDSv3Family", 4),
+  size("Standard_D2s_v5", "standardDSv5Family", 2),
+  size("Standard_D4s_v5", "standardDSv5Family", 4),
+  { ...size("Standard_D2s_v3", "standardDSv3Family", 2), closed: "everywhere" },
   { ...size("Standard_D2ps_v5", "standardDPSv5Family", 2), isArm: true, generations: "V2" },
   { ...size("Standard_A2_v2", "standardAv2Family", 2), generations: "V1" },
   { ...size("Standard_F2s_v2", "standardFSv2Family", 2), closed: ["3"] },

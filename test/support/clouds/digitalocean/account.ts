@@ -35,6 +35,7 @@ export function openAccount(options: DigitalOceanOptions): Account {
     email: "belt@example.com",
     dropletLimit,
     machinesPerPage,
+    hasRoom: () => true,
     fateOf: () => "well",
     rangeOf: rangeOf ?? hosts?.rangeOf ?? ((index) => `10.${100 + index}.0.0/20`),
     droplets: new Map(),

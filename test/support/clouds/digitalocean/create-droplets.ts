@@ -68,6 +68,7 @@ function check(account: Account, body: Body, names: readonly string[]): Plan {
   const size = sizes.find(({ slug }) => slug === body.size);
   if (!size) throw unprocessable("You specified an invalid size for Droplet creation.");
   const region = chooseRegion(body.region, size);
+  if (!account.hasRoom(size.slug)) throw unprocessable("Size is not available in this region.");
   if (size.disk < image.minDiskGiB) throw unprocessable("The image is too large for the size's disk.");
   if (Buffer.byteLength(body.user_data ?? "") > mostUserDataBytes)
     throw unprocessable("User data must be no longer than 64 KiB.");

@@ -139,6 +139,8 @@ export interface Account {
   dropletLimit: number;
   /** How many machines a page of their list has at most: a few stand for thousands. */
   readonly machinesPerPage: number;
+  /** Whether a size that is listed as available can really be had. */
+  hasRoom: (size: string) => boolean;
   fateOf: (name: string) => Fate;
   /** The addresses of the networks that nobody chose, by their number from 0. */
   readonly rangeOf: (index: number) => string;

@@ -34,7 +34,8 @@ export function takeAddress(project: Project, serverId: number): () => void {
   project.addresses.set(address.id, { ...address, ip }); // until the server is gone
   return () => {
     project.addresses.delete(address.id);
-    if (!address.auto_delete) project.addresses.set(address.id, { ...address, ip, serverId: undefined });
+    const heldUntilMs = project.agenda.nowMs() + 10 * project.timings.unlistedMs;
+    if (!address.auto_delete) project.addresses.set(address.id, { ...address, ip, serverId: undefined, heldUntilMs });
   };
 }
 
@@ -49,12 +50,12 @@ export function updateAddress(project: Project, id: number, body: unknown): obje
   return { primary_ip: renderAddress(project, changed) };
 }
 
-/** Deletes an address that no running server has. */
+/** Deletes an address that no server has, or had a moment ago. */
 export function deleteAddress(project: Project, id: number): undefined {
   const address = project.addresses.get(id);
   if (!address) throw notFound("primary IP");
-  const server = project.servers.get(address.serverId ?? 0);
-  if (server && server.status !== "off") throw new Refusal(422, "server_not_stopped", "server must be stopped");
+  if (address.serverId !== undefined || project.agenda.nowMs() < (address.heldUntilMs ?? 0))
+    throw new Refusal(422, "must_be_unassigned", "primary IP must be unassigned");
   project.addresses.delete(id);
 }
 

@@ -8,7 +8,7 @@ export const locations = [
 
 const europe = ["fsn1", "nbg1", "hel1"];
 
-/** Server types. ARM is not sold everywhere, and one type nowhere any more. */
+/** Server types. ARM is not sold everywhere, one type nowhere any more, and one is retired but still listed. */
 export const serverTypes = [
   type(1, "cx23", { disk: 40, net: "0.0060", places: europe }),
   type(2, "cx33", { disk: 80, net: "0.0088", places: europe }),
@@ -16,6 +16,7 @@ export const serverTypes = [
   type(4, "cax11", { disk: 40, net: "0.0064", places: europe, architecture: "arm" }),
   type(6, "cpx22", { disk: 80, net: "0.0210", places: europe }),
   type(5, "cx11", { disk: 20, net: "0.0052", places: [] }),
+  type(7, "cx22", { disk: 40, net: "0.0060", places: europe, retired: "1969-12-31T00:00:00+00:00" }),
 ];
 
 /** Images: each name once for each architecture; a snapshot has none. */
@@ -42,9 +43,11 @@ function type(
     net,
     places,
     architecture = "x86",
-  }: { disk: number; net: string; places: readonly string[]; architecture?: string },
+    retired,
+  }: { disk: number; net: string; places: readonly string[]; architecture?: string; retired?: string },
 ) {
-  const sold = places.map((place) => ({ name: place, available: true, recommended: true, deprecation: null }));
+  const deprecation = retired === undefined ? null : { announced: retired, unavailable_after: retired };
+  const sold = places.map((place) => ({ name: place, available: true, recommended: true, deprecation }));
   return { id, name, architecture, disk, locations: sold, prices: places.map((place) => price(place, net)) };
 }
 

@@ -175,7 +175,7 @@ const operations: Readonly<Record<string, Operation>> = {
   // Only those that are asked for by their ids.
   "GET /v1/actions": (project, call) => {
     const ids = call.query.getAll("id").map(Number);
-    if (ids.length === 0) throw invalid("invalid input in field 'id'");
+    if (ids.length === 0 || ids.length > 25) throw invalid("invalid input in field 'id'");
     return listed(
       call,
       "actions",

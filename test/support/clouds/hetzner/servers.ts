@@ -38,7 +38,7 @@ export function createServer(project: Project, call: Call): object {
   if (!type) throw invalid("server type not found");
   if (!image || image.architecture !== type.architecture) throw invalid("image not found or of another architecture");
   if (!locations.some(({ name }) => name === order.location)) throw invalid("location not found");
-  if (!type.locations.some(({ name }) => name === order.location))
+  if (!type.locations.some(({ name, deprecation }) => name === order.location && !deprecation))
     throw invalid("unsupported location for server type");
   if ((networkId !== undefined && !network) || keys.includes(undefined)) throw notFound("network or SSH key");
   const { placement_group: group } = order;

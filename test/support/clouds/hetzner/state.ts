@@ -51,6 +51,8 @@ export interface PrimaryIp {
   readonly labels: Readonly<Record<string, string>>;
   readonly auto_delete: boolean;
   readonly serverId: number | undefined;
+  /** Until when it cannot be deleted, although its server is gone. */
+  readonly heldUntilMs?: number;
 }
 
 /** An action, which ends some time later. */

@@ -1,0 +1,108 @@
+import type { Machine } from "../../providers/provider.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+import { type ClusterContext, emit } from "../context.ts";
+import { type DesiredMachine, optionsOf, plannedMachine } from "../desired.ts";
+import { missedFallbacks } from "../kept-defaults.ts";
+import type { Requirement } from "../observe/observed.ts";
+import type { PlannedFallback, Price } from "../plan/planned.ts";
+import { guardPrice, type Pricing } from "./price.ts";
+
+/** The sizes that a new machine may get instead of its own. */
+type Choice = Omit<PlannedFallback, "machines">;
+
+/**
+ * {@link guardPrice} for machines that are about to be requested. They are returned with only those fallback sizes that stay within
+ * the limit even if every machine takes its dearest one.
+ */
+export async function withinPriceLimit(
+  context: Pricing & Pick<ClusterContext, "deps">,
+  {
+    missing,
+    existing,
+  }: { readonly missing: readonly DesiredMachine[]; readonly existing: ReadonlyMap<string, Machine> },
+  signal: AbortSignal,
+): Promise<readonly DesiredMachine[]> {
+  const left = await guardPrice(context, existing, signal);
+  if (left.size === 0) return missing;
+  const choices = await choicesFor(context, missing, left, signal);
+  const cut = [...choices].flatMap(([name, { overLimit }]) => (overLimit.length > 0 ? [name] : []));
+  if (cut.length > 0)
+    emit(context, {
+      event: "note",
+      message: `limits.maxHourlyPrice does not cover all fallback sizes for ${compressNames(cut)}; dearer ones are not tried`,
+    });
+  return missing.map((machine) => {
+    const otherSizes = choices.get(machine.name)?.otherSizes.map(({ size }) => size);
+    return otherSizes ? { ...machine, otherSizes } : machine;
+  });
+}
+
+/** The fallback sizes that `up` would allow these new machines; `prices` are those of the whole file. */
+export async function fallbacksFor(
+  context: Pricing,
+  missing: readonly DesiredMachine[],
+  prices: readonly Price[],
+  signal: AbortSignal,
+): Promise<readonly PlannedFallback[]> {
+  const { maxHourlyPrice: most = Number.POSITIVE_INFINITY } = context.spec.limits;
+  const left = new Map(prices.map(({ currency, hourly }) => [currency, most - hourly]));
+  const choices = [...(await choicesFor(context, missing, left, signal))];
+  return [...Map.groupBy(choices, ([, choice]) => JSON.stringify(choice)).values()].flatMap((alike) => {
+    const choice = alike[0]?.[1];
+    if (!choice || choice.otherSizes.length + choice.overLimit.length === 0) return [];
+    return [{ ...choice, machines: alike.map(([name]) => name) }];
+  });
+}
+
+/** By name, for machines that have fallbacks. The first machines get what the limit leaves in each currency. */
+async function choicesFor(
+  context: Pricing,
+  missing: readonly DesiredMachine[],
+  limitLeaves: ReadonlyMap<string, number>,
+  signal: AbortSignal,
+): Promise<ReadonlyMap<string, Choice>> {
+  const left = new Map(limitLeaves);
+  const choices = new Map<string, Choice>();
+  for (const machine of missing) {
+    const { plugin, provider } = await context.fleet.open(machine.provider);
+    const { defaultSize, otherSizes: listed = [] } = plugin.describe(optionsOf(context, machine));
+    if (listed.length === 0) continue;
+    const size = machine.size === undefined ? defaultSize : (plugin.sizeOf?.(machine.size) ?? machine.size);
+    const fallbacks = listed.filter((other) => other !== size);
+    const kind = { provider: machine.provider, size };
+    if (!provider.prices) {
+      choices.set(machine.name, { ...kind, otherSizes: fallbacks.map((other) => ({ size: other })), overLimit: [] });
+      continue;
+    }
+    const { currency } = provider.prices;
+    const sized = [machine, ...fallbacks.map((other) => ({ ...machine, size: other, otherSizes: [] }))];
+    const planned = sized.map((one) => plannedMachine(context, one));
+    const [own = 0, ...prices] = await provider.prices.hourly(planned, signal);
+    // One without a price is not on sale there.
+    const priced = fallbacks.flatMap((other, index) => {
+      const hourly = prices[index];
+      return hourly === undefined ? [] : [{ size: other, hourly }];
+    });
+    const room = left.get(currency) ?? 0;
+    const otherSizes = priced.filter(({ hourly }) => hourly - own <= room);
+    const overLimit = priced.flatMap((one) => (otherSizes.includes(one) ? [] : [one.size]));
+    left.set(currency, room - Math.max(0, ...otherSizes.map(({ hourly }) => hourly - own)));
+    choices.set(machine.name, { ...kind, currency, otherSizes, overLimit });
+  }
+  return choices;
+}
+
+/** Tells a cluster that is older than the fallbacks of its default size how to get them. */
+export function fallbackAdvice(context: Pick<ClusterContext, "spec" | "journal">): readonly Requirement[] {
+  return [...Map.groupBy(context.spec.machines, ({ provider }) => provider)].flatMap(([provider, machines]) => {
+    const missed = missedFallbacks(context, provider);
+    const named = machines.filter(({ size }) => size !== undefined).length;
+    if (missed.length === 0 || named === machines.length) return [];
+    const also = named === 0 ? "" : "; it also applies to machines with a size of their own";
+    const problem = {
+      message: "the default size has no fallbacks in this cluster: while it is sold out, no machine can be created",
+      hint: `set otherSizes: [${missed.join(", ")}] in the ${provider} block, or [] for none${also}`,
+    };
+    return [{ provider, problem }];
+  });
+}
