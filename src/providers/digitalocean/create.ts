@@ -61,7 +61,7 @@ async function makeBatch(cloud: Cloud, batch: Batch, signal: AbortSignal): Promi
   }
 }
 
-/** A refused order creates nothing, so the next size can be ordered for all of its names. */
+/** A refused order creates nothing, so the next size can be ordered for all of its names. If none is left, the first refusal counts. */
 async function orderAnySize(
   cloud: Cloud,
   order: DropletOrder,
@@ -72,7 +72,9 @@ async function orderAnySize(
     return await orderDroplets(cloud.client, order, signal);
   } catch (error) {
     if (size === undefined || !lacksSize(error)) throw error;
-    return await orderAnySize(cloud, { ...order, size }, rest, signal);
+    return await orderAnySize(cloud, { ...order, size }, rest, signal).catch((later: unknown) => {
+      throw lacksSize(later) ? error : later;
+    });
   }
 }
 

@@ -6,6 +6,7 @@ import { buildUserData, refuseSecrets } from "../cloud/user-data.ts";
 import { findSoon } from "../cloud/waits.ts";
 import { createEach } from "../outcomes.ts";
 import type { CreateOutcome, MachineRequest } from "../provider.ts";
+import { roomHint } from "./api/errors.ts";
 import { type Candidate, candidatesFor, sizesOf } from "./catalog.ts";
 import type { Cloud } from "./cloud.ts";
 import { keyMark, readMarks, serverLabels } from "./labels.ts";
@@ -69,7 +70,11 @@ async function createOne(
   }
   const [first] = candidates;
   if (first?.addressId !== undefined && hasCode(reason, noCapacity)) throw fullThere(request, first, reason);
-  throw reason;
+  const sizes = new Set(candidates.map(({ size }) => size));
+  if (sizes.size === 1 || !hasCode(reason, noCapacity)) throw reason;
+  const zones = new Set(candidates.map(({ zone }) => zone));
+  const message = `Hetzner has no capacity for ${request.name} now: ${[...sizes].join(", ")} in ${[...zones].join(", ")}`;
+  throw new BeltError("provider.capacity", message, { hint: roomHint, cause: reason });
 }
 
 /** A server that this call created is `accepted`, because it has the host key of this call. */

@@ -30,10 +30,14 @@ export const explainer: Explainer<About> = {
 /** For `catch` on calls about something that need not exist any more. */
 export const unlessNotFound = unlessCode(/^not_found$/);
 
+/** What to do about missing capacity. */
+export const roomHint =
+  "Allow other locations (zones) or sizes (otherSizes) in the hetzner block of the cluster file, or try again later.";
+
 const full: Refusal = {
   code: "provider.capacity",
   what: "it has no capacity for this size there now",
-  hint: "Allow other locations (zones) or sizes (otherSizes) in the hetzner block of the cluster file, or try again later.",
+  hint: roomHint,
 };
 const busy: Refusal = {
   code: "provider.unavailable",
