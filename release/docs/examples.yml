@@ -80,6 +80,7 @@ azure.securityGroup: web/office
 azure.ipRange: 10.20.0.0/20
 azure.tags: { team: web }
 azure.userData: "#cloud-config"
+digitalocean.otherSizes: [s-1vcpu-2gb]
 digitalocean.vpc: office
 digitalocean.ipRange: 10.20.0.0/20
 digitalocean.firewalls: [office]
