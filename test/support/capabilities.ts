@@ -8,7 +8,7 @@ export const capabilities: Readonly<Record<string, readonly string[]>> = {
   backup: ["test/long/{backup,lost-manager,proven-backup,restored-copy}.test.ts"],
   bootstrap: [
     "test/integration/{docker-repository,host-key,proxy,registries}.test.ts",
-    "test/long/bare-images.test.ts",
+    "test/long/{bare-images,host-networks}.test.ts",
   ],
   clouds: [
     "test/integration/{cloud-hosts,digitalocean*}.test.ts",

@@ -7,16 +7,21 @@ import { readTextIfThere } from "../../util/fs/files.ts";
 import { answerDeadlineMs, type ClusterContext } from "../context.ts";
 import { hasHostFirewall } from "../observe/host-firewall-providers.ts";
 import type { MachineView, Observed, SettingsPart } from "../observe/observed.ts";
+import { surroundingsOf } from "../plan/bridge-pools.ts";
 import { settingsLabel } from "../plan/owned-labels.ts";
 import type { Finding } from "../plan/planned.ts";
 import { awaitingFacts } from "./bootstrap-context.ts";
-import { configureEngine } from "./engine/configure-engine.ts";
+import { configureEngine, reading as readingConfiguration } from "./engine/configure-engine.ts";
+import { type Fitness, fitnessByLabel, fitnessOf, misfitsOf } from "./engine/misfits.ts";
 import { readHost } from "./inspect/inspect-host.ts";
 import { problemOf } from "./preview.ts";
 import { type HostReading, readingAhead } from "./read-ahead.ts";
+import { fittedMtuIn } from "./settings.ts";
 import { settingsDrift } from "./settings-drift.ts";
 import { certificates } from "./steps/certificates.ts";
 import { firewall } from "./steps/firewall.ts";
+import { mustRunScript } from "./steps/script.ts";
+import type { Step } from "./steps/step.ts";
 
 /** How many machines are inspected at a time. */
 const concurrency = 64;
@@ -27,7 +32,7 @@ type Inspecting = Parameters<typeof settingsDrift>[0] & Pick<ClusterContext, "jo
 export interface EngineDrift {
   /** The machines whose engine it would restart, by name. */
   readonly restarts: ReadonlyMap<string, SettingsPart>;
-  /** The machines whose settings it would refuse. */
+  /** The machines whose settings it would refuse, and engines that do not fit their hosts. */
   readonly problems: readonly Finding[];
   /** What was read from the machines that need no restart, by id: all that an unchanged bootstrap reads. */
   readonly readings: ReadonlyMap<string, HostReading>;
@@ -35,7 +40,7 @@ export interface EngineDrift {
 
 /**
  * Asks the machines themselves. Without `all`, only those are inspected of which no label tells, those whose daemon.json is to change,
- * and those whose restart was refused. A machine that does not answer is left out: its engine is not restarted then.
+ * and those whose restart was refused; nodes that were never fitted are only asked how well they fit. A machine that does not answer is left out: its engine is not restarted then.
  */
 export async function engineDrift(
   context: Inspecting,
@@ -59,12 +64,22 @@ export async function engineDrift(
       : { ...none, restarts: new Map(kept.map(({ machine }) => [machine.name, "certificates"])) };
   const known = all ? undefined : await settingsDrift(context, observed);
   const due = kept.filter(({ view }) => all || isUnknown(context, view) || known?.get(view.name)?.includes("daemon"));
-  if (due.length === 0) return none;
+  const fitness = new Map(kept.flatMap(({ view }) => labelledFitness(context, view)));
+  const unfitted = kept.filter((one) => one.view.node?.status === "ready" && !fitness.has(one.view.name));
+  // A plan of a large cluster stays quick: `up` asks all.
+  const asked = unfitted.slice(0, concurrency).filter((one) => !due.includes(one));
+  await mapBounded(asked, concurrency, async ({ machine }) => {
+    fitness.set(machine.name, (await inspect(context, { machine, along: [] }, signal)).fitness);
+  });
+  signal.throwIfAborted();
+  const misfits = (): readonly Finding[] => misfitsOf(kept.flatMap(({ view }) => fitness.get(view.name) ?? []));
+  if (due.length === 0) return { ...none, problems: misfits() };
   const { authority } = await context.keys();
   const [restarts, readings] = [new Map<string, SettingsPart>(), new Map<string, HostReading>()];
   const results = await mapBounded(due, concurrency, async ({ machine }) => {
     const hasFirewall = hasHostFirewall(machine, observed.walled ?? new Set());
-    const { part, reading } = await driftOn(context, { machine, authority, hasFirewall }, signal);
+    const { part, reading, ...found } = await driftOn(context, { machine, authority, hasFirewall }, signal);
+    fitness.set(machine.name, found.fitness);
     if (part) restarts.set(machine.name, part);
     else readings.set(machine.id, reading);
   });
@@ -75,7 +90,12 @@ export async function engineDrift(
     // `up` reports any other error at its step.
     return result.reason.code === "engine.unfit" ? [problemOf(due[index]?.view.name ?? "", result.reason)] : [];
   });
-  return { restarts, problems, readings };
+  return { restarts, problems: [...problems, ...misfits()], readings };
+}
+
+function labelledFitness({ spec }: Inspecting, { name, node }: MachineView): readonly (readonly [string, Fitness])[] {
+  const link = fittedMtuIn(node?.labels[settingsLabel]);
+  return node && link ? [[name, fitnessByLabel({ name, link, engineVersion: node.engineVersion }, spec.engine)]] : [];
 }
 
 function isUnknown({ journal }: Inspecting, { name, node }: MachineView): boolean {
@@ -84,24 +104,39 @@ function isUnknown({ journal }: Inspecting, { name, node }: MachineView): boolea
 }
 
 async function driftOn(
-  { deps, sessions, spec }: Inspecting,
+  context: Inspecting,
   {
     machine,
     authority,
     hasFirewall,
   }: { readonly machine: Machine; readonly authority: Authority; readonly hasFirewall: boolean },
   signal: AbortSignal,
-): Promise<{ readonly part: SettingsPart | undefined; readonly reading: HostReading }> {
+): Promise<{ readonly part: SettingsPart | undefined; readonly reading: HostReading; readonly fitness: Fitness }> {
   const steps = [
     [certificates, "certificates"],
     [configureEngine, "engine"],
   ] as const;
-  const reads = [...(hasFirewall ? [firewall] : []), certificates, configureEngine].flatMap((step) => step.reads ?? []);
-  const { connection, answers } = readingAhead(await sessions.connect(machine, answerDeadlineMs, signal), reads);
-  const host = awaitingFacts({ machine, connection, engineSpec: spec.engine, authority, clock: deps.clock });
-  await readHost.look(host, signal);
+  const along = [...(hasFirewall ? [firewall] : []), certificates];
+  const { host, answers, fitness } = await inspect(context, { machine, along }, signal);
+  const { facts } = host;
+  const looking = { ...host, authority, connection: readingAhead(host.connection, [], answers).connection };
   const parts: SettingsPart[] = [];
-  for (const [step, part] of host.facts.engineActive ? steps : [])
-    if ((await step.look(host, signal)).restarts) parts.push(part);
-  return { part: parts[0], reading: { facts: host.facts, answers } };
+  for (const [step, part] of facts.engineActive ? steps : [])
+    if ((await step.look(looking, signal)).restarts) parts.push(part);
+  return { part: parts[0], reading: { facts: looking.facts, answers }, fitness };
+}
+
+/** Reads a host's facts and its engine's configuration, and in the same round trip what some more steps will read. */
+async function inspect(
+  { deps, sessions, spec }: Inspecting,
+  { machine, along }: { readonly machine: Machine; readonly along: readonly Step[] },
+  signal: AbortSignal,
+) {
+  const reads = [...along, configureEngine].flatMap((step) => step.reads ?? []);
+  const { connection, answers } = readingAhead(await sessions.connect(machine, answerDeadlineMs, signal), reads);
+  const settings = { engineSpec: spec.engine, surroundings: surroundingsOf(spec) };
+  const host = awaitingFacts({ ...settings, machine, connection, clock: deps.clock });
+  await readHost.look(host, signal);
+  const fields = await mustRunScript(connection, readingConfiguration, signal);
+  return { host, answers, fitness: fitnessOf(host, fields) };
 }

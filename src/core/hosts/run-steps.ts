@@ -1,6 +1,7 @@
 import { hostSpecFor } from "../../config/schema/host-settings.ts";
 import type { ClusterSpec } from "../../config/types.ts";
 import type { ClusterContext } from "../context.ts";
+import { surroundingsOf } from "../plan/bridge-pools.ts";
 import type { Session } from "../sessions.ts";
 import { type BootstrapOptions, bootstrapContext } from "./bootstrap-context.ts";
 import type { HostFacts } from "./inspect/facts.ts";
@@ -20,6 +21,7 @@ export interface HostAtWork
     | "inPlace"
     | "before"
     | "engineChoice"
+    | "rotatesLogs"
   > {
   readonly session: Session;
   /** What the journal calls the work. */
@@ -46,7 +48,8 @@ export async function runSteps(
   const { authority } = await context.keys();
   const { beforeChange, mayGoOn, close } = journal.intendLate(operation, session.machine.name);
   const otherHosts = otherHostsIn(spec, session.machine.name);
-  const settings = { engineSpec: spec.engine, hostSpec: hostSpecFor(spec, session.machine.group), otherHosts };
+  const hostSpec = hostSpecFor(spec, session.machine.group);
+  const settings = { engineSpec: spec.engine, hostSpec, otherHosts, surroundings: surroundingsOf(spec) };
   const reads = steps.flatMap((step) => step.reads ?? []);
   const state = bootstrapContext(
     { ...settings, dataPathPort: dataPathPortOf(context), reads, deps, authority, beforeChange, mayGoOn, ...options },

@@ -9,13 +9,17 @@ import type { MachineView, Observed, SettingsPart } from "../observe/observed.ts
 import { bareVersion, matchesVersion } from "../plan/engine-versions.ts";
 import { settingsLabel } from "../plan/owned-labels.ts";
 import { needsRestart } from "../plan/plan.ts";
-import { differingParts, settingsDigest, settingsKey } from "./settings.ts";
+import { differingParts, type SettingsBasis, settingsDigest, settingsKey } from "./settings.ts";
 
 /** What the settings of a host are made from. */
 type SettingsSource = Pick<ClusterContext, "fleet" | "folder" | "id" | "spec" | "vault">;
 
 /** Returns the expected label value for a machine with this engine version, according to the cluster file. */
-type Digest = (machine: Machine, engineVersion: string, certificateRenewal?: string) => string;
+type Digest = (
+  machine: Machine,
+  engineVersion: string,
+  read?: Pick<SettingsBasis, "certificateRenewal" | "fittedMtu">,
+) => string;
 
 /**
  * The digests of a cluster's settings. `undefined` if the cluster has no keys yet, as before the first `up`: none are created
@@ -30,10 +34,10 @@ export async function settingsDigests(context: SettingsSource): Promise<Digest |
   if (!privateKey || !authorityPem || (await operatorHere(folder)) !== undefined) return undefined;
   const key = settingsKey(privateKey, id);
   const firewalled = await hostFirewallProviders(context);
-  return (machine, engineVersion, certificateRenewal) => {
+  return (machine, engineVersion, { certificateRenewal, fittedMtu } = {}) => {
     const firewall = firewalled.has(machine.provider) ? spec.firewall : undefined;
     const settings = { engineSpec: spec.engine, host: hostSpecFor(spec, machine.group), firewall };
-    const basis = { ...settings, machine, engineVersion, authorityPem, certificateRenewal };
+    const basis = { ...settings, machine, engineVersion, authorityPem, certificateRenewal, fittedMtu };
     return settingsDigest(key, basis);
   };
 }

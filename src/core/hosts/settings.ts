@@ -35,6 +35,8 @@ export interface SettingsBasis {
   readonly host?: HostSpec | undefined;
   /** The day from which the machine's certificate is replaced, as `2028-11-16`, if it was just read or issued. */
   readonly certificateRenewal?: string | undefined;
+  /** The MTU for which its engine was fitted, if that was just read. */
+  readonly fittedMtu?: number | undefined;
 }
 
 /**
@@ -46,15 +48,21 @@ export function settingsKey(privateKey: string, clusterId: string): Uint8Array {
 }
 
 /**
- * The label's value for a machine that has these settings: `key:… daemon:… api:… …`, all of them keyed digests, and `renewal:…`,
- * a day.
+ * The label's value for a machine that has these settings: `key:… daemon:… api:… …`, all of them keyed digests, then `renewal:…`,
+ * a day, and `mtu:…` if its engine was fitted.
  */
 export function settingsDigest(key: Uint8Array, basis: SettingsBasis): string {
   const texts = textsOf(basis);
   const renewal = basis.certificateRenewal === undefined ? [] : [`renewal:${basis.certificateRenewal}`];
   const present = parts.filter((part) => texts[part] !== "" || !optionalParts.has(part));
   const digests = present.map((part) => `${part}:${mac(key, part, texts[part])}`);
-  return [`key:${mac(key, "key", "")}`, ...digests, ...renewal].join(" ");
+  const mtu = basis.fittedMtu === undefined ? [] : [`mtu:${basis.fittedMtu}`];
+  return [`key:${mac(key, "key", "")}`, ...digests, ...renewal, ...mtu].join(" ");
+}
+
+/** The MTU for which a node's engine was fitted, by its label; `undefined` if it was not. */
+export function fittedMtuIn(label: string | undefined): number | undefined {
+  return Number(fieldsOf(label ?? "").get("mtu")) || undefined;
 }
 
 /**

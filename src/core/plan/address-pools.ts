@@ -1,6 +1,7 @@
 import type { ClusterSpec, SwarmSpec } from "../../config/types.ts";
 import { BeltError } from "../../util/errors.ts";
 import { type Ipv4Network, networksOverlap, parseIpv4Network } from "../../util/net/ipv4-network.ts";
+import { bridgePoolsIn, usualBridgePools } from "./bridge-pools.ts";
 
 type Pools = SwarmSpec["addressPools"];
 
@@ -19,10 +20,6 @@ const candidates = [
   ...["172.16.0.0/16", "198.18.0.0/15", "100.64.0.0/10"],
 ];
 
-/** The networks of docker0 and docker_gwbridge, and where the engine makes all other bridges, unless its configuration says otherwise. */
-const bridges = ["172.17.0.0/16", "172.18.0.0/16"];
-const moreBridges = ["172.19.0.0/16", "172.20.0.0/14", "172.24.0.0/13", "192.168.0.0/16"];
-
 /**
  * The address pools for a new swarm: those of the file, or free ones if the engine's default overlaps a network of a machine. Empty
  * for the default. Pure.
@@ -32,7 +29,7 @@ const moreBridges = ["172.19.0.0/16", "172.20.0.0/14", "172.24.0.0/13", "192.168
 export function poolsForNew({ swarm, engine }: Pick<ClusterSpec, "swarm" | "engine">, found: NetworksByMachine): Pools {
   const own = ownBridges(engine.daemon);
   const taken = [...new Set([...found.values()].flat()), ...own];
-  const isFree = (base: string): boolean => overlapping(base, [...taken, ...moreBridges]) === undefined;
+  const isFree = (base: string): boolean => overlapping(base, [...taken, ...usualBridgePools]) === undefined;
   const free = candidates.find(isFree);
   if (swarm.addressPools.length > 0) {
     const clash = clashOf(
@@ -72,11 +69,5 @@ function overlapping(base: string, networks: readonly string[]): string | undefi
 
 /** The networks of the engine's own bridges, as its configuration says. */
 function ownBridges(daemon: Readonly<Record<string, unknown>>): readonly string[] {
-  const pools = daemon["default-address-pools"];
-  const bases = Array.isArray(pools) ? pools.flatMap((pool) => textIn(Object(pool)["base"])) : bridges;
-  return [...textIn(daemon["bip"]), ...bases];
-}
-
-function textIn(value: unknown): readonly string[] {
-  return typeof value === "string" ? [value] : [];
+  return [...bridgePoolsIn(daemon), ...("default-address-pools" in daemon ? [] : usualBridgePools.slice(0, 2))];
 }

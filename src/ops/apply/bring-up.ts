@@ -1,7 +1,7 @@
 import type { Role } from "../../config/types.ts";
 import { bootDeadlineMs, type ClusterContext, emit, machinesByName } from "../../core/context.ts";
 import { swarmAddresses } from "../../core/hosts/advertise.ts";
-import { engineChoiceFor } from "../../core/hosts/cluster-engine.ts";
+import { engineChoicesFor } from "../../core/hosts/cluster-engine.ts";
 import { CopiedHosts } from "../../core/hosts/copied-hosts.ts";
 import { ownHostKey } from "../../core/hosts/host-key.ts";
 import type { HostFacts } from "../../core/hosts/inspect/facts.ts";
@@ -95,7 +95,7 @@ export async function bringUp(
     networks: new Map(),
     digests: () => (digests ??= settingsDigests(context)),
     adopt: leader,
-    engineChoice: engineChoiceFor(context, signal),
+    ...engineChoicesFor(context, signal),
     guardManager: async (name, swarm) => {
       if (hadSwarm) await guardNewManagers(context, { names: [name], swarm }, { allowBadEngine }, signal);
     },
@@ -122,6 +122,7 @@ interface Shared {
   /** The manager whose swarm the user chose for the cluster. */
   readonly adopt: string | undefined;
   readonly engineChoice: EngineChoice;
+  readonly rotatesLogs: () => Promise<boolean>;
   readonly guardManager: Entry["guardManager"];
   readonly formation: Formation;
   readonly managerJoins: Mutex;
@@ -200,11 +201,11 @@ async function rememberAddress({ fleet }: Pick<ClusterContext, "fleet">, machine
 async function settingsOf(
   { digests, restarts }: Shared,
   { machine }: Session,
-  { engineVersion = "", certificateRenewal }: HostFacts,
+  facts: HostFacts,
 ): Promise<string | undefined> {
   if (restarts.left.has(machine.name)) return undefined;
   const digest = await digests();
-  return digest?.(machine, engineVersion, certificateRenewal);
+  return digest?.(machine, facts.engineVersion ?? "", facts);
 }
 
 async function reachBooting(
@@ -224,7 +225,7 @@ interface Bootstrapped extends Pick<HostAtWork, "session" | "before" | "canRecov
 }
 
 async function bootstrap(
-  { context, results, firewalls, restarts, copies, networks, engineChoice }: Shared,
+  { context, results, firewalls, restarts, copies, networks, engineChoice, rotatesLogs }: Shared,
   { session, isNew, role, canRecover, before }: Bootstrapped,
   signal: AbortSignal,
 ): Promise<HostFacts> {
@@ -242,6 +243,7 @@ async function bootstrap(
     hostFirewall,
     ...(role && { swarmAddresses: (facts) => swarmAddresses(context.spec.swarm, machine, facts) }),
     engineChoice,
+    rotatesLogs,
     beforeRestart: () => {
       if (wasActive) restarts.requireApproved(machine); // one that this command has started ran nothing before
     },

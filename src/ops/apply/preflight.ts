@@ -4,6 +4,7 @@ import { namesakes, secondOfName } from "../../core/machines/name-conflicts.ts";
 import { guardPrice } from "../../core/machines/price.ts";
 import { refuseProblems, requirementsOf } from "../../core/machines/provider-check.ts";
 import { type MachineView, machinesIn } from "../../core/observe/observed.ts";
+import { surroundingsOf, takenBridgePools } from "../../core/plan/bridge-pools.ts";
 import { isOfSize } from "../../core/plan/drift.ts";
 import { enforce, guardCount, judgeChange } from "../../core/plan/guards.ts";
 import { refuseBadPin } from "../../core/plan/known-bad.ts";
@@ -60,6 +61,7 @@ const preflight: readonly Check[] = [
   restartsKeepData,
   drainsKeepData,
   poolsAreFree,
+  bridgesAreFree,
   ({ context, observed }) => refuse(strandedManagers(context.spec, observed)),
   async ({ context, observed }, signal) => refuse(await secondSwarm(context, observed, signal)),
   newManagersAreSafe,
@@ -216,6 +218,13 @@ async function drainsKeepData(subject: Subject, signal: AbortSignal): Promise<vo
 
 async function poolsAreFree({ context, observed }: Subject, signal: AbortSignal): Promise<void> {
   if (!observed.nodes) refuse(await takenPools(context, [...machinesIn(observed).values()], signal));
+}
+
+/** What only a host knows is checked there, before its engine gets the settings. */
+function bridgesAreFree({ context: { spec }, observed }: Subject): void {
+  if (machinesIn(observed).size > 0) return;
+  const where = { place: "engine.daemon", code: "spec.invalid" } as const;
+  refuse(takenBridgePools(spec.engine.daemon, surroundingsOf(spec).destinations, where));
 }
 
 /** An upgrade comes first, and may remove the fault; a restore resumes with its workers. Each manager is guarded again as it joins. */

@@ -75,7 +75,7 @@ export async function noteCertificate(
   const digest = await settingsDigests(context);
   const label = node?.labels[settingsLabel];
   if (!digest || !node || label === undefined) return;
-  const from = digest(machine, node.engineVersion, renewal);
+  const from = digest(machine, node.engineVersion, { certificateRenewal: renewal });
   await noteSettings(context, { node }, withCertificates(label, { from }), signal);
 }
 

@@ -104,7 +104,7 @@ async function install(
   await recordEngine(context.journal, upgrade.engine);
   const digest = await settingsDigests(context);
   if (digest && node?.labels[settingsLabel] !== undefined)
-    await noteSettings(context, view, digest(machine, facts.engineVersion ?? "", facts.certificateRenewal), signal);
+    await noteSettings(context, view, digest(machine, facts.engineVersion ?? "", facts), signal);
   return upgrade.isInstalled ? upgrade.to : `${upgrade.from} → ${upgrade.to}`;
 }
 

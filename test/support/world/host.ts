@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import { applicationFailures } from "../../../src/core/hosts/engine/engine-unit.ts";
 import {
   daemonJsonFile,
+  fitFile,
   loginsFile,
   ownedFile,
   ownedLoginsFile,
@@ -97,6 +98,8 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
         ...facts(host.machine.privateAddress ?? "", { configured, engine, nowMs, inSwarm: local?.state === "active" }),
         ...(nowMs < (host.interfaceAtMs ?? 0) && { address: "eth0 198.51.100.9" }),
         settings: host.settings ?? "",
+        link: "eth0 1500",
+        ...readWorld(folder).networks?.[name],
         ...(host.files?.[ownedLoginsFile] === undefined ? {} : { logins: "yes" }),
       });
     case "read the engine's configuration":
@@ -108,6 +111,7 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
         "socket.ActiveState": "active",
         "socket.UnitFileState": "enabled",
         activated: "yes",
+        ...(configured && { configured: "yes" }),
         ...contentsOf(host, configuration),
         ...appliedOn(host),
       });
@@ -296,6 +300,9 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
       if (host.damage) return { code: 1, stdout: "", stderr: "Job for docker.service failed" };
       if (host.isEngineOff) changeMachine(folder, name, () => ({ isEngineOff: false }));
       return { code: 0, stdout: "", stderr: "" };
+    case "create the gateway bridge":
+      changeWorld(folder, ({ ledger }) => ({ ledger: [...ledger, `gateway ${name}`] }));
+      return said(folder, title, {});
     case "read the engine's log":
       return { code: 0, stdout: host.damage ?? "", stderr: "" };
     case "stop the engine":
@@ -325,6 +332,7 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
 const configuration = {
   daemonJson: daemonJsonFile,
   owned: ownedFile,
+  fit: fitFile,
   dropIn: socketDropInFile,
   proxy: proxyFile,
   proxyDropIn: serviceDropInFile,

@@ -72,6 +72,8 @@ export interface SwarmCopy {
 export interface World extends Simulation {
   readonly machines: Readonly<Record<string, WorldMachine>>;
   readonly shared: readonly string[];
+  /** What hosts report of their networks, by machine name, also for those that are yet to be made: `link`, `route`, `client`, `dns`. */
+  readonly networks?: Readonly<Record<string, Readonly<Record<string, string>>>>;
   /** What the swarm runs, in short. A change that sets this or the next deploys it, in place of all that ran. */
   readonly tasks: readonly Replica[];
   /** The swarm's services, by id. */

@@ -7,6 +7,7 @@ import { BeltError, isBeltError } from "../../../util/errors.ts";
 import type { ClusterContext } from "../../context.ts";
 import type { Observed } from "../../observe/observed.ts";
 import { poolsForNew } from "../../plan/address-pools.ts";
+import { surroundingsOf } from "../../plan/bridge-pools.ts";
 import type { Finding } from "../../plan/planned.ts";
 import { CopiedHosts } from "../copied-hosts.ts";
 import { problemOf } from "../preview.ts";
@@ -117,6 +118,7 @@ function newHost(
     isNode,
     clusterId,
     otherHosts: otherHostsIn(spec, name),
+    surroundings: surroundingsOf(spec),
     engineSpec: spec.engine,
     hostSpec: hostSpecFor(spec, group),
     dataPathPort: dataPathPortOf(context),

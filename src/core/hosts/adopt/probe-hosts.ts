@@ -15,6 +15,7 @@ import { parseRange } from "../../../util/ranges/ranges.ts";
 import type { Finding } from "../../plan/planned.ts";
 import { CopiedHosts } from "../copied-hosts.ts";
 import { engineInfo } from "../engine/engine-storage.ts";
+import { bridgeClashes } from "../engine/misfits.ts";
 import { remarks } from "../inspect/fitness.ts";
 import { titleOf } from "../packages/systems.ts";
 import { type Ahead, previewBootstrap, problemOf } from "../preview.ts";
@@ -33,6 +34,7 @@ export interface ProbeTarget {
   /** The UDP port of the swarm's overlay traffic, unless it is the usual one. */
   readonly dataPathPort?: number | undefined;
   readonly otherHosts?: InspectContext["otherHosts"];
+  readonly surroundings?: InspectContext["surroundings"];
   /** Whether it is to be a node of the swarm; it is, unless given. */
   readonly isNode?: boolean;
   /** The cluster that is to take it; without that, belonging to another one is no obstacle. */
@@ -155,7 +157,8 @@ export async function examineHost(
   const { name, host, addresses, engineSpec, hostSpec, dataPathPort, otherHosts, isNode = true, joins } = target;
   const { publicAddress, privateAddress } = addresses;
   const machine = machineOf({ name, user: connection.user, publicAddress, privateAddress }, host);
-  const context = { machine, connection, engineSpec, hostSpec, dataPathPort, otherHosts, isNode, clock: deps.clock };
+  const settings = { engineSpec, hostSpec, dataPathPort, otherHosts, surroundings: target.surroundings };
+  const context = { ...settings, machine, connection, isNode, clock: deps.clock };
   const [ahead, engine] = await Promise.all([
     previewBootstrap(context, signal),
     engineInfo(context, ["engine.unreachable", "ssh.closed", "ssh.deadline"], signal),
@@ -166,7 +169,7 @@ export async function examineHost(
   return {
     ...ahead,
     engine,
-    warnings: closedInput({ ...context, facts }),
+    warnings: [...closedInput({ ...context, facts }), ...bridgeClashes({ ...context, facts })],
     obstacles: [...obstacles, ...ofEngine, ...ofSwarm],
   };
 }

@@ -19,24 +19,30 @@ import {
   parseKeys,
   reportedKeys,
 } from "./daemon-json.ts";
+import { type EngineFit, type Fitted, fittedKeys, keptFit } from "./engine-fit.ts";
 import { type Application, type FileChange, socketDropIn } from "./engine-unit.ts";
 
 /** The part of a step's context that determines the configuration. */
-export type Configured = Pick<InspectContext, "machine" | "engineSpec" | "facts" | "swarmAddresses">;
+export type Configured = Fitted & Pick<InspectContext, "swarmAddresses">;
 
 /**
  * Compares the machine's configuration with the expected one: returns what to change, or `undefined` if nothing.
  *
  * @throws BeltError `engine.unfit` for units or keys that conflict with it, by name.
  */
-export function applicationFor(context: Configured, fields: Fields): Application | undefined {
+export function applicationFor(
+  context: Configured,
+  fields: Fields,
+  fit: EngineFit | undefined,
+): Application | undefined {
   const { engineSpec, facts } = context;
   // Without an engine, its packages will bring the units; masked ones were refused before.
   if (facts.engineVersion !== undefined && facts.maskedUnits.length === 0) requireUnits(context, fields);
   const current = reportedKeys(context.machine.name, fields, "daemonJson");
   const owned = reportedKeys(context.machine.name, fields, "owned");
   requireNoConflict(context, current, owned);
-  const next = mergeDaemonJson(current, owned, desiredKeys(engineSpec, facts.engineVersion ?? ""));
+  const fitted = fit && fittedKeys(context, fields, fit);
+  const next = mergeDaemonJson(current, owned, desiredKeys(engineSpec, facts.engineVersion ?? "", fitted));
   const dropIn = dropInFor(context, fields);
   const proxy = proxyChange(context, fields);
   const changesKeys = !isDeepStrictEqual(next.merged, current);
@@ -54,6 +60,7 @@ export function applicationFor(context: Configured, fields: Fields): Application
   return {
     daemonJson: changesKeys ? jsonText(next.merged) : undefined,
     owned: changesOwned ? jsonText(next.owned) : undefined,
+    fit: fit && !keptFit(fields) ? jsonText(fit) : undefined,
     dropIn,
     isUnguarded,
     proxy,

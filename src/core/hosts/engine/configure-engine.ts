@@ -6,6 +6,7 @@ import { daemonJsonFile, serviceDropInFile, socketDropInFile, tlsGuardFile } fro
 import { type Fields, field, mustRunScript, runScript, type Script } from "../steps/script.ts";
 import { type InspectContext, type Inspection, inspectingFirst, type Step, type StepContext } from "../steps/step.ts";
 import { applicationFor, keysAround, tlsAddress } from "./configuration.ts";
+import { type EngineFit, isUnconfigured, keptFit, mtusOf, newFit, requireFreeBridges, usualMtu } from "./engine-fit.ts";
 import { type LastLog, lastLog, readLastLog } from "./engine-log.ts";
 import { requireSameStorage } from "./engine-storage.ts";
 import {
@@ -16,8 +17,10 @@ import {
   endpoint,
   validationScript,
 } from "./engine-unit.ts";
+import { gatewayFor } from "./gateway-bridge.ts";
 
-const reading: Script = { title: "read the engine's configuration", text: configurationScript };
+/** Reads what {@link configureEngine} compares. */
+export const reading: Script = { title: "read the engine's configuration", text: configurationScript };
 
 /**
  * Configures the engine: merges our keys into daemon.json, adds the TLS endpoint as a drop-in of docker.socket, and makes sure
@@ -35,7 +38,16 @@ export const configureEngine: Step = inspectingFirst({
   reads: reading,
   look: async (context, signal) => {
     const fields = await mustRunScript(context.connection, reading, signal);
-    const application = applicationFor(context, fields);
+    requireFreeBridges(context, fields);
+    const fit = keptFit(fields) ?? (await firstFit(context, fields));
+    const application = applicationFor(context, fields, fit);
+    context.facts = {
+      ...context.facts,
+      // Overlay pools are chosen later, and must avoid them.
+      networks: [...context.facts.networks, ...(fit?.pools ?? [])],
+      fittedMtu: application || keptFit(fields) ? fit?.mtu : undefined,
+      gateway: gatewayFor(context, fields, fit),
+    };
     if (application?.restart) await requireSameStorage(context, keysAround(context, fields, application), signal);
     const detail = detailOf(context);
     if (application !== undefined)
@@ -53,6 +65,19 @@ export const configureEngine: Step = inspectingFirst({
     return { detail, changes: [], act: wait };
   },
 });
+
+/** The fit of an engine that was never configured. One that runs is not restarted for it, unless its overlays would lose packets. */
+async function firstFit(context: InspectContext, fields: Fields): Promise<EngineFit | undefined> {
+  const { engineSpec, facts, isNode, machine } = context;
+  if (!isUnconfigured(facts, fields)) return undefined;
+  const isDue =
+    !facts.engineActive ||
+    applicationFor(context, fields, undefined)?.restart ||
+    (isNode && mtusOf(context).mtu < usualMtu);
+  if (!isDue) return undefined;
+  const isOurs = engineSpec.install !== "never" && !(machine.given && facts.engineActive);
+  return newFit(context, fields, isOurs && ((await context.rotatesLogs?.()) ?? true));
+}
 
 /**
  * Lets the engine read its certificates anew if it has not since they changed. Its other settings stay as they are, whatever the

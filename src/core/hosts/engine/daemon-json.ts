@@ -24,10 +24,18 @@ export interface MergedDaemonJson {
   readonly owned: DaemonKeys;
 }
 
-/** The keys for an engine of this version: https://docs.docker.com/reference/cli/dockerd/#daemon-configuration-file. */
-export function desiredKeys(spec: EngineSpec, engineVersion: string): DaemonKeys {
+/** The option of a network that sets its MTU. */
+export const mtuOption = "com.docker.network.driver.mtu";
+
+/**
+ * The keys for an engine of this version: https://docs.docker.com/reference/cli/dockerd/#daemon-configuration-file.
+ *
+ * @param fitted those that were chosen for its host.
+ */
+export function desiredKeys(spec: EngineSpec, engineVersion: string, fitted: DaemonKeys = {}): DaemonKeys {
   return {
     ...(spec.install === "never" ? {} : defaultsFor(spec, engineVersion)),
+    ...fitted,
     ...spec.daemon,
     ...(spec.mirrors.length > 0 ? { "registry-mirrors": spec.mirrors } : {}),
     ...(spec.api === "off" ? {} : tlsKeys),
@@ -37,7 +45,7 @@ export function desiredKeys(spec: EngineSpec, engineVersion: string): DaemonKeys
 /** What a swarm needs where the engine's own defaults do not fit. The user's keys win. */
 function defaultsFor({ mtu }: EngineSpec, engineVersion: string): DaemonKeys {
   // Overlays assume 1500, and lose larger packets than the network carries: connections open, and then hang.
-  const overlay = { "com.docker.network.driver.mtu": String(mtu) };
+  const overlay = { [mtuOption]: String(mtu) };
   return {
     ...(isAtLeast(engineVersion, "29") ? { "firewall-backend": "iptables" } : {}),
     ...(mtu !== undefined && isAtLeast(engineVersion, "24") ? { "default-network-opts": { overlay } } : {}),
@@ -111,7 +119,7 @@ export function conflictsIn(current: DaemonKeys, owned: DaemonKeys, spec: Engine
 }
 
 /** Whether a key is on the machine, and did not come from us or was changed since. */
-function isTheirs(key: string, current: DaemonKeys, owned: DaemonKeys): boolean {
+export function isTheirs(key: string, current: DaemonKeys, owned: DaemonKeys): boolean {
   return key in current && !isDeepStrictEqual(current[key], owned[key]);
 }
 

@@ -7,6 +7,7 @@ import {
   authorityFile,
   certificateFile,
   daemonJsonFile,
+  fitFile,
   folder,
   issuedFile,
   keyFile,
@@ -61,6 +62,7 @@ export const configurationScript = `${digestFunction}
 ${contentFunction}
 content daemonJson ${daemonJsonFile}
 content owned ${ownedFile}
+content fit ${fitFile}
 content dropIn ${socketDropInFile}
 content proxy ${proxyFile}
 content proxyDropIn ${serviceDropInFile}
@@ -81,6 +83,7 @@ END
 [ ! -e ${keyFile} ] || say key yes
 [ ! -e ${socketDropInFile} ] || [ -s ${tlsGuardFile} ] || say unguarded yes
 if [ -e ${appliedFile} ]; then
+  say configured yes
   read -r applied <${appliedFile}
   if [ "$(digest)" = "$applied" ]; then say applied yes; else say applied no; fi
 elif [ -e ${socketDropInFile} ] || [ -e ${keyFile} ]; then say applied no
@@ -98,6 +101,8 @@ export interface Application {
   readonly daemonJson: string | undefined;
   /** The whole text of the list of our keys; `undefined` leaves it unchanged. */
   readonly owned: string | undefined;
+  /** The text of the engine's fit, if it gets one now. */
+  readonly fit?: string | undefined;
   /** What to do with the socket's drop-in; `remove` also removes our certificates, after the restart. */
   readonly dropIn: FileChange;
   /** Whether a drop-in that stays lacks its guard; a new one always gets it. */
@@ -124,14 +129,16 @@ export const applicationFailures = { configurationRefused: 3, notStarted: 4 } as
  * the running engine is stopped. File contents are inside the script, which is sent over stdin, so they appear in no argv.
  */
 export function applicationScript(application: Application): string {
-  const { daemonJson, owned, dropIn, isUnguarded, proxy, place, restart, hasSocket } = application;
+  const { daemonJson, owned, fit, dropIn, isUnguarded, proxy, place, restart, hasSocket } = application;
   const units = hasSocket ? "docker.socket docker.service" : "docker.service";
   return [
     engineFunctions,
     ...(daemonJson === undefined
       ? []
       : [`stage ${daemonJsonFile} ${base64(daemonJson)}`, validated(`dockerd --validate --config-file ${stagedFile}`)]),
-    `mkdir -p ${folder} && chmod go-w ${folder} && echo pending >${appliedFile} || exit 1`,
+    `mkdir -p ${folder} && chmod go-w ${folder} || exit 1`,
+    ...(fit === undefined ? [] : writeLines(fitFile, fit)), // first: only an engine without our other files is fitted
+    `echo pending >${appliedFile} || exit 1`,
     ...(owned === undefined ? [] : writeLines(ownedFile, owned)),
     ...(daemonJson === undefined ? [] : [`settle ${daemonJsonFile} || exit 1`]),
     ...(dropIn.kind === "write" || isUnguarded ? writeLines(tlsGuardFile, tlsGuard) : []),

@@ -1,4 +1,5 @@
 import type { Connection } from "../../../ssh/connection.ts";
+import { usualBridgePools } from "../../plan/bridge-pools.ts";
 import { stageFunctions } from "../steps/file-scripts.ts";
 import {
   daemonJsonFile,
@@ -17,6 +18,7 @@ import { loginLines, loginsScript } from "../steps/registry-logins.ts";
 import { mustRunScript } from "../steps/script.ts";
 import { undoSysctlScript } from "../steps/sysctl.ts";
 import { jsonText, mergeDaemonJson, reportedKeys } from "./daemon-json.ts";
+import { keptFit } from "./engine-fit.ts";
 import { configurationScript, removeFolderOf } from "./engine-unit.ts";
 
 /** What releasing an engine changes on its machine. */
@@ -37,7 +39,10 @@ export async function planEngineRelease(connection: Connection, signal: AbortSig
   const fields = await mustRunScript(connection, { title: "read what of beltkit's the engine has", text }, signal);
   const current = reportedKeys(connection.name, fields, "daemonJson");
   const owned = reportedKeys(connection.name, fields, "owned");
-  const { merged } = mergeDaemonJson(current, owned, {});
+  // Where docker0's usual network was not free, it must not return there at the next boot: that could lock the host's owner out.
+  const pools = keptFit(fields)?.pools;
+  const staying = pools && pools[0] !== usualBridgePools[0] && current["default-address-pools"];
+  const { merged } = mergeDaemonJson(current, owned, staying ? { "default-address-pools": staying } : {});
   return {
     daemonJson: Object.keys(merged).length === 0 ? undefined : jsonText(merged),
     logins: loginLines(connection.name, fields, {}),

@@ -1,10 +1,18 @@
 import type { EngineFlag } from "./engine-flags.ts";
 import type { FirewalldZone } from "./firewalld.ts";
+import type { HostNetwork } from "./host-network.ts";
 
 /** The file from which an engine knows its addresses in the swarm. */
 export interface SwarmAddressFile {
   readonly file: string;
   readonly text: string;
+}
+
+/** How docker_gwbridge is to be made. */
+export interface Gateway {
+  readonly mtu: number;
+  /** Absent if the engine's pools are free. */
+  readonly subnet: string | undefined;
 }
 
 /** Facts about a host, read in one round trip. */
@@ -67,4 +75,10 @@ export interface HostFacts {
   readonly addresses: readonly { readonly interface: string; readonly address: string }[];
   /** The IPv4 networks to which the host has a route, in CIDR notation, except the default one. */
   readonly networks: readonly string[];
+  /** Absent if the host cannot list its links. */
+  readonly network?: HostNetwork | undefined;
+  /** The MTU for which its engine was fitted; absent until its configuration was read, and if it never was fitted. */
+  readonly fittedMtu?: number | undefined;
+  /** The bridge to make before it joins a swarm; absent until its configuration was read, and if the engine's own is right. */
+  readonly gateway?: Gateway | undefined;
 }

@@ -7,6 +7,7 @@ import { type Fields, field, mustRunScript } from "../steps/script.ts";
 import { flagsIn } from "./engine-flags.ts";
 import type { HostFacts } from "./facts.ts";
 import { zonesIn } from "./firewalld.ts";
+import { hostNetworkIn } from "./host-network.ts";
 import { hostScript, modulesScript, peekScript } from "./host-script.ts";
 
 /**
@@ -108,6 +109,7 @@ function factsOf(fields: Fields, parsed: z.infer<typeof schema>, asked: QuerySpa
     machineId: field(fields, "machineId"),
     addresses: (fields.get("address") ?? []).flatMap(addressOf),
     networks: fields.get("network") ?? [],
+    network: hostNetworkIn(fields),
   };
 }
 

@@ -2,6 +2,7 @@ import { engineUnits } from "../../../providers/hosts.ts";
 import { daemonJsonFile, installingFile, ownedLoginsFile, sysctlFile } from "../steps/paths.ts";
 import { engineState } from "./engine-state.ts";
 import { zonesScript } from "./firewalld.ts";
+import { hostNetworkScript } from "./host-network.ts";
 import { inputRulesScript } from "./input-rules.ts";
 
 /**
@@ -260,6 +261,7 @@ say machineId "$id"
 { read -r _ _ settings <${sysctlFile}; } 2>/dev/null || settings=
 say settings "$settings"
 ${networksScript}
+${hostNetworkScript}
 say end yes`;
 
 /** {@link hostScript} without loading kernel modules: it only checks for them. */

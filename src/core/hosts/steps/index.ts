@@ -1,5 +1,6 @@
 import type { EngineUpgrade } from "../../plan/engine-upgrade.ts";
 import { configureEngine } from "../engine/configure-engine.ts";
+import { gatewayBridge } from "../engine/gateway-bridge.ts";
 import { inspectHost, readHost } from "../inspect/inspect-host.ts";
 import { installEngine } from "../packages/install-engine.ts";
 import { upgradeEngine } from "../packages/upgrade-engine.ts";
@@ -22,6 +23,7 @@ export const bootstrapSteps: readonly Step[] = [
   installEngine,
   certificates,
   configureEngine,
+  gatewayBridge,
   registryLogins,
   hook("beforeJoin"),
 ];

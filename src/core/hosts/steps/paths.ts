@@ -15,6 +15,9 @@ export const appliedFile = `${folder}/applied`;
 /** The keys of daemon.json that we set, with their values, so that only these are ever removed. */
 export const ownedFile = `${folder}/owned.json`;
 
+/** How the engine was fitted to its host: see engine-fit.ts. */
+export const fitFile = `${folder}/fit.json`;
+
 /** The packages that we put on hold, one a line, so that only these are ever released. */
 export const heldFile = `${folder}/held`;
 

@@ -8,6 +8,7 @@ import type { Effect, Phase } from "../../../state/events.ts";
 import type { ClusterEngine } from "../../../state/journal/state.ts";
 import type { Engine, ManagerAddresses } from "../../../swarm/engine.ts";
 import type { Clock } from "../../../util/async/clock.ts";
+import type { Surroundings } from "../../plan/bridge-pools.ts";
 import type { HostFacts } from "../inspect/facts.ts";
 import type { Script } from "./script.ts";
 
@@ -40,6 +41,10 @@ export interface InspectContext {
   readonly dataPathPort?: number | undefined;
   /** The addresses or names of the file's other existing hosts; absent if there is no file. */
   readonly otherHosts?: readonly string[] | undefined;
+  /** What the cluster file says of the network; absent if there is no file. */
+  readonly surroundings?: Surroundings | undefined;
+  /** Whether engines that are installed now rotate their logs, as in all clusters but earlier ones. They do, unless given. */
+  readonly rotatesLogs?: (() => Promise<boolean>) | undefined;
   /** The addresses at which the swarm is to find the engine, if the host has moved. */
   readonly swarmAddresses?: ((facts: HostFacts) => ManagerAddresses) | undefined;
   /** Absent if the machine needs no firewall of its own. */

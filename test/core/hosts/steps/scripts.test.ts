@@ -102,6 +102,7 @@ describe("the bootstrap", () => {
       "engine: Docker Engine",
       "certificates: Certificates",
       "configure: Engine configuration",
+      "configure: Gateway bridge",
       "configure: Registry logins",
       "host: Hook beforeJoin",
     ]);
