@@ -1,7 +1,7 @@
 import { mkdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import type { Finding } from "../../src/core/plan/planned.ts";
+import type { Plan } from "../../src/core/plan/planned.ts";
 import { busyboxTar } from "../support/busybox-image.ts";
 import { type GivenHosts, openGivenHosts } from "../support/given-hosts.ts";
 import { type Ended, endingOf, startBelt } from "../support/rig.ts";
@@ -26,18 +26,23 @@ const onNodes = (line: string) => Promise.all(nodes.map((name) => on(name, line)
 const run = (words: readonly string[], input = ""): Promise<Ended> =>
   startBelt(folder.path, words, { input, env: { PATH: hosts.own.env["PATH"] ?? "" } }).ended;
 const up = async (): Promise<string> => endingOf(await run(["up", "--yes", "--json"]));
-const plan = async (): Promise<{ changes: readonly unknown[]; findings: readonly Finding[] }> =>
-  JSON.parse((await run(["plan", "--json"])).stdout);
+
+/** Without the finding that the cluster has no firewall. */
+async function plan(): Promise<Pick<Plan, "changes" | "findings">> {
+  const { changes, findings }: Plan = JSON.parse((await run(["plan", "--json"])).stdout);
+  return { changes, findings: findings.filter(({ kind }) => kind !== "exposed") };
+}
 
 function describeCluster({ jump = false, more = "" } = {}): Promise<void> {
-  const way = jump ? `, jump: ${address("gate")}` : "";
+  const way = jump ? `ssh: { jump: ${address("gate")} }` : "";
   const text = `version: 1
 name: narrow
 provider: ssh
+${way}
 ${more}
 groups:
-  managers: { role: manager, hosts: { mg1: { address: ${address("alpha")}${way} } } }
-  workers: { role: worker, hosts: { node1: { address: ${address("beta")}, user: ops${way} } } }
+  managers: { role: manager, hosts: { mg1: { address: ${address("alpha")} } } }
+  workers: { role: worker, hosts: { node1: { address: ${address("beta")}, user: ops } } }
 `;
   return writeFile(path.join(folder.path, "cluster.yml"), text);
 }

@@ -31,6 +31,8 @@ export interface InWorld extends AsyncDisposable {
   /** Is told of each call from now on, once it is answered. */
   watch(told: (call: string) => void): void;
   file(): Promise<string>;
+  /** Writes the whole cluster file. */
+  write(text: string): Promise<void>;
   /** Writes the file anew, with these lines. */
   describe(groups: string, engine?: string, api?: "off" | "operators"): Promise<void>;
 }
@@ -94,6 +96,7 @@ export async function openInWorld(groups: string, traits: WorldTraits = {}, stor
       watcher = told;
     },
     file: async () => (await store.specs.read(file)) ?? "",
+    write: (text) => store.specs.write(file, text),
     describe,
     [Symbol.asyncDispose]: async () => {
       held[Symbol.dispose]();

@@ -70,12 +70,11 @@ export const configureEngine: Step = inspectingFirst({
 async function firstFit(context: InspectContext, fields: Fields): Promise<EngineFit | undefined> {
   const { engineSpec, facts, isNode, machine } = context;
   if (!isUnconfigured(facts, fields)) return undefined;
+  const runs = facts.engineActive || /^(active|activating|reloading)$/.test(field(fields, "service.ActiveState"));
   const isDue =
-    !facts.engineActive ||
-    applicationFor(context, fields, undefined)?.restart ||
-    (isNode && mtusOf(context).mtu < usualMtu);
+    !runs || applicationFor(context, fields, undefined)?.restart || (isNode && mtusOf(context).mtu < usualMtu);
   if (!isDue) return undefined;
-  const isOurs = engineSpec.install !== "never" && !(machine.given && facts.engineActive);
+  const isOurs = engineSpec.install !== "never" && !(machine.given && runs);
   return newFit(context, fields, isOurs && ((await context.rotatesLogs?.()) ?? true));
 }
 

@@ -88,9 +88,11 @@ function moveOf(context: Fitted, bridge: string, subnet: string): string {
   if (bridge !== gatewayName) return `create the network ${bridge.slice(3)} there anew, with --subnet ${subnet}`;
   const commands = [
     `docker network disconnect -f ${gatewayName} gateway_ingress-sbox`,
-    `docker network rm ${gatewayName} && ${gatewayCommand({ mtu: mtusOf(context).bridgeMtu, subnet })} && systemctl restart docker`,
+    `docker network rm ${gatewayName} && ${gatewayCommand({ mtu: mtusOf(context).bridgeMtu, subnet })}`,
+    "systemctl reset-failed docker",
+    "systemctl restart docker",
   ];
-  return `while it has no tasks, run there as root: ${commands.join("; ")}`;
+  return `while it has no tasks and all other nodes are ready, run there as root: ${commands.join("; ")}`;
 }
 
 /** What is wrong with a cluster's engines, or at risk. Pure. */
