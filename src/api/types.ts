@@ -1,6 +1,6 @@
 import type { ClusterSpec } from "../config/types.ts";
 import type { FirewallFault, Observed } from "../core/observe/observed.ts";
-import type { Blocker, ChangeSelector, Plan } from "../core/plan/planned.ts";
+import type { Blocker, ChangeSelector, Finding, Plan } from "../core/plan/planned.ts";
 import type { Approval } from "../core/run/approval.ts";
 import type { EditedFile } from "../core/run/file-edit.ts";
 import type { Leniency } from "../core/run/overrides.ts";
@@ -58,13 +58,22 @@ export interface Cluster extends AsyncDisposable {
   firewallFaults(observed: Observed, signal: AbortSignal): Promise<readonly FirewallFault[]>;
   /**
    * What endangers the swarm's managers, as text: their number, their zones, full disks. Connects to each manager. With `measures`,
-   * each writes 80 KiB, for 5 seconds at most, and slow disks are named too.
+   * each writes 80 KiB, for 5 seconds at most, and slow disks are named too. Without it, the result also has a quick part of
+   * {@link examine}: certificates that expire, and the full disks of workers whose tasks failed for lack of space.
    */
   warnings(
     observed: Observed,
     options: { readonly measures: boolean },
     signal: AbortSignal,
   ): Promise<readonly string[]>;
+  /**
+   * Examines the swarm from its machines: ports, overlay traffic at full size, names, clocks, disks, containers, engines and
+   * certificates. Each check is `ok`, or has findings with their machines and a fix; what could not be asked is `unknown`. It takes no
+   * lock. A temporary network, and a container on each node, are removed also if the connection is lost. Progress comes as notes.
+   *
+   * @param observed with the swarm.
+   */
+  examine(observed: Observed, signal: AbortSignal): Promise<readonly Finding[]>;
   /**
    * Plans for the current or an edited file. `checked` skips the providers' {@link check}, if it has just run. With `patient`, it
    * waits as long for a manager as a command that changes something. With `inspect`, it connects to every machine, and so also finds

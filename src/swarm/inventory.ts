@@ -2,6 +2,9 @@ import type { Engine } from "./engine.ts";
 
 const kinds = ["service", "secret", "config", "network", "node"] as const;
 
+/** Begins the names of the networks, containers and images that exist only while `belt doctor` runs. */
+export const trialPrefix = "beltkit-doctor-";
+
 /** One object in a swarm's state. */
 export interface SwarmItem {
   readonly kind: (typeof kinds)[number];
@@ -12,7 +15,7 @@ export interface SwarmItem {
 /** How many objects of each kind a swarm has. */
 export type SwarmCounts = Readonly<Record<`${SwarmItem["kind"]}s`, number>>;
 
-/** Everything that a manager's swarm holds, except its tasks. */
+/** Everything that a manager's swarm holds, except its tasks and the networks of `belt doctor`. */
 export async function inventoryOf(engine: Engine, signal: AbortSignal): Promise<readonly SwarmItem[]> {
   const [services, stored, networks, nodes] = await Promise.all([
     engine.services.list(signal),
@@ -23,7 +26,9 @@ export async function inventoryOf(engine: Engine, signal: AbortSignal): Promise<
   return [
     ...services.map(({ id, name }) => ({ kind: "service", id, name }) as const),
     ...stored,
-    ...networks.map(({ id, name }) => ({ kind: "network", id, name }) as const),
+    ...networks
+      .filter(({ name }) => !name.startsWith(trialPrefix))
+      .map(({ id, name }) => ({ kind: "network", id, name }) as const),
     ...nodes.map(({ id, hostname }) => ({ kind: "node", id, name: hostname }) as const),
   ];
 }

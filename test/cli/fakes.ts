@@ -213,6 +213,7 @@ export function fakeCluster(given: ClusterChange = {}): Cluster {
     check: async () => [],
     observe: async () => observed(shopNames.map((name) => aView(name))),
     warnings: async () => [],
+    examine: async () => [],
     firewallFaults: async () => [],
     plan: async () => noChanges,
     blockers: async () => [],

@@ -1,8 +1,8 @@
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
-import { programFolders } from "../../src/providers/local/host/host.ts";
 import { unloadedModules } from "../../src/providers/local/host/kernel.ts";
 import { missingPackages as missingForMachines } from "../../src/providers/local/requirements.ts";
+import { programFolders } from "../../src/util/fs/host-files.ts";
 import { reasonToLeaveOut, type TestHost, thisHost } from "./needs.ts";
 import { withoutServices } from "./without-services.ts";
 

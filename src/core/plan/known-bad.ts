@@ -155,7 +155,7 @@ export function wayOut(engine: EngineSpec, version: string, { better }: EngineFa
 const isGrave = ({ kind }: EngineFault): boolean => kind === "refused" || kind === "snapshots";
 
 /** The faults of the engines that run, each version and fault once. */
-function runningFaults(engine: EngineSpec, { machines }: Pick<Observed, "machines">) {
+export function runningFaults(engine: EngineSpec, { machines }: Pick<Observed, "machines">) {
   const nodes = machines.flatMap(({ name, node }) => (node ? [{ name, version: upstreamOf(node.engineVersion) }] : []));
   return [...Map.groupBy(nodes, ({ version }) => version)].flatMap(([version, some]) =>
     faultsOf(version).map((fault) => ({

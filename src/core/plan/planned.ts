@@ -36,6 +36,8 @@ export interface Finding {
    */
   readonly name: string;
   readonly what: string;
+  /** The machines that a check of a cluster found it on. */
+  readonly machines?: readonly string[];
   /** One way to fix it, or the next step; absent if there is nothing to do. */
   readonly fix?: string;
   /** Whether `belt up` does that by itself. */

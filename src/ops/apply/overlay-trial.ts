@@ -1,17 +1,17 @@
 import { answerDeadlineMs, type ClusterContext, emit, type SwarmContext } from "../../core/context.ts";
-import { withExec } from "../../core/hosts/read-ahead.ts";
 import { mustRunScript } from "../../core/hosts/steps/script.ts";
 import type { Leader } from "../../core/observe/leader.ts";
 import type { RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { Connection } from "../../ssh/connection.ts";
-import type { SwarmNode, SwarmObject } from "../../swarm/engine.ts";
+import type { SwarmObject } from "../../swarm/engine.ts";
 import { clusterLabel } from "../../swarm/identity.ts";
 import type { ExpectedNode } from "../../swarm/join/verify.ts";
 import { throughElection } from "../../swarm/managers.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { BeltError } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
+import { dataPathOf, inGroups, vxlanBytes, whenAll } from "../doctor/peers.ts";
 
 /** The nodes to try, and the swarm that they are in. */
 export interface Overlay {
@@ -43,41 +43,33 @@ export async function proveOverlay(
       if (!machine || !address) return [];
       return [{ name, address, connection: await context.sessions.connect(machine, answerDeadlineMs, signal) }];
     });
-    const { deaf, unable } = await tryOverlay((await Promise.all(peers)).flat(), port, signal);
+    const { deaf, narrow, unable } = await tryOverlay((await Promise.all(peers)).flat(), port, signal);
     const [first] = unable.values();
     if (first !== undefined) {
       const message = `overlay networks were not tried on ${compressNames([...unable.keys()])}, which lack ${first}`;
       emit(context, { event: "note", message });
     }
     if (deaf.size > 0) throw cut(deaf, port);
+    // No failure: the owner's networks may have a smaller MTU of their own.
+    if (narrow.size > 0) {
+      const message = `full-size packets of overlay networks do not reach ${pathsText(narrow)}, so large transfers will hang; belt doctor finds the MTU that fits`;
+      emit(context, { event: "note", message });
+    }
     return { effect: "unchanged", detail: `packets on ${port}/udp arrive` } as const;
   };
   // The failure is in the results, so the command ends as partly done.
   await results.phase(leader.name, "verify", work).catch(() => signal.throwIfAborted());
 }
 
-/** The address for overlay traffic; `undefined` where only the machine knows it. */
-function dataPathOf(
-  { spec }: Pick<ClusterContext, "spec">,
-  machine: Machine,
-  node: SwarmNode | undefined,
-): string | undefined {
-  switch (spec.swarm.dataPathAddr) {
-    case undefined:
-      return node?.address === "0.0.0.0" ? machine.privateAddress : node?.address;
-    case "private":
-      return machine.privateAddress ?? machine.publicAddress;
-    case "public":
-      return machine.publicAddress;
-    default:
-      return undefined;
-  }
+function pathsText(lost: ReadonlyMap<string, readonly string[]>): string {
+  const receivers = Map.groupBy(lost, ([, senders]) => compressNames(senders));
+  return [...receivers]
+    .map(([senders, some]) => `${compressNames(some.map(([name]) => name))} from ${senders}`)
+    .join("; ");
 }
 
 function cut(deaf: ReadonlyMap<string, readonly string[]>, port: number): BeltError {
-  const receivers = Map.groupBy(deaf, ([, senders]) => compressNames(senders));
-  const parts = [...receivers].map(([senders, some]) => `${compressNames(some.map(([name]) => name))} from ${senders}`);
-  return new BeltError("swarm.unverified", `packets of overlay networks do not reach ${parts.join("; ")}`, {
+  return new BeltError("swarm.unverified", `packets of overlay networks do not reach ${pathsText(deaf)}`, {
     hint: `Open ${port}/udp between all machines, in every firewall between them, then run the same command again.`,
   });
 }
@@ -92,6 +84,8 @@ export interface OverlayPeer {
 /** What did not arrive, by the name of the receiver; and the machines that could not take part, with the reason. */
 export interface OverlayTrial {
   readonly deaf: ReadonlyMap<string, readonly string[]>;
+  /** The senders of which only small packets arrived. */
+  readonly narrow: ReadonlyMap<string, readonly string[]>;
   readonly unable: ReadonlyMap<string, string>;
 }
 
@@ -100,7 +94,7 @@ const together = 24;
 const roundsAtOnce = 4;
 
 /**
- * Sends packets between machines as their overlay networks do: through VXLAN links of ours, on the swarm's own port. Every machine
+ * Sends small and full-size packets between machines as their overlay networks do: through VXLAN links of ours, on the swarm's own port. Every machine
  * must hear all others of its round, or at a second try. The links are removed within seconds, even if the connection is lost.
  *
  * @throws BeltError `ssh.*` if a machine stops answering.
@@ -115,54 +109,31 @@ export async function tryOverlay(
 }
 
 async function tryOnce(peers: readonly OverlayPeer[], port: number, signal: AbortSignal): Promise<OverlayTrial> {
-  const count = Math.ceil(peers.length / together);
-  const rounds = Array.from({ length: count }, (_, round) => peers.filter((_, index) => index % count === round));
+  const narrow = new Map<string, readonly string[]>();
   const deaf = new Map<string, readonly string[]>();
   const unable = new Map<string, string>();
-  const tried = await mapBounded(rounds, roundsAtOnce, async (round) => {
+  const tried = await mapBounded(inGroups(peers, together), roundsAtOnce, async (round) => {
     const all = whenAll(round.length);
     const results = await Promise.all(
       round.map(({ connection, ...peer }) => listen(round, { ...peer, connection: all(connection) }, port, signal)),
     );
     const able = results.filter(({ lacks }) => lacks === undefined);
     for (const { name, lacks } of results) if (lacks !== undefined) unable.set(name, lacks);
-    for (const { name, missed } of able) {
-      const silent = able.filter((other) => missed.includes(macOf(round, other.name))).map((other) => other.name);
-      if (silent.length > 0) deaf.set(name, silent);
+    for (const { name, missed, small } of able) {
+      const senders = (macs: readonly string[]) =>
+        able.map((one) => one.name).filter((one) => macs.includes(macOf(round, one)));
+      if (senders(missed).length > 0) deaf.set(name, senders(missed));
+      if (senders(small).length > 0) narrow.set(name, senders(small));
     }
   });
   for (const round of tried) if (round.status === "rejected") throw round.reason;
-  return { deaf, unable };
-}
-
-/**
- * Connections on which a command gets its input only when there is one on each of them, or it failed: on a busy host, one may start so
- * late that the others have ended.
- */
-function whenAll(count: number): (connection: Connection) => Connection {
-  const { promise, resolve } = Promise.withResolvers<void>();
-  let started = 0;
-  return (connection) => {
-    let isCounted = false;
-    const start = (): Promise<void> => {
-      if (!isCounted) started += 1;
-      isCounted = true;
-      if (started === count) resolve();
-      return promise;
-    };
-    return withExec(connection, async (argv, options) => {
-      try {
-        return await connection.exec(argv, { ...options, beforeInput: start });
-      } finally {
-        void start();
-      }
-    });
-  };
+  return { deaf, narrow, unable };
 }
 
 interface Heard {
   readonly name: string;
   readonly missed: readonly string[];
+  readonly small: readonly string[];
   readonly lacks: string | undefined;
 }
 
@@ -175,36 +146,56 @@ async function listen(
   const others = round.filter((other) => other.name !== name);
   const args = [String(port), macOf(round, name), ...others.map((one) => `${macOf(round, one.name)}=${one.address}`)];
   const fields = await mustRunScript(connection, { title: "try the overlay", text: trialScript, args }, signal);
-  return { name, missed: fields.get("missed") ?? [], lacks: fields.get("lacks")?.[0] };
+  return {
+    name,
+    missed: fields.get("missed") ?? [],
+    small: fields.get("small") ?? [],
+    lacks: fields.get("lacks")?.[0],
+  };
 }
 
-/** A locally administered address that tells who sent a packet. */
+/** A locally administered address that tells who sent a packet. For full-size packets, its fourth byte is 01. */
 function macOf(round: readonly OverlayPeer[], name: string): string {
   const index = round.findIndex((peer) => peer.name === name);
   return `02:be:17:00:00:${index.toString(16).padStart(2, "0")}`;
 }
 
 /**
- * A packet to an address that nobody has makes the kernel ask everybody for it (ARP), and whoever hears that remembers the sender.
- * Swarms give their own networks ids from 4096 on.
+ * A link without ARP sends each packet to everybody, and whoever hears it remembers the sender's address. Full size is what the engine
+ * gives new overlays; `df set` keeps the kernel from splitting it. Swarms give their own networks ids from 4096 on.
  */
 const trialScript = `
 port=$1 own=$2 link=belt-overlay
 shift 2
 command -v bridge >/dev/null || { say lacks "the command bridge"; return 0; }
+mtu=$(tr -d ' \\t\\r\\n' </etc/docker/daemon.json 2>/dev/null |
+  sed -n 's/.*"overlay":{[^}]*"com.docker.network.driver.mtu":"\\([0-9]*\\)".*/\\1/p')
+size=$((\${mtu:-1500} - ${vxlanBytes}))
 trap 'exit 1' HUP TERM
 trap 'ip link del $link 2>/dev/null' EXIT
 ip link del $link 2>/dev/null
-ip link add $link address "$own" type vxlan id 4095 dstport "$port" || { say lacks VXLAN; return 0; }
+add() { ip link add $link address "$own" mtu $size type vxlan id 4095 dstport "$port" "$@"; }
+add df set 2>/dev/null || add || { say lacks VXLAN; return 0; }
 for peer; do bridge fdb append 00:00:00:00:00:00 dev $link dst "\${peer#*=}"; done
-ip link set $link up && ip route add 169.254.190.0/24 dev $link || { say lacks "a route of its own"; return 0; }
-round=0 more=3
-while [ $round -lt 50 ] && [ $more -gt 0 ]; do
+ip link set $link addrgenmode none 2>/dev/null
+ip link set $link arp off up && ip route add 169.254.190.0/24 dev $link || { say lacks "a route of its own"; return 0; }
+send() {
+  ip link set $link address "$1"
+  bash -c "dd if=/dev/zero bs=$2 count=1 >/dev/udp/169.254.190.$round/9" || ping -c 1 -W 1 -s "$2" 169.254.190.$round
+} >/dev/null 2>&1
+round=0 more=3 grace=10
+while [ $round -lt 50 ] && [ $more -gt 0 ] && [ $grace -gt 0 ]; do
   round=$((round + 1))
-  bash -c "echo >/dev/udp/169.254.190.$round/9" 2>/dev/null || ping -c 1 -W 1 169.254.190.$round >/dev/null 2>&1
+  send "02:be:17:01:\${own#*:*:*:*:}" $((size - 28))
+  send "$own" 16
   sleep 0.2
-  heard=$(bridge fdb show dev $link) missed=
-  for peer; do case $heard in *"\${peer%%=*}"*) ;; *) missed="$missed \${peer%%=*}" ;; esac; done
-  [ -n "$missed" ] || more=$((more - 1))
+  heard=$(bridge fdb show dev $link) missed= small=
+  for peer; do
+    mac=\${peer%%=*}
+    case $heard in *"02:be:17:01:\${mac#*:*:*:*:}"*) ;; *"$mac"*) small="$small $mac" ;; *) missed="$missed $mac" ;; esac
+  done
+  [ -n "$missed" ] || grace=$((grace - 1))
+  [ -n "$missed$small" ] || more=$((more - 1))
 done
-for mac in $missed; do say missed "$mac"; done`;
+for mac in $missed; do say missed "$mac"; done
+for mac in $small; do say small "$mac"; done`;

@@ -1,3 +1,4 @@
+import { imageOfPrograms } from "../../core/hosts/shell-image.ts";
 import { field, runScript } from "../../core/hosts/steps/script.ts";
 import type { Connection } from "../../ssh/connection.ts";
 import { BeltError } from "../../util/errors.ts";
@@ -29,5 +30,5 @@ clean() { engine rm -f beltkit-probe; engine rmi -f beltkit-probe; } >/dev/null 
 trap clean EXIT
 trap 'exit 1' HUP PIPE TERM
 clean
-tar -chf - /bin/sh $(ldd /bin/sh | grep -o '/[^ ]*') 2>/dev/null | engine import - beltkit-probe >/dev/null || exit 1
+${imageOfPrograms("/bin/sh")} | engine import - beltkit-probe >/dev/null || exit 1
 engine run --name beltkit-probe --pull never --network none beltkit-probe /bin/sh -c 'echo ran' >/dev/null`;

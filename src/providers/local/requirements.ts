@@ -1,8 +1,8 @@
 import { readTextIfThere } from "../../util/fs/files.ts";
-import { findProgram, pathExists } from "../../util/fs/host-files.ts";
+import { findProgram, pathExists, programFolders } from "../../util/fs/host-files.ts";
 import type { FileFault, FileWish } from "../file-request.ts";
 import type { Problem, ProviderContext, ProviderSpec } from "../provider.ts";
-import { type Host, programFolders } from "./host/host.ts";
+import type { Host } from "./host/host.ts";
 import { moduleProblems, unloadedModules } from "./host/kernel.ts";
 import { movedSubnet } from "./host/network.ts";
 import { capacityOf, formatSubnet, parseSubnet, type Subnet, widened } from "./host/subnet.ts";

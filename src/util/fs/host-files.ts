@@ -31,6 +31,13 @@ export async function findProgram(name: string, folders: readonly string[]): Pro
   return undefined;
 }
 
+/** Where programs are searched: the user's PATH, and the system folders that some users' PATH lacks. */
+export function programFolders(env: Readonly<Record<string, string | undefined>>): readonly string[] {
+  const system = ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"];
+  const { PATH: own = "" } = env;
+  return [...new Set([...own.split(path.delimiter).filter(Boolean), ...system])];
+}
+
 /** Writes a value to an existing file in a single call, without a temporary file, as files under /proc and /sys require. */
 export async function writeValue(file: string, value: string): Promise<void> {
   await writeFile(file, value, { flag: constants.O_WRONLY | constants.O_TRUNC });

@@ -2,7 +2,7 @@ import { statfs } from "node:fs/promises";
 import { totalmem } from "node:os";
 import path from "node:path";
 import { isBeltError } from "../errors.ts";
-import { findProgram, pathExists } from "../fs/host-files.ts";
+import { findProgram, pathExists, programFolders } from "../fs/host-files.ts";
 import { readText } from "../fs/read-text.ts";
 import type { HostReader } from "./kernel-modules.ts";
 
@@ -14,7 +14,7 @@ export interface HostView extends HostReader {
   readonly platform: string;
   readonly nodeVersion: string;
   readonly memoryBytes: number;
-  /** The first program of this name on PATH, as an absolute path. */
+  /** The first program of this name on PATH or in the system's folders, as an absolute path. */
   findProgram(name: string): Promise<string | undefined>;
   /** Free bytes on the file system of the nearest existing folder. */
   freeBytes(path: string): Promise<number | undefined>;
@@ -22,7 +22,7 @@ export interface HostView extends HostReader {
 
 /** The host of this process. */
 export function thisHost(): HostView {
-  const folders = (process.env["PATH"] ?? "").split(path.delimiter).filter((folder) => folder !== "");
+  const folders = programFolders(process.env);
   return {
     uid: process.getuid?.() ?? -1,
     platform: process.platform,

@@ -4,18 +4,19 @@ import { count } from "../../arguments/units.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
-import { openCluster } from "../../open-cluster.ts";
+import { forCluster } from "../../for-cluster.ts";
+import { notesTo, openCluster } from "../../open-cluster.ts";
 import { printJson, printText } from "../../output.ts";
 import type { Paint, Style } from "../../render/paint.ts";
 import { refusalText } from "../../render/plan.ts";
 import { explainedTerm } from "../../render/wrap.ts";
 import { warningsOf } from "../../warnings.ts";
 
-/** Checks what this host supports, what it lacks, and what is unknown, and what endangers the cluster in use. */
+/** Checks what this host supports, what it lacks, and what is unknown, and examines the cluster in use. */
 export const doctor: CliCommand = {
   usage: "",
   details:
-    "Also tells what endangers the managers of the cluster in use, and why belt up would refuse to run. Changes nothing; each manager writes 80 KiB to a file that is removed again, to measure its disk. A manager with another snapshot than the leader's has its state loaded in a throwaway engine and compared. Exits with 1 if there is a problem, and with 0 if there are only warnings or unknowns. What only local machines need is no problem if all clusters are on other providers.",
+    "Also examines the cluster in use, from its machines: the swarm's ports in both directions, overlay traffic at full size, discovery by name, clocks, disks, that a container starts, known faults of engines, and certificates that expire within 30 days. It tells what endangers the managers, and why belt up would refuse to run. It needs no registry and no lock, and leaves nothing behind: a temporary overlay network and a container on each node are removed again. Each manager writes 80 KiB to a file that is removed again, to measure its disk. A manager with another snapshot than the leader's has its state loaded in a throwaway engine and compared. Exits with 1 if there is a problem, and with 0 if there are only warnings or unknowns. What only local machines need is no problem if all clusters are on other providers.",
   examples: [
     ["belt doctor", "Each finding with the next command"],
     ["belt doctor --json", "The same for a script"],
@@ -33,11 +34,12 @@ export const doctor: CliCommand = {
 /** The warnings about the cluster that is meant here; none if there is no cluster. */
 async function checkCluster(context: CliContext): Promise<readonly Finding[]> {
   try {
-    await using cluster = await openCluster(context);
+    await using cluster = await openCluster(context, context.globals.json ? undefined : notesTo(context));
     const observed = await cluster.observe({ swarm: true }, context.signal);
     const warnings = await warningsOf(cluster, observed, context, true);
     const damages = await cluster.backups.damagedManagers(observed, context.signal);
     const blockers = await cluster.blockers(observed, context.signal);
+    const examined = await cluster.examine(observed, context.signal);
     const name = `cluster ${cluster.name}`;
     return [
       ...warnings.map((what) => ({ kind: "warning", name, what }) as const),
@@ -47,6 +49,9 @@ async function checkCluster(context: CliContext): Promise<readonly Finding[]> {
       ...damages.map(
         ({ what, fix, isUnknown }) => ({ kind: isUnknown ? "unknown" : "problem", name, what, fix }) as const,
       ),
+      ...examined
+        .filter(({ what }) => !warnings.some((warning) => warning.startsWith(what))) // both name the engines' faults
+        .map((one) => (one.fix === undefined ? one : { ...one, fix: forCluster(one.fix, context.globals.cluster) })),
     ];
   } catch (error) {
     context.signal.throwIfAborted();
@@ -56,8 +61,8 @@ async function checkCluster(context: CliContext): Promise<readonly Finding[]> {
 }
 
 /** A finding as the JSON document has it. */
-function asJson({ name, kind, what, fix }: Finding) {
-  return { check: name, state: kind, found: what, next: fix };
+function asJson({ name, kind, what, fix, machines }: Finding) {
+  return { check: name, state: kind, found: what, next: fix, machines };
 }
 
 const colors: Partial<Record<Finding["kind"], Style>> = { ok: "green", problem: "red", unknown: "cyan" };
@@ -68,7 +73,8 @@ function report(findings: readonly Finding[], paint: Paint, width = Number.POSIT
   const lines = findings.flatMap(({ kind, name, what, fix }) => {
     const head = `${paint(colors[kind] ?? "yellow", kind.padEnd(7))}  ${name.padEnd(longest)}  `;
     const line = explainedTerm(head, what, indent, width);
-    return fix === undefined ? [line] : [line, explainedTerm(" ".repeat(indent), `next: ${fix}`, indent, width)];
+    // A command that is broken into lines cannot be pasted.
+    return fix === undefined ? [line] : [line, `${" ".repeat(indent)}next: ${fix}`];
   });
   const of = (kind: Finding["kind"]): number => findings.filter((finding) => finding.kind === kind).length;
   const counts = `${count(of("problem"), "problem")}, ${count(of("warning"), "warning")}, ${of("unknown")} unknown.`;

@@ -2,6 +2,7 @@ import type { Clock } from "../../../util/async/clock.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { lockFile } from "../../../util/fs/file-lock.ts";
 import { makeFolder, readTextIfThere } from "../../../util/fs/files.ts";
+import { programFolders } from "../../../util/fs/host-files.ts";
 import { bootId, processStartTime } from "../../../util/process/liveness.ts";
 import type { ProcessResult, RunProcess } from "../../../util/process/processes.ts";
 import type { ProviderContext } from "../../provider.ts";
@@ -53,13 +54,6 @@ export function openHost(context: ProviderContext): Host {
       return await work();
     },
   };
-}
-
-/** Where programs are searched: the user's PATH, and the system folders that some users' PATH lacks. */
-export function programFolders(env: Readonly<Record<string, string | undefined>>): readonly string[] {
-  const system = ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"];
-  const { PATH: own = "" } = env;
-  return [...new Set([...own.split(":").filter(Boolean), ...system])];
 }
 
 /** This process, as records store it. */

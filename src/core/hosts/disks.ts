@@ -1,0 +1,73 @@
+import type { Connection } from "../../ssh/connection.ts";
+import { quoteArgument } from "../../util/process/shell.ts";
+import { bytesText } from "../../util/text/bytes-text.ts";
+import { readingDeadlineMs } from "../observe/query-swarm.ts";
+import type { Finding } from "../plan/planned.ts";
+import { onMachines } from "./on-machines.ts";
+import { type Fields, mustRunScript } from "./steps/script.ts";
+import { findRoot } from "./swarm-state.ts";
+
+/** A file system that an engine or its host writes to. */
+export interface Disk {
+  readonly mount: string;
+  readonly usedBytes: number;
+  /** Without the part that is reserved for root, as `df` counts. */
+  readonly freeBytes: number;
+  /** 0 where the file system has no fixed number. */
+  readonly inodes: number;
+  readonly freeInodes: number;
+}
+
+/** Lines of a script that report the disks, for {@link disksIn}. They write nothing. A root that is read-only is always full. */
+export const diskLines = `${findRoot}
+for folder in "$root" "$root/volumes" "$root/containers" /var/lib/containerd /var/log /; do
+  [ -w "$folder" ] || [ "$folder" = "$root" ] || continue
+  say disk "$(timeout 2 df -k --output=used,avail,itotal,iavail,target "$folder" 2>/dev/null | tail -n +2)"
+done`;
+
+/** The disks that {@link diskLines} reported, each once; none if they could not be read. */
+export function disksIn(fields: Fields): readonly Disk[] {
+  const disks = (fields.get("disk") ?? []).flatMap((line) => {
+    const [, used, free, inodes, freeInodes, mount] = /^ *(\d+) +(\d+) +(\S+) +(\S+) +(.+)$/.exec(line) ?? [];
+    if (mount === undefined) return [];
+    const bytes = { usedBytes: Number(used) * 1024, freeBytes: Number(free) * 1024 };
+    return [{ mount, ...bytes, inodes: Number(inodes) || 0, freeInodes: Number(freeInodes) || 0 }];
+  });
+  return [...new Map(disks.map((disk) => [disk.mount, disk])).values()];
+}
+
+/** Reads a machine's disks in one round trip. @throws BeltError `ssh.*` */
+export async function readDisks(connection: Connection, signal: AbortSignal): Promise<readonly Disk[]> {
+  const script = { title: "read the disks", text: diskLines, deadlineMs: readingDeadlineMs };
+  return disksIn(await mustRunScript(connection, script, signal));
+}
+
+/** A disk is full or nearly full if both its free share and what is free are below these: a tenth of a large disk is plenty. */
+const limits = [
+  { kind: "problem", share: 0.02, bytes: 256 * 1024 ** 2, inodes: 1000 },
+  { kind: "warning", share: 0.1, bytes: 10 * 1024 ** 3, inodes: 500_000 },
+] as const;
+
+/** The full and nearly full disks of a machine, by space or by inodes. Pure. */
+export function judgeDisks(machine: string, disks: readonly Disk[]): readonly Finding[] {
+  const about = { name: "disks", machines: [machine] };
+  if (disks.length === 0) {
+    const what = `the disks of ${machine} cannot be read`;
+    return [{ ...about, kind: "unknown", what, fix: onMachines([machine], "df", "-h") }];
+  }
+  return disks.flatMap(({ mount, usedBytes, freeBytes, inodes, freeInodes }) => {
+    const measures = [
+      { unit: "bytes", free: freeBytes, all: usedBytes + freeBytes, left: bytesText(freeBytes), flag: "-h" },
+      { unit: "inodes", free: freeInodes, all: inodes, left: `${freeInodes} inodes`, flag: "--inodes" },
+    ] as const;
+    return measures.flatMap(({ unit, free, all, left, flag }): readonly Finding[] => {
+      const kind = limits.find((limit) => free < all * limit.share && free < limit[unit])?.kind;
+      if (kind === undefined) return [];
+      const state = kind === "problem" ? "full, so tasks fail there" : "nearly full";
+      const used = `${Math.floor(100 * (1 - free / all))}% used, ${left} free`;
+      const what = `${mount} on ${machine} is ${state} (${used}): enlarge it, or delete what you can spare of its largest folders`;
+      const largest = `du -x ${flag} -d 3 ${quoteArgument(mount)} | sort -h | tail -n 20`;
+      return [{ ...about, kind, what, fix: onMachines([machine], largest) }];
+    });
+  });
+}

@@ -1,0 +1,72 @@
+import { onMachines } from "../../core/hosts/on-machines.ts";
+import type { Finding } from "../../core/plan/planned.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+import { engineLog } from "./overlay.ts";
+import { gossipPort } from "./ports.ts";
+import type { MachineReading } from "./read-machine.ts";
+
+/** Clocks that differ by more are warned of. Near five minutes, a new certificate is not valid yet on the slower one. */
+const skewMs = { warning: 5000, problem: 240_000 };
+
+/** The clocks that are certainly off from those that most nodes agree on; this computer's only breaks a tie. Pure. */
+export function judgeClocks(readings: readonly Pick<MachineReading, "name" | "clock">[]): readonly Finding[] {
+  type Span = MachineReading["clock"];
+  const middle = ({ leastMs, mostMs }: Span): number => (leastMs + mostMs) / 2;
+  const gap = (one: Span, other: Span): number => Math.max(one.leastMs - other.mostMs, other.leastMs - one.mostMs);
+  const isExact = ({ leastMs, mostMs }: Span): boolean => mostMs - leastMs <= skewMs.warning;
+  const spans = readings
+    .map(({ clock }) => clock)
+    .filter(isExact)
+    .toSorted((a, b) => middle(a) - middle(b));
+  const medians = spans.slice(Math.ceil(spans.length / 2) - 1, Math.floor(spans.length / 2) + 1);
+  const [usual] = medians.toSorted((a, b) => Math.abs(middle(a)) - Math.abs(middle(b)));
+  return readings.flatMap(({ name, clock }): readonly Finding[] => {
+    const about = { name: "clocks", machines: [name] };
+    if (usual && gap(clock, usual) > skewMs.warning) {
+      const offMs = middle(clock) - middle(usual);
+      const what = `the clock of ${name} is ${Math.round(Math.abs(offMs) / 1000)} s ${offMs > 0 ? "ahead of" : "behind"} the other nodes'`;
+      const kind = Math.abs(offMs) > skewMs.problem ? "problem" : "warning";
+      return [{ ...about, kind, what, fix: onMachines([name], "timedatectl", "set-ntp", "true") }];
+    }
+    if (isExact(clock)) return [];
+    return [{ ...about, kind: "unknown", what: `the clock of ${name} could not be read in time`, fix: "belt doctor" }];
+  });
+}
+
+/** An engine that does not run, or does not listen for the swarm. `managerPort` is absent for a worker. Pure. */
+export function judgeEngine(
+  { name, engine, listening }: Pick<MachineReading, "name" | "engine" | "listening">,
+  managerPort: number | undefined,
+): readonly Finding[] {
+  const problem = (what: string, fix: string) => [
+    { kind: "problem", name: "engines", machines: [name], what, fix } as const,
+  ];
+  if (engine === "stopped")
+    return problem(`the engine on ${name} does not run`, onMachines([name], "systemctl", "start", "docker"));
+  if (engine === "silent") return problem(`the engine on ${name} does not answer within 5 s`, engineLog([name]));
+  const deaf = [managerPort ?? [], gossipPort].flat().filter((port) => !listening.includes(port));
+  if (deaf.length === 0) return [];
+  const ports = deaf.map((port) => `${port}/tcp`).join(" and ");
+  return problem(
+    `the engine on ${name} does not listen on ${ports}: it has not taken its place in the swarm`,
+    "belt status",
+  );
+}
+
+/** One `unknown` for each reason why a check left machines out. Pure. */
+export function notChecked(
+  name: string,
+  reasons: Iterable<readonly [machine: string, why: string]>,
+  fix?: string,
+): readonly Finding[] {
+  return [...Map.groupBy(reasons, ([, why]) => why)].map(([why, some]) => {
+    const machines = some.map(([machine]) => machine);
+    return {
+      kind: "unknown",
+      name,
+      machines,
+      what: `not checked on ${compressNames(machines)}: ${why}`,
+      ...(fix && { fix }),
+    };
+  });
+}

@@ -1,0 +1,248 @@
+import { type ClusterContext, emit } from "../../core/context.ts";
+import { onMachines } from "../../core/hosts/on-machines.ts";
+import { imageOfPrograms } from "../../core/hosts/shell-image.ts";
+import { field, mustRunScript } from "../../core/hosts/steps/script.ts";
+import type { Finding } from "../../core/plan/planned.ts";
+import type { Connection } from "../../ssh/connection.ts";
+import { trialPrefix } from "../../swarm/inventory.ts";
+import { messageOf } from "../../util/errors.ts";
+import { quoteCommand } from "../../util/process/shell.ts";
+import { randomHex } from "../../util/random.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+import { visibleLine } from "../../util/text/visible.ts";
+import { exchange, type Probe } from "./exchange.ts";
+import { mtuCommand, vxlanBytes } from "./peers.ts";
+import type { Peer } from "./ports.ts";
+
+type Host = Pick<Peer, "name" | "index" | "connection">;
+
+/** What happened between two containers. */
+export interface Link {
+  readonly from: string;
+  readonly to: string;
+  /** The sender's MTU, and the largest packet that arrived; 0 if none did. */
+  readonly mtu: number;
+  readonly largest: number;
+  /** Whether the sender found the receiver by its name. */
+  readonly resolves: boolean;
+}
+
+/** How the container on one machine did. `detached` runs, but could not join the network. */
+export interface Start {
+  readonly name: string;
+  readonly result: "runs" | "detached" | "fails" | "unknown";
+  readonly why: string;
+}
+
+/** What containers on an overlay network showed. */
+export interface ContainerTrial {
+  readonly starts: readonly Start[];
+  readonly links: readonly Link[];
+  /** The machines that were to send on the network and could not, with the reason. */
+  readonly unable: ReadonlyMap<string, string>;
+}
+
+/** The MTUs that are tried when full-size packets are lost: those of common links and tunnels. */
+const usualMtus = [1500, 1492, 1480, 1460, 1450, 1440, 1420, 1400, 1380, 1350, 1300, 1280, 1200, 1000, 576];
+const smallBytes = 64;
+
+/**
+ * Starts a container on each machine. Those in `attached` join a new overlay network that `manager` makes as it would any other, and
+ * send to each other. All names are this trial's own, and all is removed again, also after an abort.
+ */
+export async function tryContainers(
+  context: Pick<ClusterContext, "deps">,
+  group: readonly Host[],
+  { manager, attached }: { readonly manager: Connection | undefined; readonly attached: ReadonlySet<string> },
+  signal: AbortSignal,
+): Promise<ContainerTrial> {
+  signal.throwIfAborted();
+  const id = `${trialPrefix}${Math.floor(context.deps.clock.now() / 1000)}-${randomHex(4)}`;
+  const unable = new Map<string, string>();
+  const joining = group.filter(({ name }) => attached.has(name));
+  const maker = joining.length > 0 ? manager : undefined;
+  const run = (connection: Connection, title: string, text: string, args: readonly string[], inner = signal) =>
+    mustRunScript(connection, { title, text, args, deadlineMs: inner === signal ? 40_000 : 8000 }, inner);
+  const remove = async (connection: Connection, name: string): Promise<void> => {
+    const unstoppable = new AbortController().signal;
+    await run(connection, "end the trial", 'timeout 6 systemctl stop "$1" || [ $? -eq 5 ]', [name], unstoppable).catch(
+      () =>
+        emit(context, { event: "note", message: `${connection.name} removes ${name} by itself, within two minutes` }),
+    );
+  };
+  try {
+    if (maker)
+      await run(maker, "make a trial network", networkScript, [id]).catch((error: unknown) => {
+        for (const { name } of joining) unable.set(name, messageOf(error));
+      });
+    signal.throwIfAborted();
+    const started = group.map(async (host) => {
+      const { name, connection, index } = host;
+      const network = maker && attached.has(name) && !unable.has(name) ? id : "none";
+      const fields = await run(connection, "start a trial container", containerScript, [
+        `${id}-${index}`,
+        network,
+      ]).catch((error: unknown) => new Map([["why", [messageOf(error)]]]));
+      const result =
+        (["runs", "detached", "fails"] as const).find((one) => one === field(fields, "result")) ?? "unknown";
+      const [pid, address = "", mtu] = field(fields, "container").split(" ");
+      const why = visibleLine(field(fields, "why").replace(/^docker: /, ""));
+      const start: Start = { name, result, why };
+      if (network !== "none" && !Number(mtu)) unable.set(name, "its container is not on the network");
+      return { ...host, start, pid: Number(pid), address, mtu: Number(mtu) };
+    });
+    const containers = await Promise.all(started);
+    signal.throwIfAborted();
+    const sent = await sendBetween(
+      containers.filter(({ mtu }) => mtu > 0),
+      id,
+      signal,
+    );
+    return {
+      starts: containers.map(({ start }) => start),
+      links: sent.links,
+      unable: new Map([...unable, ...sent.unable]),
+    };
+  } finally {
+    await Promise.all(group.map(({ connection, index }) => remove(connection, `${id}-${index}`)));
+    if (maker) await remove(maker, id);
+  }
+}
+
+type Container = Host & { readonly pid: number; readonly address: string; readonly mtu: number };
+
+async function sendBetween(all: readonly Container[], id: string, signal: AbortSignal) {
+  const label = (from: Host, to: Host, what: number | "name"): string => `${from.index}>${to.index}-${what}`;
+  const others = (one: Container) => all.filter((other) => other !== one);
+  const smaller = ({ mtu }: Container) =>
+    [...usualMtus.map((one) => one - vxlanBytes), smallBytes].filter((size) => size < mtu);
+  const packet = (from: Container, to: Container, size: number): Probe => {
+    const awaits = label(to, from, to.mtu);
+    return { kind: "udp", label: label(from, to, size), address: to.address, port: 9, size, awaits };
+  };
+  const parties = all.map((from) => ({
+    ...from,
+    probes: others(from).flatMap((to): readonly Probe[] => [
+      packet(from, to, from.mtu),
+      { kind: "name", label: label(from, to, "name"), address: to.address, name: `${id}-${to.index}` },
+    ]),
+    closer: others(from).flatMap((to) => smaller(from).map((size) => packet(from, to, size))),
+  }));
+  const { proven, unable } = await exchange(parties, [2, 3], signal);
+  const links = all.flatMap((from) =>
+    others(from).map((to): Link => {
+      const largest = [from.mtu, ...smaller(from)].find((size) => proven.has(label(from, to, size))) ?? 0;
+      return { from: from.name, to: to.name, mtu: from.mtu, largest, resolves: proven.has(label(from, to, "name")) };
+    }),
+  );
+  return { links: links.filter(({ from, to }) => !unable.has(from) && !unable.has(to)), unable };
+}
+
+/**
+ * `removing` starts a service of systemd that runs a command when it is stopped, or after some seconds, whatever happens to belt. If
+ * it was stopped while the script still made things, the script runs the command too. `stale` picks the names that a trial left over an
+ * hour before this one, when its machine lost power.
+ */
+const prelude = `
+name=$1 docker='docker -H unix:///var/run/docker.sock'
+removing() {
+  removal=$2
+  systemd-run --quiet --collect --unit="$name" -p KillMode=mixed -p RuntimeMaxSec=180 \\
+    sh -c "trap : TERM; sleep $1 & wait; { $removal; } >/dev/null 2>&1; exit 0" || exit 1
+  trap 'systemctl is-active --quiet "$name" || timeout 60 sh -c "$removal" >/dev/null 2>&1' EXIT
+  trap 'exit 1' HUP PIPE TERM
+}
+stale() { awk -F- -v own="$name" 'BEGIN { split(own, part) } /^${trialPrefix}[0-9]+-/ && $3 < part[3] - 3600'; }`;
+
+/** An internal network needs no gateway on the nodes, and passes no names to other resolvers. */
+const networkScript = `${prelude}
+removing 70 "while $docker network inspect $name && ! $docker network rm $name; do sleep 0.3; done"
+timeout 5 $docker network ls --format '{{.Name}}' | stale | xargs -r timeout 5 $docker network rm >/dev/null 2>&1
+timeout 10 $docker network create --driver overlay --attachable --internal "$name" >/dev/null`;
+
+const containerScript = `${prelude}
+network=$2 sleep=/bin/sleep
+removing 60 "while $docker rm -f $name $name-alone; $docker image inspect $name && ! $docker rmi $name; do sleep 0.3; done"
+timeout 5 $docker images --format '{{.Repository}}' '${trialPrefix}*' | stale | xargs -r timeout 5 $docker rmi >/dev/null 2>&1
+failed() {
+  if [ "$1" -eq 124 ]; then say why "the engine did not answer within 10 s"; return; fi
+  say result "$2"
+  say why "$(echo "$said" | grep -i -m 1 'error\\|cannot' || echo "$said" | tail -n 1)"
+}
+said=$(${imageOfPrograms("$sleep")} | timeout 10 $docker import - "$name" 2>&1) || { failed $? fails; return 0; }
+run() { timeout 10 $docker run --rm --pull never "$@" 2>&1; }
+if [ "$network" != none ]; then
+  if said=$(run --detach --name "$name" --network "$network" "$name" "$sleep" 60); then
+    set -- $(timeout 5 $docker container inspect -f '{{.State.Pid}} {{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}' "$name")
+    if [ $# -eq 2 ]; then
+      say result runs
+      say container "$1 $2 $(nsenter -n -t "$1" ip -o link show eth0 | sed 's/.* mtu \\([0-9]*\\).*/\\1/')"
+      return 0
+    fi
+  fi
+  joining=\${said:-the engine did not answer within 10 s}
+fi
+said=$(run --name "$name-alone" --network none "$name" "$sleep" 0) || { failed $? fails; return 0; }
+if [ "$network" = none ]; then say result runs; else said=$joining; failed 1 detached; fi`;
+
+/** The command that shows why an engine fails. */
+export function engineLog(names: readonly string[]): string {
+  return onMachines(names, "journalctl", "-u", "docker", "-n", "30", "--no-pager");
+}
+
+/** The machines on which no container starts, or none joins an overlay network. Pure. */
+export function judgeStarts(starts: readonly Start[]): readonly Finding[] {
+  return starts.flatMap(({ name, result, why }): readonly Finding[] => {
+    const about = { name: "containers", machines: [name], fix: engineLog([name]) };
+    if (result === "runs") return [];
+    if (result === "unknown") return [{ ...about, kind: "unknown", what: `not tried on ${name}: ${why}` }];
+    const what = result === "fails" ? "no container starts" : "no container joins an overlay network";
+    return [{ ...about, kind: "problem", what: `${what} on ${name}: ${why}` }];
+  });
+}
+
+/** Lost packets and unknown names between containers. `setsMtu` if all engines can be given a default MTU. Pure. */
+export function judgeLinks(links: readonly Link[], setsMtu: boolean): readonly Finding[] {
+  const finding = (
+    name: string,
+    some: readonly Link[],
+    what: string,
+    fix: (suspects: string[]) => string,
+  ): readonly Finding[] => {
+    if (some.length === 0) return [];
+    const machines = [...new Set(some.flatMap(({ from, to }) => [from, to]))];
+    const count = (machine: string) => some.filter(({ from, to }) => from === machine || to === machine).length;
+    const most = Math.max(...machines.map(count));
+    const suspects = machines.filter((machine) => count(machine) === most);
+    const rest = machines.filter((machine) => !suspects.includes(machine));
+    const between =
+      rest.length === 0 ? compressNames(suspects) : `${compressNames(suspects)} and ${compressNames(rest)}`;
+    return [{ kind: "problem", name, machines, what: `between ${between}, ${what}`, fix: fix(suspects) }];
+  };
+  const restart = (suspects: readonly string[]): string => quoteCommand(["belt", "restart", compressNames(suspects)]);
+  const narrow = links.filter(({ largest, mtu }) => largest > 0 && largest < mtu);
+  const fits = Math.min(...narrow.map(({ largest }) => largest));
+  const sent = Math.max(...narrow.map(({ mtu }) => mtu));
+  const mtu = Math.max(576, fits + vxlanBytes);
+  return [
+    ...finding(
+      "names",
+      links.filter(({ resolves }) => !resolves),
+      "containers do not find each other by name, although the ports are open: the engines' gossip does not arrive",
+      restart,
+    ),
+    // Where the names are unknown, so are the addresses.
+    ...finding(
+      "overlay",
+      links.filter(({ largest, resolves }) => largest === 0 && resolves),
+      "overlay networks carry nothing, although the ports are open: a network card may damage VXLAN checksums, or the engine's state is stale",
+      restart,
+    ),
+    ...finding(
+      "overlay",
+      narrow,
+      `overlay networks lose packets of their full size, ${sent} bytes, while ${fits} arrive: the MTU is too large, and transfers hang`,
+      () => (setsMtu ? mtuCommand(mtu) : `Create each overlay network with --opt com.docker.network.driver.mtu=${mtu}`),
+    ),
+  ];
+}

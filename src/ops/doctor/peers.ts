@@ -1,0 +1,64 @@
+import type { ClusterContext } from "../../core/context.ts";
+import { withExec } from "../../core/hosts/read-ahead.ts";
+import type { Machine } from "../../providers/provider.ts";
+import type { Connection } from "../../ssh/connection.ts";
+import type { SwarmNode } from "../../swarm/engine.ts";
+import { quoteCommand } from "../../util/process/shell.ts";
+
+/** What VXLAN adds to each packet, in bytes. */
+export const vxlanBytes = 50;
+
+/** The command that makes overlay networks fit a network with this MTU, on engines from 24 on. */
+export function mtuCommand(mtu: number): string {
+  const key = String.raw`engine.daemon.default-network-opts.overlay.com\.docker\.network\.driver\.mtu`;
+  return quoteCommand(["belt", "cluster", "update", `${key}="${mtu}"`]);
+}
+
+/** Splits machines into groups of at most `size`, each with machines from everywhere in the list. */
+export function inGroups<T>(all: readonly T[], size: number): readonly (readonly T[])[] {
+  const count = Math.ceil(all.length / size);
+  return Array.from({ length: count }, (_, group) => all.filter((_, index) => index % count === group));
+}
+
+/** The address for overlay traffic; `undefined` where only the machine knows it. */
+export function dataPathOf(
+  { spec }: Pick<ClusterContext, "spec">,
+  machine: Machine,
+  node: SwarmNode | undefined,
+): string | undefined {
+  switch (spec.swarm.dataPathAddr) {
+    case undefined:
+      return node?.address === "0.0.0.0" ? machine.privateAddress : node?.address;
+    case "private":
+      return machine.privateAddress ?? machine.publicAddress;
+    case "public":
+      return machine.publicAddress;
+    default:
+      return undefined;
+  }
+}
+
+/**
+ * Connections on which a command gets its input only when there is one on each of them, or it failed: on a busy host, one may start so
+ * late that the others have ended.
+ */
+export function whenAll(count: number): (connection: Connection) => Connection {
+  const { promise, resolve } = Promise.withResolvers<void>();
+  let started = 0;
+  return (connection) => {
+    let isCounted = false;
+    const start = (): Promise<void> => {
+      if (!isCounted) started += 1;
+      isCounted = true;
+      if (started === count) resolve();
+      return promise;
+    };
+    return withExec(connection, async (argv, options) => {
+      try {
+        return await connection.exec(argv, { ...options, beforeInput: start });
+      } finally {
+        void start();
+      }
+    });
+  };
+}
