@@ -14,6 +14,7 @@ import type { Connect, Connection, ExecOptions, ExecResult } from "../../../src/
 import { BeltError } from "../../../src/util/errors.ts";
 import { archiveScript, engineOn } from "./archives.ts";
 import { throwawayEngine, worldEngine } from "./engine.ts";
+import { examinationScript } from "./examination.ts";
 import { type Around, changeWorld, countLook, engines, handled, readWorld, type WorldMachine } from "./state.ts";
 import { filesOn } from "./storage.ts";
 import { changeMachine, makeCopy, placeCopy, sendCopy } from "./swarm-copies.ts";
@@ -85,6 +86,8 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
   if (host.machine.state.kind === "stopped") throw new BeltError("ssh.closed", `${name} hung up`);
   const own = archiveScript(folder, host, title);
   if (own) return said(folder, title, own.fields, own.table);
+  const examined = examinationScript(readWorld(folder), host, title, argv.slice(3));
+  if (examined) return said(folder, title, {}, examined.map((line) => `belt.${line}\n`).join(""));
   const {
     configured,
     local,

@@ -1,0 +1,39 @@
+import { certificateFile } from "../../../src/core/hosts/steps/paths.ts";
+import { createAuthority } from "../../../src/pki/create-authority.ts";
+import { JumpingClock } from "../jumping-clock.ts";
+import type { World, WorldMachine } from "./state.ts";
+
+/** The lines that the scripts of `belt doctor` print, without their prefix; `undefined` for another script. No packet is lost here. */
+export function examinationScript(
+  { nowMs }: World,
+  host: WorldMachine,
+  title: string,
+  args: readonly string[],
+): readonly string[] | undefined {
+  const disk = `disk=${host.isDiskFull ? "20000000 12288" : "1000000 19012288"} 1000000 900000 /`;
+  switch (title) {
+    case "read the disks":
+      return [disk];
+    case "examine the machine": {
+      const { certificatePem } = createAuthority({ commonName: "swarm-ca", clock: new JumpingClock(nowMs) });
+      return [
+        disk,
+        ...["first", "last"].map((key) => `${key}=${nowMs / 1000}`),
+        ...["nodeCertificate", "rootCertificate"].map((key) => `${key}=${btoa(certificatePem)}`),
+        `engineCertificate=${host.files?.[certificateFile] ?? ""}`,
+        `engine=${host.isEngineOff ? "stopped" : "answers"}`,
+        `listening=${host.local?.state === "active" ? `1F0A ${host.local.isManager ? "0949" : ""}` : ""}`,
+      ];
+    }
+    case "exchange packets":
+      return args.slice(3).map((probe) => `proven=${probe.split(",")[1]}`);
+    case "start a trial container":
+      if (host.isDiskFull) return ["result=fails", "why=Error response from daemon: no space left on device"];
+      return ["result=runs", ...(args[1] === "none" ? [] : [`container=100 ${host.machine.privateAddress} 1450`])];
+    case "make a trial network":
+    case "end the trial":
+      return [];
+    default:
+      return undefined;
+  }
+}
