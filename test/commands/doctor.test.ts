@@ -7,19 +7,24 @@ const dayMs = 86_400_000;
 const examine = (world: InWorld) =>
   world.with(async (cluster) => cluster.examine(await cluster.observe({ swarm: true }, signal), signal));
 const warnings = (world: InWorld) =>
-  world.with(async (cluster) => cluster.warnings(await cluster.observe({ swarm: true }, signal), { measures: false }, signal));
+  world.with(async (cluster) =>
+    cluster.warnings(await cluster.observe({ swarm: true }, signal), { measures: false }, signal),
+  );
 const set = (world: InWorld, name: string, change: object) =>
   world.change(({ machines }) => ({ machines: { ...machines, [name]: { ...machines[name], ...change } } }));
 
-it.each(["node1", "node[1:29]"])("finds nothing with the workers %s, changes nothing, and asks each as often", async (workers) => {
-  await using world = await openInWorld(groupsOf("mg1", workers));
-  await world.up();
-  world.news();
-  let scripts = 0;
-  world.watch((call) => void (call === "exec node1" && scripts++));
-  expect((await examine(world)).map(({ kind }) => kind)).toEqual(Array(9).fill("ok"));
-  expect([world.news(), scripts]).toEqual([[], 5]);
-});
+it.each(["node1", "node[1:29]"])(
+  "finds nothing with the workers %s, changes nothing, and asks each as often",
+  async (workers) => {
+    await using world = await openInWorld(groupsOf("mg1", workers));
+    await world.up();
+    world.news();
+    let scripts = 0;
+    world.watch((call) => void (call === "exec node1" && scripts++));
+    expect((await examine(world)).map(({ kind }) => kind)).toEqual(Array(9).fill("ok"));
+    expect([world.news(), scripts]).toEqual([[], 5]);
+  },
+);
 
 it("calls no check ok that left a machine out", async () => {
   await using world = await openInWorld(groupsOf("mg1", "node[1:2]"));
@@ -35,12 +40,21 @@ it("tells status of a worker's full disk once tasks fail there, and only while i
   await world.up();
   const ofDisks = async () => (await warnings(world)).filter((one) => one.includes("is full"));
   set(world, "node1", { isDiskFull: true });
-  expect(await examine(world)).toContainEqual(expect.objectContaining({ name: "disks", kind: "problem", machines: ["node1"] }));
+  expect(await examine(world)).toContainEqual(
+    expect.objectContaining({ name: "disks", kind: "problem", machines: ["node1"] }),
+  );
   expect(await ofDisks()).toEqual([]);
   world.change(() => ({ tasks: [{ on: "node1", service: "web" }] }));
   world.change(({ swarms }) => {
-    const failed = { desired: "shutdown", state: "rejected", error: "mkdir /var/lib/docker/x: no space left on device" };
-    const after = Object.entries(swarms).map(([id, swarm]) => [id, { ...swarm, tasks: swarm.tasks.map((task) => ({ ...task, ...failed })) }]);
+    const failed = {
+      desired: "shutdown",
+      state: "rejected",
+      error: "mkdir /var/lib/docker/x: no space left on device",
+    };
+    const after = Object.entries(swarms).map(([id, swarm]) => [
+      id,
+      { ...swarm, tasks: swarm.tasks.map((task) => ({ ...task, ...failed })) },
+    ]);
     return { swarms: Object.fromEntries(after) };
   });
   const calls: string[] = [];
@@ -53,7 +67,7 @@ it("tells status of a worker's full disk once tasks fail there, and only while i
 
 it("tells status of the engines' certificates 30 days ahead, until up has renewed them", async () => {
   await using world = await openInWorld(groupsOf("mg1", "node1"));
-  await world.describe(groupsOf("mg1", "node1"), "", "operators");
+  await world.describe(groupsOf("mg1", "node1"), "", "members");
   await world.up();
   const ofCertificates = async () => (await warnings(world)).filter((one) => one.includes("certificate"));
   await world.wait(333 * dayMs);

@@ -27,12 +27,15 @@ async function doctor() {
   const { findings } = JSON.parse((await rig.belt("doctor", "--json")).stdout);
   return findings.filter(({ check }) => checks.includes(check));
 }
-const states = async () => (await doctor()).map(({ state, check, found }) => `${state} ${check}${state === "ok" ? "" : `: ${found}`}`);
+const states = async () =>
+  (await doctor()).map(({ state, check, found }) => `${state} ${check}${state === "ok" ? "" : `: ${found}`}`);
 
 /** Expects exactly these problems and warnings, and gives their fixes. */
 async function finds(...expected: readonly RegExp[]): Promise<string[]> {
   const found = (await doctor()).filter(({ state }) => state === "problem" || state === "warning");
-  expect(found.map(({ state, found }) => `${state}: ${found}`)).toEqual(expected.map((one) => expect.stringMatching(one)));
+  expect(found.map(({ state, found }) => `${state}: ${found}`)).toEqual(
+    expected.map((one) => expect.stringMatching(one)),
+  );
   return found.map(({ next }) => next);
 }
 
@@ -86,9 +89,18 @@ it("names four closed ports, each in its one direction, and opens them", async (
 it("names a wrong clock, a full disk, one without inodes, and a runtime that starts nothing", async () => {
   const volumes = "/var/lib/docker/volumes";
   // All machines have the host's clock, so only this one's date is wrong, and its fix is not run.
-  await on("node1", `printf '#!/bin/sh\\nexec /bin/date -d "10 minutes" "$@"\\n' >/usr/local/bin/date; chmod +x /usr/local/bin/date`);
-  await on("node1", `mount -t tmpfs -o size=4m small ${volumes}; mkdir ${volumes}/big; head -c 4m /dev/zero >${volumes}/big/fill`);
-  await on("mg1", `mount -t tmpfs -o size=4m,nr_inodes=100 few ${volumes}; mkdir ${volumes}/many; cd ${volumes}/many; touch $(seq 93)`);
+  await on(
+    "node1",
+    `printf '#!/bin/sh\\nexec /bin/date -d "10 minutes" "$@"\\n' >/usr/local/bin/date; chmod +x /usr/local/bin/date`,
+  );
+  await on(
+    "node1",
+    `mount -t tmpfs -o size=4m small ${volumes}; mkdir ${volumes}/big; head -c 4m /dev/zero >${volumes}/big/fill`,
+  );
+  await on(
+    "mg1",
+    `mount -t tmpfs -o size=4m,nr_inodes=100 few ${volumes}; mkdir ${volumes}/many; cd ${volumes}/many; touch $(seq 93)`,
+  );
   await on("node2", 'mount --bind /bin/false "$(command -v runc)"');
   try {
     const [inodes, space, , runtime] = await finds(
@@ -112,7 +124,11 @@ it("names three certificates that expire, with their date, and renews them", asy
   const key = (name: string) => readFile(path.join(rig.state, "keys", name), "utf8");
   const authority = loadAuthority(await key("ca.pem"), new Secret(await key("ca-key.pem")), daysAgo(355));
   const client = authority.issueClient("beltkit operator");
-  const files = { certificate: client.certificatePem, key: client.keyPem.reveal(), authority: authority.certificatePem };
+  const files = {
+    certificate: client.certificatePem,
+    key: client.keyPem.reveal(),
+    authority: authority.certificatePem,
+  };
   await writeClientFiles({ clientCertificates: path.join(rig.state, "keys/client") }, files);
   const server = authority.issueServer(["node1"], []).certificatePem;
   await on("node1", `echo '${server}' >/etc/docker/beltkit/server-cert.pem`);
@@ -141,12 +157,15 @@ it("names a stopped engine, and starts it", async () => {
 });
 
 it("names gossip that is lost behind open ports", async () => {
-  await on("node1", `for chain in INPUT OUTPUT; do
+  await on(
+    "node1",
+    `for chain in INPUT OUTPUT; do
   iptables -A $chain -p udp --sport 7946 -m length --length 150: -j DROP
   iptables -A $chain -p tcp -m multiport --ports 7946 --tcp-flags PSH PSH -j DROP
-done`);
-  const [fix] = await finds(/^problem: between node1 and mg1,node2, containers do not find each other by name/).finally(() =>
-    on("node1", "iptables -F INPUT; iptables -F OUTPUT"),
+done`,
+  );
+  const [fix] = await finds(/^problem: between node1 and mg1,node2, containers do not find each other by name/).finally(
+    () => on("node1", "iptables -F INPUT; iptables -F OUTPUT"),
   );
   await type(fix, "--yes");
   await expect.poll(states, patiently).toEqual(healthy);

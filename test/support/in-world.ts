@@ -34,7 +34,7 @@ export interface InWorld extends AsyncDisposable {
   /** Writes the whole cluster file. */
   write(text: string): Promise<void>;
   /** Writes the file anew, with these lines. */
-  describe(groups: string, engine?: string, api?: "off" | "operators"): Promise<void>;
+  describe(groups: string, engine?: string, api?: "off" | "members" | "operators"): Promise<void>;
 }
 
 const signal = new AbortController().signal;

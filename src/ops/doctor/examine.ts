@@ -108,7 +108,14 @@ function judgeSwarm({ spec }: Context, observed: Observed): readonly Finding[] {
   }
   const machines = observed.machines.filter(({ node }) => node && node.status !== "ready").map(({ name }) => name);
   const what = `the managers do not hear from ${compressNames(machines)}`;
+  const known = new Set(observed.machines.map(({ node }) => node?.id));
+  const unmanaged = observed.nodes.filter(({ id, status }) => !known.has(id) && status === "ready");
   return [
+    ...notChecked(
+      "nodes",
+      unmanaged.map(({ hostname }) => [hostname, "not a machine of this cluster"]),
+      "belt plan",
+    ),
     ...(machines.length > 0 ? [{ kind: "warning", name: "nodes", machines, what, fix } as const] : []),
     ...runningFaults(spec.engine, observed).map(({ fault, version, names, fix: upgrade }): Finding => {
       const faulty = `Docker Engine ${version} on ${compressNames(names)}: ${fault.what}`;

@@ -36,9 +36,9 @@ it.each([
 
 it("blames the clock that differs from the others, and no slow connection", () => {
   const judged = (...spans: number[][]) =>
-    judgeClocks(spans.map(([leastMs, mostMs = leastMs], index) => ({ name: `n${index}`, clock: { leastMs, mostMs } }))).map(
-      ({ kind, machines }) => `${kind} ${machines}`,
-    );
+    judgeClocks(
+      spans.map(([leastMs, mostMs = leastMs], index) => ({ name: `n${index}`, clock: { leastMs, mostMs } })),
+    ).map(({ kind, machines }) => `${kind} ${machines}`);
   expect(judged([60_000], [60_100], [0])).toEqual(["warning n2"]);
   expect(judged([-600_000], [0])).toEqual(["problem n0"]);
   expect(judged([60_000], [60_100])).toEqual([]);
@@ -46,7 +46,12 @@ it("blames the clock that differs from the others, and no slow connection", () =
 });
 
 it.each([
-  [["ufw", "iptables INPUT"], [], false, "belt ssh b --sudo -- 'ufw prepend allow from 10.0.0.1 to any port 7946 proto udp'"],
+  [
+    ["ufw", "iptables INPUT"],
+    [],
+    false,
+    "belt ssh b --sudo -- 'ufw prepend allow from 10.0.0.1 to any port 7946 proto udp'",
+  ],
   [["firewalld work"], [], false, "firewall-cmd --permanent --zone=work"],
   [["nft inet filter input"], [], false, "nft insert rule inet filter input ip saddr"],
   [[], ["iptables OUTPUT"], false, "belt ssh a --sudo -- iptables -I OUTPUT -p udp --dport 7946 -j ACCEPT"],
@@ -60,8 +65,12 @@ it.each([
 
 it("tells a dead overlay from a narrow one, and offers old engines no setting that they lack", () => {
   const link = { from: "a", to: "b", mtu: 1450, resolves: true };
-  expect(judgeLinks([{ ...link, largest: 0 }], true)).toMatchObject([{ what: expect.stringContaining("carry nothing") }]);
-  expect(judgeLinks([{ ...link, largest: 1350 }], false)).toMatchObject([{ fix: expect.stringMatching(/--opt .*mtu=1400$/) }]);
+  expect(judgeLinks([{ ...link, largest: 0 }], true)).toMatchObject([
+    { what: expect.stringContaining("carry nothing") },
+  ]);
+  expect(judgeLinks([{ ...link, largest: 1350 }], false)).toMatchObject([
+    { fix: expect.stringMatching(/--opt .*mtu=1400$/) },
+  ]);
 });
 
 it.runIf(process.platform === "linux")("finds the system's programs with the PATH of cron", async () => {
