@@ -23,7 +23,7 @@ export const kernelCheck: Check = {
   look: async ({ host }) => {
     if (host.platform !== "linux") return [];
     const modules = await moduleStates(Object.keys(consequences), host);
-    const canLoad = (await host.findProgram("modprobe")) !== undefined;
+    const canLoad = (await host.findProgram("modprobe", { system: true })) !== undefined;
     return [
       await checkCgroups(host),
       ...modules.map(({ name, state }) => aboutModule(name, state, canLoad)),

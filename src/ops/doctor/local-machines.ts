@@ -42,7 +42,9 @@ function checkUser(uid: number): Finding {
 }
 
 async function checkPrograms({ host }: CheckContext): Promise<Finding> {
-  const found = await Promise.all(programs.map(async (entry) => ({ entry, path: await host.findProgram(entry[0]) })));
+  const found = await Promise.all(
+    programs.map(async (entry) => ({ entry, path: await host.findProgram(entry[0], { system: true }) })),
+  );
   const missing = found.filter(({ path }) => path === undefined).map(({ entry }) => entry);
   if (missing.length === 0)
     return { name: "packages", kind: "ok", what: programs.map(([program]) => program).join(", ") };

@@ -14,21 +14,22 @@ export interface HostView extends HostReader {
   readonly platform: string;
   readonly nodeVersion: string;
   readonly memoryBytes: number;
-  /** The first program of this name on PATH or in the system's folders, as an absolute path. */
-  findProgram(name: string): Promise<string | undefined>;
+  /** The first program of this name on PATH, as an absolute path. With `system`, also where the local provider looks, such as sbin. */
+  findProgram(name: string, options?: { readonly system: boolean }): Promise<string | undefined>;
   /** Free bytes on the file system of the nearest existing folder. */
   freeBytes(path: string): Promise<number | undefined>;
 }
 
 /** The host of this process. */
 export function thisHost(): HostView {
-  const folders = programFolders(process.env);
+  const folders = (process.env["PATH"] ?? "").split(path.delimiter).filter((folder) => folder !== "");
+  const withSystem = programFolders(process.env);
   return {
     uid: process.getuid?.() ?? -1,
     platform: process.platform,
     nodeVersion: process.version,
     memoryBytes: totalmem(),
-    findProgram: (name) => findProgram(name, folders),
+    findProgram: (name, options) => findProgram(name, options?.system ? withSystem : folders),
     exists: pathExists,
     readText: readTextIfReadable,
     freeBytes,

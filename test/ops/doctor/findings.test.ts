@@ -77,5 +77,5 @@ it.runIf(process.platform === "linux")("finds the system's programs with the PAT
   vi.stubEnv("PATH", "/usr/bin:/bin");
   const host = thisHost();
   vi.unstubAllEnvs();
-  expect(await host.findProgram("ldconfig")).toMatch(/\/ldconfig$/);
+  expect(await host.findProgram("ldconfig", { system: true })).toMatch(/\/ldconfig$/);
 });
