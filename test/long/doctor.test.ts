@@ -161,7 +161,7 @@ it("names gossip that is lost behind open ports", async () => {
     "node1",
     `for chain in INPUT OUTPUT; do
   iptables -A $chain -p udp --sport 7946 -m length --length 150: -j DROP
-  iptables -A $chain -p tcp -m multiport --ports 7946 --tcp-flags PSH PSH -j DROP
+  iptables -A $chain -p tcp -m multiport --ports 7946 --tcp-flags PSH PSH -j REJECT --reject-with tcp-reset
 done`,
   );
   const [fix] = await finds(/^problem: between node1 and mg1,node2, containers do not find each other by name/).finally(

@@ -157,9 +157,13 @@ async function examineTraffic(
     paths.filter(({ use }) => use === "management"),
     ({ from }) => from.name,
   );
+  // An engine that joins a network waits for the others in it, over TCP.
+  const stalling = paths.filter(({ use, protocol, isOpen }) => use === "gossip" && protocol === "tcp" && !isOpen);
+  const stalled = new Set(stalling.flatMap(({ from, to }) => [from.name, to.name]));
   const noNetwork = (node: Node): string | undefined => {
     const isCutOff = node.managerPort === undefined && toManagers.get(node.name)?.every(({ isOpen }) => !isOpen);
     if (!manager) return "no manager can make a network";
+    if (stalled.has(node.name)) return "ports between them are closed";
     return noClient(node) ?? (node.node?.status !== "ready" || isCutOff ? "it does not reach a manager" : undefined);
   };
   const attached = new Set(all.filter((node) => !noNetwork(node)).map(({ name }) => name));
