@@ -79,3 +79,14 @@ it("tells status of the engines' certificates 30 days ahead, until up has renewe
   await world.up();
   expect(await ofCertificates()).toEqual([]);
 });
+
+it("can set the default MTU of networks, which the engine takes only as text", async () => {
+  await using world = await openInWorld(groupsOf("mg1", "node1"));
+  const settings = [
+    { key: String.raw`engine.daemon.default-network-opts.overlay.com\.docker\.network\.driver\.mtu`, value: "1400" },
+  ];
+  const { spec } = await world.with((cluster) => cluster.file.edit({ kind: "set", settings }));
+  expect(spec.engine.daemon).toEqual({
+    "default-network-opts": { overlay: { "com.docker.network.driver.mtu": "1400" } },
+  });
+});

@@ -138,14 +138,20 @@ const OWNED_DAEMON_KEYS: Readonly<Record<string, string>> = {
 };
 
 /** More keys for daemon.json, except those that beltkit sets and those that swarm mode does not support. */
-export const daemonKeys = z.record(z.string().min(1), z.unknown()).check((context) => {
-  for (const [key, value] of Object.entries(context.value)) {
-    const reason =
-      key === "live-restore" && value === true ? "swarm mode does not support live-restore" : OWNED_DAEMON_KEYS[key];
-    if (reason === undefined) continue;
-    context.issues.push({ code: "custom", input: value, path: [key], message: `cannot be set here: ${reason}` });
-  }
-});
+export const daemonKeys = z
+  .record(z.string().min(1), z.unknown())
+  .check((context) => {
+    for (const [key, value] of Object.entries(context.value)) {
+      const reason =
+        key === "live-restore" && value === true ? "swarm mode does not support live-restore" : OWNED_DAEMON_KEYS[key];
+      if (reason === undefined) continue;
+      context.issues.push({ code: "custom", input: value, path: [key], message: `cannot be set here: ${reason}` });
+    }
+  })
+  .meta({
+    // Any value is valid. The second form lets belt cluster update reach default-network-opts.DRIVER.OPTION, and write it as text.
+    additionalProperties: { anyOf: [{}, { additionalProperties: { additionalProperties: { type: "string" } } }] },
+  });
 
 function isSupported(version: string): boolean {
   const [major = 0, minor = Number.POSITIVE_INFINITY] = version.split(".").map(Number);

@@ -11,7 +11,7 @@ import { randomHex } from "../../util/random.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { visibleLine } from "../../util/text/visible.ts";
 import { exchange, type Probe } from "./exchange.ts";
-import { mtuCommand, vxlanBytes } from "./peers.ts";
+import { vxlanBytes } from "./peers.ts";
 import type { Peer } from "./ports.ts";
 
 type Host = Pick<Peer, "name" | "index" | "connection">;
@@ -246,4 +246,12 @@ export function judgeLinks(links: readonly Link[], setsMtu: boolean): readonly F
       () => (setsMtu ? mtuCommand(mtu) : `Create each overlay network with --opt com.docker.network.driver.mtu=${mtu}`),
     ),
   ];
+}
+
+/** The file's `default-network-opts` replace all that belt has chosen, so they name bridges too. */
+function mtuCommand(mtu: number): string {
+  const settings = ["overlay", "bridge"].map(
+    (driver) => String.raw`engine.daemon.default-network-opts.${driver}.com\.docker\.network\.driver\.mtu=${mtu}`,
+  );
+  return quoteCommand(["belt", "cluster", "update", ...settings]);
 }

@@ -3,16 +3,9 @@ import { withExec } from "../../core/hosts/read-ahead.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { Connection } from "../../ssh/connection.ts";
 import type { SwarmNode } from "../../swarm/engine.ts";
-import { quoteCommand } from "../../util/process/shell.ts";
 
 /** What VXLAN adds to each packet, in bytes. */
 export const vxlanBytes = 50;
-
-/** The command that makes overlay networks fit a network with this MTU, on engines from 24 on. */
-export function mtuCommand(mtu: number): string {
-  const key = String.raw`engine.daemon.default-network-opts.overlay.com\.docker\.network\.driver\.mtu`;
-  return quoteCommand(["belt", "cluster", "update", `${key}="${mtu}"`]);
-}
 
 /** Splits machines into groups of at most `size`, each with machines from everywhere in the list. */
 export function inGroups<T>(all: readonly T[], size: number): readonly (readonly T[])[] {
