@@ -33,6 +33,7 @@ const HOMES: Readonly<Record<string, string>> = {
   ssh2: "ssh/",
   "node-forge": "pki/",
   yaml: "config/",
+  "csv-parse": "core/hosts/adopt/formats/table.ts",
   commander: "cli/",
   listr2: "cli/",
   "digitalocean-js": "providers/digitalocean/api/client.ts",

@@ -15,6 +15,7 @@ import { makeFolder, readTextIfThere, writeFileAtomic } from "../util/fs/files.t
 import { pathExists } from "../util/fs/host-files.ts";
 import { randomHex } from "../util/random.ts";
 import { naturalCompare } from "../util/ranges/natural-compare.ts";
+import { decodeCopy } from "../util/text/decode.ts";
 import { describeNamed } from "./open-cluster.ts";
 import { clusterFile } from "./target.ts";
 
@@ -61,7 +62,7 @@ export async function newCluster(
 
 /** `down` leaves the user's own file: it is kept in another place. Returns what the user should know. */
 async function keepEarlier(file: string, text: string, kept: string): Promise<readonly string[]> {
-  const earlier = await readTextIfThere(file);
+  const earlier = await readTextIfThere(file, undefined, decodeCopy);
   if (earlier === undefined || earlier === text) return [];
   await writeFileAtomic(kept, earlier, 0o600);
   return [`The file of the earlier cluster of this name is now ${kept}`];

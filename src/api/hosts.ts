@@ -1,9 +1,9 @@
 import type { ClusterSpec, MachineSpec } from "../config/types.ts";
+import { someOf } from "../core/hosts/adopt/account.ts";
 import type { Understood } from "../core/hosts/adopt/gather-hosts.ts";
 import { parseHostArguments } from "../core/hosts/adopt/host-arguments.ts";
 import { withNamedRoles } from "../core/hosts/adopt/host-names.ts";
 import { hostsFileText } from "../core/hosts/adopt/hosts-file.ts";
-import { readHosts } from "../core/hosts/adopt/read-hosts.ts";
 import { parseText } from "../core/load-spec.ts";
 import type { Dependencies } from "../state/dependencies.ts";
 import { BeltError } from "../util/errors.ts";
@@ -15,7 +15,12 @@ export async function hostsFile(
   { hosts: named = [], input, name, managers, jump }: HostsFrom,
   deps: Dependencies,
 ): ReturnType<Workspace["hostsFile"]> {
-  const found = input && readHosts(input.text, { name: input.file, areChosen: managers !== undefined });
+  const found =
+    input &&
+    (await import("../core/hosts/adopt/read-hosts.ts")).readHosts(input.text, {
+      name: input.file,
+      areChosen: managers !== undefined,
+    });
   const listed = found?.hosts ?? parseHostArguments(named);
   const hosts = managers === undefined ? withNamedRoles(listed) : listed;
   const text = hostsFileText({ name, managers, hosts, jump: jump ?? found?.jump, leftOut: found?.leftOut });
@@ -64,14 +69,28 @@ function describeFoundHosts(
   ];
 }
 
-function describe({ jump, leftOut, keyFiles }: Understood, machines: readonly MachineSpec[]): readonly string[] {
+function describe(
+  { jump, leftOut, unused, keyFiles, ownKeys }: Understood,
+  machines: readonly MachineSpec[],
+): readonly string[] {
   const counts = (["manager", "worker"] as const).flatMap((role) => {
     const number = machines.filter((one) => one.role === role).length;
     return number === 0 ? [] : [`${number} ${role}${number === 1 ? "" : "s"}`];
   });
   const lines = [`Found ${counts.join(" and ")}${jump === undefined ? "" : `, behind the jump host ${jump}`}.`];
-  if (leftOut.length > 0) lines.push(`Left out, as not part of the swarm: ${leftOut.join(", ")}.`);
-  if (keyFiles.length > 0)
+  if (leftOut.length > 0) lines.push(`Left out, as not part of the swarm: ${someOf(leftOut)}.`);
+  if (unused.length > 0) lines.push(`Columns and variables left out: ${someOf(unused)}.`);
+  // An agent would offer every key to every host, and sshd hangs up after six.
+  if (new Set(ownKeys.values()).size > 1)
+    lines.push(
+      "The hosts have their own keys, which a cluster file cannot name. Add this to the top of ~/.ssh/config:",
+      ...[...ownKeys].flatMap(([address, file]) => [
+        `Host ${address}`,
+        `  IdentityFile ${JSON.stringify(file)}`,
+        "  IdentitiesOnly yes",
+      ]),
+    );
+  else if (keyFiles.length > 0)
     lines.push(`They log in with ${keyFiles.join(", ")}: load it with ssh-add, or set it in your SSH configuration.`);
   return lines;
 }

@@ -5,6 +5,7 @@ import type { TerminalStreams } from "../ssh/connection.ts";
 import type { Clock } from "../util/async/clock.ts";
 import type { LogBounds, LogFile } from "../util/fs/log-folder.ts";
 import type { ServedSocket } from "../util/net/unix-socket.ts";
+import type { Decode } from "../util/text/decode.ts";
 import type { Held } from "./host/interrupts.ts";
 import type { Level } from "./log/levels.ts";
 import type { Paint } from "./render/paint.ts";
@@ -80,7 +81,8 @@ export interface Host {
   openLog(folder: string, name: string, bounds: LogBounds): Promise<LogFile>;
   /** The names of the logs in a folder, the newest first; none if it does not exist. */
   logsIn(folder: string): Promise<readonly string[]>;
-  readText(path: string): Promise<string | undefined>;
+  /** `decode` is for files that people save. */
+  readText(path: string, decode?: Decode): Promise<string | undefined>;
   exists(path: string): Promise<boolean>;
 }
 

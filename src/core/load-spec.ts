@@ -62,7 +62,7 @@ export async function readWith(
   // A file that comes from elsewhere is only checked, and what it copies is not here.
   const readBeside = onlyChecked
     ? undefined
-    : (beside: string) => deps.store.specs.read(path.resolve(folder ?? deps.cwd, beside));
+    : (beside: string) => deps.store.specs.read(path.resolve(folder ?? deps.cwd, beside), { isCopied: true });
   const own = { file, text, onlyChecked, readBeside };
   const parsed = await parseSpec({ ...own, env: deps.env, sets, providers: deps.providers, findProviders });
   if (parsed.kind === "problems") throw isOurs ? argumentsInvalid(parsed.problems) : specInvalid(parsed.problems);

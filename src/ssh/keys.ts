@@ -4,6 +4,7 @@ import { BeltError } from "../util/errors.ts";
 import { kindOf } from "../util/fs/file-contents.ts";
 import { readTextIfThere } from "../util/fs/files.ts";
 import { Secret } from "../util/secret.ts";
+import { decodeText } from "../util/text/decode.ts";
 import { parsePublicKey, publicKeyLine } from "./public-key.ts";
 
 /** An SSH key pair in OpenSSH's formats: the public key on one line, the private key as PEM text. */
@@ -58,7 +59,7 @@ async function linesOf(
   const file = /^~(?=\/|$)/.test(source)
     ? path.join(folders.homeFolder, source.slice(1))
     : path.resolve(folders.folder, source);
-  const text = (await kindOf(file)) === undefined ? undefined : await readTextIfThere(file); // a device may never end
+  const text = (await kindOf(file)) === undefined ? undefined : await readTextIfThere(file, undefined, decodeText); // a device may never end
   if (text === undefined)
     throw new BeltError("usage.invalid", `there is no public key file ${source}`, {
       hint: "Create a key with ssh-keygen -t ed25519, or use the path of your existing key",

@@ -1,4 +1,5 @@
-import { readTextIfThere, writeFileAtomic } from "../util/fs/files.ts";
+import { readTextIfThere, rewriteText } from "../util/fs/files.ts";
+import { decodeCopy, decodeText } from "../util/text/decode.ts";
 import { journalFile } from "./journal/file.ts";
 import { breakLock, readLock, takeLock } from "./lock/folder-lock.ts";
 import type { Store } from "./store.ts";
@@ -11,5 +12,8 @@ export const folderStore: Store = {
     read: () => readLock(file, requester),
     break: () => breakLock(file),
   }),
-  specs: { read: (file) => readTextIfThere(file), write: (file, text) => writeFileAtomic(file, text, 0o644) },
+  specs: {
+    read: (file, options) => readTextIfThere(file, undefined, options?.isCopied ? decodeCopy : decodeText),
+    write: rewriteText,
+  },
 };

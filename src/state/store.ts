@@ -29,7 +29,13 @@ export interface JournalLines {
 /** The texts of cluster files. */
 export interface SpecFiles {
   /** `undefined` if there is no such file. */
-  read(path: string): Promise<string | undefined>;
+  read(
+    path: string,
+    options?: {
+      /** For a file that goes to the machines: its byte order mark and line ends stay. */
+      readonly isCopied?: boolean;
+    },
+  ): Promise<string | undefined>;
   /** Replaces the file in one step. */
   write(path: string, text: string): Promise<void>;
 }

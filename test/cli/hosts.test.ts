@@ -165,6 +165,15 @@ describe("belt init", () => {
     expect(file).toHaveBeenLastCalledWith(expect.objectContaining({ input, hosts: [] }));
   });
 
+  it("reads a file in UTF-16, and a folder of docker-machine", async () => {
+    await using folder = await temporaryFolder();
+    await writeFile(path.join(folder.path, "config.json"), '\uFEFF{"Name":"mg1"}', "utf16le");
+    const file = hostsFile();
+    for (const name of ["config.json", "."])
+      await belt(["init", name], { library: { hostsFile: file }, cwd: folder.path });
+    expect(file.mock.calls.map(([{ input }]) => input.text)).toEqual(['{"Name":"mg1"}', '[{"Name":"mg1"}]']);
+  });
+
   it.each([
     [["inventry.ini"], "the file inventry.ini does not exist"],
     [["./hosts"], "the file ./hosts does not exist"],

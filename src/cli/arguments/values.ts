@@ -4,6 +4,7 @@ import type { Setting } from "../../core/run/file-edit.ts";
 import { BeltError } from "../../util/errors.ts";
 import { quoteArgument } from "../../util/process/shell.ts";
 import { compressNames, parseRanges } from "../../util/ranges/ranges.ts";
+import { type Decode, decodeText } from "../../util/text/decode.ts";
 import { nearestName } from "../../util/text/nearest.ts";
 import type { Call } from "../command.ts";
 import type { CliContext } from "../context.ts";
@@ -103,8 +104,13 @@ export function exactlyOne<T>(names: readonly T[], where: string): T {
 }
 
 /** The text of a file that the user named. @throws BeltError `usage.invalid`, with this hint, if there is none. */
-export async function readNamedFile({ io }: CliContext, file: string, hint: string): Promise<string> {
-  const text = await io.host.readText(file);
+export async function readNamedFile(
+  { io }: CliContext,
+  file: string,
+  hint: string,
+  decode: Decode = decodeText,
+): Promise<string> {
+  const text = await io.host.readText(file, decode);
   if (text !== undefined) return text;
   throw new BeltError("usage.invalid", `there is no file ${file}`, { hint });
 }

@@ -148,7 +148,8 @@ function realHost({ uid, pid, hostname, platform, env }: ReturnType<typeof surro
     makeFolder: async (folder) => (await import("../../util/fs/files.ts")).makeFolder(folder),
     openLog: async (...args) => (await import("../../util/fs/log-folder.ts")).openLog(...args),
     logsIn: async (folder) => (await import("../../util/fs/log-folder.ts")).logsIn(folder),
-    readText: async (file) => (await import("../../util/process/this-host.ts")).readTextIfReadable(file),
+    readText: async (file, decode) =>
+      (await import("../../util/process/this-host.ts")).readTextIfReadable(file, decode),
     exists: async (file) => (await import("../../util/fs/host-files.ts")).pathExists(file),
   };
 }

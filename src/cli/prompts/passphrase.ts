@@ -41,7 +41,10 @@ export async function passphraseOfKeys({ io, signal }: CliContext, cluster: stri
 }
 
 async function fromFile(context: CliContext, file: string): Promise<string> {
-  const text = await readNamedFile(context, file, "Give a file that contains only the passphrase.");
+  // Not decoded like other saved files: what was sealed with this file, its mark or random bytes included, must still open with it.
+  const text = await readNamedFile(context, file, "Give a file that contains only the passphrase.", (bytes) =>
+    bytes.toString(),
+  );
   return text.replace(/\r?\n$/, "");
 }
 

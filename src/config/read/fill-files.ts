@@ -1,3 +1,4 @@
+import { isBeltError } from "../../util/errors.ts";
 import type { SpecProblem } from "../types.ts";
 import {
   changedAt,
@@ -35,11 +36,10 @@ async function fill(item: Tree, path: Path, read: ReadBeside, problems: SpecProb
   const entry = item.kind === "map" && !item.entries.has("content") ? item.entries.get("from") : undefined;
   const from = textOf(entry?.node);
   if (item.kind !== "map" || !entry || entry.node.kind !== "scalar" || !from) return item;
-  const text = await read(from).catch(() => undefined);
-  if (text === undefined || text.includes("\uFFFD")) {
-    problems.push(
-      problemAt(entry.node.place, [...path, "from"], `there is no text file ${from} beside the cluster file`),
-    );
+  const text = await read(from).catch((error: unknown) => (isBeltError(error, "usage.invalid") ? error : undefined));
+  if (typeof text !== "string" || text.includes("\uFFFD")) {
+    const message = typeof text === "object" ? text.message : `there is no text file ${from} beside the cluster file`;
+    problems.push(problemAt(entry.node.place, [...path, "from"], message));
     return item;
   }
   const content: ScalarTree = { ...entry.node, value: text, text, plain: false, soft: false, textPlace: undefined };

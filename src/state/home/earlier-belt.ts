@@ -1,5 +1,6 @@
 import path from "node:path";
 import { readTextIfThere } from "../../util/fs/files.ts";
+import { decodeText } from "../../util/text/decode.ts";
 
 /** A file of the earlier belt, which kept its clusters in `.belt` too. */
 export interface EarlierFile {
@@ -28,7 +29,7 @@ export async function earlierChoice(home: string): Promise<string | undefined> {
 async function firstOf(folder: string, names: readonly string[]): Promise<EarlierFile | undefined> {
   for (const name of names) {
     const file = path.join(folder, name);
-    const text = await readTextIfThere(file);
+    const text = await readTextIfThere(file, undefined, decodeText);
     if (text !== undefined) return { path: file, text };
   }
   return undefined;

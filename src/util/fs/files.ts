@@ -2,8 +2,9 @@ import { chmod, link, lstat, mkdir, open, readdir, rename, rm, stat, truncate } 
 import path from "node:path";
 import { BeltError, hasErrno } from "../errors.ts";
 import { quoteArgument } from "../process/shell.ts";
+import { type Decode, encodeLike } from "../text/decode.ts";
 import { diskFault, onDisk } from "./disk-faults.ts";
-import { readText } from "./read-text.ts";
+import { readBytes, readText } from "./read-text.ts";
 
 /**
  * Writes a file atomically: a reader, or a crash, sees either the old content or the new. The mode is set before the content.
@@ -164,8 +165,14 @@ async function makeWithParents(folder: string, mode: number): Promise<void> {
  * The content of a text file, or `undefined` if it does not exist. @throws BeltError `disk.refused`, also if it exceeds the limit
  * of {@link readText}.
  */
-export async function readTextIfThere(file: string, mostBytes?: number): Promise<string | undefined> {
-  return await onDisk("read", file, () => unlessMissing(readText(file, mostBytes)));
+export async function readTextIfThere(file: string, mostBytes?: number, decode?: Decode): Promise<string | undefined> {
+  return await onDisk("read", file, () => unlessMissing(readText(file, mostBytes, decode)));
+}
+
+/** Replaces the text of a file that a person saved, in the same encoding and with the same line ends. @throws as {@link writeFileAtomic} */
+export async function rewriteText(file: string, text: string): Promise<void> {
+  const before = await onDisk("read", file, () => unlessMissing(readBytes(file)));
+  await writeFileAtomic(file, before ? encodeLike(before, text) : text, 0o644);
 }
 
 /** The names of the folders in a folder, sorted; none if it does not exist. */

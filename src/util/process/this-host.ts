@@ -4,6 +4,7 @@ import path from "node:path";
 import { isBeltError } from "../errors.ts";
 import { findProgram, pathExists, programFolders } from "../fs/host-files.ts";
 import { readText } from "../fs/read-text.ts";
+import type { Decode } from "../text/decode.ts";
 import type { HostReader } from "./kernel-modules.ts";
 
 /** A view of the host that beltkit runs on. It only reads. */
@@ -40,9 +41,9 @@ export function thisHost(): HostView {
  * The text of a file, or `undefined` if it does not exist or may not be read; for inspecting a host, where neither is an error.
  * @throws BeltError `disk.refused` for an endless file.
  */
-export async function readTextIfReadable(file: string): Promise<string | undefined> {
+export async function readTextIfReadable(file: string, decode?: Decode): Promise<string | undefined> {
   try {
-    return await readText(file);
+    return await readText(file, undefined, decode);
   } catch (error) {
     if (isBeltError(error)) throw error;
     return undefined;

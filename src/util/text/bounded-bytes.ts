@@ -17,7 +17,11 @@ export class BoundedBytes {
     return fits;
   }
 
+  toBuffer(): Buffer {
+    return Buffer.concat(this.#chunks);
+  }
+
   toString(): string {
-    return Buffer.concat(this.#chunks).toString();
+    return this.toBuffer().toString();
   }
 }

@@ -11,6 +11,7 @@ import { countsText } from "../../../swarm/inventory.ts";
 import { BeltError, isBeltError, messageOf } from "../../../util/errors.ts";
 import { Secret } from "../../../util/secret.ts";
 import { bytesText } from "../../../util/text/bytes-text.ts";
+import { decodeText } from "../../../util/text/decode.ts";
 import { count } from "../../arguments/units.ts";
 import type { Call, CliCommand, OptionSpec } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
@@ -200,7 +201,7 @@ export const backupPrune: CliCommand = {
 export async function backupKey(context: CliContext, call: Call): Promise<BackupKey> {
   const file = call.text("--identity");
   if (file === undefined) return { passphrase: await readPassphrase(context, call, false) };
-  const text = (await context.io.host.readText(file)) ?? "";
+  const text = (await context.io.host.readText(file, decodeText)) ?? "";
   const identity = /^AGE-SECRET-KEY-[0-9A-Z-]+$/m.exec(text)?.[0];
   if (identity !== undefined) return { identity: new Secret(identity) };
   throw new BeltError("usage.invalid", `${file} has no age identity`, {

@@ -4,6 +4,7 @@ import { openBackup } from "../../../ops/backup/open-backup.ts";
 import { removePath } from "../../../util/fs/files.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
 import { compressNames, parseRanges } from "../../../util/ranges/ranges.ts";
+import { decodeText } from "../../../util/text/decode.ts";
 import type { Announcement } from "../../announcement.ts";
 import { allowBadEngine } from "../../arguments/options.ts";
 import { firstArgument } from "../../arguments/values.ts";
@@ -109,6 +110,6 @@ async function copyFor(context: CliContext, call: Call): Promise<Copy> {
   if (file === undefined) return as === undefined ? { flags: [] } : { as, flags: ["--as", as] };
   const target = { kind: "file", path: path.resolve(context.io.cwd, file) } as const;
   await using cluster = await context.library.openDescribed({ target, sets: [], unset: [] }, notesTo(context));
-  const clusterFile = await context.io.host.readText(target.path);
+  const clusterFile = await context.io.host.readText(target.path, decodeText);
   return { as: cluster.name, target, clusterFile, flags: ["--onto", file] };
 }

@@ -1,9 +1,12 @@
 import path from "node:path";
 import type { HostsFrom } from "../../../api/workspace.ts";
+import { mostBytes, tooLarge } from "../../../core/hosts/adopt/limits.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { kindOf } from "../../../util/fs/file-contents.ts";
 import { readTextIfThere } from "../../../util/fs/files.ts";
 import { parseRange } from "../../../util/ranges/ranges.ts";
+import { BoundedBytes } from "../../../util/text/bounded-bytes.ts";
+import { decodeText } from "../../../util/text/decode.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { printText, say } from "../../output.ts";
@@ -12,7 +15,7 @@ import { printText, say } from "../../output.ts";
 export const init: CliCommand = {
   usage: "[host...]",
   details:
-    "Name hosts as for ssh, optionally with a machine name, a user and a port: mg1=ops@203.0.113.11:2222. Or name a file with the hosts, or pipe it in: Terraform's outputs as JSON, an Ansible inventory, a launchpad or k0sctl file, a table, or a list. Their names say which hosts are managers and which are workers. If they do not, the first host is the manager, or the first three of five or more; --managers chooses others. It connects to nothing and writes only to standard output.",
+    "Name hosts as for ssh, optionally with a machine name, a user and a port: mg1=ops@203.0.113.11:2222. Or name a file with the hosts, or pipe it in: Terraform's outputs as JSON, an Ansible inventory, a launchpad or k0sctl file, a table, or a list. Or name the folder of docker-machine's store. Their names say which hosts are managers and which are workers. If they do not, the first host is the manager, or the first three of five or more; --managers chooses others. It connects to nothing and writes only to standard output.",
   options: [
     { flags: "--name <name>", summary: "The cluster's name (default: the working folder's name)" },
     {
@@ -26,6 +29,7 @@ export const init: CliCommand = {
     ["belt init 'box[1:5]' --managers 3 > cluster.yml", "Five hosts, the first three as managers"],
     ["terraform output -json | belt init --name shop > cluster.yml", "The hosts that Terraform created"],
     ["belt init inventory.ini > cluster.yml", "The hosts in Ansible's inventory"],
+    ["belt init ~/.docker/machine > cluster.yml", "The machines that docker-machine created"],
   ],
   json: "none",
   run: async (call, context) => {
@@ -74,8 +78,14 @@ async function inputOf(args: readonly string[], context: CliContext): Promise<Ho
   }
   if (arg === "-") return { text: await readInput(context) };
   const file = path.resolve(context.io.cwd, arg);
-  if (!isFileName(arg) && (await kindOf(file)) !== "file") return undefined;
-  const text = await readTextIfThere(file);
+  const kind = await kindOf(file);
+  // A host may be called as some folder here is.
+  if (kind === "folder" && /\/|^\.|^machines$/.test(arg)) {
+    const { readMachineStore } = await import("../../../core/hosts/adopt/machine-store.ts");
+    return { text: await readMachineStore(file, arg), file: arg };
+  }
+  if (!isFileName(arg) && kind !== "file") return undefined;
+  const text = await readTextIfThere(file, mostBytes, (bytes) => decodeText(bytes, arg));
   if (text !== undefined) return { text, file: arg };
   throw new BeltError("usage.invalid", `the file ${arg} does not exist`, {
     hint: "Name a file with hosts, or the hosts themselves: belt init mg1=ops@203.0.113.11",
@@ -84,7 +94,7 @@ async function inputOf(args: readonly string[], context: CliContext): Promise<Ho
 
 /** Whether an argument can only be a file: it has a folder, or an ending that no domain has. */
 function isFileName(arg: string): boolean {
-  return /^[^:]*\/.|\.(?:json|ya?ml|ini|csv|txt)$/i.test(arg);
+  return /^[^:]*\/.|\.(?:json|ya?ml|ini|csv|tsv|txt)$/i.test(arg);
 }
 
 async function readInput({ io }: CliContext): Promise<string> {
@@ -92,7 +102,7 @@ async function readInput({ io }: CliContext): Promise<string> {
     throw new BeltError("usage.invalid", "init needs at least one host", {
       hint: "Name them, or pipe them in: terraform output -json | belt init",
     });
-  const chunks: Buffer[] = [];
-  for await (const chunk of io.stdin) chunks.push(Buffer.from(chunk));
-  return Buffer.concat(chunks).toString();
+  const bytes = new BoundedBytes(mostBytes);
+  for await (const chunk of io.stdin) if (!bytes.push(Buffer.from(chunk))) throw tooLarge("standard input");
+  return decodeText(bytes.toBuffer(), "standard input");
 }

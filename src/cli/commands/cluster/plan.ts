@@ -6,6 +6,7 @@ import type { Plan } from "../../../core/plan/planned.ts";
 import type { SpecSource } from "../../../state/dependencies.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
+import { decodeText } from "../../../util/text/decode.ts";
 import { setValue } from "../../arguments/options.ts";
 import { count } from "../../arguments/units.ts";
 import type { CliCommand } from "../../command.ts";
@@ -68,7 +69,7 @@ export async function writePlanFile({ io }: CliContext, file: string, cluster: C
 
 /** Reads the agreement from a plan file. @throws BeltError `usage.invalid` if it is not there, and as {@link readPlan}. */
 export async function readPlanFile({ io }: CliContext, file: string, cluster: Cluster, now: Plan): Promise<Agreement> {
-  const text = await io.host.readText(path.resolve(io.cwd, file));
+  const text = await io.host.readText(path.resolve(io.cwd, file), decodeText);
   if (text !== undefined) return readPlan({ file, text }, cluster, now);
   throw new BeltError("usage.invalid", `there is no file ${file}`, { hint: `belt plan --out ${file}` });
 }

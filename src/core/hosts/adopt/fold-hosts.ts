@@ -3,16 +3,31 @@ import type { Mention } from "./mentions.ts";
 
 /** One mention for each host, with what all of them say. */
 export function foldHosts(mentions: readonly Mention[]): readonly Mention[] {
-  const hosts: Mention[][] = [];
-  for (const mention of mentions) {
-    const same = hosts.find((known) => known.some(({ host }) => isSame(host, mention.host)));
-    if (same) same.push(mention);
-    else hosts.push([mention]);
-  }
-  return hosts.flatMap((same) => {
+  return sameHosts(mentions).flatMap((same) => {
     const [first, ...others] = same.toSorted((left, right) => addressesOf(right.host) - addressesOf(left.host));
     return first ? [others.reduce(merged, first)] : [];
   });
+}
+
+/** The mentions of each host: those with the same address and port, or where the private address of one is all that the other has. */
+export function sameHosts(mentions: readonly Mention[]): readonly (readonly Mention[])[] {
+  const hosts: Mention[][] = [];
+  const known = new Map<string, Mention[]>();
+  for (const mention of mentions) {
+    const { address, privateAddress } = mention.host;
+    // A row says all of its host; elsewhere, another mention may have the port.
+    const port = mention.host.port ?? (mention.row === undefined ? "" : 22);
+    const sought = [
+      ...(port === "" ? [`any ${address}`] : [`${port} ${address}`, ` ${address}`]),
+      `private ${address}`,
+      ...(privateAddress === undefined ? [] : [`any ${privateAddress}`]),
+    ];
+    const same = sought.map((key) => known.get(key)).find((one) => one !== undefined) ?? [];
+    if (same.push(mention) === 1) hosts.push(same);
+    const keys = [`any ${address}`, `${port} ${address}`, ...(privateAddress ? [`private ${privateAddress}`] : [])];
+    for (const key of keys) if (!known.has(key)) known.set(key, same);
+  }
+  return hosts;
 }
 
 function merged(first: Mention, second: Mention): Mention {
@@ -21,12 +36,6 @@ function merged(first: Mention, second: Mention): Mention {
   const kind = role ? "machine" : first.kind === "machine" ? second.kind : first.kind;
   const said = Object.entries(first.host).filter(([, value]) => value !== undefined);
   return { ...first, kind, role, host: { ...second.host, ...Object.fromEntries(said) } };
-}
-
-/** The same address and port; or the private address of one is all that the other has. */
-function isSame(left: FoundHost, right: FoundHost): boolean {
-  if (left.address === right.privateAddress || left.privateAddress === right.address) return true;
-  return left.address === right.address && (left.port ?? right.port) === (right.port ?? left.port);
 }
 
 function addressesOf({ privateAddress }: FoundHost): number {

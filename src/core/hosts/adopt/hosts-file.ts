@@ -2,7 +2,11 @@ import { isIP } from "node:net";
 import { BeltError } from "../../../util/errors.ts";
 import { quoteArgument } from "../../../util/process/shell.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
+import { someOf } from "./account.ts";
 import type { ListedHost } from "./host-arguments.ts";
+
+/** The default of `limits.maxMachines`. */
+const usualMostMachines = 200;
 
 export type Managers = number | readonly string[];
 
@@ -50,6 +54,7 @@ export function hostsFileText({ name, hosts, managers, jump, leftOut = [], setti
   return [
     ...["version: 1", `name: ${scalar(name)}`, "provider: ssh"],
     ...(jump === undefined ? [] : [`ssh: { jump: ${scalar(jump)} }`]),
+    ...(hosts.length > usualMostMachines ? [`limits: { maxMachines: ${hosts.length} }`] : []),
     ...settings,
     "groups:",
     ...group("managers", "manager"),
@@ -84,7 +89,8 @@ function firstOf(hosts: readonly Named[], count: number): IsManager {
     throw new BeltError("usage.invalid", `cannot have ${count} managers with ${hosts.length} hosts`, {
       hint: "Use an odd number, at least 1: --managers 3",
     });
-  return (host) => hosts.indexOf(host) < count;
+  const first = new Set(hosts.slice(0, count));
+  return (host) => first.has(host);
 }
 
 function namedIn(hosts: readonly Named[], names: readonly string[], leftOut: readonly string[]): IsManager {
@@ -100,11 +106,11 @@ function namedIn(hosts: readonly Named[], names: readonly string[], leftOut: rea
 function beside(leftOut: readonly string[]): string {
   return leftOut.length === 0
     ? ""
-    : `. Left out by their names, as not part of the swarm: ${leftOut.join(", ")}. To include them, name all hosts: belt init HOST…`;
+    : `. Left out by their names, as not part of the swarm: ${someOf(leftOut)}. To include them, name all hosts: belt init HOST…`;
 }
 
 function undecided(hosts: readonly Named[], leftOut: readonly string[]): BeltError {
-  const list = hosts.map(({ name, address }) => (name === address ? name : `${name} (${address})`)).join(", ");
+  const list = someOf(hosts.map(({ name, address }) => (name === address ? name : `${name} (${address})`)));
   const count = usualManagers(hosts);
   const first = quoteArgument(compressNames(hosts.slice(0, count).map(({ name }) => name)));
   return new BeltError("usage.invalid", `nothing says which of these hosts are managers: ${list}`, {
@@ -115,12 +121,18 @@ function undecided(hosts: readonly Named[], leftOut: readonly string[]): BeltErr
 /** Keeps given names, and derives unique ones from the host names for the others. */
 function withNames(hosts: readonly ListedHost[]): readonly Named[] {
   const taken = new Set(hosts.flatMap(({ name }) => name ?? []));
+  const counts = new Map<string, number>();
   return hosts.map((host) => {
     if (host.name !== undefined) return { ...host, name: host.name };
     const own = isIP(host.address) === 0 ? labelFrom(host.address) : undefined;
     const usual = host.role === "manager" ? "mg" : "node";
-    const candidates = [...(own === undefined || own === "" ? [] : [own]), ...numbered(own || usual, hosts.length)];
-    const name = candidates.find((one) => !taken.has(one)) ?? usual;
+    const prefix = own || usual;
+    let name = own ?? "";
+    while (name === "" || taken.has(name)) {
+      const number = (counts.get(prefix) ?? 0) + 1;
+      counts.set(prefix, number);
+      name = `${prefix}${/\d$/.test(prefix) ? "-" : ""}${number}`;
+    }
     taken.add(name);
     return { ...host, name };
   });
@@ -128,15 +140,11 @@ function withNames(hosts: readonly ListedHost[]): readonly Named[] {
 
 /** A label of RFC 1123 from the first part of a host's name. */
 export function labelFrom(hostname: string): string {
-  const [first = ""] = hostname.toLowerCase().split(".");
+  const [first = ""] = hostname.slice(0, 253).toLowerCase().split(".");
   return first
     .replace(/[^a-z0-9-]+/g, "-")
     .replace(/^-+|-+$/g, "")
     .slice(0, 63);
-}
-
-function numbered(prefix: string, count: number): readonly string[] {
-  return Array.from({ length: count + 1 }, (_, index) => `${prefix}${/\d$/.test(prefix) ? "-" : ""}${index + 1}`);
 }
 
 function mapText({ address, privateAddress, user, port, labels, availability, node }: ListedHost): string {
@@ -160,7 +168,8 @@ function quoted(value: string): string {
 }
 
 function refuseTwice(values: readonly string[], what: string): void {
-  const twice = values.find((value, index) => values.indexOf(value) !== index);
+  const seen = new Set<string>();
+  const twice = values.find((value) => seen.size === seen.add(value).size);
   if (twice === undefined) return;
   throw new BeltError("usage.invalid", `two hosts have the ${what} ${twice}`, {
     hint: what === "name" ? "Give each host its own name: mg1=203.0.113.11" : "List each host once.",

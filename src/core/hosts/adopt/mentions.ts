@@ -1,11 +1,14 @@
+import type { Account } from "./account.ts";
 import type { ListedHost } from "./host-arguments.ts";
-import { type FoundHost, hostFrom, isAddress, nameFrom } from "./host-fields.ts";
-import { kindIn, roleIn, speaksOfAddress, subjectOf } from "./host-names.ts";
+import { type FoundHost, readFields } from "./host-fields.ts";
+import { kindIn, roleIn } from "./host-names.ts";
 
 /** One place in a document that has a host, or an address of one. */
 export interface Mention {
   /** The names on the way there, such as `instances.manager-1` or `manager_private_ips`. */
   readonly where: string;
+  /** Its place in a format that lists each host once, such as `line 3`. */
+  readonly row?: string | undefined;
   readonly kind: "machine" | "jump" | "other";
   readonly role: ListedHost["role"];
   readonly host: FoundHost;
@@ -13,14 +16,13 @@ export interface Mention {
   readonly isBare: boolean;
 }
 
-/** Every host and address in a document: in lists, in maps of names, and as deep as they are nested. */
-export function mentionsIn(document: object): readonly Mention[] {
-  if (Array.isArray(document)) return mentionsAt(document, [], undefined);
-  const found = inside(document, []);
-  // Addresses that are not said to be of anything are fields of the one host that the document is.
-  const isHost = found.every(({ where }) => subjectOf(where) === "");
-  const host = isHost ? hostAt(document, [], undefined) : [];
-  return host.length > 0 ? host : found;
+/** What the reader of a format returns. */
+export interface Found {
+  readonly mentions: readonly Mention[];
+  /** The jump hosts that the hosts' own SSH settings name. */
+  readonly jumps?: readonly FoundHost[];
+  /** The files of keys that are named beside the hosts, not in them. */
+  readonly keyFiles?: readonly string[];
 }
 
 /** A host, and what the names on the way to it and its own words say that it is. The innermost name decides. */
@@ -31,25 +33,25 @@ export function mentionOf(host: FoundHost, path: readonly string[], isBare = fal
   return { where: path.join("."), kind, role: kind === "machine" ? roleIn(telling) : undefined, host, isBare };
 }
 
-function mentionsAt(value: unknown, path: readonly string[], name: string | undefined): readonly Mention[] {
-  if (typeof value === "string") return isAddress(value) ? [mentionOf({ address: value, name }, path, true)] : [];
-  if (typeof value !== "object" || value === null) return [];
-  if (Array.isArray(value)) return value.flatMap((one) => mentionsAt(one, path, undefined));
-  const host = hostAt(value, path, name);
-  return host.length > 0 ? host : inside(value, path);
+/** The host in an entry that has to be one. If it is none, or some of its fields are not used, the account says so. */
+export function hostInRow(fields: object, place: string, account: Account): FoundHost | undefined {
+  const { host, name, purpose, fault, unused } = readFields(fields, { isRow: true });
+  for (const field of unused) account.unused.add(field);
+  if (host && fault === undefined) return host;
+  const reason = fault ?? "it has no address";
+  const isOther = roleIn(purpose ?? "") === undefined && kindIn(`${name ?? ""} ${purpose ?? ""}`) === "other";
+  if (isOther) account.leftOut.add(`${name ?? purpose} (${place}: ${reason})`);
+  else account.refuse(name === undefined ? place : `${place} (${name})`, reason);
+  return undefined;
 }
 
-/** The host that an object is, and the jump host that some keep in it. */
-function hostAt(value: object, path: readonly string[], name: string | undefined): readonly Mention[] {
-  const host = hostFrom(value);
-  if (!host) return [];
-  const jumps = inside(value, path).filter(({ kind }) => kind === "jump");
-  return [mentionOf({ ...host, name: host.name ?? name }, path), ...jumps];
+/** {@link hostInRow} in a format that lists each host once. */
+export function mentionsInRow(fields: object, row: string, account: Account): readonly Mention[] {
+  const host = hostInRow(fields, row, account);
+  return host ? [{ ...mentionOf(host, []), row }] : [];
 }
 
-/** In a map of names, a host has the name that it is under; `manager_ip` is not a name but says what the address is. */
-function inside(value: object, path: readonly string[]): readonly Mention[] {
-  return Object.entries(value).flatMap(([key, one]) =>
-    mentionsAt(one, [...path, key], speaksOfAddress(key) ? undefined : nameFrom(key)),
-  );
+/** The entries of a map in a document; none for any other value. */
+export function mapOf(value: unknown): Readonly<Record<string, unknown>> {
+  return typeof value === "object" && value !== null && !Array.isArray(value) ? { ...value } : {};
 }

@@ -1,111 +1,71 @@
 import { parsePlainYaml } from "../../../config/plain-yaml.ts";
 import { BeltError } from "../../../util/errors.ts";
+import { plainText } from "../../../util/text/decode.ts";
+import { parseJson } from "../../../util/text/json.ts";
+import { Account, someOf } from "./account.ts";
+import { isIniInventory, isInventory, readIniInventory, readInventory } from "./formats/ansible.ts";
+import { isMachineConfig, readMachineConfigs } from "./formats/docker-machine.ts";
+import { readFreeForm } from "./formats/free-form.ts";
+import { isK0sctl, readK0sctl } from "./formats/k0sctl.ts";
+import { readLines } from "./formats/lines.ts";
+import { readTable } from "./formats/table.ts";
 import { gatherHosts, type Understood } from "./gather-hosts.ts";
-import { wordsIn } from "./host-names.ts";
-import { mentionsInRows } from "./host-rows.ts";
-import { isIniInventory, mentionsInInventory, readIniInventory } from "./inventory.ts";
-import { type Mention, mentionsIn } from "./mentions.ts";
+import { isAddress } from "./host-fields.ts";
+import { checkCount, checkShape, mostBytes, mostYamlBytes, tooLarge } from "./limits.ts";
+import type { Found } from "./mentions.ts";
 
 /**
- * Reads hosts from a document by others: outputs of Terraform, an Ansible inventory, a launchpad or k0sctl file, what docker-machine or
- * a cloud's command line prints, a table, or a list. Errors call it by `name`.
+ * Reads hosts from a document by others: outputs of Terraform, an Ansible inventory, a launchpad or k0sctl file, docker-machine's
+ * machines, what a cloud's command line prints, a table, or a list. Errors call it by `name`.
  *
  * @param options.areChosen whether the user says which are the managers.
- * @throws BeltError `usage.invalid` if there is no host, or it is not clear which ones are managers.
+ * @throws BeltError `usage.invalid` for a syntax error, a document beyond the limits, an entry that cannot be a host, if there is no
+ *   host, or if it is not clear which ones are managers.
  */
 export function readHosts(text: string, { name = "standard input", areChosen = false } = {}): Understood {
-  const { mentions, keyFiles = [], outputs = [] } = foundIn(text);
-  const found = gatherHosts(mentions, areChosen);
-  const leftOut = [...found.leftOut, ...outputs];
-  if (found.hosts.length > 0) return { ...found, leftOut, keyFiles: [...new Set([...found.keyFiles, ...keyFiles])] };
-  const left = leftOut.length === 0 ? "" : `, only ${leftOut.join(", ")}`;
+  if (Buffer.byteLength(text) > mostBytes) throw tooLarge(name);
+  const account = new Account(name);
+  const found = readText(plainText(text).replaceAll("\r\n", "\n"), account);
+  checkCount(name, new Set(found.mentions.map(({ host }) => `${host.address} ${host.port}`)).size / 2); // public and private
+  const understood = gatherHosts(found, areChosen, account);
+  checkCount(name, understood.hosts.length);
+  if (understood.hosts.length > 0) return understood;
+  const left = understood.leftOut.length === 0 ? "" : `, only ${someOf(understood.leftOut)}`;
   throw new BeltError("usage.invalid", `${name} contains no hosts${left}`, {
     hint: "Pipe in hosts as a tool prints them, such as terraform output -json or ansible-inventory --list, or name them: belt init mg1=ops@203.0.113.11",
   });
 }
 
-interface Found {
-  readonly mentions: readonly Mention[];
-  /** The files of keys that are named beside the hosts, not in them. */
-  readonly keyFiles?: readonly string[];
-  /** The outputs of Terraform without a host or a key file, such as subnets and passwords. */
-  readonly outputs?: readonly string[];
-}
-
-function foundIn(text: string): Found {
-  const document = documentIn(text);
-  if (!document) return { mentions: isIniInventory(text) ? inInventory(text) : mentionsInRows(text) };
-  const ofInventory = mentionsInInventory(document);
-  if (ofInventory) return { mentions: ofInventory };
-  const open = withoutWrapping(document);
-  const { rest, keyFiles } = withoutKeyFiles(open);
-  const mentions = mentionsIn(rest);
-  const isUsed = (name: string): boolean =>
-    name in open && (!(name in rest) || mentions.some(({ where }) => where === "" || where.split(".", 1)[0] === name));
-  return {
-    mentions,
-    keyFiles,
-    outputs: open === document ? [] : Object.keys(document).filter((name) => !isUsed(name)),
-  };
-}
-
-function inInventory(text: string): readonly Mention[] {
-  return mentionsInInventory(readIniInventory(text)) ?? [];
-}
-
-/** JSON, several JSON documents in a row, which are a list, or YAML. */
-function documentIn(text: string): object | undefined {
-  const rows = `[${text.replace(/\}\s*(?=\{)/g, "},")}]`;
-  const document = parseJson(text) ?? parseJson(rows) ?? parsePlainYaml(text);
-  return typeof document === "object" && document !== null ? document : undefined;
-}
-
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
+/** Recognises the format by how the text begins, so that a broken document is reported as one and not read as something else. */
+function readText(text: string, account: Account): Found {
+  const json = parseJson(text) ?? parseJson(`[${text.replace(/\}\s*(?=\{)/g, "},")}]`); // or several in a row
+  const lines = text.split("\n");
+  const first = lines.find((line) => !/^\s*(?:[#;]|$)/.test(line))?.trim() ?? "";
+  if (typeof json === "object" && json !== null && /^[[{]/.test(first)) return readDocuments([json], account);
+  const isYaml = /^(?:---|%YAML|-(?:\s|$)|\{|(?:"[^"]*"|'[^']*'|[^\s,;="][^,;=:]*):(?:\s|$))/.test(first);
+  const isList = first.startsWith("[") && !/^\[[\da-f]*:[\da-f]*:[\da-f:.]*\]/i.test(first);
+  if (!isYaml && !isAddress(first.slice(1, -1)) && isIniInventory(lines)) return readIniInventory(lines, account);
+  if (!isYaml && !isList) return readTable(text, account) ?? readLines(lines, account);
+  const yaml = Buffer.byteLength(text) > mostYamlBytes ? undefined : parsePlainYaml(text);
+  if (yaml?.kind === "documents") {
+    for (const key of yaml.replaced) account.leftOut.add(key);
+    return readDocuments(yaml.documents, account);
   }
+  // A table's title may look like a key.
+  const table = /^[[{]/.test(first) ? undefined : readTable(text, account, { needsDelimiter: true });
+  if (table) return table;
+  if (!yaml) throw tooLarge(`${account.name} is not valid JSON, and as YAML`, mostYamlBytes);
+  throw account.syntaxError(/^[[{]/.test(first) ? "JSON" : "YAML", yaml.line, yaml.message);
 }
 
-/** Terraform gives each output with its type and whether it is sensitive: https://developer.hashicorp.com/terraform/cli/commands/output. */
-function withoutWrapping(document: object): object {
-  const outputs = Object.entries(document);
-  const isOutput = (value: unknown): value is { readonly value: unknown; readonly sensitive?: unknown } =>
-    typeof value === "object" && value !== null && "value" in value;
-  if (Array.isArray(document) || !outputs.every(([, one]) => isOutput(one))) return document;
-  const open = outputs.filter(([, one]) => isOutput(one) && one.sensitive !== true);
-  return Object.fromEntries(open.map(([name, one]) => [name, isOutput(one) ? one.value : undefined]));
-}
-
-/** A document without the key files that it names beside its hosts, and these files. */
-export interface Parted {
-  readonly rest: object;
-  readonly keyFiles: readonly string[];
-}
-
-/**
- * Takes out the files of SSH keys that a document names at its top, as outputs of Terraform do: `ssh_key_file_path`. A name such as
- * `swarm.pem` would pass for a host.
- */
-export function withoutKeyFiles(document: object): Parted {
-  if (Array.isArray(document)) return { rest: document, keyFiles: [] };
-  const entries = Object.entries(document);
-  const isKeyFile = ([name, value]: readonly [string, unknown]): boolean => isKeyName(name) && isPath(value);
-  return {
-    rest: Object.fromEntries(entries.filter((entry) => !isKeyFile(entry))),
-    keyFiles: entries.filter(isKeyFile).map(([, value]) => String(value)),
-  };
-}
-
-const otherKeys = /\b(?:public|pub|tls|ssl|ca|cert|certificate|kms|license)\b/;
-
-function isKeyName(name: string): boolean {
-  const words = wordsIn(name).join(" ");
-  return /\b(?:key|pem|identity)\b/.test(words) && !otherKeys.test(words);
-}
-
-/** Whether a value is a path, and not a key itself, which must not be shown. */
-function isPath(value: unknown): boolean {
-  return typeof value === "string" && /^(?:(?:~|\.{0,2})\/.+|[\w.-]+\.(?:pem|key))$/.test(value);
+/** A known format is read by its own schema, and nothing else in it is a host. */
+function readDocuments(all: readonly unknown[], account: Account): Found {
+  const documents = all.filter((one) => typeof one === "object" && one !== null);
+  const document = documents.length === 1 ? (documents[0] ?? []) : documents;
+  checkShape(account.name, document);
+  const items = documents.flat();
+  if (items.some(isK0sctl)) return readK0sctl(items.filter(isK0sctl), account);
+  if (items.length > 0 && items.every(isMachineConfig)) return readMachineConfigs(items, account);
+  if (documents.length > 0 && documents.every(isInventory)) return readInventory(documents, account);
+  return readFreeForm(document, account);
 }
