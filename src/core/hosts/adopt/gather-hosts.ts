@@ -80,7 +80,7 @@ function withRoles(machines: readonly Mention[], areChosen: boolean): readonly M
   if (machines.every(({ role }) => role === undefined)) return machines;
   if (!areChosen && !machines.some(({ role }) => role === "manager"))
     throw new BeltError("usage.invalid", "this document has workers but no managers", {
-      hint: "Add the managers, under a name such as managers or manager_ips.",
+      hint: "Add the managers, under a name such as managers or manager_ips, or name them: --managers NAMES",
     });
   const areMarked = machines.some(({ host }) => host.isMarked);
   const sorted = machines.map((one) =>

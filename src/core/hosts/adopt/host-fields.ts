@@ -1,4 +1,5 @@
 import { BlockList, isIP } from "node:net";
+import { userName } from "../../../config/schema/schema-parts.ts";
 import { parseJson } from "../../../util/text/json.ts";
 import type { ListedHost } from "./host-arguments.ts";
 import { isAddressName, isPrivateName, kindIn, roleIn, wordsIn } from "./host-names.ts";
@@ -20,7 +21,7 @@ export interface ReadFields {
   readonly host: FoundHost | undefined;
   readonly name: string | undefined;
   readonly purpose: string | undefined;
-  /** What is wrong with an address or the port. */
+  /** What is wrong with an address, the port or the user. */
   readonly fault: string | undefined;
   /** The keys of the fields that have a value which is not used. */
   readonly unused: readonly string[];
@@ -74,7 +75,9 @@ export function readFields(value: object, { isRow = false } = {}): ReadFields {
   const { first, inner, wrong } = addressesIn(fields, isRow);
   for (const one of [first, inner]) if (one) used.add(one.field);
   // Outside a table, `node` or `server` may be the hypervisor.
-  const name = nameFrom((take(/^(?:machine |host ?)?name$/) ?? (isRow ? take(meanings.name) : undefined))?.text ?? "");
+  const isName = (field: Field): boolean => isLiteral(field) && nameFrom(field.text) !== undefined;
+  const named = take(/^(?:machine |host ?)?name$/, isName) ?? (isRow ? take(meanings.name, isName) : undefined);
+  const name = named && nameFrom(named.text);
   const said = take(meanings.role, isTelling) ?? take(meanings.type, ({ text }) => roleIn(text) !== undefined);
   for (const field of fields) if (meanings.mark.test(field.name) && no.test(field.text)) used.add(field);
   const isYes = (role: string) => (field: Field) => yes.test(field.text) && roleIn(field.name) === role;
@@ -97,7 +100,11 @@ export function readFields(value: object, { isRow = false } = {}): ReadFields {
     ...(labels && { labels }),
   };
   const badPort = first && !isPort ? `${shown(portText ?? "")} is not a port` : undefined;
-  const fault = wrong ? `${shown(wrong.field.text)} is not an address` : badPort;
+  const badUser =
+    isRow && host?.user && !userName.safeParse(host.user).success
+      ? `${shown(host.user)} is not a user name`
+      : undefined;
+  const fault = wrong ? `${shown(wrong.field.text)} is not an address` : (badPort ?? badUser);
   return { host, name, purpose, fault, unused: fields.filter((field) => !used.has(field)).map(({ key }) => key) };
 }
 
@@ -128,7 +135,7 @@ export function isMistyped(text: string): boolean {
 
 /** A machine's name from a word of a document; `undefined` for one without a letter. */
 export function nameFrom(word: string): string | undefined {
-  const label = isIP(word) === 0 ? labelFrom(word) : "";
+  const label = isIP(word) === 0 ? labelFrom(word.normalize("NFKD").replace(/\p{Mark}/gu, "")) : "";
   return /[a-z]/.test(label) ? label : undefined;
 }
 

@@ -1,3 +1,4 @@
+import { stripVTControlCharacters } from "node:util";
 import { parsePlainYaml } from "../../../config/plain-yaml.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { plainText } from "../../../util/text/decode.ts";
@@ -25,7 +26,7 @@ import type { Found } from "./mentions.ts";
 export function readHosts(text: string, { name = "standard input", areChosen = false } = {}): Understood {
   if (Buffer.byteLength(text) > mostBytes) throw tooLarge(name);
   const account = new Account(name);
-  const found = readText(plainText(text).replaceAll("\r\n", "\n"), account);
+  const found = readText(withoutDecoration(text), account);
   checkCount(name, new Set(found.mentions.map(({ host }) => `${host.address} ${host.port}`)).size / 2); // public and private
   const understood = gatherHosts(found, areChosen, account);
   checkCount(name, understood.hosts.length);
@@ -34,6 +35,13 @@ export function readHosts(text: string, { name = "standard input", areChosen = f
   throw new BeltError("usage.invalid", `${name} contains no hosts${left}`, {
     hint: "Pipe in hosts as a tool prints them, such as terraform output -json or ansible-inventory --list, or name them: belt init mg1=ops@203.0.113.11",
   });
+}
+
+/** What comes along when a list is copied from a terminal or a page: colours, fences, and `//` comments. Lines keep their numbers. */
+function withoutDecoration(text: string): string {
+  return stripVTControlCharacters(plainText(text))
+    .replaceAll("\r\n", "\n")
+    .replace(/^(?:```\w*|[ \t]*\/\/ .*)$/gm, "");
 }
 
 /** Recognises the format by how the text begins, so that a broken document is reported as one and not read as something else. */

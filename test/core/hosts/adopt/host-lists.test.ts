@@ -60,6 +60,14 @@ describe("lists as people save them", () => {
     expect(() => readHosts(text)).toThrow(message);
   });
 
+  it.each([
+    "```csv\nname,ip\n\u001b[32mZu\u0308rich\u001b[0m,10.0.0.1\n```\n",
+    '// exported today\n[{"name":"Zürich","ip":"10.0.0.1"}]',
+    "| Host | IP |\n| --- | --- |\n| Zürich | 10.0.0.1 |\n",
+  ])("takes what was copied from a page or a terminal: %j", (text) => {
+    expect(hostsIn(text)).toEqual(["host zurich=10.0.0.1"]);
+  });
+
   it("takes an address with its prefix length", async () => {
     const repaired = (await listed("dropped-rows.csv")).replace(/^(?:mg2|node2).*\n/gm, "");
     expect(hostsIn(repaired)).toContain("worker node1=10.0.0.14");
@@ -81,6 +89,12 @@ describe("every entry is accounted for", () => {
     ["an output", '{"manager_ips":{"value":["10.0.0.1","10.0.0.312"]}}', 'manager_ips: "10.0.0.312" is not an address'],
     ["broken JSON", '{\n"a": ["10.0.0.1"\n"10.0.0.2"]\n}', "is not valid JSON: line 3"],
     ["a template", "[managers]\na ansible_host='{{ ip }}'\n", 'line 2 (a): "{{ ip }}" is not an address'],
+    ["a user", "name,ip,user\na,10.0.0.1,Ann Lee\n", 'line 2 (a): "Ann Lee" is not a user name'],
+    [
+      "variables without a space",
+      "all:\n  vars:\n    ansible_user:ops\n  hosts: { a: }\n",
+      "all.vars: it is not a map",
+    ],
     ["a section", "[managers]\na\n[workers\nb\n", "line 3: a section is"],
     ["a host's line", "[managers]\na 10.0.0.1\n", "line 2: a host is a name"],
   ])("by a refusal: %s", (_, text, message) => {

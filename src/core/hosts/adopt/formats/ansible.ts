@@ -53,6 +53,7 @@ export function readInventory(documents: readonly object[], account: Account): F
     setVariables(groupOf(inventory, name).vars, membersOf(value, "vars"), account);
     for (const key of Object.keys(mapOf(value)))
       if (!parts.has(key)) account.refuse(`${name}.${key}`, "a group has only hosts, children and vars");
+    if (typeof mapOf(value)["vars"] === "string") account.refuse(`${name}.vars`, "it is not a map of key: value");
     for (const [pattern, vars] of membersOf(value, "hosts")) {
       if (typeof vars === "string") account.refuse(`${name}.${pattern}`, "its variables are not a map");
       addHosts(inventory, { group: name, pattern, place: `group ${name}` }, Object.entries(mapOf(vars)));
@@ -166,6 +167,7 @@ function setVariables(vars: Variables, entries: Entries, account: Account): void
 function membersOf(value: unknown, key: string): readonly (readonly [string, unknown])[] {
   const members: unknown =
     typeof value === "object" && value !== null ? Object.entries(value).find(([one]) => one === key)?.[1] : undefined;
+  if (typeof members === "string") return [[members, undefined]];
   if (Array.isArray(members)) return members.map((name) => [String(name), undefined]);
   return typeof members === "object" && members !== null ? Object.entries(members) : [];
 }
