@@ -1,3 +1,4 @@
+import path from "node:path";
 import type { ClusterSpec, MachineSpec } from "../config/types.ts";
 import { someOf } from "../core/hosts/adopt/account.ts";
 import type { Understood } from "../core/hosts/adopt/gather-hosts.ts";
@@ -12,9 +13,10 @@ import type { HostsFrom, Workspace } from "./workspace.ts";
 
 /** A cluster file for existing hosts, and what was understood. @throws BeltError `usage.invalid`, `spec.invalid` */
 export async function hostsFile(
-  { hosts: named = [], input, name, managers, jump }: HostsFrom,
+  { hosts: named = [], input: document, machineStore, name, managers, jump }: HostsFrom,
   deps: Dependencies,
 ): ReturnType<Workspace["hostsFile"]> {
+  const input = machineStore === undefined ? document : await storeAsInput(machineStore, deps);
   const found =
     input &&
     (await import("../core/hosts/adopt/read-hosts.ts")).readHosts(input.text, {
@@ -27,6 +29,11 @@ export async function hostsFile(
   const { machines } = await checked(text, deps);
   const isByOrder = managers === undefined && hosts.every(({ role }) => role === undefined);
   return { text, understood: describeFoundHosts(found, machines, isByOrder) };
+}
+
+async function storeAsInput(folder: string, { cwd }: Dependencies): Promise<HostsFrom["input"]> {
+  const { readMachineStore } = await import("../core/hosts/adopt/machine-store.ts");
+  return { text: await readMachineStore(path.resolve(cwd, folder), folder), file: folder };
 }
 
 /** A cluster file for the swarm that a host manages. @throws BeltError `usage.invalid`, `spec.invalid` */

@@ -105,6 +105,8 @@ export interface HostsFrom {
   readonly hosts?: readonly string[];
   /** A document with the hosts instead, and the name of its file. */
   readonly input?: { readonly text: string; readonly file?: string } | undefined;
+  /** The folder of a docker-machine store instead, such as `.docker/machine`, or that of one of its machines. */
+  readonly machineStore?: string | undefined;
   readonly managers?: Managers | undefined;
   readonly jump?: string | undefined;
 }

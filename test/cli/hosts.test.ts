@@ -171,7 +171,7 @@ describe("belt init", () => {
     const file = hostsFile();
     for (const name of ["config.json", "."])
       await belt(["init", name], { library: { hostsFile: file }, cwd: folder.path });
-    expect(file.mock.calls.map(([{ input }]) => input.text)).toEqual(['{"Name":"mg1"}', '[{"Name":"mg1"}]']);
+    expect(file.mock.calls.map(([from]) => from.machineStore ?? from.input.text)).toEqual(['{"Name":"mg1"}', "."]);
   });
 
   it.each([

@@ -69,3 +69,10 @@ it("any text comes back from each encoding", () => {
     { seed },
   );
 });
+
+it("a number in quotes is refused as such", async () => {
+  await using folder = await temporaryFolder();
+  const file = path.join(folder.path, "cluster.yml");
+  await writeFile(file, (await readFile(legacy, "latin1")).replace("version: 1", 'version: "1"'));
+  await expect(load(file)).rejects.toThrow("version: must be 1 without quotes");
+});

@@ -104,6 +104,7 @@ function describeBound(issue: z.core.$ZodIssueTooSmall | z.core.$ZodIssueTooBig)
 
 function describeChoice(values: readonly unknown[], written: string): string {
   const choices = values.map(String);
+  if (choices.includes(written)) return `must be ${written} without quotes`;
   const near = nearest(written, choices);
   const only =
     choices.length === 1 ? `must be ${choices[0]}, not ${written}` : `"${written}" is not one of ${choices.join(", ")}`;

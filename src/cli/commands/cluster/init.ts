@@ -33,11 +33,13 @@ export const init: CliCommand = {
   ],
   json: "none",
   run: async (call, context) => {
-    const input = await inputOf(call.args, context);
+    const machineStore = await storeIn(call.args, context);
+    const input = machineStore === undefined ? await inputOf(call.args, context) : undefined;
     const { text, understood } = await context.library.hostsFile({
       name: call.text("--name") ?? nameFrom(context.io.cwd),
-      hosts: input === undefined ? call.args : [],
+      hosts: (input ?? machineStore) === undefined ? call.args : [],
       input,
+      machineStore,
       managers: managersOf(call),
       jump: call.text("--jump"),
     });
@@ -66,6 +68,12 @@ function managersOf(call: Call): HostsFrom["managers"] {
   });
 }
 
+/** The folder that the only argument names. A plain word is a host, even if some folder here has the same name. */
+async function storeIn([arg = "", ...others]: readonly string[], { io }: CliContext): Promise<string | undefined> {
+  if (others.length > 0 || !/\/|^\.|^machines$/.test(arg)) return undefined;
+  return (await kindOf(path.resolve(io.cwd, arg))) === "folder" ? arg : undefined;
+}
+
 /** The document with the hosts, from standard input or a file; `undefined` if the arguments are the hosts. */
 async function inputOf(args: readonly string[], context: CliContext): Promise<HostsFrom["input"]> {
   const [arg = "-", ...others] = args;
@@ -78,13 +86,7 @@ async function inputOf(args: readonly string[], context: CliContext): Promise<Ho
   }
   if (arg === "-") return { text: await readInput(context) };
   const file = path.resolve(context.io.cwd, arg);
-  const kind = await kindOf(file);
-  // A host may be called as some folder here is.
-  if (kind === "folder" && /\/|^\.|^machines$/.test(arg)) {
-    const { readMachineStore } = await import("../../../core/hosts/adopt/machine-store.ts");
-    return { text: await readMachineStore(file, arg), file: arg };
-  }
-  if (!isFileName(arg) && kind !== "file") return undefined;
+  if (!isFileName(arg) && (await kindOf(file)) !== "file") return undefined;
   const text = await readTextIfThere(file, mostBytes, (bytes) => decodeText(bytes, arg));
   if (text !== undefined) return { text, file: arg };
   throw new BeltError("usage.invalid", `the file ${arg} does not exist`, {

@@ -68,7 +68,8 @@ export function readFields(value: object, { isRow = false } = {}): ReadFields {
   const used = new Set<Field>();
   const take = (meaning: RegExp, fits: (field: Field) => boolean = isLiteral): Field | undefined => {
     const all = fields.filter((field) => meaning.test(field.name) && fits(field));
-    const field = all.find(({ key }) => /ssh/i.test(key)) ?? all[0];
+    const field =
+      all.find(({ key }) => key.startsWith("ansible_")) ?? all.find(({ key }) => /ssh/i.test(key)) ?? all[0];
     if (field) used.add(field);
     return field;
   };
@@ -128,8 +129,9 @@ function shown(text: string): string {
   return `"${text.length > 60 ? `${text.slice(0, 60)}…` : text}"`;
 }
 
-/** Whether a text can only be meant as an IPv4 address, but is none: `10.0.0.312`, `10.0.0`, `10.0.0.1O`. */
-export function isMistyped(text: string): boolean {
+/** Whether a text is meant as an IPv4 address, but is none: `10.0.0.312`, `10.0.0.1O`; or `10.0.0`, where it cannot be a version. */
+export function isMistyped(text: string, { mayBeVersion = false } = {}): boolean {
+  if (mayBeVersion && /^\d+\.\d+\.\d+$/.test(text)) return false;
   return /^\d+[.,]+\d+[.,]+\d[\d.,lo]*$/i.test(text) && isIP(text) === 0;
 }
 

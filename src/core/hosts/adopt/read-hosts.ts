@@ -52,7 +52,8 @@ function readText(text: string, account: Account): Found {
   if (typeof json === "object" && json !== null && /^[[{]/.test(first)) return readDocuments([json], account);
   const isYaml = /^(?:---|%YAML|-(?:\s|$)|\{|(?:"[^"]*"|'[^']*'|[^\s,;="][^,;=:]*):(?:\s|$))/.test(first);
   const isList = first.startsWith("[") && !/^\[[\da-f]*:[\da-f]*:[\da-f:.]*\]/i.test(first);
-  if (!isYaml && !isAddress(first.slice(1, -1)) && isIniInventory(lines)) return readIniInventory(lines, account);
+  const isOneHost = isList && first === text.trim() && isAddress(first.slice(1, -1));
+  if (!isYaml && !isOneHost && isIniInventory(lines)) return readIniInventory(lines, account);
   if (!isYaml && !isList) return readTable(text, account) ?? readLines(lines, account);
   const yaml = Buffer.byteLength(text) > mostYamlBytes ? undefined : parsePlainYaml(text);
   if (yaml?.kind === "documents") {

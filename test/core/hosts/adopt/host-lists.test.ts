@@ -68,6 +68,18 @@ describe("lists as people save them", () => {
     expect(hostsIn(text)).toEqual(["host zurich=10.0.0.1"]);
   });
 
+  it.each([
+    ["[managers]\n2001:db8::1\n", "manager 2001:db8::1"],
+    ["[managers]\nops@10.0.0.1\n", "manager ops@10.0.0.1"],
+    ["[eu.managers]\na ssh_user=ops\n", "manager ops@a"],
+    ["[managers]\na ssh_user=other ansible_user=ops\n", "manager ops@a"],
+    ["name,ip,port\na,10.0.0.1,-\n", "host a=10.0.0.1"],
+    ["My servers\nmg1 10.0.0.1 20.10.7\n", "host mg1=10.0.0.1"],
+    ['{"manager_ip":"10.0.0.1","agent":"1.2.3"}', "manager 10.0.0.1"],
+  ])("sees no mistake in %j", (text, host) => {
+    expect(hostsIn(text)).toEqual([host]);
+  });
+
   it("takes an address with its prefix length", async () => {
     const repaired = (await listed("dropped-rows.csv")).replace(/^(?:mg2|node2).*\n/gm, "");
     expect(hostsIn(repaired)).toContain("worker node1=10.0.0.14");
@@ -155,7 +167,7 @@ describe("a store of docker-machine", () => {
       }),
       node1: config("node1", "virtualbox", { IPAddress: "192.168.99.100", SSHUser: "docker", SSHPort: 50034 }),
     });
-    const { text, understood } = await init(await readMachineStore(folder.path, "store"));
+    const { text, understood } = await hostsFile({ name: "shop", machineStore: "." }, testDependencies(folder.path));
     expect(text).toContain("mg1: { address: 203.0.113.1, privateAddress: 10.0.0.1, user: ubuntu, port: 22 }");
     expect(text).toContain("node1: { address: 192.168.99.100, user: docker }");
     expect(understood.join("\n")).toContain("failed/config.json (no address)");

@@ -134,7 +134,9 @@ function addHosts(
   const [, names = pattern, port] = /^([^:]+|.*\][^:]*):(\d+)$/.exec(pattern) ?? [];
   const own: Variables = new Map(port === undefined ? [] : [["ansible_port", port]]);
   setVariables(own, vars, account);
-  for (const name of isIP(names.slice(1, -1)) === 6 ? [names.slice(1, -1)] : expand(names, account)) {
+  for (const name of names.startsWith("[") && isIP(names.slice(1, -1)) === 6
+    ? [names.slice(1, -1)]
+    : expand(names, account)) {
     const host = hosts.get(name) ?? { place, groups: new Set(), vars: new Map() };
     checkCount(account.name, hosts.set(name, host).size);
     const [before, now] = [host.vars.get("ansible_host"), own.get("ansible_host")];
@@ -151,7 +153,8 @@ function setVariables(vars: Variables, entries: Entries, account: Account): void
   for (const [written, value] of entries) {
     const key = written.replace(/^ansible_ssh_(?=host$|user$|port$|private_key_file$)/, "ansible_");
     const meaning = meaningOf(key);
-    const isLogin = /^ansible_(?:host|user|port|private_key_file|ssh_(?:common|extra)_args)$/.test(key);
+    const isLogin =
+      /^(?:ansible_(?:host|user|port|private_key_file|ssh_(?:common|extra)_args)|ssh_user|ssh_port)$/.test(key);
     const isAddress =
       meaning === "address" &&
       /ip|(?:private|internal)_addr/i.test(key) &&
@@ -197,7 +200,7 @@ function hostsOf(inventory: Inventory): Found {
     const own = address && /^[\w.-]+$/.test(String(host.vars.get("hostname") ?? "")) ? hostname : undefined;
     if (hostname && !own) account.unused.add("hostname");
     const read = hostInRow({ address: address ?? name, name: own ?? name, ...rest }, host.place, account);
-    if (read) found.set(name, read.address === name ? { ...read, name: undefined } : read);
+    if (read) found.set(name, !address || address === name ? { ...read, name: undefined } : read);
   }
   const mentions = [...paths].flatMap(([group, path]) =>
     [...groupOf(inventory, group).hosts].flatMap((name) => {

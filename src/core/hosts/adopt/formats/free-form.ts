@@ -46,7 +46,8 @@ function mentionsAt(
   const where = path.join(".");
   if (typeof value === "string") {
     if (isAddress(value)) return [mentionOf({ address: value, name }, path, true)];
-    if (isMistyped(value) && isOfHosts(path)) account.refuse(where || "the list", `"${value}" is not an address`);
+    if (isMistyped(value, { mayBeVersion: !speaksOfAddress(where) }) && isOfHosts(path))
+      account.refuse(where || "the list", `"${value}" is not an address`);
     return [];
   }
   if (typeof value !== "object" || value === null) return [];

@@ -19,9 +19,12 @@ export function readLines(lines: readonly string[], account: Account): Found {
   if (!areNames && !rows.some(({ words }) => words.some(isHost))) return { mentions: [] };
   const mentions: Mention[] = [];
   for (const { row, words } of rows) {
-    const wrong = words.find((word) => isMistyped(partsOf(word).host));
+    const mayBeVersion = words.some(isHost);
+    const isTitle = row === rows[0]?.row && !/\d/.test(words.join());
+    const wrong = words.find((word) => isMistyped(partsOf(word).host, { mayBeVersion }));
     const hosts = areNames ? parseHostArguments(words) : hostsIn(words, account);
     if (wrong !== undefined) account.refuse(row, `"${wrong}" is not an address`);
+    else if (hosts.length === 0 && isTitle) account.leftOut.add(`${row} (no address)`);
     else if (hosts.length === 0) account.refuse(row, "it has no address");
     else for (const host of hosts) checkCount(account.name, mentions.push({ ...mentionOf(host, []), row }));
   }

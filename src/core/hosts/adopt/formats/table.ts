@@ -48,7 +48,7 @@ function fieldsOf(names: readonly string[], cells: readonly string[]): object {
   return Object.fromEntries(
     cells.map((cell, index) => {
       const name = names[index] || `column ${index + 1}`;
-      return [isName(name, cell) ? "name" : name, cell];
+      return [isName(name, cell) ? "name" : name, /^(?:-+|n\/a|<none>)$/i.test(cell) ? "" : cell];
     }),
   );
 }
