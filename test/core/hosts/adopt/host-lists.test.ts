@@ -137,6 +137,10 @@ describe("every entry is accounted for", () => {
     expect(text).toContain("a: { address: 10.0.0.1 }");
   });
 
+  it("but none that is not there", () => {
+    expect(readHosts("[managers]\n10.0.0.1\n").unused).toEqual([]);
+  });
+
   it("with the variables of all its groups", () => {
     const text = "[managers]\na\n[old]\na\n[old:vars]\nansible_user=admin\n[all:vars]\nansible_user=ops\n";
     expect(hostsIn(text)).toEqual(["manager admin@a"]);

@@ -199,7 +199,7 @@ function hostsOf(inventory: Inventory): Found {
     else if (common ?? extra) account.unused.add(common ? "ansible_ssh_common_args" : "ansible_ssh_extra_args");
     const own = address && /^[\w.-]+$/.test(String(host.vars.get("hostname") ?? "")) ? hostname : undefined;
     if (hostname && !own) account.unused.add("hostname");
-    const read = hostInRow({ address: address ?? name, name: own ?? name, ...rest }, host.place, account);
+    const read = hostInRow({ address: address ?? name, name: address && (own ?? name), ...rest }, host.place, account);
     if (read) found.set(name, !address || address === name ? { ...read, name: undefined } : read);
   }
   const mentions = [...paths].flatMap(([group, path]) =>
