@@ -175,6 +175,17 @@ describe("belt init", () => {
   });
 
   it.each([
+    ["version: 1\n", 0, ""],
+    ["labels: { city: Zürich }\n", 2, "line 2 of hosts.csv is not UTF-8"],
+  ])("takes a legacy encoding only if none of it gets into the file: %j", async (text, code, message) => {
+    await using folder = await temporaryFolder();
+    await writeFile(path.join(folder.path, "hosts.csv"), "name,notes\nmg1,Zürich\n", "latin1");
+    const library = { hostsFile: async () => ({ text, understood: [] }) };
+    const run = await belt(["init", "hosts.csv"], { library, cwd: folder.path });
+    expect(run).toMatchObject({ code, stdout: code === 0 ? text : "", stderr: expect.stringContaining(message) });
+  });
+
+  it.each([
     [["inventry.ini"], "the file inventry.ini does not exist"],
     [["./hosts"], "the file ./hosts does not exist"],
     [["box1", "inventory.ini"], "inventory.ini is a file name among other arguments"],

@@ -41,6 +41,17 @@ it("a cluster file in Windows-1252 is refused with the line and the encoding", a
   );
 });
 
+it("a cluster file whose comments are in a legacy encoding is read, and an edit keeps their bytes", async () => {
+  await using folder = await temporaryFolder();
+  const file = path.join(folder.path, "cluster.yml");
+  const text = `# \xcc\xee\xf1\xea\xe2\xe0 \x96\n${(await readFile(legacy, "latin1")).replace("ü", "u")}`;
+  await writeFile(file, text, "latin1");
+  expect((await load(file)).machines[0].labels).toEqual({ city: "Zurich" });
+  const { specs } = folderStore;
+  await specs.write(file, setInClusterFile(await specs.read(file), [[["limits", "maxMachines"], 5]]));
+  expect(await readFile(file, "latin1")).toBe(`${text}limits:\n  maxMachines: 5\n`);
+});
+
 it("a file that goes to the machines keeps its mark and line ends, and is refused in a legacy encoding", async () => {
   await using folder = await temporaryFolder();
   const [file, motd] = ["cluster.yml", "motd"].map((name) => path.join(folder.path, name));

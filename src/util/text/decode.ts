@@ -10,12 +10,25 @@ const mark = "\uFEFF";
 
 /**
  * The text of a file that a person saved: UTF-8, or UTF-16 with its byte order mark. The mark is dropped, and a carriage return that
- * ends a line by itself becomes a line feed.
+ * ends a line by itself becomes a line feed. Comments may be in a legacy encoding: each of their bytes is kept as one character.
  *
- * @throws BeltError `usage.invalid` for any other encoding: its bytes do not say which one it is, and a guess would damage the text.
+ * @throws BeltError `usage.invalid` for other text in such an encoding: its bytes do not say which one it is, and a guess would damage it.
  */
 export function decodeText(bytes: Buffer, name: string): string {
-  return plainText(decodeCopy(bytes, name));
+  const legacy = legacyText(bytes);
+  const isInComments = legacy?.split(/\r\n?|\n/).every((line) => isAscii(line.split(/(?:^|[ \t])#/, 1).join("")));
+  return plainText(legacy !== undefined && isInComments ? legacy : decodeCopy(bytes, name));
+}
+
+/** The bytes of a file in a legacy encoding, each as one character, which is right for those of ASCII; `undefined` for other files. */
+export function legacyText(bytes: Buffer): string | undefined {
+  const isLegacy = encodingOf(bytes) === "utf-8" && otherFormat(bytes) === undefined && !isUtf8(bytes);
+  return isLegacy ? bytes.toString("latin1") : undefined;
+}
+
+/** Whether a text means the same in every encoding that extends ASCII. */
+export function isAscii(text: string): boolean {
+  return /^\p{ASCII}*$/u.test(text);
 }
 
 /** {@link decodeText} for a text that is decoded already. */
@@ -47,6 +60,11 @@ export function encodeLike(before: Buffer, text: string): Buffer {
     inOrder(before.subarray(0, before.length - (encoding === "utf-8" ? 0 : before.length % 2)), encoding),
   );
   const lines = old.includes("\r") && !old.includes("\n") ? text.replaceAll("\n", "\r") : text;
+  const beyondAscii = (one: string): string => one.replace(/\p{ASCII}/gu, "");
+  // New characters need UTF-8.
+  const legacy = legacyText(before);
+  if (legacy !== undefined && beyondAscii(lines).length <= beyondAscii(legacy).length)
+    return Buffer.from(lines, "latin1");
   const marked = old.startsWith(mark) ? mark + lines : lines;
   return inOrder(Buffer.from(marked, encoding === "utf-8" ? "utf8" : "utf16le"), encoding);
 }

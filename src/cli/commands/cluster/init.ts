@@ -6,7 +6,7 @@ import { kindOf } from "../../../util/fs/file-contents.ts";
 import { readTextIfThere } from "../../../util/fs/files.ts";
 import { parseRange } from "../../../util/ranges/ranges.ts";
 import { BoundedBytes } from "../../../util/text/bounded-bytes.ts";
-import { decodeText } from "../../../util/text/decode.ts";
+import { decodeText, isAscii, legacyText } from "../../../util/text/decode.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { printText, say } from "../../output.ts";
@@ -34,7 +34,9 @@ export const init: CliCommand = {
   json: "none",
   run: async (call, context) => {
     const machineStore = await storeIn(call.args, context);
-    const input = machineStore === undefined ? await inputOf(call.args, context) : undefined;
+    const saved = machineStore === undefined ? await inputOf(call.args, context) : undefined;
+    const decode = ({ bytes, file = "standard input" }: Saved): string => decodeText(bytes, file);
+    const input = saved && { text: legacyText(saved.bytes) ?? decode(saved), ...(saved.file && { file: saved.file }) };
     const { text, understood } = await context.library.hostsFile({
       name: call.text("--name") ?? nameFrom(context.io.cwd),
       hosts: (input ?? machineStore) === undefined ? call.args : [],
@@ -43,6 +45,8 @@ export const init: CliCommand = {
       managers: managersOf(call),
       jump: call.text("--jump"),
     });
+    // A legacy encoding does no harm in notes that are not used. Anywhere else, this refuses it.
+    if (saved && !isAscii(text)) decode(saved);
     printText(context, text);
     for (const line of understood) say(context, line);
   },
@@ -74,8 +78,14 @@ async function storeIn([arg = "", ...others]: readonly string[], { io }: CliCont
   return (await kindOf(path.resolve(io.cwd, arg))) === "folder" ? arg : undefined;
 }
 
+/** A document as it was saved, and its file unless it was piped in. */
+interface Saved {
+  readonly bytes: Buffer;
+  readonly file?: string;
+}
+
 /** The document with the hosts, from standard input or a file; `undefined` if the arguments are the hosts. */
-async function inputOf(args: readonly string[], context: CliContext): Promise<HostsFrom["input"]> {
+async function inputOf(args: readonly string[], context: CliContext): Promise<Saved | undefined> {
   const [arg = "-", ...others] = args;
   if (others.length > 0) {
     const file = args.find(isFileName);
@@ -84,11 +94,11 @@ async function inputOf(args: readonly string[], context: CliContext): Promise<Ho
       hint: "Name one file by itself, or only hosts.",
     });
   }
-  if (arg === "-") return { text: await readInput(context) };
+  if (arg === "-") return { bytes: await readInput(context) };
   const file = path.resolve(context.io.cwd, arg);
   if (!isFileName(arg) && (await kindOf(file)) !== "file") return undefined;
-  const text = await readTextIfThere(file, mostBytes, (bytes) => decodeText(bytes, arg));
-  if (text !== undefined) return { text, file: arg };
+  const text = await readTextIfThere(file, mostBytes, (bytes) => bytes.toString("latin1"));
+  if (text !== undefined) return { bytes: Buffer.from(text, "latin1"), file: arg };
   throw new BeltError("usage.invalid", `the file ${arg} does not exist`, {
     hint: "Name a file with hosts, or the hosts themselves: belt init mg1=ops@203.0.113.11",
   });
@@ -99,12 +109,12 @@ function isFileName(arg: string): boolean {
   return /^[^:]*\/.|\.(?:json|ya?ml|ini|csv|tsv|txt)$/i.test(arg);
 }
 
-async function readInput({ io }: CliContext): Promise<string> {
+async function readInput({ io }: CliContext): Promise<Buffer> {
   if (io.terminal.stdin)
     throw new BeltError("usage.invalid", "init needs at least one host", {
       hint: "Name them, or pipe them in: terraform output -json | belt init",
     });
   const bytes = new BoundedBytes(mostBytes);
   for await (const chunk of io.stdin) if (!bytes.push(Buffer.from(chunk))) throw tooLarge("standard input");
-  return decodeText(bytes.toBuffer(), "standard input");
+  return bytes.toBuffer();
 }
