@@ -96,6 +96,7 @@ describe("the bootstrap", () => {
   it("is these steps, in this order", () => {
     expect(bootstrapSteps.map(({ phase, title }) => `${phase}: ${title}`)).toEqual([
       "inspect: Host",
+      "inspect: Private address",
       "firewall: Swarm ports",
       "host: Host settings",
       "host: Hook afterReach",
@@ -111,10 +112,11 @@ describe("the bootstrap", () => {
   it("of a host whose firewall beltkit keeps has that before the engine listens anywhere", () => {
     expect(stepsWithFirewall.map(({ phase }) => phase)).toEqual([
       "inspect",
+      "inspect",
       "firewall", // the swarm's ports in ufw
       "firewall",
       "host",
-      ...bootstrapSteps.slice(3).map(({ phase }) => phase),
+      ...bootstrapSteps.slice(4).map(({ phase }) => phase),
     ]);
   });
 });
