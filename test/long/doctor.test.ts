@@ -156,6 +156,23 @@ it("names a stopped engine, and starts it", async () => {
   await expect.poll(states, patiently).toEqual(healthy);
 });
 
+it("names why an engine has failed, and a log driver that does not exist", async () => {
+  const restartWith = (keys: string) =>
+    on(
+      "node2",
+      `sed '/"log-opts"/,/}/d; 1s/{/{${keys}/' /run/daemon.json | tr -d '\\n' | sed 's/, *}$/}/' >/etc/docker/daemon.json
+systemctl reset-failed docker docker.socket; systemctl restart docker || systemctl stop docker.socket docker`,
+    );
+  const problems = async () => (await doctor()).flatMap(({ state, found }) => (state === "problem" ? found : []));
+  await on("node2", "cp /etc/docker/daemon.json /run/");
+  await restartWith('"log-level":"loud",');
+  expect(await problems()).toEqual([expect.stringMatching(/^the engine on node2 has failed: .*loud/)]);
+  await restartWith('"log-driver":"jsonfile",');
+  expect(await problems()).toEqual([expect.stringMatching(/^no container starts on node2: .*"jsonfile" not found/)]);
+  await on("node2", "cp /run/daemon.json /etc/docker/; systemctl restart docker");
+  await expect.poll(states, patiently).toEqual(healthy);
+});
+
 it("names gossip that is lost behind open ports", async () => {
   await on(
     "node1",
@@ -164,6 +181,9 @@ it("names gossip that is lost behind open ports", async () => {
   iptables -A $chain -p tcp -m multiport --ports 7946 --tcp-flags PSH PSH -j REJECT --reject-with tcp-reset
 done`,
   );
+  await onAll("touch /var/run/docker.pid");
+  expect(await states()).toContainEqual(expect.stringMatching(/^unknown names: .*an engine has just started/));
+  await onAll("touch -d '-2 min' /var/run/docker.pid");
   const [fix] = await finds(/^problem: between node1 and mg1,node2, containers do not find each other by name/).finally(
     () => on("node1", "iptables -F INPUT; iptables -F OUTPUT"),
   );

@@ -173,12 +173,17 @@ async function examineTraffic(
   );
   const tried = trials.flatMap((one) => one.links);
   const isBlocked = blockedBy(paths);
-  const links = tried.filter(({ from, to }) => !isBlocked(from, to));
+  // Gossip reaches an engine only some time after its start.
+  const young = new Set(all.filter(({ hasJustStarted }) => hasJustStarted).map(({ name }) => name));
+  const early = new Set(tried.filter(({ from, to, resolves }) => !resolves && (young.has(from) || young.has(to))));
+  const waiting = new Set([...early].map(({ from }) => from));
+  const links = tried.filter((link) => !isBlocked(link.from, link.to) && !early.has(link));
   const linked = new Set(links.flatMap(({ from, to }) => [from, to]));
   const unable = new Map(trials.flatMap((one) => [...one.unable]));
   const blocked = new Set(tried.filter(({ from, to }) => isBlocked(from, to)).map(({ from }) => from));
   const noLink = (node: Node): string | undefined => {
     if (blocked.has(node.name)) return "ports between them are closed";
+    if (waiting.has(node.name)) return "an engine has just started; try again in a minute";
     return linked.has(node.name) ? undefined : (noNetwork(node) ?? unable.get(node.name) ?? "no other node took part");
   };
   const unnamed = new Set(links.filter(({ resolves, largest }) => !resolves && largest === 0).map(({ from }) => from));

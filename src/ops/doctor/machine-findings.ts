@@ -35,12 +35,14 @@ export function judgeClocks(readings: readonly Pick<MachineReading, "name" | "cl
 
 /** An engine that does not run, or does not listen for the swarm. `managerPort` is absent for a worker. Pure. */
 export function judgeEngine(
-  { name, engine, listening }: Pick<MachineReading, "name" | "engine" | "listening">,
+  { name, engine, listening, lastWords }: Pick<MachineReading, "name" | "engine" | "listening" | "lastWords">,
   managerPort: number | undefined,
 ): readonly Finding[] {
   const problem = (what: string, fix: string) => [
     { kind: "problem", name: "engines", machines: [name], what, fix } as const,
   ];
+  if (engine === "stopped" && lastWords)
+    return problem(`the engine on ${name} has failed: ${lastWords}`, engineLog([name]));
   if (engine === "stopped")
     return problem(`the engine on ${name} does not run`, onMachines([name], "systemctl", "start", "docker"));
   if (engine === "silent") return problem(`the engine on ${name} does not answer within 5 s`, engineLog([name]));

@@ -62,7 +62,7 @@ export async function tryContainers(
   const joining = group.filter(({ name }) => attached.has(name));
   const maker = joining.length > 0 ? manager : undefined;
   const run = (connection: Connection, title: string, text: string, args: readonly string[], inner = signal) =>
-    mustRunScript(connection, { title, text, args, deadlineMs: inner === signal ? 40_000 : 8000 }, inner);
+    mustRunScript(connection, { title, text, args, deadlineMs: inner === signal ? 50_000 : 8000 }, inner);
   const remove = async (connection: Connection, name: string): Promise<void> => {
     const unstoppable = new AbortController().signal;
     await run(connection, "end the trial", 'timeout 4 systemctl stop "$1" || [ $? -eq 5 ]', [name], unstoppable).catch(
@@ -161,17 +161,17 @@ timeout 5 $docker network ls --format '{{.Name}}' | stale | xargs -r timeout 5 $
 timeout 10 $docker network create --driver overlay --attachable --internal "$name" >/dev/null`;
 
 const containerScript = `${prelude}
-network=$2 sleep=/bin/sleep
+network=$2 sleep=/bin/sleep seconds=10
 removing 60 "while $docker rm -f $name $name-alone; $docker image inspect $name && ! $docker rmi $name; do sleep 0.3; done"
 timeout 5 $docker images --format '{{.Repository}}' '${trialPrefix}*' | stale | xargs -r timeout 5 $docker rmi >/dev/null 2>&1
 failed() {
-  if [ "$1" -eq 124 ] || [ "$1" -eq 137 ]; then say why "the engine did not answer within 10 s"; return; fi
+  if [ "$1" -eq 124 ] || [ "$1" -eq 137 ]; then say why "the engine did not answer within $seconds s"; return; fi
   say result "$2"
   say why "$(echo "$said" | grep -i -m 1 'error\\|cannot' || echo "$said" | tail -n 1)"
 }
 said=$(${imageOfPrograms("$sleep")} | timeout 10 $docker import - "$name" 2>&1) || { failed $? fails; return 0; }
 # The client passes TERM on to the container, and keeps waiting.
-run() { timeout --foreground -s KILL 10 $docker run --rm --pull never "$@" 2>&1; }
+run() { timeout --foreground -s KILL $seconds $docker run --rm --pull never "$@" 2>&1; }
 if [ "$network" != none ]; then
   if said=$(run --detach --name "$name" --network "$network" "$name" "$sleep" 60); then
     set -- $(timeout 5 $docker container inspect -f '{{.State.Pid}} {{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}' "$name")
@@ -183,6 +183,8 @@ if [ "$network" != none ]; then
   fi
   joining=\${said:-it still waits after 10 s, for a manager or for the gossip of other nodes}
 fi
+# An engine looks for a missing plug-in for 15 s before it names it.
+seconds=20
 said=$(run --name "$name-alone" --network none "$name" "$sleep" 0) || { failed $? fails; return 0; }
 if [ "$network" = none ]; then say result runs; else said=$joining; failed 1 detached; fi`;
 

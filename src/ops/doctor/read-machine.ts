@@ -3,6 +3,7 @@ import { type Disk, diskLines, disksIn } from "../../core/hosts/disks.ts";
 import { field, mustRunScript } from "../../core/hosts/steps/script.ts";
 import type { Connection } from "../../ssh/connection.ts";
 import type { Clock } from "../../util/async/clock.ts";
+import { visibleLine } from "../../util/text/visible.ts";
 
 /** What one machine says of itself. */
 export interface MachineReading {
@@ -13,6 +14,10 @@ export interface MachineReading {
   readonly clock: { readonly leastMs: number; readonly mostMs: number };
   /** `no-client` if there is no docker command to ask with. */
   readonly engine: "answers" | "stopped" | "silent" | "no-client";
+  /** The last thing that its engine logged, if that ended with an error. */
+  readonly lastWords?: string;
+  /** Whether its engine started less than a minute ago. */
+  readonly hasJustStarted: boolean;
   /** The TCP ports on which something listens. */
   readonly listening: readonly number[];
   /** Its address on the interface that `swarm.dataPathAddr` names; empty if that names none. */
@@ -29,6 +34,9 @@ ${certificateLines}
 if ! systemctl is-active --quiet docker.service; then say engine stopped
 elif ! command -v docker >/dev/null; then say engine no-client
 elif timeout 5 docker -H unix:///var/run/docker.sock version >/dev/null 2>&1; then say engine answers; fi
+systemctl show -p Result docker.service | grep -qx Result=success ||
+  say lastWords "$(journalctl -u docker.service -t dockerd -n 1 --no-pager -q -o cat 2>/dev/null)"
+say started "$(find /var/run/docker.pid -mmin -1 2>/dev/null)"
 say listening "$(cat /proc/net/tcp /proc/net/tcp6 2>/dev/null | awk '$4 == "0A" { sub(/.*:/, "", $2); printf "%s ", $2 }')"
 [ -z "$2" ] || say linkAddress "$(ip -o -4 address show dev "$2" 2>/dev/null | awk '{ sub("/.*", "", $4); print $4; exit }')"
 if ufw status 2>/dev/null | grep -q '^Status: active'; then say filter ufw; fi
@@ -68,6 +76,8 @@ export async function readMachine(
     // The script ran between the two readings of our clock, however slow the connection is.
     clock: { leastMs: timeMs("last") - clock.now(), mostMs: timeMs("first") - beforeMs },
     engine: engine ?? "silent",
+    lastWords: visibleLine(field(fields, "lastWords")),
+    hasJustStarted: field(fields, "started") !== "",
     listening: (field(fields, "listening").match(/\w+/g) ?? []).map((hex) => Number.parseInt(hex, 16)),
     linkAddress: field(fields, "linkAddress"),
     filters: fields.get("filter") ?? [],
