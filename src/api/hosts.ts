@@ -28,7 +28,13 @@ export async function hostsFile(
   const text = hostsFileText({ name, managers, hosts, jump: jump ?? found?.jump, leftOut: found?.leftOut });
   const { machines } = await checked(text, deps);
   const isByOrder = managers === undefined && hosts.every(({ role }) => role === undefined);
-  return { text, understood: describeFoundHosts(found, machines, isByOrder) };
+  const chosen = machines.filter(({ role }) => role === "manager").map(({ name }) => name);
+  const isAsAsked =
+    typeof managers === "object"
+      ? compressNames(managers) === compressNames(chosen)
+      : (managers ?? chosen.length) === chosen.length;
+  const overruled = `The managers are ${compressNames(chosen)}: --managers counts only for hosts without a role. Change the roles in the file.`;
+  return { text, understood: [...describeFoundHosts(found, machines, isByOrder), ...(isAsAsked ? [] : [overruled])] };
 }
 
 async function storeAsInput(folder: string, { cwd }: Dependencies): Promise<HostsFrom["input"]> {

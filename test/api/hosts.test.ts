@@ -55,3 +55,12 @@ it.each([
   const { understood } = await hostsFile({ name: "shop", managers: undefined, jump: undefined, ...from });
   expect(understood).toEqual([...found, expect.stringMatching(/^2 managers survive no more failures than 1/)]);
 });
+
+it("belt init takes a non-manager for a worker, and says when roles overrule --managers", async () => {
+  const input = { text: "name,ip,role\na,10.0.0.1,manager\nb,10.0.0.2,non-manager\n" };
+  const { understood } = await hostsFile({ name: "shop", input, managers: ["b"] });
+  expect(understood).toEqual([
+    "Found 1 manager and 1 worker.",
+    expect.stringMatching(/^The managers are a: --managers/),
+  ]);
+});

@@ -72,10 +72,11 @@ function managersOf(call: Call): HostsFrom["managers"] {
   });
 }
 
-/** The folder that the only argument names. A plain word is a host, even if some folder here has the same name. */
+/** The folder that the only argument names. A plain word is a host, unless a folder of that name has machines. */
 async function storeIn([arg = "", ...others]: readonly string[], { io }: CliContext): Promise<string | undefined> {
-  if (others.length > 0 || !/\/|^\.|^machines$/.test(arg)) return undefined;
-  return (await kindOf(path.resolve(io.cwd, arg))) === "folder" ? arg : undefined;
+  if (others.length > 0 || arg === "") return undefined;
+  const folder = path.resolve(io.cwd, arg, /\/|^\.|^machines$/.test(arg) ? "" : "machines");
+  return (await kindOf(folder).catch(() => undefined)) === "folder" ? arg : undefined;
 }
 
 /** A document as it was saved, and its file unless it was piped in. */

@@ -23,6 +23,7 @@ export function wordsIn(name: string): readonly string[] {
 /** What a name says that a host is in the swarm. In `mg_ips`, the short name counts too. */
 export function roleIn(name: string): ListedHost["role"] {
   const text = wordsIn(name).join(" ");
+  if (manager.test(text) && /\bno[nt]?\b/.test(text)) return "worker";
   if (manager.test(text) || (short.test(text) && speaksOfAddress(name))) return "manager";
   return worker.test(text) ? "worker" : undefined;
 }
