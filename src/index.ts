@@ -27,6 +27,7 @@ export type { KeysAtRest } from "./ops/access/keys-at-rest.ts";
 export type { ScalePlan, ScaleTarget } from "./ops/apply/scale-plan.ts";
 export { type BackupKey, openBackup } from "./ops/backup/open-backup.ts";
 export { backupsIn } from "./ops/backup/store.ts";
+export type { Condition } from "./ops/doctor/health.ts";
 export type { Resizing } from "./ops/rollout/resize.ts";
 export type { RolloutStatus, StoredRollout } from "./ops/rollout/status.ts";
 export { contractVersion, defineProvider, type ProviderDefinition } from "./providers/define.ts";

@@ -42,13 +42,14 @@ export function clusterOn(context: ClusterContext, reopen: Cluster["reopen"]): C
     warnings: async (observed, { measures }, signal) => {
       const { diskRisks } = await import("../core/hosts/disk-risks.ts");
       const { engineRisks } = await import("../core/plan/known-bad.ts");
-      const { quickWarnings } = await import("../ops/doctor/quick-warnings.ts");
-      const asked = await Promise.all([
-        diskRisks(context, observed, measures, signal),
-        measures ? [] : quickWarnings(context, observed, signal),
-      ]);
-      return [...managerRisks(observed), ...engineRisks(spec, observed, measures), ...asked.flat()];
+      return [
+        ...managerRisks(observed),
+        ...engineRisks(spec, observed, measures),
+        ...(await diskRisks(context, observed, measures, signal)),
+      ];
     },
+    health: async (observed, options, signal) =>
+      (await import("./health.ts")).health(context, observed, options, signal),
     examine: async (observed, signal) => (await import("../ops/doctor/examine.ts")).examine(context, observed, signal),
     plan: async ({ file, checked = false, patient = false, inspect = false, only, overrides }, signal) => {
       const { planFor } = await import("../ops/apply/plan-for.ts");

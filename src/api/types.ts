@@ -9,6 +9,7 @@ import type { KeysAtRest } from "../ops/access/keys-at-rest.ts";
 import type { ScaleOptions } from "../ops/apply/scale.ts";
 import type { ScalePlan, ScaleTarget } from "../ops/apply/scale-plan.ts";
 import type { Backups } from "../ops/backup/backups.ts";
+import type { Condition, HealthOptions } from "../ops/doctor/health.ts";
 import type { Recovery } from "../ops/recovery/plan.ts";
 import type { RecoverOptions } from "../ops/recovery/recover.ts";
 import type { Problem, Provider } from "../providers/provider.ts";
@@ -66,6 +67,11 @@ export interface Cluster extends AsyncDisposable {
     options: { readonly measures: boolean },
     signal: AbortSignal,
   ): Promise<readonly string[]>;
+  /**
+   * Everything that is wrong now, or could not be asked: managers, nodes, services that are short of tasks, disks, certificates, and the
+   * age of the last backup. Empty for a healthy cluster. Changes nothing.
+   */
+  health(observed: Observed, options: HealthOptions, signal: AbortSignal): Promise<readonly Condition[]>;
   /**
    * Examines the swarm from its machines: ports, overlay traffic at full size, names, clocks, disks, containers, engines and
    * certificates. Each check is `ok`, or has findings with their machines and a fix; what could not be asked is `unknown`. It takes no

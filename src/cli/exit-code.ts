@@ -31,7 +31,8 @@ export const exitMeanings: readonly {
   { code: exitCodes.provider, means: "refused by the provider; nothing was done" },
   {
     code: exitCodes.unhealthy,
-    means: "a manager does not answer, a node is not ready, or a machine has not joined",
+    means:
+      "a manager does not answer, a node is not ready, or a machine has not joined; with --check, anything is wrong",
     commands: ["status"],
   },
   { code: exitCodes.unhealthy, means: "no manager could be asked", commands: ["plan"] },

@@ -104,6 +104,12 @@ export interface FailedTask extends Pick<SwarmTask, "nodeId" | "serviceId" | "sl
   readonly isRejected: boolean;
 }
 
+/** A task in any state, as far as the swarm remembers it. */
+export interface TaskRecord extends Pick<SwarmTask, "nodeId" | "serviceId" | "slot" | "state" | "isEnding" | "error"> {
+  /** When it was created, by the leader's clock, in milliseconds since the epoch. */
+  readonly atMs: number;
+}
+
 /** One service, with its numbers of tasks from a manager. */
 export interface SwarmService {
   readonly id: string;
@@ -330,6 +336,8 @@ export interface EngineTasks {
   countPending(signal: AbortSignal): Promise<number>;
   /** Those that failed or were rejected, as far as the swarm remembers them. */
   failed(signal: AbortSignal): Promise<readonly FailedTask[]>;
+  /** All of them, with those that have ended. */
+  history(signal: AbortSignal): Promise<readonly TaskRecord[]>;
   /** The latest error of a service's tasks, also of those that ended; empty if there is none. */
   lastError(serviceId: string, signal: AbortSignal): Promise<string>;
 }

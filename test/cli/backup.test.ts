@@ -1,12 +1,11 @@
-import { readdir, readFile, stat, symlink, writeFile } from "node:fs/promises";
+import { readdir, readFile, stat, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { expect, it } from "vitest";
-import { backupFolder, backupName } from "../../src/ops/backup/store.ts";
+import { backupFolder } from "../../src/ops/backup/store.ts";
 import type { BackupOptions, BackupSource } from "../../src/ops/backup/take-backup.ts";
 import { seal } from "../../src/state/seal.ts";
 import { Secret } from "../../src/util/secret.ts";
 import { cheapPassphrases } from "../support/cheap-passphrases.ts";
-import { FakeClock } from "../support/clock.ts";
 import { aBackup } from "../support/sealed-backup.ts";
 import { temporaryFolder } from "../support/temporary.ts";
 import { aMachine, aSpec } from "../support/world.ts";
@@ -99,31 +98,4 @@ it("writes a place's files for their owner alone", async () => {
   expect((await stat(path.join(folder.path, "new", "a.age"))).mode & 0o777).toBe(0o600);
   expect((await stat(path.join(folder.path, "new"))).mode & 0o777).toBe(0o700);
   expect(await readFile(path.join(folder.path, "new", "a.age"), "utf8")).toBe("sealed");
-});
-
-it("does not keep status from its answer if the place of the backups has none", async () => {
-  await using folder = await temporaryFolder();
-  const loop = path.join(folder.path, "backups");
-  await symlink(loop, loop);
-  const spec = { ...aSpec([]), backup: { to: loop, everyMs: 21_600_000, recipients: [] } };
-  const ended = await belt(["status"], { library: shop("allowed", { spec }).library });
-  expect([ended.code, ended.stdout]).toEqual([0, expect.stringContaining("STATUS")]);
-  expect(ended.stderr).toContain(`cannot tell how old the newest backup of ${spec.name} is: ${loop}: `);
-});
-
-it("is missed by status once the newest is older than the cluster file wants", async () => {
-  await using folder = await temporaryFolder();
-  const spec = { ...aSpec([]), backup: { to: folder.path, everyMs: 21_600_000, recipients: [] } };
-  const { library } = shop("allowed", { spec });
-  const clock = new FakeClock();
-  const status = async () => (await belt(["status"], { library, clock })).stderr;
-  expect(await status()).toContain(`there is no backup of ${spec.name} in ${folder.path}`);
-  const made = async (hoursAgo: number) => {
-    const name = backupName(spec.name, clock.now() - hoursAgo * 3_600_000);
-    await writeFile(path.join(folder.path, name), "sealed");
-  };
-  await made(14);
-  expect(await status()).toContain("is 14 h old");
-  await made(5);
-  expect(await status()).not.toContain("backup");
 });

@@ -214,6 +214,7 @@ export function fakeCluster(given: ClusterChange = {}): Cluster {
     observe: async () => observed(shopNames.map((name) => aView(name))),
     warnings: async () => [],
     examine: async () => [],
+    health: async () => [],
     firewallFaults: async () => [],
     plan: async () => noChanges,
     blockers: async () => [],

@@ -6,10 +6,12 @@ const dayMs = 86_400_000;
 
 const examine = (world: InWorld) =>
   world.with(async (cluster) => cluster.examine(await cluster.observe({ swarm: true }, signal), signal));
-const warnings = (world: InWorld) =>
-  world.with(async (cluster) =>
-    cluster.warnings(await cluster.observe({ swarm: true }, signal), { measures: false }, signal),
+const warnings = async (world: InWorld) => {
+  const conditions = await world.with(async (cluster) =>
+    cluster.health(await cluster.observe({ swarm: true }, signal), {}, signal),
   );
+  return conditions.map(({ what, fix }) => `${what}. Next: ${fix}`);
+};
 const set = (world: InWorld, name: string, change: object) =>
   world.change(({ machines }) => ({ machines: { ...machines, [name]: { ...machines[name], ...change } } }));
 

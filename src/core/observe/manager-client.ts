@@ -78,6 +78,7 @@ export async function managerAmong(
       countByNode: (inner) => query(inner, ({ tasks }) => tasks.countByNode(inner)),
       countPending: (inner) => query(inner, ({ tasks }) => tasks.countPending(inner)),
       failed: (inner) => query(inner, ({ tasks }) => tasks.failed(inner)),
+      history: (inner) => query(inner, ({ tasks }) => tasks.history(inner)),
       lastError: (id, inner) => query(inner, ({ tasks }) => tasks.lastError(id, inner)),
     },
   };

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import type { EngineTasks, FailedTask, SwarmTask } from "../engine.ts";
+import type { EngineTasks, FailedTask, SwarmTask, TaskRecord } from "../engine.ts";
 import type { EngineCalls } from "./calls.ts";
 import { labels, nanosecondsPerMillisecond, text } from "./values.ts";
 
@@ -19,6 +19,7 @@ export function tasksOf(calls: EngineCalls): EngineTasks {
     },
     countPending: async (signal) => (await list(desired, signal)).filter(isPending).length,
     failed: async (signal) => (await calls.list("/tasks", failedSchema, signal)).flat(),
+    history: (signal) => calls.list("/tasks", recordSchema, signal),
     lastError: async (serviceId, signal) => {
       const query = encodeURIComponent(JSON.stringify({ service: [serviceId] }));
       const statuses = await calls.list(`/tasks?filters=${query}`, statusSchema, signal);
@@ -60,6 +61,28 @@ const failedSchema = z
       { id: ID, serviceId: ServiceID, nodeId: NodeID, slot: Slot ?? 0, error: Err, isRejected: State === "rejected" },
     ];
   });
+
+/** An item of `GET /tasks`, in any state. */
+const recordSchema = z
+  .object({
+    CreatedAt: text,
+    ServiceID: text,
+    NodeID: text,
+    Slot: z.number().nullish(),
+    DesiredState: text,
+    Status: z.object({ State: text, Err: text }),
+  })
+  .transform(
+    ({ CreatedAt, ServiceID, NodeID, Slot, DesiredState, Status }): TaskRecord => ({
+      serviceId: ServiceID,
+      nodeId: NodeID,
+      slot: Slot ?? 0,
+      state: Status.State,
+      isEnding: DesiredState === "shutdown" || DesiredState === "remove",
+      error: Status.Err,
+      atMs: Date.parse(CreatedAt) || 0,
+    }),
+  );
 
 /** The status in an item of `GET /tasks`. */
 const statusSchema = z

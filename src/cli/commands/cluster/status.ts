@@ -12,6 +12,7 @@ import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { followManager } from "../../docker/context.ts";
 import { exitCodes } from "../../exit-code.ts";
+import { forCluster } from "../../for-cluster.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printJson, printText, say } from "../../output.ts";
 import { heldText, statusText } from "../../render/machine-json.ts";
@@ -32,8 +33,13 @@ const electionMs = 3000;
 export const status: CliCommand = {
   usage: "",
   details:
-    "Machines are active, stopped, creating, removing, failed, silent (a host that did not answer in time) or missing; nodes of the swarm are ready, down, disconnected or unknown. Nodes that get no new tasks are listed again as drained or paused. --wait returns when at least that many machines are active, or nodes are ready. Without --wait, the exit code is 6 if a manager does not answer, a node is not ready, a running machine has not joined, or the managers have formed no swarm yet, and 0 otherwise. If a command was interrupted or a rollout is not finished, it says how to resume, and what was left in the swarm.",
+    "Machines are active, stopped, creating, removing, failed, silent (a host that did not answer in time) or missing; nodes of the swarm are ready, down, disconnected or unknown. Nodes that get no new tasks are listed again as drained or paused. --wait returns when at least that many machines are active, or nodes are ready. Without --wait, the exit code is 6 if a manager does not answer, a node is not ready, a running machine has not joined, or the managers have formed no swarm yet, and 0 otherwise. It also names services that are short of tasks, with the reason, full disks, certificates that expire, and an overdue backup; with --check, each of these is exit code 6 too. If a command was interrupted or a rollout is not finished, it says how to resume, and what was left in the swarm.",
   options: [
+    {
+      flags: "--check",
+      summary: "Read the disks of all nodes too, and exit with 6 if anything is wrong or unknown",
+      excludes: ["--wait"],
+    },
     {
       flags: "--wait <status=count>",
       summary: "Wait for active=N machines or ready=N nodes (repeatable)",
@@ -48,6 +54,7 @@ export const status: CliCommand = {
   ],
   examples: [
     ["belt status", "The swarm's health in one line, and counts by status"],
+    ["belt status --check", "For monitoring: also fails for services, disks, certificates and backups"],
     ["belt status --wait active=3", "Wait until three machines run"],
     ["belt status --wait ready=5 --timeout 2m", "Wait until five nodes are ready, two minutes at most"],
   ],
@@ -73,11 +80,19 @@ export const status: CliCommand = {
     const head = line === undefined || isGoing || !asksSwarm(goals) ? "" : `${line}\n`;
     // Before the rest, for which more machines are asked.
     if (!context.globals.json) printText(context, `${head}${statusTable(counts, context.io.columns)}`);
-    const [leftovers, faults, warnings] = await Promise.all([
+    const isCheck = call.flag("--check");
+    const [leftovers, faults, risks, conditions] = await Promise.all([
       leftoversIn(context, cluster, observed),
       cluster.firewallFaults(observed, context.signal),
       warningsOf(cluster, observed, context),
+      cluster.health(observed, { allDisks: isCheck }, context.signal),
     ]);
+    // The first line and the table tell of the others.
+    const unseen = conditions.filter(({ name }) => name !== "managers" && name !== "nodes");
+    const texts = unseen.map(({ what, fix }) =>
+      fix === undefined ? what : `${what}. Next: ${forCluster(fix, context.globals.cluster)}`,
+    );
+    const warnings = [...risks, ...texts];
     if (context.globals.json)
       printJson(context, {
         cluster: cluster.name,
@@ -90,6 +105,7 @@ export const status: CliCommand = {
         exposed,
         firewalls: faults,
         warnings,
+        conditions,
       });
     else if (takenDownBy) {
       say(context, `\`belt down\` of ${takenDownBy.user} on ${takenDownBy.host} is taking the cluster down.`);
@@ -105,7 +121,8 @@ export const status: CliCommand = {
       for (const warning of warnings) say(context, warning);
     }
     await followManager(context, cluster);
-    const isWhole = isHealthy(health) && !isUnformed && outside(observed).length === 0;
+    const isWhole =
+      isHealthy(health) && !isUnformed && outside(observed).length === 0 && !(isCheck && conditions.length > 0);
     return goals.length > 0 || isWhole ? exitCodes.done : exitCodes.unhealthy;
   },
 };

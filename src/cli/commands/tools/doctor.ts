@@ -16,7 +16,7 @@ import { warningsOf } from "../../warnings.ts";
 export const doctor: CliCommand = {
   usage: "",
   details:
-    "Also examines the cluster in use, from its machines: the swarm's ports in both directions, overlay traffic at full size, discovery by name, clocks, disks, that a container starts, known faults of engines, and certificates that expire within 30 days. It tells what endangers the managers, and why belt up would refuse to run. It needs no registry and no lock, and leaves nothing behind: a temporary overlay network and a container on each node are removed again. Each manager writes 80 KiB to a file that is removed again, to measure its disk. A manager with another snapshot than the leader's has its state loaded in a throwaway engine and compared. Exits with 1 if there is a problem, and with 0 if there are only warnings or unknowns. What only local machines need is no problem if all clusters are on other providers.",
+    "Also examines the cluster in use, from its machines: the swarm's ports in both directions, overlay traffic at full size, discovery by name, clocks, disks, that a container starts, known faults of engines, and certificates that expire within 30 days. It tells which services are short of tasks, what endangers the managers, and why belt up would refuse to run. It needs no registry and no lock, and leaves nothing behind: a temporary overlay network and a container on each node are removed again. Each manager writes 80 KiB to a file that is removed again, to measure its disk. A manager with another snapshot than the leader's has its state loaded in a throwaway engine and compared. Exits with 1 if there is a problem, and with 0 if there are only warnings or unknowns. What only local machines need is no problem if all clusters are on other providers.",
   examples: [
     ["belt doctor", "Each finding with the next command"],
     ["belt doctor --json", "The same for a script"],
@@ -40,6 +40,10 @@ async function checkCluster(context: CliContext): Promise<readonly Finding[]> {
     const damages = await cluster.backups.damagedManagers(observed, context.signal);
     const blockers = await cluster.blockers(observed, context.signal);
     const examined = await cluster.examine(observed, context.signal);
+    // The examination covers the rest of the cluster's health, in more depth.
+    const conditions = (await cluster.health(observed, {}, context.signal)).filter(
+      ({ name }) => name === "services" || name === "backup",
+    );
     const name = `cluster ${cluster.name}`;
     return [
       ...warnings.map((what) => ({ kind: "warning", name, what }) as const),
@@ -49,7 +53,8 @@ async function checkCluster(context: CliContext): Promise<readonly Finding[]> {
       ...damages.map(
         ({ what, fix, isUnknown }) => ({ kind: isUnknown ? "unknown" : "problem", name, what, fix }) as const,
       ),
-      ...examined
+      // A service in trouble is no fault of the swarm, so the exit code stays.
+      ...[...examined, ...conditions.map((one): Finding => ({ ...one, name, kind: "warning" }))]
         .filter(({ what }) => !warnings.some((warning) => warning.startsWith(what))) // both name the engines' faults
         .map((one) => (one.fix === undefined ? one : { ...one, fix: forCluster(one.fix, context.globals.cluster) })),
     ];
