@@ -12,6 +12,7 @@ export {
 export { readPlan, type WrittenPlan, writePlan } from "./api/plan-document.ts";
 export type { State } from "./api/state.ts";
 export type { ResumeOptions } from "./api/types.ts";
+export type { Watch, WatchStatus } from "./api/watch.ts";
 export type { Workspace } from "./api/workspace.ts";
 export { type Cluster, type Machines, openCluster } from "./compat/cluster.ts";
 export type { Engine } from "./compat/engine.ts";
@@ -30,6 +31,7 @@ export { backupsIn } from "./ops/backup/store.ts";
 export type { Condition } from "./ops/doctor/health.ts";
 export type { Resizing } from "./ops/rollout/resize.ts";
 export type { RolloutStatus, StoredRollout } from "./ops/rollout/status.ts";
+export type { WatchOptions, WatchReport } from "./ops/watch/watcher.ts";
 export { contractVersion, defineProvider, type ProviderDefinition } from "./providers/define.ts";
 export type { FirewallSpec, Publication } from "./providers/firewall-spec.ts";
 export type { HostEntry } from "./providers/hosts.ts";

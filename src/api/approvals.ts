@@ -41,6 +41,8 @@ export interface UpOptions extends Overrides {
   readonly agreed?: Agreement | undefined;
   /** The edited cluster file, which is written first. */
   readonly file?: EditedFile | undefined;
+  /** The digest from `watch.otherRevision`, to replace that cluster file of another operator. */
+  readonly replacesRevision?: string | undefined;
   /** Set if `plan` has just found no changes: what it read from providers and hosts is then not read again. */
   readonly followsPlan?: boolean;
 }

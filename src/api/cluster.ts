@@ -13,12 +13,14 @@ import { machinesOn } from "./machines.ts";
 import { nodesOn } from "./nodes.ts";
 import { stateOn } from "./state.ts";
 import type { Cluster } from "./types.ts";
+import type { OpenAs } from "./watch.ts";
 
 /** An open cluster on its context. Each operation is loaded at first use: commands that only read need none. */
-export function clusterOn(context: ClusterContext, reopen: Cluster["reopen"]): Cluster {
+export function clusterOn(context: ClusterContext, reopen: Cluster["reopen"], openAs: OpenAs): Cluster {
   const { spec, source, folder, id, fleet } = context;
   const cache = cacheOn(context);
   const all = spec.machines.map(({ name }) => name);
+  const watch = async () => (await import("./watch.ts")).watchOn(context, openAs);
   const cluster: Cluster = {
     name: spec.name,
     id,
@@ -33,6 +35,13 @@ export function clusterOn(context: ClusterContext, reopen: Cluster["reopen"]): C
     access: accessOn(context),
     backups: backupsOn(context),
     keys: keysAtRest(context),
+    watch: {
+      run: async (options, signal) => (await watch()).run(options, signal),
+      status: async (signal) => (await watch()).status(signal),
+      pause: async (signal) => (await watch()).pause(signal),
+      resume: async (signal) => (await watch()).resume(signal),
+      otherRevision: async (signal) => (await watch()).otherRevision(signal),
+    },
     provider: async () => (await fleet.open(spec.provider)).provider,
     check: async (signal) =>
       (await import("../core/machines/provider-check.ts")).problemsOf(context, spec.machines, signal),
@@ -69,14 +78,23 @@ export function clusterOn(context: ClusterContext, reopen: Cluster["reopen"]): C
     },
     planScale: async (targets, signal) =>
       (await import("../ops/apply/scale-plan.ts")).planScale(context, targets, signal),
-    up: async ({ file, followsPlan, onlyAdds, only: selected, ...consent }, outer) => {
+    up: async ({ file, followsPlan, onlyAdds, only: selected, replacesRevision, ...consent }, outer) => {
       const approval = approvalOf(consent);
       const only = consent.agreed?.only ?? selected;
       if (!approval.allowSameName) await refuseSecond(context, outer);
       const machines = only ? all.filter((name) => only.some(({ machine }) => machine === name)) : all;
       return await underLock(
         context,
-        { command: "up", machines, file, signal: outer, appliesFile: true, isPartial: !!only, takesAway: !!only },
+        {
+          command: "up",
+          machines,
+          file,
+          signal: outer,
+          appliesFile: true,
+          isPartial: !!only,
+          takesAway: !!only,
+          replacesRevision,
+        },
         async ({ context: inner, save, signal }) => {
           const { up } = await import("../ops/apply/up.ts");
           const reads = followsPlan && !file ? await cache.recent() : undefined;

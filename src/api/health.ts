@@ -1,5 +1,5 @@
-import type { ClusterContext } from "../core/context.ts";
-import type { Observed } from "../core/observe/observed.ts";
+import { type ClusterContext, reach } from "../core/context.ts";
+import { machinesIn, type Observed } from "../core/observe/observed.ts";
 import { type Condition, type HealthOptions, healthOf } from "../ops/doctor/health.ts";
 import { withDeadline } from "../util/async/deadline.ts";
 import { messageOf } from "../util/errors.ts";
@@ -17,7 +17,49 @@ export async function health(
   options: HealthOptions,
   signal: AbortSignal,
 ): Promise<readonly Condition[]> {
-  return (await Promise.all([healthOf(context, observed, options, signal), overdueBackup(context, signal)])).flat();
+  return (
+    await Promise.all([
+      healthOf(context, observed, options, signal),
+      overdueBackup(context, signal),
+      ofWatcher(context, observed, signal),
+    ])
+  ).flat();
+}
+
+/** A watched cluster that nobody heals. A watcher that is at work renews the lock instead of its heartbeat. */
+async function ofWatcher(
+  context: ClusterContext,
+  observed: Observed,
+  signal: AbortSignal,
+): Promise<readonly Condition[]> {
+  const manager = machinesIn(observed).get(observed.by ?? "");
+  if (!context.spec.watch || !manager) return [];
+  const condition = (kind: Condition["kind"], what: string, fix: string) => [
+    { kind, name: "watcher", what, fix } as const,
+  ];
+  const [{ livingWatchers, readRecord }, { swarmHolder }] = await Promise.all([
+    import("../core/shared/record.ts"),
+    import("../core/run/lock-state.ts"),
+  ]);
+  const ask = async (inner: AbortSignal): Promise<readonly Condition[]> => {
+    const { engine } = await reach(context, manager, inner);
+    const [record, { nowMs = context.deps.clock.now() }] = await Promise.all([
+      readRecord(engine, inner),
+      engine.info(inner),
+    ]);
+    if (record.pausedBy)
+      return condition("warning", `the watchers are paused by ${record.pausedBy}`, "belt watch resume");
+    if (livingWatchers(record, nowMs).length > 0) return [];
+    const holder = await swarmHolder(context, engine, inner);
+    if (holder?.command === "belt watch" && !holder.expired) return [];
+    return condition("warning", "no watcher has been heard from for three minutes, so nothing is healed", "belt watch");
+  };
+  return await withDeadline({ ms: listMs, what: "no answer" }, context.deps.clock, signal, ask).catch(
+    (error: unknown) => {
+      signal.throwIfAborted();
+      return condition("unknown", `cannot tell whether a watcher runs: ${messageOf(error)}`, "belt watch status");
+    },
+  );
 }
 
 /** What is wrong if the cluster file says how often backups are made, and the newest is older. */

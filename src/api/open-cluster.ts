@@ -126,7 +126,11 @@ interface Described {
 /** Opens the cluster of a cluster file. Nothing is written before the first command that changes something. */
 export async function openDescribed(home: Home, described: Described, deps: Dependencies): Promise<Cluster> {
   const context = await contextFor(home, described, deps);
-  return clusterOn(context, async () => await openDescribed(home, await readAgain(context, deps), deps));
+  return clusterOn(
+    context,
+    async () => await openDescribed(home, await readAgain(context, deps), deps),
+    (other) => contextFor(home, { ...other, source: context.source }, deps),
+  );
 }
 
 /** The file of an open cluster as it is now. A cluster from a template may have got its own file since. */

@@ -21,6 +21,7 @@ import type { ClusterFile } from "./file.ts";
 import type { Machines } from "./machines.ts";
 import type { Nodes } from "./nodes.ts";
 import type { State } from "./state.ts";
+import type { Watch } from "./watch.ts";
 
 /**
  * An open cluster with a folder under `.belt/`. Operations on the whole cluster are here, all others under their subject. Every
@@ -42,6 +43,7 @@ export interface Cluster extends AsyncDisposable {
   readonly backups: Backups;
   /** The cluster's private keys on this disk. */
   readonly keys: KeysAtRest;
+  readonly watch: Watch;
   /**
    * Reads the cluster file again, with the same values, and opens the cluster as it describes it now. This one stays open, with the
    * spec that it has.
@@ -68,8 +70,8 @@ export interface Cluster extends AsyncDisposable {
     signal: AbortSignal,
   ): Promise<readonly string[]>;
   /**
-   * Everything that is wrong now, or could not be asked: managers, nodes, services that are short of tasks, disks, certificates, and the
-   * age of the last backup. Empty for a healthy cluster. Changes nothing.
+   * Everything that is wrong now, or could not be asked: managers, nodes, services that are short of tasks, disks, certificates, the
+   * age of the last backup, and the watcher's heartbeat. Empty for a healthy cluster. Changes nothing.
    */
   health(observed: Observed, options: HealthOptions, signal: AbortSignal): Promise<readonly Condition[]>;
   /**

@@ -35,6 +35,7 @@ export const exitMeanings: readonly {
       "a manager does not answer, a node is not ready, or a machine has not joined; with --check, anything is wrong",
     commands: ["status"],
   },
+  { code: exitCodes.unhealthy, means: "no watcher lives", commands: ["watch status"] },
   { code: exitCodes.unhealthy, means: "no manager could be asked", commands: ["plan"] },
   { code: exitCodes.changes, means: "up would change something (with --detailed-exit-code)", commands: ["plan"] },
   { code: exitCodes.interrupted, means: "interrupted; run the same command again to continue" },

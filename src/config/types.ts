@@ -121,6 +121,16 @@ export interface BackupSpec {
   readonly recipients: readonly string[];
 }
 
+/** How the watcher heals a cluster. */
+export interface WatchSpec {
+  readonly restartAfterMs: number;
+  readonly replaceAfterMs: number;
+  /** What it may do, by the name of the group. */
+  readonly heal: Readonly<Record<string, "off" | "restart" | "replace">>;
+  /** Absent in the journal's copy. */
+  readonly notify?: { readonly webhook: Secret | undefined; readonly command: string | undefined };
+}
+
 /** A valid cluster file with all values filled in: pure data, without secrets. */
 export interface ClusterSpec {
   readonly name: string;
@@ -165,6 +175,8 @@ export interface ClusterSpec {
   readonly groupRollouts?: Readonly<Record<string, Partial<RolloutSpec>>> | undefined;
   /** Absent in the journal's copy. */
   readonly backup?: BackupSpec | undefined;
+  /** Absent unless the file has it. */
+  readonly watch?: WatchSpec | undefined;
   readonly protect: boolean;
   /** The names of the groups, in the order of the file; groups may be empty. */
   readonly groups: readonly string[];

@@ -54,7 +54,7 @@ export type SwarmContext = EngineContext & Pick<ClusterContext, "journal" | "spe
 export type SwarmChanger = SwarmContext & Pick<ClusterContext, "journal" | "lock" | "unlockKeys">;
 
 /** Sees the whole cluster and changes what runs: the machines at their providers, and the swarm. */
-export type LiveCluster = SwarmChanger & Pick<ClusterContext, "fleet" | "id">;
+export type LiveCluster = SwarmChanger & Pick<ClusterContext, "fleet" | "id" | "knownHosts">;
 
 /** Asks providers about the machines of the cluster file, in their own terms. */
 export type ProviderScope = Pick<ClusterContext, "authorizedKeys" | "deps" | "fleet" | "id" | "journal" | "spec">;

@@ -14,6 +14,10 @@ export interface KnownHosts {
   bootstrapKeysOf(alias: string): Promise<readonly string[]>;
   /** Makes these the only keys of the alias. @throws BeltError `internal` for an invalid public key. */
   pin(alias: string, keys: readonly string[], bootstrapKeys?: readonly string[]): Promise<void>;
+  /** Makes this the only key of the alias, and notes the id of the machine that has it. */
+  pinFor(alias: string, id: string, key: string): Promise<void>;
+  /** The id of the machine that the alias is pinned for, if that was noted. */
+  idOf(alias: string): Promise<string | undefined>;
   /** Removes all keys of the alias, if there are any. */
   forget(alias: string): Promise<void>;
 }
@@ -48,6 +52,8 @@ export function openKnownHosts(file: string): KnownHosts {
     bootstrapKeysOf: async (alias) =>
       (await entriesOf(alias)).flatMap(({ key, isBootstrap }) => (isBootstrap ? [key] : [])),
     pin: change,
+    pinFor: (alias, id, key) => changes.add([[alias, [{ ...entryOf(alias, key, false), id }]]]),
+    idOf: async (alias) => (await entriesOf(alias))[0]?.id,
     forget: (alias) => change(alias, []),
   };
 }
@@ -60,6 +66,7 @@ interface Entry {
   readonly hosts: readonly string[];
   readonly key: string;
   readonly isBootstrap: boolean;
+  readonly id?: string | undefined;
 }
 
 /** The comment of a bootstrap key. */
@@ -72,11 +79,12 @@ function parseLines(text: string): readonly Line[] {
     const key = /^[#@|]/.test(hosts) ? undefined : parsePublicKey(rest);
     if (!key) return [{ kind: "other", text: line }];
     const isBootstrap = key.comment === bootstrapMark;
-    return [{ kind: "entry", hosts: hosts.split(","), key: publicKeyLine(key), isBootstrap }];
+    const id = /^machine=(.+)$/.exec(key.comment ?? "")?.[1];
+    return [{ kind: "entry", hosts: hosts.split(","), key: publicKeyLine(key), isBootstrap, id }];
   });
 }
 
-function entryOf(alias: string, keyText: string, isBootstrap: boolean): Line {
+function entryOf(alias: string, keyText: string, isBootstrap: boolean): Entry {
   const key = parsePublicKey(keyText);
   if (!key || !/^[A-Za-z0-9][A-Za-z0-9._:-]*$/.test(alias))
     throw new BeltError("internal", `cannot pin the host key of ${alias}: ${key ? "bad name" : "not a public key"}`);
@@ -95,6 +103,7 @@ function textOf(lines: readonly Line[]): string {
   return lines.map((line) => `${line.kind === "entry" ? entryText(line) : line.text}\n`).join("");
 }
 
-function entryText({ hosts, key, isBootstrap }: Entry): string {
+function entryText({ hosts, key, isBootstrap, id }: Entry): string {
+  if (id !== undefined) return `${hosts.join(",")} ${key} machine=${id.replace(/[\r\n]/g, "")}`;
   return `${hosts.join(",")} ${key}${isBootstrap ? ` ${bootstrapMark}` : ""}`;
 }

@@ -59,6 +59,13 @@ const schema = z.object({
   drain: z
     .object({ how: z.enum(["evacuate", "at-once"]).default("evacuate"), localVolumes: z.enum(["keep", "move"]) })
     .default({ how: "evacuate", localVolumes: "keep" }),
+  watch: z
+    .object({
+      restartAfterMs: z.number(),
+      replaceAfterMs: z.number(),
+      heal: z.record(z.string(), z.enum(["off", "restart", "replace"])),
+    })
+    .optional(),
   protect: z.boolean(),
   groups: z.array(z.string()).default([]),
   machines: z.array(

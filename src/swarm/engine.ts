@@ -356,6 +356,26 @@ export interface EngineServices {
   replaceSpec(service: ServiceSpecs, spec: RawObject | "previous", signal: AbortSignal): Promise<void>;
 }
 
+/** One config of the swarm. */
+export interface SwarmConfig {
+  readonly id: string;
+  readonly version: number;
+  readonly name: string;
+  readonly labels: Readonly<Record<string, string>>;
+  readonly data: Uint8Array;
+}
+
+/** The swarm's configs. Needs a manager. */
+export interface EngineConfigs {
+  /** Those with a label: `key`, or `key=value`. */
+  list(label: string, signal: AbortSignal): Promise<readonly SwarmConfig[]>;
+  create(config: Pick<SwarmConfig, "name" | "labels" | "data">, signal: AbortSignal): Promise<void>;
+  /** @throws BeltError `engine.conflict` if it was changed since it was read. */
+  setLabels(config: SwarmConfig, labels: SwarmConfig["labels"], signal: AbortSignal): Promise<void>;
+  /** Also succeeds if it is already removed. */
+  remove(id: string, signal: AbortSignal): Promise<void>;
+}
+
 /**
  * One engine's API by subject, over any stream that reaches it. Callers take the subjects that they use. The API version is
  * negotiated at the first call, never pinned.
@@ -369,5 +389,6 @@ export interface Engine extends AsyncDisposable {
   readonly nodes: EngineNodes;
   readonly tasks: EngineTasks;
   readonly services: EngineServices;
+  readonly configs: EngineConfigs;
   readonly storage: EngineStorage;
 }

@@ -107,6 +107,8 @@ export type ErrorCode =
    * Fix: Run belt in that cluster's folder, choose another name, or add `--allow-same-name`.
    */
   | "guard.namesake"
+  /** The watcher could not deliver an alert, and tries again in its next round. Fix: Check `watch.notify` in the cluster file. */
+  | "watch.alert"
   /**
    * The provider's API does not answer, is busy, or limits the rate of calls.
    * Fix: Run the command again in a few minutes.

@@ -244,6 +244,14 @@ export function fakeCluster(given: ClusterChange = {}): Cluster {
       ...backups,
     },
     keys: { ...fakeKeys, ...keys },
+    watch: {
+      run: unscripted("run"),
+      status: unscripted("status"),
+      pause: unscripted("pause"),
+      resume: unscripted("resume"),
+      otherRevision: async () => undefined,
+      ...change.watch,
+    },
   };
 }
 

@@ -18,7 +18,19 @@ import type { SpecProblem } from "../types.ts";
 
 /** Checks for settings that conflict with each other: address pools, and the engine's version with its source. */
 export function checkSettings(tree: MapTree): readonly SpecProblem[] {
-  return [...checkPools(tree), ...checkEngine(tree)];
+  return [...checkPools(tree), ...checkEngine(tree), ...checkHealing(tree)];
+}
+
+function checkHealing(tree: MapTree): readonly SpecProblem[] {
+  return groupNames(tree).flatMap((name) => {
+    const at = (key: string) => lookUp(tree, ["groups", name, key]);
+    const problem = (message: string) => [problemIn(tree, ["groups", name, "heal"], message)];
+    if (at("heal") === undefined) return [];
+    if (lookUp(tree, ["watch"]) === undefined) return problem("has no effect without a watcher: add watch: {}");
+    if (["none", "bare"].includes(textOf(at("role")) ?? "")) return problem("only managers and workers are healed");
+    const isReplaced = textOf(at("heal")) === "replace" && at("hosts") !== undefined;
+    return isReplaced ? problem("existing hosts cannot be replaced: use restart") : [];
+  });
 }
 
 const POOLS: Path = ["swarm", "addressPools"];

@@ -34,6 +34,7 @@ export function toSpec(
     rebalance: file.rebalance,
     ...rolloutsOf(file),
     ...(file.backup && { backup: backupOf(file.backup) }),
+    ...(file.watch && { watch: watchOf(file.watch, file) }),
     protect: file.protect,
     groups: Object.keys(file.groups),
     machines: Object.entries(file.groups).flatMap(([name, group]) => machinesOf(name, group, file)),
@@ -77,6 +78,18 @@ function rolloutsOf({ rollout, groups }: ClusterFile): Pick<ClusterSpec, "rollou
 function rolloutOf({ hold, ...rollout }: NonNullable<ClusterFile["rollout"]>): Partial<RolloutSpec> {
   const written = Object.entries(rollout).filter(([, value]) => value !== undefined);
   return { ...Object.fromEntries(written), ...(hold === undefined ? {} : { holdMs: parseDurationMs(hold) ?? 0 }) };
+}
+
+function watchOf(
+  { restartAfter, replaceAfter, notify: { webhook, command } }: NonNullable<ClusterFile["watch"]>,
+  { groups }: ClusterFile,
+): ClusterSpec["watch"] {
+  return {
+    restartAfterMs: parseDurationMs(restartAfter) ?? 0,
+    replaceAfterMs: parseDurationMs(replaceAfter) ?? 0,
+    heal: Object.fromEntries(Object.entries(groups).map(([name, { heal = "restart" }]) => [name, heal])),
+    notify: { webhook: webhook ? new Secret(webhook) : undefined, command },
+  };
 }
 
 function backupOf({ every, ...backup }: NonNullable<ClusterFile["backup"]>): ClusterSpec["backup"] {

@@ -18,6 +18,7 @@ import {
   userName,
   zone,
 } from "./schema-parts.ts";
+import { heal, watch } from "./watch.ts";
 
 const labels = z.record(labelKey, z.string());
 
@@ -212,6 +213,11 @@ const group = z.strictObject({
   labels: labels.default({}).describe("Labels put on each node, for placement constraints."),
   host: hostSettings.optional().describe("The hosts of this group, in addition to the cluster's own host settings."),
   rollout: rollout.optional().describe("How this group's machines are upgraded, where it differs from the cluster's."),
+  heal: heal
+    .optional()
+    .describe(
+      "What belt watch does for these nodes: restart also recreates machines that are gone, but never destroys one. Default: restart.",
+    ),
   overrides: z
     .record(z.string(), override)
     .default({})
@@ -246,6 +252,9 @@ export const clusterFile = z.strictObject({
     ),
   rollout: rollout.optional().describe("How machines are upgraded; managers are always upgraded one at a time."),
   backup: backup.optional().describe("Where belt backup keeps the cluster's backups, and how often one is made."),
+  watch: watch
+    .optional()
+    .describe("Lets belt watch heal the cluster. Commands then keep the applied file in the swarm."),
   protect: z.boolean().default(false).describe("Whether `belt down` refuses to remove this cluster."),
   groups: z
     .record(label, group)

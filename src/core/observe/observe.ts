@@ -10,7 +10,7 @@ import { copiesAmong, isLeftBehind, nodesByMachine, queryDoubtful } from "./iden
 import { whenNodesKnown } from "./known-nodes.ts";
 import { type Leader, leaderIn } from "./leader.ts";
 import type { MachineView, Observed, OwnWord, WantedMake } from "./observed.ts";
-import { querySwarm, type SwarmAnswer } from "./query-swarm.ts";
+import { querySwarm, readingDeadlineMs, type SwarmAnswer } from "./query-swarm.ts";
 
 /** Observes the cluster: the providers' machines joined with the swarm's nodes. `deadlineMs` is for each manager's answer. */
 export async function observe(
@@ -47,6 +47,7 @@ async function observeWithAnswer(
     : { kind: "none", why: "the swarm was not asked", trouble: { kind: "silent" } };
   if (answer.kind === "answered") await context.lock.meet(answer.by.engine, signal, answer.swarm);
   const nodes = answer.kind === "answered" ? answer.nodes : undefined;
+  if (context.spec.watch) await shareHostKeys(context, machines, withSwarm ? (nodes ?? []) : undefined, signal);
   const words = nodes ? await queryDoubtful(context, [...machines.values()], nodes, signal, deadlineMs) : undefined;
   const seen = { ...(await observedFrom(context, machines, { nodes, words })), at, timeoutMs: deadlineMs };
   const swarmKnown = context.journal.state.swarmId !== undefined;
@@ -54,6 +55,23 @@ async function observeWithAnswer(
     return { answer, observed: { ...seen, by: answer.by.machine.name, swarmKnown, swarm: answer.swarm.settings } };
   const swarmless = !swarmKnown && context.spec.machines.every(({ role }) => role !== "manager");
   return { answer, observed: { ...seen, swarmError: answer.why, trouble: answer.trouble, swarmKnown, swarmless } };
+}
+
+/** Pins the keys of machines that others have made. Without `nodes`, the managers are asked only if a key is missing here. */
+async function shareHostKeys(
+  context: LiveCluster,
+  machines: ReadonlyMap<string, Machine>,
+  nodes: readonly SwarmNode[] | undefined,
+  signal: AbortSignal,
+): Promise<void> {
+  const { learnHostKeys, unpinned } = await import("../shared/host-keys.ts");
+  const all = [...machines.values()];
+  if (nodes) return await learnHostKeys(context, all, nodes);
+  const strangers = await unpinned(context, all);
+  if (strangers.length === 0) return;
+  const known = new Map([...machines].filter(([, machine]) => !strangers.includes(machine)));
+  const answer = await querySwarm(context, known, signal, readingDeadlineMs);
+  if (answer.kind === "answered") await learnHostKeys(context, all, answer.nodes);
 }
 
 /** {@link observe}, once the managers know the state of all running machines' nodes again: for choosing among them. */

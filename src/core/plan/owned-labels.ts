@@ -10,6 +10,15 @@ export const cordonLabel = "belt.aside";
 /** The label that stores which label keys came from the cluster file, so that they can be removed when the file drops them. */
 export const ownedKeysLabel = "belt.labels";
 
+/** The label with the host key of a node's machine, in a watched cluster: any operator can log in to what another has made. */
+export const hostKeyLabel = "belt.host-key";
+
+/** The label of a node that an operator has powered off, in a watched cluster. */
+export const stoppedLabel = "belt.stopped";
+
+/** The label of a dead node that the watcher has drained, so that its successor takes no tasks. */
+export const lostLabel = "belt.lost";
+
 /** A node as far as a command changes it for a moment. */
 type Cordon = Pick<SwarmNode, "availability" | "labels">;
 

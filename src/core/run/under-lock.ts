@@ -8,6 +8,7 @@ import type { Outcome } from "../../state/result.ts";
 import { storedDescription } from "../../state/stored-spec.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { makeFolder } from "../../util/fs/files.ts";
+import { pathExists } from "../../util/fs/host-files.ts";
 import { type ClusterContext, emit } from "../context.ts";
 import { type EditedFile, invert, withEdited, writeEdited } from "./file-edit.ts";
 import { forgetInterrupted, noteInterrupted, refuseHalfRestored } from "./interrupted.ts";
@@ -29,6 +30,10 @@ export interface ChangeCommand {
   readonly appliesFile?: boolean;
   /** Whether it does only a part of the command's work, and so does not complete an interrupted one. */
   readonly isPartial?: boolean;
+  /** Whether the swarm must confirm the lock right before each change at a provider, which knows nothing of it. */
+  readonly isFenced?: boolean;
+  /** The digest of another operator's cluster file that this one may replace. */
+  readonly replacesRevision?: string | undefined;
   /** Whether it completes an interrupted restore. */
   readonly endsRestore?: boolean;
   /** Whether it removes the cluster with its journal. That works without the keys, on a full disk, and in the middle of a restore. */
@@ -64,6 +69,7 @@ export async function underLock(before: ClusterContext, operation: ChangeCommand
   const { username: user, hostname: host, typed } = context.deps;
   const claim = { command: `belt ${command}`, typed, after: context.journal.state.fence };
   await using lock = await takeClusterLock(context.lock.place, claim, context.deps, takesAway);
+  if (operation.isFenced) lock.fenceProviders();
   context.lock.hold(lock);
   const opened = context.journal.state.clusterId;
   await context.journal.reload(); // no other command writes while we hold the lock
@@ -83,8 +89,18 @@ export async function underLock(before: ClusterContext, operation: ChangeCommand
     source: sourceName(context),
   });
   let isFileChanged = false;
+  let isUnshared = false;
+  /** Watchers follow the file from before the first change, so that they do not undo what a killed command has begun. */
+  const share = async (described: ClusterContext, edited?: string): Promise<void> => {
+    const isWatched = described.spec.watch !== undefined;
+    if (!(appliesFile || file) || !(isWatched || (await pathExists(context.folder.revision)))) return;
+    const { shareRevision } = await import("../shared/revision.ts");
+    isUnshared = !(await shareRevision(before, { edited, isWatched, replaces: operation.replacesRevision }, signal));
+  };
+  const edited = file?.change.after || undefined;
   try {
     const save = async (): Promise<void> => {
+      await share(context, edited);
       await remember(context, operation);
       if (!file) return;
       // The swarm may refuse its lock only now: then the file must not have changed either.
@@ -99,8 +115,12 @@ export async function underLock(before: ClusterContext, operation: ChangeCommand
       isFileChanged = false;
       emit(context, { event: "note", message: `nothing was changed, so ${sourceName(context)} is as it was before` });
       await begin({ ...context, spec: before.spec });
+      await share(before);
     };
     const outcome = await work({ context, save, takeBack, signal: AbortSignal.any([signal, lock.lost]) });
+    // The swarm is new, or has just come back.
+    if (isUnshared && (outcome.kind === "done" || outcome.kind === "partial"))
+      await share(context, isFileChanged ? edited : undefined);
     const isDone = outcome.kind === "done" || outcome.kind === "unchanged";
     if (isDone && !endsCluster && !operation.isPartial) await forgetInterrupted(context.journal, command);
     return outcome;

@@ -209,12 +209,13 @@ async function settingsOf(
 }
 
 async function reachBooting(
-  context: Pick<ClusterContext, "deps" | "folder" | "journal" | "knownHosts" | "sessions">,
+  context: Pick<ClusterContext, "deps" | "folder" | "journal" | "knownHosts" | "sessions" | "spec">,
   machine: Machine,
   signal: AbortSignal,
 ): Promise<PhaseResult & { session: Session }> {
   const session = await context.sessions.open(machine, bootDeadlineMs, signal);
   const reached = await ownHostKey(context, session, signal);
+  if (context.spec.watch) await context.knownHosts.pinFor(machine.name, machine.id, reached.session.connection.hostKey);
   const changed = await letOperatorsIn(context, reached.session.connection, signal);
   return changed ? { ...reached, effect: "changed" } : reached;
 }

@@ -84,6 +84,7 @@ async function forget({ folder, home, spec, journal, deps }: ClusterContext): Pr
     folder.keys,
     folder.knownHosts,
     folder.activeNode,
+    folder.revision,
     folder.log,
     folder.operators,
     folder.providers,

@@ -20,7 +20,7 @@ type Context = Pick<ClusterContext, "deps" | "folder" | "sessions">;
 /** Something that is wrong with a cluster now, or that could not be asked. */
 export interface Condition extends Finding {
   readonly kind: "problem" | "warning" | "unknown";
-  readonly name: "managers" | "nodes" | "services" | "disks" | "certificates" | "backup";
+  readonly name: "managers" | "nodes" | "services" | "disks" | "certificates" | "backup" | "watcher";
 }
 
 /** How much is asked for a cluster's health. */

@@ -9,9 +9,12 @@ import type { NetworksByMachine } from "../../core/plan/address-pools.ts";
 import {
   availabilityToSet,
   cordonLabel,
+  hostKeyLabel,
   inheritedLabels,
   keysToDrop,
   labelsFor,
+  lostLabel,
+  stoppedLabel,
 } from "../../core/plan/owned-labels.ts";
 import { canLead, until } from "../../core/run/node-wait.ts";
 import type { PhaseResult, RunResults } from "../../core/run/results.ts";
@@ -221,6 +224,11 @@ async function join(entry: Entry, leader: Leader, signal: AbortSignal, before?: 
   const local = isSettled ? before : (await session.engine.info(signal)).swarm;
   if (node.role === "manager" && local.state === "inactive") requireRoom(node.name, entry.facts.freeDiskMiB);
   if (node.role === "manager" && local.state !== "active") await entry.guardManager(node.name, leader.engine);
+  // Otherwise tasks would start on it before it takes over the availability of the node that was lost.
+  const nodes = context.spec.watch && local.state === "inactive" ? await leader.engine.nodes.list(signal) : [];
+  const isAfterLoss = nodes.some(
+    ({ hostname, labels, availability }) => hostname === node.name && lostLabel in labels && availability === "drain",
+  );
   const enter = () =>
     joinSwarm(
       {
@@ -231,6 +239,7 @@ async function join(entry: Entry, leader: Leader, signal: AbortSignal, before?: 
         request: {
           ...addressesOf(entry),
           managers: [leader.address],
+          ...(isAfterLoss && { availability: "drain" }),
         },
         swarmId: state.swarmId,
         canRecover: entry.canRecover,
@@ -260,8 +269,9 @@ async function label(entry: Entry, leader: Leader, nodeId: string, signal: Abort
     await restoreSpecsFor(context, { manager: leader.engine, node: { id: nodeId, hostname: node.name } }, signal);
   const { zone } = session.machine;
   const inherited = before && { ...inheritedLabels(before), ...present?.labels };
-  const labels = { ...inherited, ...labelsFor(node, present, { zone, settings: entry.settings }) };
-  const ownedLabelKeys = present ? [...keysToDrop(node, present), cordonLabel] : [];
+  const hostKey = context.spec.watch && { [hostKeyLabel]: session.connection.hostKey };
+  const labels = { ...inherited, ...hostKey, ...labelsFor(node, present, { zone, settings: entry.settings }) };
+  const ownedLabelKeys = present ? [...keysToDrop(node, present), cordonLabel, stoppedLabel] : [];
   const settings = { machineId, labels, ownedLabelKeys, availability };
   const apply = () => applyNodeSettings(leader.engine, nodeId, settings, signal);
   const isSo = present !== undefined && hasNodeSettings(present, settings);

@@ -39,6 +39,9 @@ export async function leaveAll(
   signal: AbortSignal,
 ): Promise<boolean> {
   const answer = await checkSwarmLock(context, machines, signal);
+  // First, or a watcher would recreate what is removed.
+  if (context.spec.watch && answer?.kind === "answered")
+    await (await import("../../core/shared/record.ts")).withdrawShared(answer.by.engine, signal);
   const staying = new Map([...machines].filter(([, { given }]) => given?.taken === false));
   let manager: Engine | undefined;
   if (staying.size > 0 && answer?.kind === "answered") {

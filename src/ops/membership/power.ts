@@ -3,6 +3,7 @@ import { managerNow } from "../../core/observe/manager-client.ts";
 import { observe } from "../../core/observe/observe.ts";
 import type { Observed } from "../../core/observe/observed.ts";
 import { enforce, judgeChange } from "../../core/plan/guards.ts";
+import { stoppedLabel } from "../../core/plan/owned-labels.ts";
 import { type PresentView, pickViews } from "../../core/plan/pick.ts";
 import { keepLockBeyond } from "../../core/run/check-swarm-lock.ts";
 import { conclude } from "../../core/run/outcome.ts";
@@ -49,10 +50,18 @@ export async function changePower(
     enforce(judgeChange(action, targets, observed), acceptNoSpare);
     if (!moveLocalVolumes) await guardStop(context, { observed, targets }, signal);
     await keepLockBeyond(context, targets, observed, signal);
+    await markStopped(context, observed.nodes ? targets.flatMap(({ node }) => node ?? []) : [], signal);
   }
   const results = new RunResults(context);
   const done = await powerAll(context, { action, targets, observed, results }, signal);
   return conclude(context, results, done, quoteCommand(["belt", action, compressNames([...results.failed])]));
+}
+
+/** Tells watchers to leave these nodes alone. They remove the mark once a node is ready again, and so does `up`. */
+async function markStopped(context: LiveCluster, nodes: readonly SwarmNode[], signal: AbortSignal): Promise<void> {
+  if (!context.spec.watch || nodes.length === 0) return;
+  const marked = ({ labels }: SwarmNode) => ({ labels: { ...labels, [stoppedLabel]: context.deps.username } });
+  await changeEach(context, { manager: await managerNow(context, signal), nodes }, marked, signal);
 }
 
 /** Changes the power of these machines, and returns those that did not fail. Failures go to the results. */

@@ -31,6 +31,8 @@ export interface ClusterFolder {
   /** The cluster file, if the user did not provide one. */
   readonly ownFile: string;
   readonly activeNode: string;
+  /** The digest of the cluster file that was last applied from here, if the cluster is watched. */
+  readonly revision: string;
   /** The logs of the commands that changed it. */
   readonly log: string;
   /** The operators with their own access. */
@@ -91,6 +93,7 @@ export function clusterFolder(home: Home, name: string): ClusterFolder {
     clientCertificates: path.join(folder, "keys", "client"),
     ownFile: path.join(folder, "cluster.yml"),
     log: path.join(folder, "log"),
+    revision: path.join(folder, "revision"),
     activeNode: path.join(folder, "active-node"),
     operators: path.join(folder, "operators.json"),
     providers: path.join(folder, "providers"),

@@ -38,6 +38,8 @@ export interface Writer {
     readonly number: number;
     /** @throws BeltError `guard.lock` if another command has taken the lock: nothing more may be done. */
     assertHeld(): Promise<void>;
+    /** @throws BeltError `guard.lock` if the work of an intent must not begin. */
+    confirm?(intent: Pick<OpenIntent, "operation">): Promise<void>;
     /** Called before the work of each intent. `isManager` tells whether the cluster file has it on a manager. */
     intends?(intent: Pick<OpenIntent, "on" | "operation">, isManager: () => boolean): void;
   };
@@ -154,6 +156,7 @@ class StoredJournal implements Journal {
     const seq = this.#seq;
     await this.record({ kind: "intent", seq, operation, on });
     await this.#assertHeld(); // the process may have been suspended while it waited for the disk
+    await this.#writer?.fence.confirm?.({ operation });
     this.#writer?.fence.intends?.({ operation, on }, () => machineIn(this.state.spec, on)?.role === "manager");
     return (error) =>
       this.record({ kind: "outcome", seq, ok: error === undefined, detail: error === undefined ? "" : codeOf(error) });

@@ -96,6 +96,7 @@ export class ClusterLock implements Lock {
   /** Known managers of the swarm, the most recent one last. Some may have been demoted since. */
   readonly #managers = new Map<string, Engine>();
   #isStrict: boolean;
+  #isFenced = false;
   /** Whether this command has started the swarm, perhaps from a state with somebody's lease in it. */
   #hasStartedSwarm = false;
   /** The version of the swarm's cluster object when this command first looked. */
@@ -144,9 +145,24 @@ export class ClusterLock implements Lock {
     this.#renewed = undefined;
   }
 
+  /** From now on, nothing is changed at a provider unless the swarm has just renewed the lease. */
+  fenceProviders(): void {
+    this.#isFenced = true;
+  }
+
+  /** Called before the work of each intent. @throws BeltError `guard.lock` */
+  async confirm({ operation }: Pick<OpenIntent, "operation">): Promise<void> {
+    if (!this.#isFenced || !["share", "create", "power", "remove"].includes(operation)) return;
+    await this.#renewing?.catch(() => {});
+    await this.#write(this.#ended.signal).catch((error: unknown) => {
+      throw this.#end(`the swarm does not confirm the lock: ${messageOf(error)}`, error);
+    });
+  }
+
   /** Learns what the command is about to do. One that switches off a manager, or removes the last, must outlast the outage. */
   intends({ operation, on }: Pick<OpenIntent, "on" | "operation">, isManager: () => boolean): void {
     if (operation === "init") this.#hasStartedSwarm = true;
+    if (this.#isFenced) return;
     const isKnown = this.#managers.has(on);
     if ((operation === "power" || operation === "resize") && (isKnown || isManager())) this.#isStrict = false;
     if ((operation === "leave" || operation === "remove") && isKnown && this.#managers.size === 1)

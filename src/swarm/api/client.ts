@@ -1,5 +1,6 @@
 import type { Engine } from "../engine.ts";
 import { EngineCalls, type EngineOptions } from "./calls.ts";
+import { configsOf } from "./configs.ts";
 import { infoSchema, versionSchema } from "./info.ts";
 import { nodesOf } from "./nodes.ts";
 import { servicesOf } from "./services.ts";
@@ -21,6 +22,7 @@ export function openEngine(options: EngineOptions): Engine {
     nodes: nodesOf(calls),
     tasks: tasksOf(calls),
     services: servicesOf(calls),
+    configs: configsOf(calls),
     storage: storageOf(calls),
     [Symbol.asyncDispose]: () => calls[Symbol.asyncDispose](),
   };

@@ -77,6 +77,13 @@ export function read(state: Simulation, call: Call): unknown {
       return key ? nodeBody(nodeIn(swarm, key), call) : swarm.nodes.map((node) => nodeBody(node, call));
     case "services":
       return key ? serviceBody(key, serviceIn(swarm, key)) : servicesBody(swarm);
+    case "configs": {
+      const [wanted = "", value] = (JSON.parse(query.get("filters") ?? "{}").label?.[0] ?? "").split("=");
+      const has = (labels) => wanted === "" || (wanted in labels && (value ?? labels[wanted]) === labels[wanted]);
+      return Object.entries(swarm.configs ?? {}).flatMap(([ID, { version, spec }]) =>
+        has(spec["Labels"]) ? [{ ID, Version: { Index: version }, Spec: spec }] : [],
+      );
+    }
     case "tasks": {
       const { node, service, "desired-state": desired } = JSON.parse(query.get("filters") ?? "{}");
       const matches = (task: Task): boolean =>
@@ -96,6 +103,7 @@ export function write<S extends Simulation>(state: S, call: Call): Written<S> {
   const [, subject, key = ""] = path.split("/");
   if (subject === "nodes") return method === "DELETE" ? removeNode(state, call, key) : updateNode(state, call, key);
   if (subject === "services") return updateService(state, call, key);
+  if (subject === "configs") return writeConfig(state, call, key);
   const action = subject === "swarm" && { init, join, leave, unlock, update: updateSwarm }[key];
   if (!action) throw new Error(`the simulated swarm has no ${method} ${path}`);
   return action(state, call);
@@ -246,6 +254,19 @@ function updateService<S extends Simulation>(state: S, { name, query, body }: Ca
   return { state: withSwarm(state, id, { services }), event: `update service ${before.spec["Name"]}` };
 }
 
+function writeConfig<S extends Simulation>(state: S, { name, method, query, body }: Call, key: string): Written<S> {
+  const { id, swarm } = managed(state, name);
+  const spec = Object(body);
+  const configId = key === "create" ? `id-${spec.Name}` : key;
+  const { [configId]: before, ...others } = swarm.configs ?? {};
+  if (key === "create" && before) throw new Refused(409, `config ${spec.Name} already exists`);
+  if (key !== "create" && !before) throw new Refused(404, `config ${key} not found`);
+  if (method === "DELETE") return { state: withSwarm(state, id, { configs: others }) };
+  if (before && query.get("version") !== String(before.version)) throw outOfSequence();
+  const configs = { ...others, [configId]: { version: (before?.version ?? 0) + 1, spec } };
+  return { state: withSwarm(state, id, { configs }), body: { ID: configId } };
+}
+
 function managed({ machines, swarms }: Simulation, name: string): { readonly id: string; readonly swarm: Swarm } {
   const { local, swarmId: id = "" } = machines[name] ?? {};
   if (!local?.isManager || !swarms[id]) throw new Refused(503, "This node is not a swarm manager.");
@@ -328,5 +349,15 @@ function servicesBody({ services = {}, tasks = [] }: Swarm): readonly RawObject[
 
 function taskBody({ id, serviceId, slot, nodeId, template, desired, state, error, sinceMs }: Task): RawObject {
   const Status = { State: state, Err: error, Timestamp: new Date(sinceMs).toISOString() };
-  return { ID: id, ServiceID: serviceId, Slot: slot, NodeID: nodeId, Spec: template, DesiredState: desired, Status };
+  const CreatedAt = new Date(Number(id.replace(/\D/g, ""))).toISOString(); // only their order is modeled
+  return {
+    ID: id,
+    CreatedAt,
+    ServiceID: serviceId,
+    Slot: slot,
+    NodeID: nodeId,
+    Spec: template,
+    DesiredState: desired,
+    Status,
+  };
 }

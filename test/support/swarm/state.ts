@@ -49,6 +49,8 @@ export interface Swarm {
   readonly tasks?: readonly Task[];
   /** How many tasks it ever had, which numbers the next one. */
   readonly taskCount?: number;
+  /** By id, in the words of the API. */
+  readonly configs?: Readonly<Record<string, { readonly version: number; readonly spec: RawObject }>>;
   readonly behaviors?: readonly Behavior[];
 }
 

@@ -86,8 +86,6 @@ function get(world: World, call: Call): unknown {
   switch (call.path) {
     case "/secrets":
       return (world.secrets ?? []).map((Name) => ({ ID: `id-of-${Name}`, Spec: { Name } }));
-    case "/configs":
-      return [];
     case "/networks":
       return [
         { Id: "id-ingress", Name: "ingress", Options: { "com.docker.network.driver.overlay.vxlanid_list": "4096" } },

@@ -1,5 +1,6 @@
 import type { Cluster } from "../../../api/types.ts";
 import type { Change, Plan } from "../../../core/plan/planned.ts";
+import type { OtherRevision } from "../../../core/shared/revision.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { count } from "../../arguments/units.ts";
 import type { Call } from "../../command.ts";
@@ -7,6 +8,7 @@ import type { CliContext } from "../../context.ts";
 import { confirmGuard } from "../../named-work.ts";
 import { say } from "../../output.ts";
 import { canAsk, confirm } from "../../prompts/prompt.ts";
+import { lineDiff } from "../../render/file-change.ts";
 import { guardLines, upTimeLines } from "../../render/forecast.ts";
 import { changesText } from "../../render/plan.ts";
 
@@ -58,6 +60,14 @@ export async function approveRestarts(
   const engines = count(names.length, "engine");
   const text = names.length === 1 ? `Restart the engine of ${names[0]}?` : `Restart ${engines} one after another?`;
   return await confirm(context, { text, what: `restarting ${engines}` });
+}
+
+/** Shows how the file differs from one that another operator has applied since, and asks. */
+export async function approveRevision(context: CliContext, { by, at, text, ownText }: OtherRevision): Promise<boolean> {
+  say(context, `${by} applied another cluster file at ${at}, and yours is not based on it.`);
+  const same = "The text is the same, but its variables or the files that it names differ.";
+  if (text !== undefined) say(context, lineDiff(text, ownText).trimEnd() || same);
+  return await confirm(context, { text: "Replace it with yours?", what: "replacing the applied cluster file" });
 }
 
 /** Asks about new machines and hosts. */

@@ -22,7 +22,14 @@ import { printJson, printText, say } from "../../output.ts";
 import { type Performed, perform } from "../../perform.ts";
 import { meetRequirements } from "../../prompts/requirements.ts";
 import { findingsText, planText } from "../../render/plan.ts";
-import { approveCreations, approveName, approveRemovals, approveRestarts, refuseBlocked } from "./approve.ts";
+import {
+  approveCreations,
+  approveName,
+  approveRemovals,
+  approveRestarts,
+  approveRevision,
+  refuseBlocked,
+} from "./approve.ts";
 import { describeCluster, readPlanFile } from "./plan.ts";
 
 /** The one command: from a cluster file, or from nothing, to a verified swarm. */
@@ -93,13 +100,18 @@ async function bringUp(
   if (left.length > 0) say(context, findingsText(left, context.io.columns).trimEnd());
   const saved = file === undefined ? undefined : await readPlanFile(context, file, cluster, plan);
   refuseBlocked(plan);
+  const other = cluster.spec.watch && (await cluster.watch.otherRevision(context.signal));
+  if (other && !(await approveRevision(context, other))) return exitCodes.declined;
   const agreement = saved ?? (await ask(context, cluster, plan));
   if (!agreement) return exitCodes.declined;
   if (call.flag("--accept-new")) await acceptNewKeys(context, cluster, description, plan);
 
   const followsPlan = plan.changes.length === 0 && (plan.swarmError === undefined || plan.swarm.kind === "none");
   const options = { ...agreed(call), allowBadEngine: overrides.allowBadEngine, outsideWindow: call.flag("--now") };
-  const outcome = await cluster.up({ ...options, agreed: agreement, allowSameName: true, followsPlan }, context.signal);
+  const outcome = await cluster.up(
+    { ...options, agreed: agreement, allowSameName: true, followsPlan, replacesRevision: other?.digest },
+    context.signal,
+  );
   const except = left.length === 0 ? "" : `, except for ${compressNames(left.map(({ name }) => name))}`;
   return {
     outcome,

@@ -41,8 +41,8 @@ async function checkCluster(context: CliContext): Promise<readonly Finding[]> {
     const blockers = await cluster.blockers(observed, context.signal);
     const examined = await cluster.examine(observed, context.signal);
     // The examination covers the rest of the cluster's health, in more depth.
-    const conditions = (await cluster.health(observed, {}, context.signal)).filter(
-      ({ name }) => name === "services" || name === "backup",
+    const conditions = (await cluster.health(observed, {}, context.signal)).filter(({ name }) =>
+      ["services", "backup", "watcher"].includes(name),
     );
     const name = `cluster ${cluster.name}`;
     return [

@@ -1,0 +1,103 @@
+import { type ClusterContext, machinesByName } from "../core/context.ts";
+import { leaderAmong } from "../core/observe/leader.ts";
+import { livingWatchers, readRecord, type SharedRecord, updateRecord } from "../core/shared/record.ts";
+import { type OtherRevision, otherRevision, specOf } from "../core/shared/revision.ts";
+import { Watcher, type WatchOptions } from "../ops/watch/watcher.ts";
+import { requireAuthority } from "../state/keys/keys.ts";
+import { BeltError } from "../util/errors.ts";
+import { serveText } from "../util/net/serve-text.ts";
+import { health } from "./health.ts";
+
+/** What the swarm knows of its watchers. */
+export interface WatchStatus {
+  /** Who applied the cluster file that they follow, and when. */
+  readonly revision: { readonly by: string; readonly at: string };
+  readonly pausedBy: string | undefined;
+  /** Those of the last day, with the age of their heartbeat in milliseconds. */
+  readonly watchers: readonly { readonly who: string; readonly ageMs: number; readonly isAlive: boolean }[];
+  /** The repairs that were begun on machines that are not well again. */
+  readonly tries: readonly { readonly machine: string; readonly restarts: number; readonly creates: number }[];
+  /** The conditions that were alerted and have not ended. */
+  readonly alerts: readonly string[];
+}
+
+/** The watcher of a cluster whose file has `watch`. Without that, all but `otherRevision` throw BeltError `usage.invalid`. */
+export interface Watch {
+  /** Heals the cluster until the signal aborts, and then rejects with its reason. */
+  run(options: WatchOptions, signal: AbortSignal): Promise<void>;
+  status(signal: AbortSignal): Promise<WatchStatus>;
+  /** Keeps all watchers from beginning repairs. They still alert. */
+  pause(signal: AbortSignal): Promise<void>;
+  /** Ends a pause, and lets repairs be tried again that were given up. */
+  resume(signal: AbortSignal): Promise<void>;
+  /** The applied cluster file, if the one here is not based on it. `up` then needs its digest as `replacesRevision`. */
+  otherRevision(signal: AbortSignal): Promise<OtherRevision | undefined>;
+}
+
+/** Opens the same cluster with another description. */
+export type OpenAs = (described: Pick<ClusterContext, "given" | "spec">) => Promise<ClusterContext>;
+
+/** The watcher of an open cluster. */
+export function watchOn(context: ClusterContext, openAs: OpenAs): Watch {
+  const { spec, deps } = context;
+  const notWatched = () =>
+    new BeltError("usage.invalid", `the applied file of ${spec.name} has no watch`, {
+      hint: "Add watch: {} to the cluster file, then run: belt up",
+    });
+  const change = async (of: (record: SharedRecord) => Partial<SharedRecord>, signal: AbortSignal) => {
+    if (!spec.watch) throw notWatched();
+    const { engine } = await leaderAmong(context, await machinesByName(context, signal), signal);
+    const record = await updateRecord(engine, of, signal);
+    if (!record.revision) throw notWatched();
+    return { engine, revision: record.revision };
+  };
+  return {
+    run: async (options, signal) => {
+      if (!spec.watch) throw notWatched();
+      if (!options.dryRun) await requireAuthority(context.keys);
+      await using watcher = new Watcher(context, {
+        ...options,
+        health: (inner, observed, allDisks) => health(inner, observed, { allDisks }, signal),
+        open: async (revision) => {
+          const opened = await openAs({ spec: await specOf(context, revision), given: revision.given });
+          const { operatorKeys } = revision;
+          const authorizedKeys = async () => [(await opened.keys()).ssh.publicKey, ...operatorKeys];
+          return { ...opened, authorizedKeys, operatorsKeys: async () => operatorKeys };
+        },
+      });
+      const { metrics } = options;
+      using _served =
+        metrics === undefined ? undefined : await serveText(metrics, "/metrics", () => watcher.metrics.text(spec.name));
+      await watcher.run(signal);
+    },
+    status: async (signal) => {
+      const { engine, revision } = await change(() => ({}), signal);
+      const [record, { nowMs = deps.clock.now() }] = await Promise.all([
+        readRecord(engine, signal),
+        engine.info(signal),
+      ]);
+      const living = livingWatchers(record, nowMs);
+      return {
+        revision: { by: revision.by, at: revision.at },
+        pausedBy: record.pausedBy,
+        watchers: Object.entries(record.watchers).map(([id, { who, atMs }]) => ({
+          who,
+          ageMs: Math.max(0, Math.round(nowMs - atMs)),
+          isAlive: living.includes(id),
+        })),
+        tries: Object.entries(record.tries).map(([machine, { restarts, creates }]) => ({ machine, restarts, creates })),
+        alerts: Object.values(record.alerts),
+      };
+    },
+    pause: async (signal) => void (await change(() => ({ pausedBy: `${deps.username} on ${deps.hostname}` }), signal)),
+    resume: async (signal) => {
+      // A machine that was requested stays the watcher's to complete.
+      const anew = ({ tries }: SharedRecord) =>
+        Object.entries(tries).flatMap(([name, { creates }]) =>
+          creates > 0 ? [[name, { restarts: 0, creates: 1 }]] : [],
+        );
+      await change((record) => ({ pausedBy: undefined, tries: Object.fromEntries(anew(record)) }), signal);
+    },
+    otherRevision: (signal) => otherRevision(context, signal),
+  };
+}

@@ -1,0 +1,95 @@
+import type { WatchReport } from "../../../ops/watch/watcher.ts";
+import { visibleLine } from "../../../util/text/visible.ts";
+import { durationText } from "../../arguments/units.ts";
+import type { CliCommand } from "../../command.ts";
+import { exitCodes } from "../../exit-code.ts";
+import { openCluster, quiet } from "../../open-cluster.ts";
+import { printJson, printText, say } from "../../output.ts";
+
+/** Heals the cluster, in the foreground. */
+export const watch: CliCommand = {
+  usage: "",
+  details:
+    "Follows the cluster file that was applied last, which needs the key watch. Recreates machines that are gone, restarts those whose nodes stay down, and replaces them if their group says heal: replace and they hold no data. Prints each decision with its reason, and sends alerts. It makes one repair at a time, and none while an operator's command runs, no manager answers, or too much of a group is down. Runs until it is interrupted.",
+  options: [
+    { flags: "--dry-run", summary: "Print the decisions, but change nothing and send no alert" },
+    { flags: "--metrics <address>", summary: "Serve Prometheus metrics at /metrics on this HOST:PORT" },
+    { flags: "--once", summary: "End after one round; exit with 1 if something failed in it" },
+  ],
+  examples: [
+    ["belt watch --dry-run", "See what it would do"],
+    ["belt watch", "Heal the cluster until Ctrl-C"],
+    ["belt watch status", "Who watches; also: belt watch pause, resume"],
+  ],
+  json: "none",
+  run: async (call, context) => {
+    await using cluster = await openCluster(context, quiet);
+    const [dryRun, once] = [call.flag("--dry-run"), call.flag("--once")];
+    let hasFailed = false;
+    const onReport = ({ at, kind, message }: WatchReport): void => {
+      hasFailed ||= kind === "error";
+      printText(context, `${new Date(at).toISOString().slice(0, 19)}Z ${kind.padEnd(8)} ${visibleLine(message)}\n`);
+    };
+    if (!once && cluster.spec.watch) {
+      context.endHeartbeat?.();
+      say(context, `Watching ${cluster.name}; Ctrl-C ends it.`);
+    }
+    await cluster.watch.run({ dryRun, once, metrics: call.text("--metrics"), onReport }, context.signal);
+    return hasFailed ? exitCodes.failed : exitCodes.done;
+  },
+};
+
+/** Shows the watchers. */
+export const watchStatus: CliCommand = {
+  usage: "",
+  details: "Exits with 6 if no watcher has been heard from for three minutes.",
+  examples: [["belt watch status", "Who watches, the repairs that were tried, and the alerts that last"]],
+  json: "document",
+  run: async (_call, context) => {
+    await using cluster = await openCluster(context);
+    const status = await cluster.watch.status(context.signal);
+    const { revision, pausedBy, watchers, tries, alerts } = status;
+    const lines = [
+      `file: applied by ${revision.by} at ${revision.at}`,
+      ...(watchers.length === 0 ? ["watcher: none; to start one: belt watch"] : []),
+      ...watchers.map(
+        ({ who, ageMs, isAlive }) =>
+          `watcher: ${who}, ${isAlive ? "last heard" : "silent since"} ${durationText(ageMs)} ago`,
+      ),
+      ...(pausedBy === undefined ? [] : [`paused by ${pausedBy}; to go on: belt watch resume`]),
+      ...tries.map(
+        ({ machine, restarts, creates }) => `tried on ${machine}: ${restarts} restarts, ${creates} creations`,
+      ),
+      ...alerts.map((alert) => `alert: ${alert}`),
+    ];
+    if (context.globals.json) printJson(context, { cluster: cluster.name, ...status, pausedBy: pausedBy ?? null });
+    else printText(context, lines.map((line) => `${visibleLine(line)}\n`).join(""));
+    return watchers.some(({ isAlive }) => isAlive) ? exitCodes.done : exitCodes.unhealthy;
+  },
+};
+
+function switching(action: "pause" | "resume", details: string, done: string): CliCommand {
+  return {
+    usage: "",
+    details,
+    examples: [[`belt watch ${action}`, "For all watchers, from any operator's folder"]],
+    json: "document",
+    changes: () => true,
+    run: async (_call, context) => {
+      await using cluster = await openCluster(context);
+      await cluster.watch[action](context.signal);
+      if (context.globals.json) printJson(context, { cluster: cluster.name, paused: action === "pause" });
+      else printText(context, `The watchers of ${cluster.name} ${done}.\n`);
+    },
+  };
+}
+
+/** Keeps the watchers from repairing. */
+export const watchPause = switching(
+  "pause",
+  "A repair that has begun is completed. Alerts are still sent.",
+  "are paused",
+);
+
+/** Lets them repair again. */
+export const watchResume = switching("resume", "Repairs that were given up are tried again too.", "repair again");

@@ -1,0 +1,35 @@
+import { z } from "zod";
+import { parseDurationMs } from "../../util/text/durations.ts";
+import { duration } from "./schema-parts.ts";
+
+const delay = duration.refine((text) => (parseDurationMs(text) ?? 0) >= 10_000, {
+  error: "must be ten seconds or more",
+});
+
+/** What the watcher may do to the machines of a group. */
+export const heal = z.enum(["off", "restart", "replace"]);
+
+/** The settings of `belt watch`. */
+export const watch = z.strictObject({
+  restartAfter: delay
+    .default("5m")
+    .describe("How long a node is down before it is restarted; also the first pause between two tries."),
+  replaceAfter: delay
+    .default("10m")
+    .describe("How long after that restart a node that is still down is replaced, in groups with heal: replace."),
+  notify: z
+    .strictObject({
+      webhook: z
+        .string()
+        .regex(/^(?:https?:\/\/[^\s@/]+(?:\/\S*)?)?$/, { error: "must be an http or https URL without a user" })
+        .optional()
+        .describe("The URL that gets each alert as JSON, which Slack accepts too. Empty for none."),
+      command: z
+        .string()
+        .min(1)
+        .optional()
+        .describe("A shell command that the watcher runs for each alert, with the JSON on its standard input."),
+    })
+    .prefault({})
+    .describe("Where alerts go, once when a condition begins and once when it ends."),
+});

@@ -1,0 +1,87 @@
+import { isDeepStrictEqual } from "node:util";
+import { z } from "zod";
+import { despiteConflicts } from "../../swarm/conflict.ts";
+import type { Engine } from "../../swarm/engine.ts";
+import { BeltError } from "../../util/errors.ts";
+import { parseJson } from "../../util/text/json.ts";
+
+/*
+ * What operators and watchers share lies in the label of a config. Labels can be changed by compare-and-set, and a write to the swarm's
+ * own object would fail the lock of another command.
+ */
+const recordLabel = "belt.watch";
+
+/** The label of the configs with a revision of the cluster file; its value is the digest. */
+export const revisionLabel = "belt.revision";
+
+const count = z.int().min(0);
+const schema = z.looseObject({
+  /** The cluster file that was applied last. */
+  revision: z.object({ digest: z.string(), by: z.string(), at: z.string() }).optional(),
+  /** Who has paused the watchers. */
+  pausedBy: z.string().optional(),
+  /** The last heartbeat of each watcher, by a manager's clock. */
+  watchers: z.record(z.string(), z.object({ who: z.string(), atMs: z.number() })).default({}),
+  /** The repairs that were begun since a machine was last well, by its name. `restarted` is a machine's id. */
+  tries: z
+    .record(z.string(), z.object({ restarts: count, creates: count, restarted: z.string().optional() }))
+    .default({}),
+  /** The machines whose successors were left drained, because data was lost with them. */
+  lostData: z.array(z.string()).default([]),
+  /** The text of each condition that was alerted, by its key. */
+  alerts: z.record(z.string(), z.string()).default({}),
+  /** The host keys of machines that a watcher has requested and that are no nodes yet, by name. */
+  hostKeys: z.record(z.string(), z.object({ keys: z.array(z.string()), bootstrap: z.array(z.string()) })).default({}),
+});
+
+/** What the operators and watchers of a cluster share through its swarm. */
+export type SharedRecord = Readonly<z.infer<typeof schema>>;
+
+type Manager = Pick<Engine, "configs">;
+
+async function read({ configs }: Manager, signal: AbortSignal) {
+  const [config] = await configs.list(recordLabel, signal);
+  const parsed = schema.safeParse(config ? parseJson(config.labels[recordLabel] ?? "") : {});
+  if (parsed.success) return { config, record: parsed.data };
+  throw new BeltError("state.damaged", `the swarm's config ${config?.name} cannot be read`, {
+    hint: `Remove it, then run belt up: belt docker config rm ${config?.name}`,
+  });
+}
+
+/** The record; an empty one if the swarm has none. @throws BeltError `state.damaged` */
+export async function readRecord(manager: Manager, signal: AbortSignal): Promise<SharedRecord> {
+  return (await read(manager, signal)).record;
+}
+
+/** Changes the record, and resolves with it. Only a revision begins one: a watcher must not bring back what `down` has removed. */
+export async function updateRecord(
+  manager: Manager,
+  change: (record: SharedRecord) => Partial<SharedRecord>,
+  signal: AbortSignal,
+): Promise<SharedRecord> {
+  return await despiteConflicts(async () => {
+    const { config, record } = await read(manager, signal);
+    const changed = { ...record, ...change(record) };
+    if (isDeepStrictEqual(changed, record) || !changed.revision) return record;
+    const labels = { [recordLabel]: JSON.stringify(changed) };
+    if (config) await manager.configs.setLabels(config, labels, signal);
+    else await manager.configs.create({ name: "beltkit-watch", labels, data: Buffer.from("See the label.") }, signal);
+    return changed;
+  });
+}
+
+/** Removes the record and the revision. No watcher acts without them. */
+export async function withdrawShared({ configs }: Manager, signal: AbortSignal): Promise<void> {
+  for (const label of [recordLabel, revisionLabel])
+    for (const { id } of await configs.list(label, signal)) await configs.remove(id, signal);
+}
+
+/** How often a watcher notes that it lives, and how old that note may get, in milliseconds. */
+export const heartbeatMs = { every: 60_000, most: 180_000 };
+
+/** The ids of the watchers that live, sorted. The first one sends the alerts. */
+export function livingWatchers({ watchers }: SharedRecord, swarmNowMs: number): readonly string[] {
+  return Object.entries(watchers)
+    .flatMap(([id, { atMs }]) => (swarmNowMs - atMs <= heartbeatMs.most ? [id] : []))
+    .sort();
+}

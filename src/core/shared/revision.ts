@@ -1,0 +1,207 @@
+import { createCipheriv, createDecipheriv, hkdfSync } from "node:crypto";
+import path from "node:path";
+import { gunzipSync, gzipSync } from "node:zlib";
+import { z } from "zod";
+import type { ClusterSpec } from "../../config/types.ts";
+import { operatorHere, sshKeyFile } from "../../state/keys/keys.ts";
+import type { Store } from "../../state/store.ts";
+import type { Engine } from "../../swarm/engine.ts";
+import { digest } from "../../util/digest.ts";
+import { BeltError } from "../../util/errors.ts";
+import { readTextIfThere, removePath, writeFileAtomic } from "../../util/fs/files.ts";
+import { randomHex } from "../../util/random.ts";
+import { type ClusterContext, machinesByName } from "../context.ts";
+import { parseText, readSpecText } from "../load-spec.ts";
+import { querySwarm } from "../observe/query-swarm.ts";
+import { paramsOf } from "../variables.ts";
+import { readRecord, revisionLabel, type SharedRecord, updateRecord, withdrawShared } from "./record.ts";
+
+const schema = z.object({
+  /** The cluster file, with its variables as written. */
+  text: z.string(),
+  given: z.object({
+    sets: z.array(z.string()),
+    env: z.record(z.string(), z.string().nullable()),
+    hidden: z.array(z.string()),
+  }),
+  /** The files that it names, by their paths from its folder. */
+  files: z.record(z.string(), z.string()),
+  operatorKeys: z.array(z.string()),
+});
+
+/** A cluster file with everything that gives it its meaning, except credentials. */
+export type Revision = z.infer<typeof schema>;
+
+/** A revision that somebody else has applied since this folder last did. */
+export interface OtherRevision extends NonNullable<SharedRecord["revision"]> {
+  /** Its text, and that of the file here. The former is absent without the cluster's key. */
+  readonly text: string | undefined;
+  readonly ownText: string;
+}
+
+/** The limit of a config on the oldest supported engine, in bytes. */
+const mostBytes = 500 * 1024;
+const cipher = { name: "aes-256-gcm", ivBytes: 12, tagBytes: 16 } as const;
+
+function folderOf({ source, folder }: ClusterContext): string {
+  return source.kind === "file" ? path.dirname(source.path) : folder.path;
+}
+
+/** Reads a text as the cluster's file, with another source for the files that it names. */
+async function parseWith(
+  context: ClusterContext,
+  { text, given }: Pick<Revision, "text"> & Pick<ClusterContext, "given">,
+  read: Store["specs"]["read"],
+): Promise<ClusterSpec> {
+  const { deps } = context;
+  const { sets, env } = paramsOf(given, deps.env);
+  const store = { ...deps.store, specs: { ...deps.store.specs, read } };
+  return await parseText({ file: "the applied cluster file", text, folder: folderOf(context) }, sets, {
+    ...deps,
+    env,
+    store,
+  });
+}
+
+/** The cluster that a revision describes. @throws BeltError `spec.invalid` if a credential that it needs is not set here. */
+export async function specOf(context: ClusterContext, revision: Revision): Promise<ClusterSpec> {
+  return await parseWith(context, revision, async (file) => revision.files[path.relative(folderOf(context), file)]);
+}
+
+async function revisionHere(context: ClusterContext, edited?: string): Promise<Revision> {
+  const { source, deps, given } = context;
+  const text = edited ?? (await readSpecText(source, deps)).text;
+  const files: Record<string, string> = {};
+  await parseWith(context, { text, given }, async (file, options) => {
+    const content = await deps.store.specs.read(file, options);
+    if (content !== undefined) files[path.relative(folderOf(context), file)] = content;
+    return content;
+  });
+  return schema.parse({ text, given, files, operatorKeys: await context.operatorsKeys() });
+}
+
+/** Derived from the cluster's SSH key, which operators with their own access do not have. */
+async function keyOf({ folder, vault, id }: ClusterContext): Promise<Uint8Array> {
+  const privateKey = (await operatorHere(folder)) === undefined ? await vault.read(sshKeyFile(folder)) : undefined;
+  if (privateKey) return new Uint8Array(hkdfSync("sha256", privateKey.trim(), id, "beltkit revision", 32));
+  throw new BeltError(
+    "state.no-authority",
+    "watching a cluster, or changing its file then, needs the cluster's own key",
+    {
+      hint: "Ask for a whole copy: belt export FILE --with-ca",
+    },
+  );
+}
+
+function seal(revision: Revision, key: Uint8Array): Buffer {
+  const iv = Buffer.from(randomHex(cipher.ivBytes), "hex");
+  const sealing = createCipheriv(cipher.name, key, iv);
+  const body = Buffer.concat([sealing.update(gzipSync(JSON.stringify(revision))), sealing.final()]);
+  if (body.length < mostBytes - 100) return Buffer.concat([iv, sealing.getAuthTag(), body]);
+  throw new BeltError("spec.invalid", "with watch, the cluster file and its files must compress to under 500 KiB", {
+    hint: "Move large entries of host.files into the image, or fetch them in a hook.",
+  });
+}
+
+/** The revision with this digest. @throws BeltError `state.damaged` if it is missing, or no operator has made it. */
+export async function readRevision(
+  context: ClusterContext,
+  manager: Pick<Engine, "configs">,
+  wanted: string,
+  signal: AbortSignal,
+): Promise<Revision> {
+  const key = await keyOf(context);
+  const [config] = await manager.configs.list(`${revisionLabel}=${wanted}`, signal);
+  try {
+    const data = Buffer.from(config?.data ?? []);
+    const start = cipher.ivBytes + cipher.tagBytes;
+    const opening = createDecipheriv(cipher.name, key, data.subarray(0, cipher.ivBytes));
+    opening.setAuthTag(data.subarray(cipher.ivBytes, start));
+    const body = Buffer.concat([opening.update(data.subarray(start)), opening.final()]);
+    return schema.parse(JSON.parse(gunzipSync(body).toString()));
+  } catch (cause) {
+    throw new BeltError("state.damaged", "the applied cluster file in the swarm is missing or damaged", {
+      hint: "Publish it again: belt up",
+      cause,
+    });
+  }
+}
+
+async function answerOf(context: ClusterContext, signal: AbortSignal) {
+  if (context.journal.state.swarmId === undefined) return undefined;
+  const answer = await querySwarm(context, await machinesByName(context, signal), signal);
+  return answer.kind === "answered" ? answer : undefined;
+}
+
+/** The applied revision, if the file here is neither that one nor based on it. Changes nothing. */
+export async function otherRevision(context: ClusterContext, signal: AbortSignal): Promise<OtherRevision | undefined> {
+  const manager = context.spec.watch && (await answerOf(context, signal))?.by.engine;
+  const applied = manager && (await readRecord(manager, signal)).revision;
+  if (!manager || !applied || (await isBasedOn(context, applied.digest))) return undefined;
+  const other = await readRevision(context, manager, applied.digest, signal).catch(() => void signal.throwIfAborted());
+  return { ...applied, text: other?.text, ownText: (await revisionHere(context)).text };
+}
+
+async function isBasedOn(context: ClusterContext, applied: string): Promise<boolean> {
+  return (
+    (await readTextIfThere(context.folder.revision)) === applied || digest(await revisionHere(context)) === applied
+  );
+}
+
+/** A cluster file that a command applies. */
+export interface Applied {
+  /** The text after the command's edit, if it makes one. */
+  readonly edited?: string | undefined;
+  /** Whether that has `watch`. */
+  readonly isWatched: boolean;
+  /** The digest of somebody else's revision that may be replaced. */
+  readonly replaces?: string | undefined;
+}
+
+/**
+ * Makes a file the applied revision, under the lock; without `watch` in it, withdraws the one that there is. Resolves with `false` if
+ * no manager answers.
+ *
+ * @throws BeltError `guard.changed` if somebody else has applied a file that this one is not based on.
+ */
+export async function shareRevision(
+  context: ClusterContext,
+  { edited, isWatched, replaces }: Applied,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const answer = await answerOf(context, signal);
+  if (!answer) return false;
+  const { engine } = answer.by;
+  const { folder, lock, deps } = context;
+  await lock.meet(engine, signal, answer.swarm);
+  if (!isWatched) {
+    await lock.assertHeld();
+    await withdrawShared(engine, signal);
+    await removePath(folder.revision);
+    return true;
+  }
+  const revision = await revisionHere(context, edited);
+  const own = digest(revision);
+  const { revision: applied } = await readRecord(engine, signal);
+  if (applied && ![own, replaces].includes(applied.digest) && !(await isBasedOn(context, applied.digest)))
+    throw new BeltError(
+      "guard.changed",
+      `${applied.by} applied another cluster file at ${applied.at}; nothing was done`,
+      {
+        hint: "See the difference, and decide: belt up",
+      },
+    );
+  const configs = await engine.configs.list(revisionLabel, signal);
+  const stale = configs.filter(({ labels }) => labels[revisionLabel] !== own);
+  if (applied?.digest !== own || stale.length > 0 || configs.length === 0) {
+    const data = seal(revision, await keyOf(context));
+    await lock.assertHeld();
+    if (stale.length === configs.length)
+      await engine.configs.create({ name: `beltkit-file-${own}`, labels: { [revisionLabel]: own }, data }, signal);
+    const stamp = { by: `${deps.username} on ${deps.hostname}`, at: new Date(deps.clock.now()).toISOString() };
+    await updateRecord(engine, () => ({ revision: { digest: own, ...stamp } }), signal);
+    for (const { id } of stale) await engine.configs.remove(id, signal);
+  }
+  await writeFileAtomic(folder.revision, own, 0o600);
+  return true;
+}

@@ -1,0 +1,52 @@
+import { type ClusterContext, reach } from "../../core/context.ts";
+import { usualRoot } from "../../core/hosts/swarm-state.ts";
+import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
+import type { Machine } from "../../providers/provider.ts";
+import type { Engine, SwarmNode, SwarmService, TaskRecord } from "../../swarm/engine.ts";
+import { withDeadline } from "../../util/async/deadline.ts";
+import { holdingsOf, isData } from "../drain/data.ts";
+
+/** The label of a node with what a watcher last saw there: `data`, or `none` followed by a mark for each task that ran. */
+const seenLabel = "belt.data-seen";
+
+function marksOn({ id }: SwarmNode, history: readonly TaskRecord[]): readonly string[] {
+  const running = history.filter(({ nodeId, state }) => nodeId === id && state === "running");
+  return running.map(({ atMs }) => atMs.toString(36)).sort();
+}
+
+/** Whether a node was seen without data, and has started no task since. Pure. */
+export function isSeenEmpty(node: SwarmNode, history: readonly TaskRecord[]): boolean {
+  const [verdict, ...seen] = node.labels[seenLabel]?.split(" ") ?? [];
+  return verdict === "none" && marksOn(node, history).every((mark) => seen.includes(mark));
+}
+
+/** Whether what is noted on a node does not tell if it holds data. Pure. */
+export function isUnseen(node: SwarmNode, history: readonly TaskRecord[]): boolean {
+  return node.labels[seenLabel] !== "data" && !isSeenEmpty(node, history);
+}
+
+/** A node that answers, and what the managers know of its tasks. */
+interface Survey {
+  readonly machine: Machine;
+  readonly node: SwarmNode;
+  readonly manager: Pick<Engine, "nodes">;
+  readonly services: readonly SwarmService[];
+  readonly history: readonly TaskRecord[];
+}
+
+/** Asks a machine's engine what it keeps, and notes that on its node. An empty volume counts: it may be filled a moment later. */
+export async function noteData(
+  context: Pick<ClusterContext, "deps" | "sessions">,
+  { machine, node, manager, services, history }: Survey,
+  signal: AbortSignal,
+): Promise<void> {
+  const late = { ms: 2 * readingDeadlineMs, what: `${machine.name} did not list its data` };
+  const [containers, volumes] = await withDeadline(late, context.deps.clock, signal, async (inner) => {
+    const { storage } = (await reach(context, machine, inner, readingDeadlineMs)).engine;
+    return await Promise.all([storage.containers(inner), storage.volumes(inner)]);
+  });
+  const holdings = holdingsOf({ containers, volumes, services, mayHaveRun: () => false });
+  const seen = holdings.some((one) => isData(one, usualRoot)) ? "data" : ["none", ...marksOn(node, history)].join(" ");
+  if (node.labels[seenLabel] !== seen)
+    await manager.nodes.update(node, { labels: { ...node.labels, [seenLabel]: seen } }, signal);
+}

@@ -1,0 +1,157 @@
+import { type ClusterSpec, isNodeSpec, type NodeSpec, type WatchSpec } from "../../config/types.ts";
+import type { Observed } from "../../core/observe/observed.ts";
+import { looseNodes } from "../../core/plan/findings.ts";
+import { lostLabel, stoppedLabel } from "../../core/plan/owned-labels.ts";
+import type { SharedRecord } from "../../core/shared/record.ts";
+import type { Machine } from "../../providers/provider.ts";
+import type { SwarmNode } from "../../swarm/engine.ts";
+import { machineOf } from "../../swarm/identity.ts";
+import { isMember } from "../../swarm/members.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+import type { Timers } from "./timers.ts";
+
+/** One machine of the file, as the watcher sees it. */
+export interface Patient {
+  readonly desired: NodeSpec;
+  readonly machine: Machine | undefined;
+  /** Its node; of a machine that is gone or has not joined, the one that is left of its name. */
+  readonly node: SwarmNode | undefined;
+  /** `held` by an operator; `unclear` while the provider and the swarm disagree, or either does not know. */
+  readonly state: "well" | "held" | "unclear" | "down" | "gone" | "unjoined";
+}
+
+/** What the watcher does to one machine. `create` also completes a creation. */
+export interface Repair extends Patient {
+  readonly action: "restart" | "replace" | "create";
+  readonly reason: string;
+}
+
+/** What a decision is made from. */
+export interface Situation {
+  readonly spec: ClusterSpec;
+  readonly watch: WatchSpec;
+  readonly observed: Observed;
+  readonly record: SharedRecord;
+  /** How long a requested machine may be missing from its provider's list, in milliseconds. */
+  readonly settleMs: number;
+  /** Whether a node was seen without data, with all the tasks that it last ran. */
+  readonly isEmpty: (node: SwarmNode) => boolean;
+}
+
+/** What is due, and what people should know. */
+export interface Decision {
+  readonly patients: readonly Patient[];
+  /** At most one: workers before managers. */
+  readonly repair: Repair | undefined;
+  /** Why nothing is done about the others yet. */
+  readonly waits: readonly string[];
+  /** The text of each condition to alert, by a key that stays the same while it lasts. */
+  readonly alerts: ReadonlyMap<string, string>;
+}
+
+/** How often a repair is tried. */
+const mostTries = 3;
+
+/** The part of a group, rounded up, that may be unhealthy. With more, the cause is likely not in the machines. */
+const mostUnhealthy = 0.2;
+
+/** Decides what to repair. It depends only on the situation, and on how long its parts have lasted. */
+export function decide(situation: Situation, timers: Timers): Decision {
+  const patients = patientsOf(situation);
+  const verdicts = [...Map.groupBy(patients, ({ desired }) => desired.group)].flatMap(([group, all]) => {
+    const ill = all.filter(({ state }) => state === "down" || state === "gone" || state === "unjoined");
+    if (ill.length <= Math.ceil(all.length * mostUnhealthy)) return ill.map((one) => judge(one, situation, timers));
+    const down = ill.filter(({ state }) => state === "down");
+    const names = compressNames(down.map(({ desired }) => desired.name));
+    const hold = `${ill.length} of the ${all.length} machines of ${group} are unhealthy, so nothing is done about ${names}: belt doctor`;
+    return [
+      ...(down.length > 0 ? [{ key: `hold ${group}`, wait: hold, alert: hold }] : []),
+      ...ill.filter(({ state }) => state !== "down").map((one) => judge(one, situation, timers)),
+    ];
+  });
+  const due = verdicts.flatMap(({ repair }: Verdict) => repair ?? []);
+  const drained = situation.record.lostData.map((name) => {
+    const text = `${name} was lost, maybe with data; its successor takes no tasks. Restore the data, then: belt swarm activate ${name}`;
+    return [`data ${name}`, text] as const;
+  });
+  return {
+    patients,
+    repair: due.find(({ desired }) => desired.role === "worker") ?? due[0],
+    waits: verdicts.flatMap(({ wait }) => wait ?? []),
+    alerts: new Map([...verdicts.flatMap(({ key, alert }) => (alert ? [[key, alert] as const] : [])), ...drained]),
+  };
+}
+
+function patientsOf({ spec, observed }: Situation): readonly Patient[] {
+  const views = new Map(observed.machines.map((view) => [view.name, view]));
+  const left = new Map(looseNodes(observed).flatMap((node) => (machineOf(node) ? [[node.hostname, node]] : [])));
+  return spec.machines.filter(isNodeSpec).map((desired) => {
+    const { machine, node: own } = views.get(desired.name) ?? {};
+    const node = own ?? left.get(desired.name);
+    const state = (): Patient["state"] => {
+      const isDrained = node && node.availability !== desired.availability && !(lostLabel in node.labels);
+      if (node && (isDrained || stoppedLabel in node.labels)) return "held";
+      // The swarm must confirm what the provider says.
+      if (!machine) return !node || isDead(node) ? "gone" : "unclear";
+      if (machine.state.kind === "removing") return "unclear";
+      if (!own || machineOf(own) !== machine.id) return own && machine.given ? "unclear" : "unjoined";
+      return isDead(own) ? "down" : own.status === "ready" ? "well" : "unclear";
+    };
+    return { desired, machine, node, state: state() };
+  });
+}
+
+function isDead(node: SwarmNode): boolean {
+  return node.status === "down" || (isMember(node) && node.manager.reachability === "unreachable");
+}
+
+interface Verdict {
+  readonly key: string;
+  readonly repair?: Repair;
+  readonly wait?: string;
+  readonly alert?: string;
+}
+
+function judge(patient: Patient, situation: Situation, timers: Timers): Verdict {
+  const { desired, machine, node, state } = patient;
+  const { name, group, host } = desired;
+  const { watch, record, settleMs } = situation;
+  const { restarts = 0, creates = 0, restarted } = record.tries[name] ?? {};
+  const heal = watch.heal[group] ?? "restart";
+  const key = `machine ${name}`;
+  const fact = `${name} ${{ down: "is down", gone: "is gone" }[state as string] ?? "is not in the swarm"}`;
+  const isCertain = state === "gone" && node !== undefined;
+  const isLasting = timers.ageMs(`ill ${name}`) >= watch.restartAfterMs || isCertain || restarts + creates > 0;
+  // Each try, also another watcher's, begins the time anew.
+  const ageMs = timers.ageMs(`${name} ${restarts} ${creates}`);
+  const leave = (why: string): Verdict => ({
+    key,
+    wait: `${fact}; ${why}`,
+    ...(isLasting && { alert: `${fact}; ${why}` }),
+  });
+  const after = (ms: number, action: Repair["action"], verb: string): Verdict =>
+    ageMs >= ms
+      ? { key, repair: { ...patient, action, reason: fact }, alert: `${fact}; it is being ${verb}` }
+      : leave(`it is ${verb} if that lasts ${Math.round(ms / 1000)} s`);
+  const backOff = (tries: number): number => watch.restartAfterMs * Math.min(2 ** Math.max(0, tries - 1), 6);
+  const givenUp = (): Verdict => ({
+    ...leave(`${mostTries} tries did not help. Find the cause with belt doctor, then: belt watch resume`),
+    key: `given up ${name}`,
+  });
+
+  if (heal === "off") return leave(`${group} has heal: off`);
+  if (state !== "down") {
+    // One that the watcher did not request may have been taken out of the swarm on purpose.
+    if (host || (state === "unjoined" && creates === 0)) return leave("to bring it back: belt up");
+    if (creates >= mostTries) return givenUp();
+    return after(isCertain && creates === 0 ? 0 : Math.max(backOff(creates), settleMs), "create", "recreated");
+  }
+  const mayReplace = heal === "replace" && !host && restarted === machine?.id;
+  const isEmpty = node !== undefined && situation.isEmpty(node);
+  if (mayReplace && isEmpty)
+    return creates >= mostTries ? givenUp() : after(watch.replaceAfterMs, "replace", "replaced");
+  if (restarts >= mostTries) return givenUp();
+  const verdict = after(backOff(restarts), "restart", "restarted");
+  const kept = `${fact} after a restart, and is never replaced, because it may hold data`;
+  return mayReplace ? { ...verdict, key: `kept ${name}`, alert: kept } : verdict;
+}

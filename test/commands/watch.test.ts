@@ -1,0 +1,278 @@
+import { describe, expect, it } from "vitest";
+import { groupsOf } from "../support/in-world.ts";
+import { openWatched } from "../support/watched-world.ts";
+
+const { signal } = new AbortController();
+const small = groupsOf("mg1", "node[1:3]");
+const replacing = small.replace("role: worker", "role: worker, heal: replace");
+const database = { on: "node1", service: "db", constraints: ["node.hostname==node1"], volumes: ["pgdata"] };
+const hang = { isEngineOff: true, isSilent: true };
+const nodeOf = (cluster, name) => cluster.nodes().filter(({ hostname }) => hostname === name);
+
+describe("a machine that is gone", () => {
+  it("is recreated with its labels by one of two watchers, and another operator logs in", async () => {
+    await using cluster = await openWatched(small);
+    await cluster.ann.with((one) =>
+      one.nodes.change(["node1"], { change: { kind: "label", set: { disk: "ssd" }, drop: [] } }, signal),
+    );
+    await using first = cluster.ann.watch();
+    await cluster.minutes(2);
+    expect([cluster.news(), cluster.ann.reports]).toEqual([[], []]);
+    cluster.destroy("node1");
+    await cluster.minutes(2);
+    expect(cluster.news()).toEqual(["create node1", "join node1", "leave node1"]);
+    expect(nodeOf(cluster, "node1")).toMatchObject([
+      { status: "ready", availability: "active", labels: { disk: "ssd" } },
+    ]);
+    expect(await cluster.bob.with(async (one) => (await one.machines.connect("node1", signal)).name)).toBe("node1");
+
+    await using second = cluster.bob.watch();
+    await cluster.minutes(1);
+    cluster.destroy("node1");
+    await cluster.minutes(3);
+    await Promise.all([first.end(), second.end()]);
+    expect(cluster.news()).toEqual(["create node1", "join node1", "leave node1"]);
+    expect(cluster.alerts.slice(0, 2)).toEqual([
+      "begins: node1 is gone; it is being recreated",
+      "ends: node1 is gone; it is being recreated",
+    ]);
+  });
+
+  it("gets a drained successor if it held data", async () => {
+    await using cluster = await openWatched(small);
+    cluster.change(() => ({ tasks: [database] }));
+    await using _ = cluster.ann.watch();
+    await cluster.minutes(2);
+    const availabilities = new Set();
+    cluster.faults.onCall = () => availabilities.add(nodeOf(cluster, "node1")[1]?.availability);
+    cluster.destroy("node1");
+    await cluster.minutes(5);
+    expect(nodeOf(cluster, "node1")).toMatchObject([{ status: "ready", availability: "drain" }]);
+    expect([...availabilities]).toEqual([undefined, "drain"]);
+    expect(cluster.alerts).toContainEqual(expect.stringMatching(/^begins: node1 was lost.*belt swarm activate node1$/));
+  });
+
+  it("is taken out of the managers before its successor joins", async () => {
+    await using cluster = await openWatched(groupsOf("mg[1:3]", "node1"));
+    await using _ = cluster.ann.watch();
+    await cluster.minutes(2);
+    cluster.destroy("mg1");
+    await cluster.minutes(5);
+    expect(cluster.news()).toEqual(["demote mg1", "create mg1", "join mg1", "leave mg1"]);
+    expect(cluster.nodes().filter(({ manager }) => manager?.reachability === "reachable")).toHaveLength(3);
+  });
+
+  it("is tried three times if no successor joins, also by a watcher that starts anew", async () => {
+    await using cluster = await openWatched(small);
+    await using first = cluster.ann.watch();
+    await cluster.minutes(2);
+    cluster.faults.onCall = (moment, call) => {
+      if (moment === "before" && call === "POST /swarm/join on node1") throw new Error("the image is broken");
+    };
+    cluster.destroy("node1");
+    await cluster.minutes(8);
+    await first.end();
+    await using _ = cluster.bob.watch();
+    await cluster.minutes(45);
+    expect([...cluster.ann.reports, ...cluster.bob.reports].filter((one) => one.startsWith("repairs"))).toHaveLength(3);
+    expect(cluster.news()).toEqual(["create node1"]);
+    expect(cluster.alerts).toContainEqual(expect.stringMatching(/^begins: node1 .*3 tries did not help/));
+    cluster.faults.onCall = () => {};
+    await cluster.ann.with((one) => one.watch.resume(signal));
+    await cluster.minutes(7);
+    expect(cluster.news()).toEqual(["join node1", "leave node1"]);
+  });
+
+  it("is made once if its watcher dies after the request and another takes over", async () => {
+    await using cluster = await openWatched(small);
+    await using first = cluster.ann.watch();
+    await cluster.minutes(2);
+    let isDead = false;
+    cluster.faults.onCall = (moment, call, operator) => {
+      isDead ||= moment === "after" && call === "create node1";
+      if (isDead && operator === "ann") throw new Error("no power");
+    };
+    cluster.destroy("node1");
+    await cluster.minutes(1);
+    await first.end();
+    await using _ = cluster.bob.watch();
+    await cluster.minutes(8);
+    expect(cluster.news()).toEqual(["create node1", "join node1", "leave node1"]);
+  });
+});
+
+describe("a node that is down", () => {
+  it("is left alone for a reboot", async () => {
+    await using cluster = await openWatched(replacing);
+    await using _ = cluster.ann.watch();
+    cluster.set("node1", { isEngineOff: true });
+    await cluster.minutes(1.5);
+    cluster.set("node1", { isEngineOff: false });
+    await cluster.minutes(7);
+    expect([cluster.news(), cluster.alerts]).toEqual([[], []]);
+  });
+
+  it.for([
+    ["by default", small, [], ["restart node1", "restart node1"]],
+    ["with heal: replace", replacing, [], ["remove node1", "create node1", "join node1", "leave node1"]],
+    ["with data", replacing, [database], ["restart node1", "restart node1"]],
+  ])("is restarted after five minutes, and destroyed only if allowed: %s", async ([, groups, tasks, later]) => {
+    await using cluster = await openWatched(groups);
+    cluster.change(() => ({ tasks: [...tasks, { on: "node1", service: "web" }] }));
+    await using _ = cluster.ann.watch();
+    await cluster.minutes(2);
+    cluster.set("node1", hang);
+    await cluster.minutes(5);
+    expect(cluster.news()).toEqual([]);
+    await cluster.minutes(1);
+    expect(cluster.news()).toEqual(["restart node1"]);
+    await cluster.minutes(30);
+    expect(cluster.news()).toEqual(later);
+    expect(cluster.alerts.some((one) => one.includes("may hold data"))).toBe(tasks.length > 0);
+  });
+
+  it("is not destroyed if it started a task after the watcher last saw it", async () => {
+    await using cluster = await openWatched(replacing);
+    await using _ = cluster.ann.watch();
+    await cluster.minutes(2);
+    cluster.change(() => ({ tasks: [database] }));
+    cluster.set("node1", hang);
+    await cluster.minutes(20);
+    expect(new Set(cluster.news())).toEqual(new Set(["restart node1"]));
+  });
+
+  it("is held with one alert while much of its group is, and its time begins anew after that", async () => {
+    await using cluster = await openWatched(groupsOf("mg1", "node[1:10]"));
+    await using _ = cluster.ann.watch();
+    const six = [1, 2, 3, 4, 5, 6].map((number) => `node${number}`);
+    for (const name of six) cluster.set(name, hang);
+    await cluster.minutes(12);
+    expect(cluster.alerts).toEqual([expect.stringMatching(/^begins: 6 of the 10 machines of workers/)]);
+    for (const name of six.slice(1)) cluster.set(name, { isEngineOff: false, isSilent: false });
+    await cluster.minutes(4);
+    expect(cluster.news()).toEqual([]);
+    await cluster.minutes(2);
+    expect(cluster.news()).toEqual(["restart node1"]);
+  });
+
+  it("is left alone if an operator stopped or drained it", async () => {
+    await using cluster = await openWatched(groupsOf("mg1", "node[1:10]"));
+    await cluster.bob.with((one) => one.machines.power(["node1"], { action: "stop" }, signal));
+    await cluster.bob.with((one) => one.nodes.change(["node2"], { change: { kind: "drain" } }, signal));
+    cluster.set("node2", hang);
+    cluster.news();
+    await using _ = cluster.ann.watch();
+    await cluster.minutes(8);
+    expect([cluster.news(), cluster.alerts]).toEqual([[], []]);
+  });
+});
+
+describe("nothing is changed", () => {
+  it("by a watcher that is cut off in the middle of a repair", async () => {
+    await using cluster = await openWatched(small);
+    await using _ = cluster.ann.watch();
+    await cluster.minutes(2);
+    let isCut = false;
+    cluster.faults.onCall = (moment, call) => {
+      isCut ||= moment === "after" && call === "share";
+      if (isCut && call.endsWith("mg1")) throw new Error("no route");
+    };
+    cluster.destroy("node1");
+    await cluster.minutes(12);
+    expect([isCut, cluster.news()]).toEqual([true, []]);
+  });
+
+  it.for([
+    ["lists nothing", () => []],
+    ["refuses", () => Promise.reject(new Error("401"))],
+  ])("while the provider %s", async ([, list]) => {
+    await using cluster = await openWatched(small);
+    await using _ = cluster.ann.watch();
+    await cluster.minutes(1);
+    let lists = 0;
+    cluster.faults.list = () => ++lists && list();
+    cluster.set("node1", hang);
+    await cluster.minutes(15);
+    expect(cluster.news()).toEqual([]);
+    expect(lists).toBeLessThan(6);
+    expect(cluster.alerts).toContainEqual(expect.stringMatching(/^begins: the provider /));
+  });
+
+  it("without a quorum, and the alert names belt recover", async () => {
+    await using cluster = await openWatched(groupsOf("mg[1:3]", "node1"));
+    await using _ = cluster.ann.watch();
+    await cluster.minutes(1);
+    for (const name of ["mg1", "mg2"]) cluster.destroy(name);
+    await cluster.minutes(10);
+    expect([cluster.news(), cluster.alerts]).toEqual([[], [expect.stringMatching(/^begins: .*belt recover/)]]);
+  });
+
+  it("during a pause, or in a dry run", async () => {
+    await using cluster = await openWatched(small);
+    cluster.destroy("node1");
+    await using dry = cluster.ann.watch({ dryRun: true });
+    await cluster.minutes(2);
+    await dry.end();
+    expect(cluster.ann.reports).toEqual(["repairs: would create node1: node1 is gone"]);
+    await cluster.bob.with((one) => one.watch.pause(signal));
+    await using _ = cluster.ann.watch();
+    await cluster.minutes(2);
+    expect(cluster.news()).toEqual([]);
+    await cluster.bob.with((one) => one.watch.resume(signal));
+    await cluster.minutes(1);
+    expect(cluster.news()).toContain("create node1");
+  });
+
+  it("after a down that could remove only the workers", async () => {
+    await using cluster = await openWatched(small);
+    await using _ = cluster.ann.watch();
+    cluster.faults.onCall = (moment, call) => {
+      if (moment === "before" && call === "remove mg1") throw new Error("refused");
+    };
+    await cluster.bob.with((one) => one.down({}, signal)).catch(() => {});
+    await cluster.minutes(8);
+    expect(cluster.news()).toEqual(["remove node1", "remove node2", "remove node3"]);
+  });
+});
+
+it("follows the applied file, which no older one replaces unasked, and only the newest stays", async () => {
+  await using cluster = await openWatched(small);
+  await using _ = cluster.ann.watch();
+  await cluster.bob.describe(`watch: {}\n${groupsOf("mg1", "node[1:2]")}`);
+  await cluster.bob.up({ allowRemove: true });
+  cluster.news();
+  await cluster.minutes(8);
+  await expect(cluster.ann.up()).rejects.toMatchObject({ code: "guard.changed" });
+  expect(cluster.news()).toEqual([]);
+  const other = await cluster.ann.with((one) => one.watch.otherRevision(signal));
+  expect(other).toMatchObject({ by: "tester on bob", text: expect.stringContaining("node[1:2]") });
+  await cluster.ann.up({ replacesRevision: other.digest });
+  const configs = () => Object.values(Object.values(cluster.world().swarms)[0].configs);
+  expect(configs()).toHaveLength(2);
+  expect(configs().filter(({ spec }) => atob(spec.Data).includes("node["))).toEqual([]);
+  await cluster.ann.describe(small);
+  await cluster.ann.up();
+  expect(configs()).toEqual([]);
+});
+
+it("the cluster's health misses a watcher that has died", async () => {
+  await using cluster = await openWatched(small);
+  const health = () =>
+    cluster.bob.with(async (one) => one.health(await one.observe({ swarm: true }, signal), {}, signal));
+  await using watcher = cluster.ann.watch();
+  await cluster.minutes(5);
+  expect(await health()).toEqual([]);
+  await watcher.end();
+  await cluster.minutes(4);
+  expect(await health()).toMatchObject([{ name: "watcher", fix: "belt watch" }]);
+});
+
+it.for([
+  [replacing, "groups.workers.heal: has no effect without a watcher"],
+  [`watch: { restartAfter: 1s }\n${small}`, "watch.restartAfter: .* must be ten seconds or more"],
+  [`watch: { notify: { webhook: "ftp://a" } }\n${small}`, "watch.notify.webhook: .* must be an http or https URL"],
+])("a bad setting is refused with its place: %#", async ([text, message]) => {
+  await using cluster = await openWatched(small);
+  await cluster.ann.describe(text);
+  await expect(cluster.ann.up()).rejects.toThrow(new RegExp(`cluster.yml:\\d+:\\d+.*${message}`));
+});

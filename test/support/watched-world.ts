@@ -1,0 +1,121 @@
+import { cp, mkdir, writeFile } from "node:fs/promises";
+import path from "node:path";
+import { openTarget } from "../../src/api/open-cluster.ts";
+import { BeltError } from "../../src/util/errors.ts";
+import { testDependencies } from "./dependencies.ts";
+import { accepting } from "./in-world.ts";
+import { JumpingClock } from "./jumping-clock.ts";
+import { temporaryFolder } from "./temporary.ts";
+import { worldConnect } from "./world/host.ts";
+import { worldProvider } from "./world/provider.ts";
+import { changeWorld, holdWorld, readWorld } from "./world/state.ts";
+
+// Virtual time does not wait for code that is being loaded.
+await Promise.all([import("../../src/api/watch.ts"), import("../../src/core/run/lock-state.ts")]);
+
+const { signal } = new AbortController();
+
+/** A watched cluster on the simulated world, in virtual time, with two operators who each have their own folder. */
+export async function openWatched(groups: string) {
+  const folder = await temporaryFolder();
+  const held = holdWorld(folder.path);
+  const clock = new JumpingClock(Date.now());
+  const alerts: string[] = [];
+  /** What a test does to the calls of belt, by throwing; and to the provider's list. */
+  const faults = { onCall: (_moment: string, _call: string, _operator: string) => {}, list: (machines) => machines };
+  changeWorld(folder.path, () => ({ hasSwarmLabels: true }));
+
+  const operator = (hostname: string) => {
+    const cwd = path.join(folder.path, hostname);
+    const around = { now: () => clock.now(), watch: (moment, call) => faults.onCall(moment, call, hostname) };
+    const world = async () => {
+      const plugin = worldProvider(folder.path, { hasPower: true }, around);
+      const open = async (context) => {
+        const provider = await plugin.open(context);
+        // As with the clouds, it does not vouch for host keys.
+        const list = async (id) =>
+          faults.list((await provider.list(id, signal)).map((one) => ({ ...one, hostKey: undefined })));
+        return { ...provider, list };
+      };
+      return { ...plugin, open };
+    };
+    const run = async (_argv, { stdin }) => {
+      const { state, condition } = JSON.parse(stdin);
+      alerts.push(`${state}: ${condition}`);
+      return { code: 0, stdout: "", stderr: "" };
+    };
+    const connect = worldConnect(folder.path, around);
+    const deps = testDependencies(cwd, {
+      hostname,
+      clock,
+      run,
+      connect,
+      random: () => 0.5,
+      providers: { world },
+      emit: () => {},
+    });
+    const file = path.join(cwd, "cluster.yml");
+    const self = {
+      cwd,
+      reports: [] as string[],
+      describe: async (text: string) => {
+        await mkdir(cwd, { recursive: true });
+        const head = 'version: 1\nname: shop\nprovider: world\nengine: { install: never, api: "off" }\n';
+        await writeFile(file, `${head}${text}`);
+      },
+      with: async (work) => {
+        const target = { kind: "file", path: file, found: true } as const;
+        await using cluster = await openTarget({ path: path.join(cwd, ".belt") }, { target, sets: [] }, deps);
+        return await work(cluster);
+      },
+      up: (options = {}) => self.with((cluster) => cluster.up({ ...accepting, ...options }, signal)),
+      /** Starts a watcher; the result stops it. */
+      watch: (options = {}) => {
+        const stop = new AbortController();
+        const onReport = ({ kind, message }) => self.reports.push(`${kind}: ${message}`);
+        const running = self.with((cluster) => cluster.watch.run({ ...options, onReport }, stop.signal));
+        const ended = running.catch((error) => {
+          if (!stop.signal.aborted) self.reports.push(`ended: ${error}`);
+        });
+        const end = async () => {
+          stop.abort(new BeltError("interrupted", "stopped"));
+          await ended;
+        };
+        return { end, [Symbol.asyncDispose]: end };
+      },
+    };
+    return self;
+  };
+
+  const [ann, bob] = [operator("ann"), operator("bob")];
+  await ann.describe(`watch: { notify: { command: tell } }\n${groups}`);
+  await ann.up();
+  await cp(ann.cwd, bob.cwd, { recursive: true });
+  let told = readWorld(folder.path).ledger.length;
+  const change = (of) => changeWorld(folder.path, (world) => ({ ...of(world), nowMs: clock.now() }));
+  const set = (name, fields) =>
+    change(({ machines }) => ({ machines: { ...machines, [name]: { ...machines[name], ...fields } } }));
+  return {
+    ann,
+    bob,
+    alerts,
+    faults,
+    change,
+    set,
+    world: () => readWorld(folder.path),
+    nodes: () => Object.values(readWorld(folder.path).swarms)[0].nodes,
+    minutes: (count: number) => clock.sleep(count * 60_000, signal),
+    destroy: (name) => change(({ machines: { [name]: _, ...machines } }) => ({ machines })),
+    /** The changes to machines and members since this was asked last. */
+    news: () => {
+      const { ledger } = readWorld(folder.path);
+      const news = ledger.slice(told).filter((entry) => !/^(update|share|configure|bootstrap) /.test(entry));
+      told = ledger.length;
+      return news;
+    },
+    [Symbol.asyncDispose]: async () => {
+      held[Symbol.dispose]();
+      await folder[Symbol.asyncDispose]();
+    },
+  };
+}
