@@ -94,3 +94,5 @@ hetzner.firewalls: [office]
 hetzner.labels: { team: web }
 hetzner.userData: "#cloud-config"
 local.subnet: 10.80.0.0/24
+watch.notify.webhook: https://alerts.example/hook
+watch.notify.command: logger -t belt

@@ -8,7 +8,7 @@ import { endingOf, openRig } from "../support/rig.ts";
 
 const patiently = { timeout: 150_000, interval: 1000 };
 
-it("belt watch restarts a machine whose engine hangs, recreates one that is gone, and leaves a stopped one alone", async () => {
+it("belt watch restarts a machine whose engine is down, recreates one that is gone, and leaves a stopped one alone", async () => {
   const alerts: string[] = [];
   await using webhook = createServer(async (request, response) => {
     alerts.push((await json(request)).text);
@@ -67,7 +67,7 @@ groups:
 /** As from a cloud's console: the swarm and the journal are told nothing. */
 async function removeAtProvider(rig, name) {
   const { signal } = new AbortController();
-  await using cluster = await openCluster({ cluster: rig.name, cwd: path.resolve(rig.state, "../..") });
+  await using cluster = await openCluster({ name: rig.name, cwd: path.resolve(rig.state, "../..") });
   const provider = await cluster.provider();
   const machines = (await provider.list(cluster.id, signal)).filter((machine) => machine.name === name);
   expect(await provider.remove(machines, signal)).toMatchObject([{ kind: "removed" }]);
