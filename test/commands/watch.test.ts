@@ -157,11 +157,12 @@ describe("a node that is down", () => {
 
   it("is left alone if an operator stopped or drained it", async () => {
     await using cluster = await openWatched(groupsOf("mg1", "node[1:10]"));
+    await using _ = cluster.ann.watch();
+    await cluster.minutes(3);
     await cluster.bob.with((one) => one.machines.power(["node1"], { action: "stop" }, signal));
     await cluster.bob.with((one) => one.nodes.change(["node2"], { change: { kind: "drain" } }, signal));
     cluster.set("node2", hang);
     cluster.news();
-    await using _ = cluster.ann.watch();
     await cluster.minutes(8);
     expect([cluster.news(), cluster.alerts]).toEqual([[], []]);
   });

@@ -3,6 +3,7 @@ import { usualRoot } from "../../core/hosts/swarm-state.ts";
 import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { Engine, SwarmNode, SwarmService, TaskRecord } from "../../swarm/engine.ts";
+import { fits } from "../../swarm/tasks/placement.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { holdingsOf, isData } from "../drain/data.ts";
 
@@ -45,7 +46,8 @@ export async function noteData(
     const { storage } = (await reach(context, machine, inner, readingDeadlineMs)).engine;
     return await Promise.all([storage.containers(inner), storage.volumes(inner)]);
   });
-  const holdings = holdingsOf({ containers, volumes, services, mayHaveRun: () => false });
+  const mayHaveRun = ({ constraints }: SwarmService) => constraints.every((one) => fits(one, node));
+  const holdings = holdingsOf({ containers, volumes, services, mayHaveRun });
   const seen = holdings.some((one) => isData(one, usualRoot)) ? "data" : ["none", ...marksOn(node, history)].join(" ");
   if (node.labels[seenLabel] !== seen)
     await manager.nodes.update(node, { labels: { ...node.labels, [seenLabel]: seen } }, signal);

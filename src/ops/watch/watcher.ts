@@ -115,7 +115,8 @@ export class Watcher implements AsyncDisposable {
 
   async #round(signal: AbortSignal): Promise<void> {
     const { clock } = this.#own.deps;
-    this.#timers.advance(clock.elapsed());
+    const beganMs = clock.elapsed();
+    this.#timers.advance(beganMs);
     await this.#list(everyMs.provider, signal);
     const answer = await querySwarm(this.#context, this.#machines.value, signal, readingDeadlineMs);
     if (answer.kind === "none") return await this.#blind(await this.#whyBlind(answer, signal), signal);
@@ -141,7 +142,6 @@ export class Watcher implements AsyncDisposable {
     );
     this.#listing.states = states;
     const machines = this.#machines.value;
-    await learnHostKeys(context, [...machines.values()], nodes);
     const observed = {
       ...(await observedFrom(context, machines, { nodes })),
       by: answer.by.machine.name,
@@ -152,6 +152,8 @@ export class Watcher implements AsyncDisposable {
     const { holder } = lockIn(answer.swarm);
     const isBusy =
       holder && this.#timers.ageMs(`lease ${holder.owner} ${holder.beatMs}`) < swarmLockExpiryMs + settleMs;
+    // With an old list, the key of a lost machine could replace that of its successor.
+    if (!isBusy && this.#machines.atMs >= beganMs) await learnHostKeys(context, [...machines.values()], nodes);
     const mayWrite = !this.#options.dryRun && !isBusy;
     if (clock.elapsed() - this.#health.atMs >= everyMs.health) await this.#examine(observed, manager, mayWrite, signal);
 
@@ -272,7 +274,9 @@ export class Watcher implements AsyncDisposable {
       return isUp ? this.#timers.ageMs(`up ${node.id}`) : -1;
     };
     for (const [name, { node }] of patients) {
-      if (!node || !(stoppedLabel in node.labels) || isBusy || upMs(name) < swarmLockExpiryMs) continue;
+      if (!node || !(stoppedLabel in node.labels) || isBusy || upMs(name) < 0) continue;
+      // A node that has just been stopped is still listed as ready.
+      if (this.#timers.ageMs(`marked ${node.id}`) < swarmLockExpiryMs) continue;
       const { [stoppedLabel]: _, ...labels } = node.labels;
       await manager.nodes.update(node, { labels }, signal);
     }
