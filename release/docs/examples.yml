@@ -96,3 +96,4 @@ hetzner.userData: "#cloud-config"
 local.subnet: 10.80.0.0/24
 watch.notify.webhook: https://alerts.example/hook
 watch.notify.command: logger -t belt
+groups.NAME.extra: "node[4:10]"

@@ -125,6 +125,8 @@ export interface BackupSpec {
 export interface WatchSpec {
   readonly restartAfterMs: number;
   readonly replaceAfterMs: number;
+  readonly growAfterMs: number;
+  readonly shrinkAfterMs: number;
   /** What it may do, by the name of the group. */
   readonly heal: Readonly<Record<string, "off" | "restart" | "replace">>;
   /** Absent in the journal's copy. */
@@ -177,6 +179,8 @@ export interface ClusterSpec {
   readonly backup?: BackupSpec | undefined;
   /** Absent unless the file has it. */
   readonly watch?: WatchSpec | undefined;
+  /** The machines that a watcher may add; absent in the journal's copy. */
+  readonly extras?: readonly MachineSpec[] | undefined;
   readonly protect: boolean;
   /** The names of the groups, in the order of the file; groups may be empty. */
   readonly groups: readonly string[];

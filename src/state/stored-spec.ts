@@ -63,6 +63,8 @@ const schema = z.object({
     .object({
       restartAfterMs: z.number(),
       replaceAfterMs: z.number(),
+      growAfterMs: z.number(),
+      shrinkAfterMs: z.number(),
       heal: z.record(z.string(), z.enum(["off", "restart", "replace"])),
     })
     .optional(),

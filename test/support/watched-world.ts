@@ -25,6 +25,10 @@ export async function openWatched(groups: string) {
   const faults = { onCall: (_moment: string, _call: string, _operator: string) => {}, list: (machines) => machines };
   changeWorld(folder.path, () => ({ hasSwarmLabels: true }));
 
+  const change = (of) => changeWorld(folder.path, (world) => ({ ...of(world), nowMs: clock.now() }));
+  const set = (name, fields) =>
+    change(({ machines }) => ({ machines: { ...machines, [name]: { ...machines[name], ...fields } } }));
+
   const operator = (hostname: string) => {
     const cwd = path.join(folder.path, hostname);
     const around = { now: () => clock.now(), watch: (moment, call) => faults.onCall(moment, call, hostname) };
@@ -35,7 +39,14 @@ export async function openWatched(groups: string) {
         // As with the clouds, it does not vouch for host keys.
         const list = async (id) =>
           faults.list((await provider.list(id, signal)).map((one) => ({ ...one, hostKey: undefined })));
-        return { ...provider, list };
+        const prices = { currency: "EUR", hourly: async (machines) => machines.map(() => 1) };
+        const create = async (requests) => {
+          const outcomes = await provider.create(requests, signal);
+          const resources = { nanoCpus: 4e9, memoryBytes: 2 ** 32 };
+          for (const { name } of requests) set(name, { resources });
+          return outcomes;
+        };
+        return { ...provider, list, create, prices };
       };
       return { ...plugin, open };
     };
@@ -92,9 +103,6 @@ export async function openWatched(groups: string) {
   await ann.up();
   await cp(ann.cwd, bob.cwd, { recursive: true });
   let told = readWorld(folder.path).ledger.length;
-  const change = (of) => changeWorld(folder.path, (world) => ({ ...of(world), nowMs: clock.now() }));
-  const set = (name, fields) =>
-    change(({ machines }) => ({ machines: { ...machines, [name]: { ...machines[name], ...fields } } }));
   return {
     ann,
     bob,

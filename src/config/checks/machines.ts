@@ -41,6 +41,7 @@ export function checkMachines(tree: MapTree): Checked {
   const problems: SpecProblem[] = [];
   const groups = entriesOf(lookUp(tree, ["groups"])).map(([name, entry]) => readGroup(name, entry, problems));
   problems.push(...sharedMachines(groups), ...groups.flatMap(checkOverrides));
+  problems.push(...checkExtras(tree, groups));
   problems.push(...missingManagers(tree, groups), ...tooManyMachines(tree, groups));
   return { groups, problems };
 }
@@ -96,6 +97,23 @@ function sharedMachines(groups: readonly Group[]): readonly SpecProblem[] {
         `${subject(names, "is", "are")} already in the group "${owner.name}" (line ${machinesPlace(owner).line})`,
       ),
     );
+  });
+}
+
+function checkExtras(tree: MapTree, groups: readonly Group[]): readonly SpecProblem[] {
+  const owners = new Map(groups.flatMap(({ name, names }) => names.map((machine) => [machine, name] as const)));
+  return groups.flatMap(({ name, entry, role, machines }) => {
+    const node = lookUp(entry.node, ["extra"]);
+    if (node?.kind !== "scalar") return [];
+    const path = ["groups", name, "extra"];
+    const problem = (message: string) => [problemIn(tree, path, message)];
+    if (lookUp(tree, ["watch"]) === undefined) return problem("has no effect without a watcher: add watch: {}");
+    if (role !== "worker" || !machines) return problem("only workers that a provider makes can have extras");
+    const read = readRange(node.text, (offset) => placeInText(node, offset), path);
+    if (read.kind === "problem") return [read.problem];
+    const taken = read.names.filter((machine) => (owners.get(machine) ?? name) !== name);
+    for (const machine of read.names) owners.set(machine, name);
+    return taken.length === 0 ? [] : problem(`${subject(taken, "is", "are")} already in another group`);
   });
 }
 

@@ -34,7 +34,7 @@ export function toSpec(
     rebalance: file.rebalance,
     ...rolloutsOf(file),
     ...(file.backup && { backup: backupOf(file.backup) }),
-    ...(file.watch && { watch: watchOf(file.watch, file) }),
+    ...(file.watch && { watch: watchOf(file.watch, file), extras: extrasOf(file) }),
     protect: file.protect,
     groups: Object.keys(file.groups),
     machines: Object.entries(file.groups).flatMap(([name, group]) => machinesOf(name, group, file)),
@@ -81,15 +81,32 @@ function rolloutOf({ hold, ...rollout }: NonNullable<ClusterFile["rollout"]>): P
 }
 
 function watchOf(
-  { restartAfter, replaceAfter, notify: { webhook, command } }: NonNullable<ClusterFile["watch"]>,
+  {
+    restartAfter,
+    replaceAfter,
+    growAfter,
+    shrinkAfter,
+    notify: { webhook, command },
+  }: NonNullable<ClusterFile["watch"]>,
   { groups }: ClusterFile,
 ): ClusterSpec["watch"] {
   return {
     restartAfterMs: parseDurationMs(restartAfter) ?? 0,
     replaceAfterMs: parseDurationMs(replaceAfter) ?? 0,
+    growAfterMs: parseDurationMs(growAfter) ?? 0,
+    shrinkAfterMs: parseDurationMs(shrinkAfter) ?? 0,
     heal: Object.fromEntries(Object.entries(groups).map(([name, { heal = "restart" }]) => [name, heal])),
     notify: { webhook: webhook ? new Secret(webhook) : undefined, command },
   };
+}
+
+/** A name that is also in `machines` belongs to the floor, so that `belt scale` can raise that. */
+function extrasOf(file: ClusterFile): readonly MachineSpec[] {
+  return Object.entries(file.groups).flatMap(([name, group]) => {
+    const floor = new Set(namesOf(group));
+    const extras = group.extra === undefined ? [] : machinesOf(name, { ...group, machines: group.extra }, file);
+    return extras.filter((machine) => !floor.has(machine.name));
+  });
 }
 
 function backupOf({ every, ...backup }: NonNullable<ClusterFile["backup"]>): ClusterSpec["backup"] {

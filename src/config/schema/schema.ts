@@ -213,6 +213,12 @@ const group = z.strictObject({
   labels: labels.default({}).describe("Labels put on each node, for placement constraints."),
   host: hostSettings.optional().describe("The hosts of this group, in addition to the cluster's own host settings."),
   rollout: rollout.optional().describe("How this group's machines are upgraded, where it differs from the cluster's."),
+  extra: z
+    .string()
+    .optional()
+    .describe(
+      "More workers by name, as ranges, that belt watch adds while tasks need them. belt up leaves them alone.",
+    ),
   heal: heal
     .optional()
     .describe(

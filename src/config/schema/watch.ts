@@ -17,6 +17,10 @@ export const watch = z.strictObject({
   replaceAfter: delay
     .default("10m")
     .describe("How long after that restart a node that is still down is replaced, in groups with heal: replace."),
+  growAfter: delay.default("30s").describe("How long tasks wait for a node before extra machines are added."),
+  shrinkAfter: delay
+    .default("10m")
+    .describe("How long an extra machine is less than half reserved, and the newest one exists, before it is removed."),
   notify: z
     .strictObject({
       webhook: z

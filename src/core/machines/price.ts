@@ -17,7 +17,8 @@ export async function priceOf(
   existing: ReadonlyMap<string, Machine>,
   signal: AbortSignal,
 ): Promise<readonly Price[]> {
-  const byProvider = Map.groupBy(context.spec.machines, ({ provider }) => provider);
+  const extras = (context.spec.extras ?? []).filter(({ name }) => existing.has(name));
+  const byProvider = Map.groupBy([...context.spec.machines, ...extras], ({ provider }) => provider);
   const prices = [...byProvider].map(async ([name, machines]): Promise<readonly Price[]> => {
     const { plugin, provider } = await context.fleet.open(name);
     if (!provider.prices) return [];

@@ -21,7 +21,10 @@ import { swarmFindings } from "./swarm-settings.ts";
  */
 export function findingsOf(spec: ClusterSpec, observed: Observed): readonly Finding[] {
   const desired = new Map(spec.machines.map((machine) => [machine.name, machine]));
-  const ofMachines = observed.machines.flatMap((view) => findingOf(view, desired.get(view.name), spec, observed) ?? []);
+  const extras = new Set(spec.extras?.map(({ name }) => name));
+  const ofMachines = observed.machines
+    .filter(({ name }) => !extras.has(name))
+    .flatMap((view) => findingOf(view, desired.get(view.name), spec, observed) ?? []);
   const ofNodes = looseNodes(observed).map((node) => ofNode(node, desired.has(node.hostname), observed));
   const ofSwarm = observed.swarm ? swarmFindings(spec.swarm, observed.swarm) : [];
   const ofProviders = [...required(observed), ...advised(observed), ...badEngineFindings(spec, observed)];

@@ -37,7 +37,7 @@ export const changeActions: readonly ChangeAction[] = [
  */
 export function plan(spec: ClusterSpec, observed: Observed): readonly Change[] {
   const views = new Map(observed.machines.map((view) => [view.name, view]));
-  const named = new Set(spec.machines.map(({ name }) => name));
+  const named = new Set([...spec.machines, ...(spec.extras ?? [])].map(({ name }) => name));
   const changes = [
     ...(observed.shared ?? []).map(configuring),
     ...swarmText(spec, observed).map((what) => configuring({ provider: "swarm", what })),

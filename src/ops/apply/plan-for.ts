@@ -1,5 +1,5 @@
 import type { ClusterSpec, MachineSpec } from "../../config/types.ts";
-import type { ClusterContext } from "../../core/context.ts";
+import { type ClusterContext, reach } from "../../core/context.ts";
 import type { NewHosts, probeNewHosts } from "../../core/hosts/adopt/new-hosts.ts";
 import { type EngineDrift, engineDrift } from "../../core/hosts/engine-drift.ts";
 import { settingsDrift, withRestarts } from "../../core/hosts/settings-drift.ts";
@@ -79,6 +79,7 @@ export async function planFor(
       ...(hosts?.findings ?? []),
       ...alike,
       ...evenManagers(context, seen),
+      ...(await unreserved(context, seen, signal)),
     ],
     prices,
     ...(images.length > 0 && { images }),
@@ -136,6 +137,23 @@ async function probeNew(
   if (desired.machines.every(({ host }) => host === undefined)) return undefined;
   const { probeNewHosts } = await import("../../core/hosts/adopt/new-hosts.ts");
   return await probeNewHosts(context, desired, signal);
+}
+
+/** Names the services whose tasks never wait for room, if the file has extras. */
+async function unreserved(
+  context: ClusterContext,
+  observed: Observed,
+  signal: AbortSignal,
+): Promise<readonly Finding[]> {
+  const manager = machinesIn(observed).get(observed.by ?? "");
+  if (!manager || !context.spec.extras?.length) return [];
+  const services = await (await reach(context, manager, signal)).engine.services.list(signal);
+  const names = services.flatMap(({ name, isReplicated, reserves, maxPerNode, hostPorts }) =>
+    isReplicated && reserves.nanoCpus + reserves.memoryBytes + maxPerNode + hostPorts.length === 0 ? name : [],
+  );
+  if (names.length === 0) return [];
+  const what = `without reservations, these services never cause growth: ${names.join(", ")}`;
+  return [{ kind: "advice", name: "watch", what, fix: "belt docker service update --reserve-memory 256m SERVICE" }];
 }
 
 /** Warns of an even number of managers if the file is about to lead to it. */

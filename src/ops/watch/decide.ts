@@ -22,7 +22,9 @@ export interface Patient {
 
 /** What the watcher does to one machine. `create` also completes a creation. */
 export interface Repair extends Patient {
-  readonly action: "restart" | "replace" | "create";
+  readonly action: "restart" | "replace" | "create" | "remove";
+  /** Extras that are created with it. */
+  readonly more?: readonly NodeSpec[];
   readonly reason: string;
 }
 
@@ -32,6 +34,8 @@ export interface Situation {
   readonly watch: WatchSpec;
   readonly observed: Observed;
   readonly record: SharedRecord;
+  /** The names of the extras among the machines of `spec`. */
+  readonly extras: ReadonlySet<string>;
   /** How long a requested machine may be missing from its provider's list, in milliseconds. */
   readonly settleMs: number;
   /** Whether a node was seen without data, with all the tasks that it last ran. */
@@ -142,7 +146,8 @@ function judge(patient: Patient, situation: Situation, timers: Timers): Verdict 
   if (heal === "off") return leave(`${group} has heal: off`);
   if (state !== "down") {
     // One that the watcher did not request may have been taken out of the swarm on purpose.
-    if (host || (state === "unjoined" && creates === 0)) return leave("to bring it back: belt up");
+    if (host || (state === "unjoined" && creates === 0 && !situation.extras.has(name)))
+      return leave("to bring it back: belt up");
     if (creates >= mostTries) return givenUp();
     return after(isCertain && creates === 0 ? 0 : Math.max(backOff(creates), settleMs), "create", "recreated");
   }

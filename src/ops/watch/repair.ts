@@ -18,6 +18,7 @@ import { changeEach } from "../drain/move-tasks.ts";
 import { removeMachines } from "../membership/destroy.ts";
 import { makeWorker } from "../membership/leave.ts";
 import { applyPower } from "../membership/power.ts";
+import { removeObserved } from "../membership/remove.ts";
 import { unlockAgain } from "../membership/unlock.ts";
 import type { Repair } from "./decide.ts";
 
@@ -40,6 +41,8 @@ export async function makeRepair(context: ClusterContext, repairing: Repairing, 
   const { name } = desired;
   const manager = observed.leader.engine;
   await context.lock.assertHeld();
+  if (action === "remove" && machine)
+    return void (await removeObserved(context, [machine], { overrides: cautious, results }, signal));
   const record = await updateRecord(manager, (before) => counted(before, repairing), signal);
   if (action === "restart" && machine) return await restart(context, machine, repairing, signal);
 
@@ -68,7 +71,13 @@ export async function makeRepair(context: ClusterContext, repairing: Repairing, 
     await updateRecord(manager, ({ hostKeys }) => ({ hostKeys: { ...hostKeys, [alias]: entry } }), signal);
   };
   const sharing = { ...context, knownHosts: { ...context.knownHosts, pin } };
-  await applyFile(sharing, { ...approval, only: [{ machine: name }], save: async () => {} }, results, signal);
+  const only = namesOf(repair).map((one) => ({ machine: one }));
+  await applyFile(sharing, { ...approval, only, save: async () => {} }, results, signal);
+}
+
+/** The machines of a repair. */
+export function namesOf({ desired, more = [] }: Repair): readonly string[] {
+  return [desired, ...more].map(({ name }) => name);
 }
 
 function counted({ tries, lostData }: SharedRecord, { repair, isEmpty }: Repairing): Partial<SharedRecord> {
@@ -78,7 +87,10 @@ function counted({ tries, lostData }: SharedRecord, { repair, isEmpty }: Repairi
   if (action === "create") {
     const isLost = node && !machine && !isEmpty && desired.availability === "active" && !lostData.includes(name);
     return {
-      tries: { ...tries, [name]: { ...own, creates: own.creates + 1 } },
+      tries: {
+        ...tries,
+        ...Object.fromEntries(namesOf(repair).map((one) => [one, { ...own, creates: own.creates + 1 }])),
+      },
       ...(isLost && { lostData: [...lostData, name] }),
     };
   }

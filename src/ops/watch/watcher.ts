@@ -11,17 +11,19 @@ import { learnHostKeys } from "../../core/shared/host-keys.ts";
 import { heartbeatMs, livingWatchers, readRecord, type SharedRecord, updateRecord } from "../../core/shared/record.ts";
 import { type Revision, readRevision } from "../../core/shared/revision.ts";
 import type { Machine } from "../../providers/provider.ts";
-import type { Engine, TaskRecord } from "../../swarm/engine.ts";
+import type { Engine, SwarmNode } from "../../swarm/engine.ts";
 import { lockIn, swarmLockExpiryMs } from "../../swarm/swarm-lock.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { digest } from "../../util/digest.ts";
 import { messageOf } from "../../util/errors.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
 import type { Condition } from "../doctor/health.ts";
 import { alertsBetween, sendAlert } from "./alerts.ts";
 import { isSeenEmpty, isUnseen, noteData } from "./data-seen.ts";
 import { type Decision, decide, type Repair } from "./decide.ts";
 import { Metrics } from "./metrics.ts";
-import { makeRepair } from "./repair.ts";
+import { makeRepair, namesOf } from "./repair.ts";
+import { affordable, decideScaling, type Workload, withExtras } from "./scale.ts";
 import { Timers } from "./timers.ts";
 
 /** One thing that the watcher tells. `at` is in milliseconds since the epoch. */
@@ -77,7 +79,7 @@ export class Watcher implements AsyncDisposable {
   #machines: Read<ReadonlyMap<string, Machine>> = { value: new Map(), atMs: Number.NEGATIVE_INFINITY };
   #listing = { failures: 0, error: "", states: "" };
   #health: Read<readonly Condition[]> = { value: [], atMs: Number.NEGATIVE_INFINITY };
-  #history: readonly TaskRecord[] = [];
+  #workload: Workload = { services: [], history: [] };
   #surveyedMs = Number.NEGATIVE_INFINITY;
   #diskConditions: readonly Condition[] = [];
   /** The alerts that were sent: the swarm's as last read, and those that could not be noted there. */
@@ -157,7 +159,8 @@ export class Watcher implements AsyncDisposable {
     const mayWrite = !this.#options.dryRun && !isBusy;
     if (clock.elapsed() - this.#health.atMs >= everyMs.health) await this.#examine(observed, manager, mayWrite, signal);
 
-    const decision = await this.#decide(observed, record);
+    if (context.spec.extras?.length) this.#workload = await readWorkload(manager, signal);
+    const decision = await this.#decide(observed, record, signal);
     const conditions = this.#conditions(decision);
     Object.assign(this.metrics, {
       seenMs: clock.now(),
@@ -229,15 +232,34 @@ export class Watcher implements AsyncDisposable {
     return Math.max(...open.map(({ plugin }) => plugin.pace.settleMs ?? 0));
   }
 
-  async #decide(observed: Observed, record: SharedRecord): Promise<Decision> {
-    const { spec } = this.#context;
-    const { watch } = spec;
+  /** The cluster with the extras that exist, have left a node or were requested, and with those of a repair. */
+  #described({ machines, nodes = [] }: Observed, { tries }: SharedRecord, more: readonly string[] = []) {
+    const requested = Object.entries(tries).flatMap(([name, { creates }]) => (creates > 0 ? name : []));
+    const there = machines.flatMap(({ name, machine }) => (machine ? name : []));
+    const names = new Set([...there, ...nodes.map(({ hostname }) => hostname), ...requested, ...more]);
+    const extras = new Set(this.#context.spec.extras?.flatMap(({ name }) => (names.has(name) ? name : [])));
+    return { spec: withExtras(this.#context.spec, extras), extras };
+  }
+
+  /** Healing comes before scaling. */
+  async #decide(observed: Observed, record: SharedRecord, signal: AbortSignal): Promise<Decision> {
+    const { watch, extras = [] } = this.#context.spec;
     if (!watch) return { patients: [], repair: undefined, waits: [], alerts: new Map() };
-    const settleMs = await this.#settleMs();
-    return decide(
-      { spec, watch, observed, record, settleMs, isEmpty: (node) => isSeenEmpty(node, this.#history) },
-      this.#timers,
-    );
+    const isEmpty = (node: SwarmNode) => isSeenEmpty(node, this.#workload.history);
+    const situation = {
+      ...this.#described(observed, record),
+      watch,
+      observed,
+      record,
+      settleMs: await this.#settleMs(),
+      isEmpty,
+    };
+    const healing = decide(situation, this.#timers);
+    if (extras.length === 0 || [...healing.alerts.keys()].some((key) => key.startsWith("hold "))) return healing;
+    const scaling = decideScaling(situation, healing.patients, this.#workload, this.#timers);
+    const { repair, alerts } = await affordable({ ...this.#context, spec: situation.spec }, scaling, observed, signal);
+    const waits = [...healing.waits, ...alerts.map(([, text]) => text)];
+    return { ...healing, repair: healing.repair ?? repair, waits, alerts: new Map([...healing.alerts, ...alerts]) };
   }
 
   /** Reads the cluster's health, and notes which nodes hold data. Now and then it asks all of them, else those with new tasks. */
@@ -248,8 +270,8 @@ export class Watcher implements AsyncDisposable {
     const found = await this.#options.health(context, observed, asksAll);
     if (asksAll) [this.#surveyedMs, this.#diskConditions] = [atMs, found.filter(({ name }) => name === "disks")];
     this.#health = { value: found.filter(({ name }) => name !== "disks"), atMs };
-    const [services, history] = await Promise.all([manager.services.list(signal), manager.tasks.history(signal)]);
-    this.#history = history;
+    this.#workload = await readWorkload(manager, signal);
+    const { services, history } = this.#workload;
     const ready = observed.machines.flatMap(({ machine, node }) =>
       machine && node?.status === "ready" ? [{ machine, node }] : [],
     );
@@ -340,8 +362,8 @@ export class Watcher implements AsyncDisposable {
   }
 
   async #repair(decided: Repair, outer: AbortSignal): Promise<void> {
-    const { name } = decided.desired;
-    const command = { command: "watch", machines: [name], signal: outer, takesAway: true, isFenced: true };
+    const name = compressNames(namesOf(decided));
+    const command = { command: "watch", machines: namesOf(decided), signal: outer, takesAway: true, isFenced: true };
     const outcome = await underLock(this.#context, command, async ({ context, signal }) => {
       const results = new RunResults(context);
       const observed = await observeSwarm(context, signal);
@@ -349,14 +371,18 @@ export class Watcher implements AsyncDisposable {
       this.#machines = { value: machinesIn(observed), atMs: context.deps.clock.elapsed() };
       await context.lock.assertHeld();
       const record = await readRecord(manager, signal);
-      this.#history = await manager.tasks.history(signal);
-      const { repair } = await this.#decide(observed, record);
+      this.#workload = await readWorkload(manager, signal);
+      const { repair } = await this.#decide(observed, record, signal);
       const isSame =
-        repair?.desired.name === name && repair.action === decided.action && repair.machine?.id === decided.machine?.id;
+        repair &&
+        compressNames(namesOf(repair)) === name &&
+        repair.action === decided.action &&
+        repair.machine?.id === decided.machine?.id;
       if (isSame && record.revision?.digest === this.#digest && !record.pausedBy) {
         this.#report("repairs", textOf(repair));
-        const isEmpty = repair.node !== undefined && isSeenEmpty(repair.node, this.#history);
-        await makeRepair(context, { repair, observed, isEmpty, results }, signal);
+        const isEmpty = repair.node !== undefined && isSeenEmpty(repair.node, this.#workload.history);
+        const { spec } = this.#described(observed, record, namesOf(repair));
+        await makeRepair({ ...context, spec }, { repair, observed, isEmpty, results }, signal);
       }
       return conclude(context, results, [], "belt watch");
     }).catch((error: unknown) => {
@@ -367,8 +393,13 @@ export class Watcher implements AsyncDisposable {
     if (!outcome) return;
     for (const { error } of outcome.failures)
       this.#report("error", `cannot ${decided.action} ${name}: ${error.message}`);
-    const done = { restart: "was restarted", replace: "was destroyed, and is recreated next", create: "is back" };
-    if (outcome.kind === "done") this.#report("repaired", `${name} ${done[decided.action]}`);
+    const done = {
+      restart: "restarted",
+      replace: "destroyed, to be recreated next",
+      create: "joined",
+      remove: "removed",
+    };
+    if (outcome.kind === "done") this.#report("repaired", `${name}: ${done[decided.action]}`);
   }
 
   /** Reports what is new among the messages of a kind. */
@@ -385,6 +416,11 @@ export class Watcher implements AsyncDisposable {
   }
 }
 
-function textOf({ action, desired, reason }: Repair): string {
-  return `${action} ${desired.name}: ${reason}`;
+function textOf(repair: Repair): string {
+  return `${repair.action} ${compressNames(namesOf(repair))}: ${repair.reason}`;
+}
+
+async function readWorkload({ services, tasks }: Engine, signal: AbortSignal): Promise<Workload> {
+  const [all, history] = await Promise.all([services.list(signal), tasks.history(signal)]);
+  return { services: all, history };
 }

@@ -100,7 +100,10 @@ function hindranceOf(
 export function roomOn(
   { id: nodeId, resources }: PlacementNode,
   { id, maxPerNode, hostPorts, reserves }: SwarmService,
-  { services, tasks }: SwarmWork,
+  {
+    services,
+    tasks,
+  }: Pick<SwarmWork, "services"> & { readonly tasks: readonly Pick<SwarmTask, "nodeId" | "serviceId">[] },
 ): number {
   const there = Map.groupBy(
     tasks.filter((task) => task.nodeId === nodeId),

@@ -1,0 +1,209 @@
+import { type ClusterSpec, isNodeSpec, type NodeSpec } from "../../config/types.ts";
+import type { ClusterContext } from "../../core/context.ts";
+import { guardPrice } from "../../core/machines/price.ts";
+import { machinesIn, type Observed } from "../../core/observe/observed.ts";
+import { wasCordoned } from "../../core/plan/owned-labels.ts";
+import type { Resources, SwarmNode, SwarmService, TaskRecord } from "../../swarm/engine.ts";
+import { roomOn } from "../../swarm/tasks/moving.ts";
+import { fits, isOpen, type PlacementNode } from "../../swarm/tasks/placement.ts";
+import { shortfallsOf } from "../../swarm/tasks/shortfall.ts";
+import { isBeltError } from "../../util/errors.ts";
+import type { Patient, Repair, Situation } from "./decide.ts";
+import type { Timers } from "./timers.ts";
+
+/** The services, and their tasks in any state. */
+export interface Workload {
+  readonly services: readonly SwarmService[];
+  readonly history: readonly TaskRecord[];
+}
+
+/** The extra machines to add or the one to remove, and why waiting tasks get none. */
+export interface Scaling {
+  readonly repair?: Repair;
+  readonly alerts: readonly (readonly [key: string, text: string])[];
+}
+
+/** An extra is removed once less than this part of its processors and of its memory is reserved. */
+const leastReserved = 0.5;
+
+/** The cluster with those of its extras as machines that have these names. */
+export function withExtras(spec: ClusterSpec, names: ReadonlySet<string>): ClusterSpec {
+  const { extras = [], machines } = spec;
+  return {
+    ...spec,
+    machines: [...machines, ...extras.filter(({ name }) => names.has(name))],
+    extras: extras.filter(({ name }) => !names.has(name)),
+  };
+}
+
+/** A node, real or imagined, and the tasks that it has or would get. */
+interface Bin {
+  readonly node: PlacementNode;
+  readonly tasks: Pick<TaskRecord, "nodeId" | "serviceId">[];
+}
+
+/**
+ * Decides on extras by fitting tasks on nodes. The engine's own message does not tell whether a new node would help.
+ *
+ * @param situation its spec has the extras that exist as machines, and the others as extras.
+ */
+export function decideScaling(
+  situation: Situation,
+  patients: readonly Patient[],
+  workload: Workload,
+  timers: Timers,
+): Scaling {
+  const { observed, watch, extras } = situation;
+  const { nodes = [] } = observed;
+  const { services, history } = workload;
+  const live = history.filter(
+    ({ isEnding, state }) => !isEnding && !["complete", "failed", "rejected"].includes(state),
+  );
+  const placed = Map.groupBy(live, ({ nodeId }) => nodeId);
+  const bins = (): Bin[] => nodes.filter(isOpen).map((node) => ({ node, tasks: [...(placed.get(node.id) ?? [])] }));
+  const own = patients.filter(({ desired }) => extras.has(desired.name));
+  // All timers are asked in every round, or they would begin anew.
+  const youngestMs = Math.min(
+    ...own.map(({ desired, machine }) => timers.ageMs(`extra ${desired.name} ${machine?.id}`)),
+  );
+  const pending = (placed.get("") ?? []).flatMap(({ serviceId }) => services.find(({ id }) => id === serviceId) ?? []);
+  const waiting = pending.filter(({ id }) => timers.ageMs(`pending ${id}`) >= watch.growAfterMs);
+  if (waiting.length > 0) return grow(situation, { patients, waiting, workload, bins: bins() });
+  if (shortfallsOf(services, history, nodes).length > 0) return { alerts: [] };
+
+  const idle = own.filter(({ node, state }) => {
+    if (node?.status !== "ready") return false;
+    if (wasCordoned(node)) return true; // its removal was interrupted
+    const isLow = state === "well" && reservedShare(node, placed.get(node.id) ?? [], services) < leastReserved;
+    return isLow && Math.min(timers.ageMs(`low ${node.id}`), youngestMs) >= watch.shrinkAfterMs;
+  });
+  const going = idle.findLast(({ node }) => {
+    if (!node || !situation.isEmpty(node)) return false;
+    const others = bins().filter((bin) => bin.node !== node);
+    const moving = (placed.get(node.id) ?? []).flatMap(
+      ({ serviceId }) => services.find(({ id }) => id === serviceId) ?? [],
+    );
+    return moving.every((service) => service.isGlobal || (service.isReplicated && place(service, others, services)));
+  });
+  return {
+    alerts: [],
+    ...(going && { repair: { ...going, action: "remove", reason: "its tasks fit on the other nodes" } }),
+  };
+}
+
+function reservedShare({ resources }: SwarmNode, tasks: Bin["tasks"], services: readonly SwarmService[]): number {
+  const share = (kind: keyof Resources): number => {
+    const used = tasks.reduce(
+      (sum, { serviceId }) => sum + (services.find(({ id }) => id === serviceId)?.reserves[kind] ?? 0),
+      0,
+    );
+    return used === 0 ? 0 : used / (resources?.[kind] ?? 0);
+  };
+  return Math.max(share("nanoCpus"), share("memoryBytes"));
+}
+
+/** Puts one task of a service on the first node with room for it, and tells whether there is one. */
+function place(service: SwarmService, bins: readonly Bin[], services: readonly SwarmService[]): boolean {
+  const bin = bins.find(
+    ({ node, tasks }) =>
+      service.constraints.every((one) => fits(one, node)) && roomOn(node, service, { services, tasks }) > 0,
+  );
+  bin?.tasks.push({ nodeId: bin.node.id, serviceId: service.id });
+  return bin !== undefined;
+}
+
+interface Demand {
+  readonly patients: readonly Patient[];
+  /** The service of each task that waits. */
+  readonly waiting: readonly SwarmService[];
+  readonly workload: Workload;
+  readonly bins: Bin[];
+}
+
+function grow({ spec, observed }: Situation, { patients, waiting, workload, bins }: Demand): Scaling {
+  const { services, history } = workload;
+  // What is on its way is counted, and a group whose machines do not come gets no more.
+  const coming = patients.filter(({ state }) => state === "gone" || state === "unjoined" || state === "unclear");
+  const stalled = new Set(coming.map(({ desired }) => desired.group));
+  const modelOf = (desired: NodeSpec): Bin => {
+    const like = patients.find(
+      (one) => one.desired.group === desired.group && one.desired.size === desired.size && one.node?.resources,
+    );
+    const { name, role, labels, availability } = desired;
+    const resources = like?.node?.resources;
+    const node = {
+      id: name,
+      hostname: name,
+      role,
+      labels,
+      availability,
+      status: "ready",
+      ...(resources && { resources }),
+    } as const;
+    const everywhere = services.filter(
+      ({ isGlobal, constraints }) => isGlobal && constraints.every((one) => fits(one, node)),
+    );
+    return { node, tasks: everywhere.map(({ id }) => ({ nodeId: name, serviceId: id })) };
+  };
+  const free = (spec.extras ?? []).filter(isNodeSpec).map((desired) => ({ desired, bin: modelOf(desired) }));
+  const open = new Set(bins.map(({ node }) => node.id));
+  const runs = (id: string, nodeId: string) =>
+    history.some((one) => one.serviceId === id && one.nodeId === nodeId && one.state === "running");
+  const isRejected = ({ id }: SwarmService) =>
+    history.some(
+      ({ serviceId, nodeId, state }) =>
+        serviceId === id && state === "rejected" && open.has(nodeId) && !runs(id, nodeId),
+    );
+  const room = spec.limits.maxMachines - observed.machines.filter(({ machine }) => machine).length;
+  const added: NodeSpec[] = [];
+  const alerts = new Map<string, string>();
+  for (const service of waiting) {
+    const refuse = (why: string) =>
+      void alerts.set(`growth ${service.name}`, `no machine is added for ${service.name}: ${why}`);
+    if (isRejected(service)) refuse("nodes with room reject its tasks");
+    else if (!place(service, bins, services)) {
+      const next = free.find(
+        ({ desired, bin }) => !added.includes(desired) && place(service, [{ ...bin, tasks: [...bin.tasks] }], services),
+      );
+      if (!next) refuse("no extra machine is left that would take its tasks");
+      else if (added.length >= room) refuse("limits.maxMachines is reached");
+      else if (!stalled.has(next.desired.group)) {
+        place(service, [next.bin], services);
+        bins.push(next.bin);
+        added.push(next.desired);
+      }
+    }
+  }
+  const [desired, ...more] = added;
+  const reason = `${waiting.length} tasks wait for a node`;
+  const repair =
+    desired &&
+    ({ desired, more, machine: undefined, node: undefined, state: "gone", action: "create", reason } as const);
+  return { alerts: [...alerts], ...(repair && { repair }) };
+}
+
+/** Cuts a growth down to the machines that the price limit covers. */
+export async function affordable(
+  context: ClusterContext,
+  scaling: Scaling,
+  observed: Observed,
+  signal: AbortSignal,
+): Promise<Scaling> {
+  const { repair, alerts } = scaling;
+  if (repair?.action !== "create") return scaling;
+  const { desired, more = [] } = repair;
+  const quiet = { ...context, deps: { ...context.deps, emit: () => {} } };
+  let refusal = "";
+  for (let count = more.length; count >= 0; count -= 1) {
+    const some = more.slice(0, count);
+    const spec = withExtras(context.spec, new Set([desired, ...some].map(({ name }) => name)));
+    try {
+      await guardPrice({ ...quiet, spec }, machinesIn(observed), signal);
+      return { alerts, repair: { ...repair, more: some } };
+    } catch (error) {
+      if (!isBeltError(error, "guard.budget")) throw error;
+      refusal = error.message;
+    }
+  }
+  return { alerts: [...alerts, ["price", `no machine is added: ${refusal}`]] };
+}
