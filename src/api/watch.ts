@@ -6,6 +6,7 @@ import { Watcher, type WatchOptions } from "../ops/watch/watcher.ts";
 import { requireAuthority } from "../state/keys/keys.ts";
 import { BeltError } from "../util/errors.ts";
 import { serveText } from "../util/net/serve-text.ts";
+import { storeOf } from "./backup-store.ts";
 import { health } from "./health.ts";
 
 /** What the swarm knows of its watchers. */
@@ -57,12 +58,21 @@ export function watchOn(context: ClusterContext, openAs: OpenAs): Watch {
       if (!options.dryRun) await requireAuthority(context.keys);
       await using watcher = new Watcher(context, {
         ...options,
+        backups: (inner) => storeOf(inner, deps).place,
         health: (inner, observed, allDisks) => health(inner, observed, { allDisks }, signal),
         open: async (revision) => {
           const opened = await openAs({ spec: await specOf(context, revision), given: revision.given });
           const { operatorKeys } = revision;
           const authorizedKeys = async () => [(await opened.keys()).ssh.publicKey, ...operatorKeys];
-          return { ...opened, authorizedKeys, operatorsKeys: async () => operatorKeys };
+          // A backup must get the applied file, not the one in this folder.
+          const {
+            source,
+            deps: { store },
+          } = opened;
+          const read: typeof store.specs.read = async (file, how) =>
+            source.kind === "file" && file === source.path ? revision.text : await store.specs.read(file, how);
+          const applied = { ...opened.deps, store: { ...store, specs: { ...store.specs, read } } };
+          return { ...opened, deps: applied, authorizedKeys, operatorsKeys: async () => operatorKeys };
         },
       });
       const { metrics } = options;

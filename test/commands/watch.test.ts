@@ -1,4 +1,9 @@
+import { readdir, readFile } from "node:fs/promises";
+import path from "node:path";
+import { identityToRecipient } from "age-encryption";
 import { describe, expect, it } from "vitest";
+import { openBackup } from "../../src/ops/backup/open-backup.ts";
+import { newIdentity } from "../../src/state/seal.ts";
 import { groupsOf } from "../support/in-world.ts";
 import { openWatched } from "../support/watched-world.ts";
 
@@ -276,4 +281,36 @@ it.for([
   await using cluster = await openWatched(small);
   await cluster.ann.describe(text);
   await expect(cluster.ann.up()).rejects.toThrow(new RegExp(`cluster.yml:\\d+:\\d+.*${message}`));
+});
+
+describe("upkeep", () => {
+  it("makes the backups that are due, with the applied file", async () => {
+    const identity = await newIdentity();
+    const recipient = await identityToRecipient(identity.reveal());
+    const text = `backup: { to: kept, every: 10m, recipients: [${recipient}] }\n${small}`;
+    await using cluster = await openWatched(text);
+    await cluster.bob.describe(`watch: {} # applied later\n${text}`);
+    await cluster.bob.up();
+    await cluster.ann.with((one) => one.watch.run({ once: true }, signal));
+    await cluster.ann.with((one) => one.watch.run({ once: true }, signal));
+    const folder = path.join(cluster.ann.cwd, "kept");
+    const [name, ...others] = await readdir(folder);
+    const { clusterFile } = await openBackup(await readFile(path.join(folder, name), "utf8"), { identity });
+    expect([clusterFile, others]).toEqual([expect.stringContaining("# applied later"), []]);
+    await cluster.minutes(11);
+    await cluster.ann.with((one) => one.watch.run({ once: true }, signal));
+    expect(await readdir(folder)).toHaveLength(2);
+  });
+
+  it("renews the certificates of workers, and leaves that of the only manager to an alert", async () => {
+    await using cluster = await openWatched(groupsOf("mg1", "node[1:2]"), "members");
+    await cluster.minutes(340 * 24 * 60);
+    await using _ = cluster.ann.watch();
+    await cluster.minutes(20);
+    expect(cluster.ann.reports.filter((one) => /^(upkeep|error)/.test(one))).toEqual([
+      "upkeep: renew the certificate of node2: done",
+      "upkeep: renew the certificate of node1: done",
+    ]);
+    expect(cluster.alerts.findLast((one) => one.startsWith("begins"))).toMatch(/certificate on mg1 expires/);
+  });
 });

@@ -16,7 +16,7 @@ await Promise.all([import("../../src/api/watch.ts"), import("../../src/core/run/
 const { signal } = new AbortController();
 
 /** A watched cluster on the simulated world, in virtual time, with two operators who each have their own folder. */
-export async function openWatched(groups: string) {
+export async function openWatched(groups: string, api = "off") {
   const folder = await temporaryFolder();
   const held = holdWorld(folder.path);
   const clock = new JumpingClock(Date.now());
@@ -71,7 +71,7 @@ export async function openWatched(groups: string) {
       reports: [] as string[],
       describe: async (text: string) => {
         await mkdir(cwd, { recursive: true });
-        const head = 'version: 1\nname: shop\nprovider: world\nengine: { install: never, api: "off" }\n';
+        const head = `version: 1\nname: shop\nprovider: world\nengine: { install: never, api: "${api}" }\n`;
         await writeFile(file, `${head}${text}`);
       },
       with: async (work) => {

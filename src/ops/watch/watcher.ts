@@ -17,6 +17,7 @@ import { mapBounded } from "../../util/async/concurrency.ts";
 import { digest } from "../../util/digest.ts";
 import { messageOf } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
+import type { BackupPlace } from "../backup/store.ts";
 import type { Condition } from "../doctor/health.ts";
 import { alertsBetween, sendAlert } from "./alerts.ts";
 import { isSeenEmpty, isUnseen, noteData } from "./data-seen.ts";
@@ -25,11 +26,12 @@ import { Metrics } from "./metrics.ts";
 import { makeRepair, namesOf } from "./repair.ts";
 import { affordable, decideScaling, type Workload, withExtras } from "./scale.ts";
 import { Timers } from "./timers.ts";
+import { dueBackup, dueRenewal } from "./upkeep.ts";
 
 /** One thing that the watcher tells. `at` is in milliseconds since the epoch. */
 export interface WatchReport {
   readonly at: number;
-  readonly kind: "waits" | "repairs" | "repaired" | "alert" | "resolved" | "error";
+  readonly kind: "waits" | "repairs" | "repaired" | "upkeep" | "alert" | "resolved" | "error";
   readonly message: string;
 }
 
@@ -49,11 +51,12 @@ export interface WatchOptions {
 export interface Watching extends WatchOptions {
   /** Opens the cluster as a revision describes it. */
   readonly open: (revision: Revision) => Promise<ClusterContext>;
+  readonly backups: (context: ClusterContext) => BackupPlace;
   readonly health: (context: ClusterContext, observed: Observed, allDisks: boolean) => Promise<readonly Condition[]>;
 }
 
 /** How often things are asked, in milliseconds. The provider is also asked as soon as a node's state changes. */
-const everyMs = { swarm: 10_000, health: 60_000, provider: 120_000, doubt: 30_000, survey: 1_800_000 };
+const everyMs = { swarm: 10_000, health: 60_000, provider: 120_000, doubt: 30_000, survey: 1_800_000, upkeep: 300_000 };
 
 /** How long a condition lasts before it is alerted, unless the decision has its own time, in milliseconds. */
 const alertAfterMs = 120_000;
@@ -80,6 +83,7 @@ export class Watcher implements AsyncDisposable {
   #listing = { failures: 0, error: "", states: "" };
   #health: Read<readonly Condition[]> = { value: [], atMs: Number.NEGATIVE_INFINITY };
   #workload: Workload = { services: [], history: [] };
+  #keptUpMs = Number.NEGATIVE_INFINITY;
   #surveyedMs = Number.NEGATIVE_INFINITY;
   #diskConditions: readonly Condition[] = [];
   /** The alerts that were sent: the swarm's as last read, and those that could not be noted there. */
@@ -183,6 +187,34 @@ export class Watcher implements AsyncDisposable {
     // An operator's own work is no news.
     if (!isBusy) await this.#alert(isSpeaker ? conditions : new Map(), isSpeaker ? manager : undefined, signal);
     if (repair && !hindrance) await this.#repair(repair, signal);
+    else if (isSpeaker && !hindrance) await this.#keepUp(observed, decision, signal);
+  }
+
+  /** Backups are made whenever a manager answers; engines restart only in a cluster that is well. */
+  async #keepUp(observed: Observed, { patients }: Decision, signal: AbortSignal): Promise<void> {
+    const context = this.#context;
+    const nowMs = context.deps.clock.elapsed();
+    if (nowMs - this.#keptUpMs < everyMs.upkeep) return;
+    this.#keptUpMs = nowMs;
+    const isWell =
+      patients.every(({ state }) => state === "well") && this.#health.value.every(({ name }) => name !== "services");
+    const finders = [
+      () => dueBackup(context, this.#options.backups(context), signal),
+      async () => (isWell ? await dueRenewal(context, observed) : undefined),
+    ];
+    for (const find of finders) {
+      let what = "look for upkeep";
+      try {
+        const chore = await find();
+        if (!chore) continue;
+        what = chore.what;
+        await chore.run(signal);
+        this.#report("upkeep", `${what}: done`);
+      } catch (error) {
+        signal.throwIfAborted();
+        this.#say("error", [`cannot ${what}: ${messageOf(error)}`]);
+      }
+    }
   }
 
   /** Lists the machines if the last list is older. After a failure the last list stays, but nothing is repaired. */

@@ -10,7 +10,7 @@ import { printJson, printText, say } from "../../output.ts";
 export const watch: CliCommand = {
   usage: "",
   details:
-    "Follows the cluster file that was applied last, which needs the key watch. Recreates machines that are gone, restarts those whose nodes stay down, and replaces them if their group says heal: replace and they hold no data. Adds the machines in extra while tasks wait for a node, and removes them later. Prints each decision with its reason, and sends alerts. It makes one repair at a time, and none while an operator's command runs, no manager answers, or too much of a group is down. Runs until it is interrupted.",
+    "Follows the cluster file that was applied last, which needs the key watch. Recreates machines that are gone, restarts those whose nodes stay down, and replaces them if their group says heal: replace and they hold no data. Adds the machines in extra while tasks wait for a node, and removes them later. Makes the backups of backup.every, and renews certificates. Prints each decision with its reason, and sends alerts. It makes one repair at a time, and none while an operator's command runs, no manager answers, or too much of a group is down. Runs until it is interrupted.",
   options: [
     { flags: "--dry-run", summary: "Print the decisions, but change nothing and send no alert" },
     { flags: "--metrics <address>", summary: "Serve Prometheus metrics at /metrics on this HOST:PORT" },
