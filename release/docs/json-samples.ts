@@ -62,6 +62,9 @@ const calls: Readonly<Record<string, readonly string[]>> = {
   "swarm status": [],
   "template ls": [],
   version: [],
+  "watch pause": [],
+  "watch resume": [],
+  "watch status": [],
 };
 
 const made = "2026-12-17T06:00:00.000Z";
@@ -155,6 +158,17 @@ const cluster = fakeCluster({
       pausing: undefined,
       stop: { kind: "paused", at: made, by: "ben on desk" },
       next: ["upgrade", "engine", "node2", "--hold", "5m"],
+    }),
+  },
+  watch: {
+    pause: async () => {},
+    resume: async () => {},
+    status: async () => ({
+      revision: { by: "anna on laptop", at: made },
+      pausedBy: undefined,
+      watchers: [{ who: "root on mg0", ageMs: 12_000, isAlive: true }],
+      tries: [{ machine: "node1", restarts: 1, creates: 0 }],
+      alerts: ["node1 is down; it is being restarted"],
     }),
   },
   backups: {

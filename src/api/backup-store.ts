@@ -1,8 +1,8 @@
 import path from "node:path";
+import type { ClusterContext } from "../core/context.ts";
 import { bucketStore } from "../ops/backup/bucket.ts";
 import { type BackupPlace, backupFolder } from "../ops/backup/store.ts";
 import type { Dependencies } from "../state/dependencies.ts";
-import type { Cluster } from "./types.ts";
 
 /** A store for backups, and one file in it if one was named. */
 export interface NamedStore {
@@ -22,7 +22,10 @@ export function storeNamed(location: string, { cwd, env, clock }: Around): Named
 }
 
 /** Where the cluster file keeps backups; else the working folder. */
-export function storeOf({ spec, source }: Pick<Cluster, "spec" | "source">, { cwd, env, clock }: Around): NamedStore {
+export function storeOf(
+  { spec, source }: Pick<ClusterContext, "spec" | "source">,
+  { cwd, env, clock }: Around,
+): NamedStore {
   const folder = source.kind === "file" ? path.dirname(source.path) : cwd;
   return storeNamed(spec.backup?.to ?? cwd, { cwd: folder, env, clock });
 }

@@ -2,6 +2,7 @@ import { type ClusterContext, machinesByName } from "../core/context.ts";
 import { leaderAmong } from "../core/observe/leader.ts";
 import { livingWatchers, readRecord, type SharedRecord, updateRecord } from "../core/shared/record.ts";
 import { type OtherRevision, otherRevision, specOf } from "../core/shared/revision.ts";
+import { lastAlerts } from "../ops/watch/alerts.ts";
 import { Watcher, type WatchOptions } from "../ops/watch/watcher.ts";
 import { requireAuthority } from "../state/keys/keys.ts";
 import { BeltError } from "../util/errors.ts";
@@ -55,11 +56,16 @@ export function watchOn(context: ClusterContext, openAs: OpenAs): Watch {
   return {
     run: async (options, signal) => {
       if (!spec.watch) throw notWatched();
+      const { runsOn } = options;
+      if (runsOn !== undefined && ![...spec.machines, ...(spec.extras ?? [])].some(({ name }) => name === runsOn))
+        throw new BeltError("usage.invalid", `${spec.name} has no machine ${runsOn}`, {
+          hint: "See the names: belt ls",
+        });
       if (!options.dryRun) await requireAuthority(context.keys);
       await using watcher = new Watcher(context, {
         ...options,
         backups: (inner) => storeOf(inner, deps).place,
-        health: (inner, observed, allDisks) => health(inner, observed, { allDisks }, signal),
+        health: (inner, observed, allDisks, round) => health(inner, observed, { allDisks }, round),
         open: async (revision) => {
           const opened = await openAs({ spec: await specOf(context, revision), given: revision.given });
           const { operatorKeys } = revision;
@@ -96,7 +102,7 @@ export function watchOn(context: ClusterContext, openAs: OpenAs): Watch {
           isAlive: living.includes(id),
         })),
         tries: Object.entries(record.tries).map(([machine, { restarts, creates }]) => ({ machine, restarts, creates })),
-        alerts: Object.values(record.alerts),
+        alerts: [...lastAlerts(record.alerts).values()],
       };
     },
     pause: async (signal) => void (await change(() => ({ pausedBy: `${deps.username} on ${deps.hostname}` }), signal)),

@@ -70,6 +70,8 @@ const schema = z.object({
     .optional(),
   /** The engine that new machines get. */
   engine: clusterEngineSchema.optional(),
+  /** The digest of the applied file that this one is based on, if the cluster is watched. */
+  revision: z.string().max(100).optional(),
   /** The machines that existed. */
   made: listOf(z.string().regex(namePattern)),
   /** The state of the swarm, in backups only. */

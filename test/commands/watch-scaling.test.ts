@@ -7,25 +7,12 @@ const groups = `groups:
   workers: { role: worker, machines: node1, extra: "node[2:6]" }
 `;
 
-/** Changes the swarm, as an operator's docker command does. */
-const changeSwarm = (cluster, of) =>
-  cluster.change(({ swarms }) => ({
-    swarms: Object.fromEntries(Object.entries(swarms).map(([id, swarm]) => [id, { ...swarm, ...of(swarm) }])),
-  }));
-
-/** Sets the replicas of one service. A node has four processors. */
-const load = (cluster, Replicas, cpus = 1) =>
-  changeSwarm(cluster, ({ services }) => {
-    const TaskTemplate = { ContainerSpec: {}, Resources: { Reservations: { NanoCPUs: cpus * 1e9 } } };
-    const spec = { Name: "web", Labels: {}, Mode: { Replicated: { Replicas } }, TaskTemplate };
-    return { services: { "id-web": { version: (services?.["id-web"]?.version ?? 0) + 1, spec } } };
-  });
 const machineNews = (cluster) => cluster.news().filter((entry) => /^(create|remove) /.test(entry));
 
 it("adds what waiting tasks need at once, keeps it through swings and an up, and removes it one by one", async () => {
   await using cluster = await openWatched(groups);
   await using _ = cluster.ann.watch();
-  load(cluster, 16);
+  cluster.replicate(16);
   await cluster.minutes(3);
   expect(cluster.ann.reports.filter((one) => one.startsWith("repairs"))).toEqual([
     "repairs: create node[2:4]: 12 tasks wait for a node",
@@ -36,12 +23,12 @@ it("adds what waiting tasks need at once, keeps it through swings and an up, and
   expect(await cluster.bob.with((one) => one.plan({}, signal))).toMatchObject({ changes: [], prices: [{ hourly: 5 }] });
   await cluster.bob.up({ allowRemove: true });
   for (const replicas of [2, 16, 2, 16]) {
-    load(cluster, replicas);
+    cluster.replicate(replicas);
     await cluster.minutes(5);
   }
   expect(machineNews(cluster)).toEqual([]);
 
-  load(cluster, 2);
+  cluster.replicate(2);
   await cluster.minutes(9);
   expect(machineNews(cluster)).toEqual([]);
   await cluster.minutes(8);
@@ -57,7 +44,7 @@ it.for([
 ])("says once why it adds no machine if %s", async ([, limits, [replicas, cpus], made, reason]) => {
   await using cluster = await openWatched(`${limits}${groups}`);
   await using _ = cluster.ann.watch();
-  load(cluster, replicas, cpus);
+  cluster.replicate(replicas, cpus);
   await cluster.minutes(6);
   expect(machineNews(cluster)).toEqual(made);
   expect(cluster.alerts.filter((one) => one.includes("no machine is added"))).toEqual([
@@ -68,16 +55,16 @@ it.for([
 it("adds no more machines while a new one rejects the tasks", async () => {
   await using cluster = await openWatched(groups);
   await using _ = cluster.ann.watch();
-  load(cluster, 8);
+  cluster.replicate(8);
   await cluster.minutes(2);
   expect(machineNews(cluster)).toEqual(["create node2"]);
   const { id } = cluster.nodes().find(({ hostname }) => hostname === "node2");
   const error = "pull access denied";
-  changeSwarm(cluster, ({ tasks }) => ({
+  cluster.changeSwarm(({ tasks }) => ({
     behaviors: [{ nodeId: id, error, startMs: 1e15 }],
     tasks: tasks.map((task) => (task.nodeId === id ? { ...task, state: "rejected", error } : task)),
   }));
-  load(cluster, 16);
+  cluster.replicate(16);
   await cluster.minutes(6);
   expect(machineNews(cluster)).toEqual([]);
   expect(cluster.alerts).toContainEqual("begins: no machine is added for web: nodes with room reject its tasks");
@@ -85,7 +72,7 @@ it("adds no more machines while a new one rejects the tasks", async () => {
 
 it("belt plan names services without reservations, and an extra of another group is refused", async () => {
   await using cluster = await openWatched(groups);
-  load(cluster, 2, 0);
+  cluster.replicate(2, 0);
   const { findings } = await cluster.ann.with((one) => one.plan({}, signal));
   expect(findings).toContainEqual(expect.objectContaining({ name: "watch", what: expect.stringMatching(/: web$/) }));
   await cluster.ann.describe(`watch: {}\n${groups.replace("node[2:6]", "mg1")}`);

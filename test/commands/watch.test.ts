@@ -134,6 +134,28 @@ describe("a node that is down", () => {
     await cluster.minutes(30);
     expect(cluster.news()).toEqual(later);
     expect(cluster.alerts.some((one) => one.includes("may hold data"))).toBe(tasks.length > 0);
+    const isReplaced = later.includes("remove node1");
+    expect(cluster.alerts.filter((one) => /^ends: node1|being replaced/.test(one))).toEqual(
+      isReplaced ? ["begins", "ends"].map((state) => `${state}: node1 is down; it is being replaced`) : [],
+    );
+  });
+
+  it("is not destroyed if its disk has a volume that a removed service has left", async () => {
+    await using cluster = await openWatched(replacing);
+    await using _ = cluster.ann.watch();
+    await cluster.minutes(2);
+    cluster.set("node1", { isEngineOff: true, volumes: [{ Name: "left", Driver: "local" }] });
+    await cluster.minutes(25);
+    expect(new Set(cluster.news())).toEqual(new Set(["restart node1"]));
+    expect(cluster.alerts.at(-1)).toMatch(/may hold data/);
+  });
+
+  it("is left to the others by a watcher that runs on it", async () => {
+    await using cluster = await openWatched(replacing);
+    await using _ = cluster.ann.watch({ runsOn: "node1" });
+    cluster.set("node1", hang);
+    await cluster.minutes(8);
+    expect([cluster.news(), cluster.alerts]).toEqual([[], ["begins: node1 is down; this watcher runs on it"]]);
   });
 
   it("is not destroyed if it started a task after the watcher last saw it", async () => {
@@ -213,6 +235,50 @@ describe("nothing is changed", () => {
     expect([cluster.news(), cluster.alerts]).toEqual([[], [expect.stringMatching(/^begins: .*belt recover/)]]);
   });
 
+  it("for what a watcher saw before it was suspended", async () => {
+    await using cluster = await openWatched(small);
+    await using _ = cluster.ann.watch();
+    cluster.set("node1", hang);
+    await cluster.minutes(4);
+    cluster.ann.suspension = cluster.minutes(5);
+    await cluster.minutes(9);
+    expect(cluster.news()).toEqual([]);
+    await cluster.minutes(2);
+    expect(cluster.news()).toEqual(["restart node1"]);
+  });
+
+  it.for([120_000, -120_000])("during another's rollout, by a watcher whose clock is off by %d ms", async (skewMs) => {
+    await using cluster = await openWatched(groupsOf("mg1", "node[1:10]"));
+    cluster.ann.skewMs = skewMs;
+    await using _ = cluster.ann.watch();
+    await cluster.minutes(2);
+    cluster.faults.onCall = () => cluster.world().ledger.includes("restart node2") && cluster.destroy("node9");
+    const rolling = cluster.bob.with((one) => one.machines.restart(["node2", "node3"], { holdMs: 300_000 }, signal));
+    await cluster.minutes(1);
+    cluster.faults.onCall = () => {};
+    expect(await rolling).toMatchObject({ kind: "done" });
+    await cluster.minutes(2);
+    expect(cluster.news().filter((one) => /^(restart|create)/.test(one))).toEqual([
+      "restart node2",
+      "restart node3",
+      "create node9",
+    ]);
+  });
+
+  it("after a down, and no address of the cluster is dialed any more", async () => {
+    await using cluster = await openWatched(small);
+    await using _ = cluster.ann.watch();
+    await cluster.minutes(1);
+    await cluster.bob.with((one) => one.down({}, signal));
+    cluster.news();
+    await cluster.minutes(3);
+    const calls = new Set();
+    cluster.faults.onCall = (_moment, call) => calls.add(call);
+    await cluster.minutes(10);
+    expect([cluster.news(), [...calls]]).toEqual([[], ["list"]]);
+    expect(cluster.alerts).toEqual([expect.stringMatching(/^begins: .*end this watcher$/)]);
+  });
+
   it("during a pause, or in a dry run", async () => {
     await using cluster = await openWatched(small);
     cluster.destroy("node1");
@@ -250,6 +316,8 @@ it("follows the applied file, which no older one replaces unasked, and only the 
   await cluster.minutes(8);
   await expect(cluster.ann.up()).rejects.toMatchObject({ code: "guard.changed" });
   expect(cluster.news()).toEqual([]);
+  const { findings } = await cluster.ann.with((one) => one.plan({}, signal));
+  expect(findings).toMatchObject([{ kind: "warning", what: expect.stringMatching(/^tester on bob applied another/) }]);
   const other = await cluster.ann.with((one) => one.watch.otherRevision(signal));
   expect(other).toMatchObject({ by: "tester on bob", text: expect.stringContaining("node[1:2]") });
   await cluster.ann.up({ replacesRevision: other.digest });

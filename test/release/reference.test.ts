@@ -97,6 +97,6 @@ async function problemsAt(place: string, value: unknown): Promise<readonly strin
   } catch (error) {
     if (!isBeltError(error, "spec.invalid")) throw error;
     const own = error.message.split("\n").filter((line) => line.includes(` ${steps.join(".")}: `));
-    return own.filter((line) => !/ needs | only with | has no zones/.test(line));
+    return own.filter((line) => !/ needs | only with | has no zones| without a watcher/.test(line));
   }
 }

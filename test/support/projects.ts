@@ -43,7 +43,11 @@ export const projects = [
     include: ["test/e2e/{lifecycle,readme}.test.ts", "test/integration/given-hosts.test.ts"],
   },
   // No machines, but minutes of a processor.
-  { name: "long:sweeps", need: "strace", include: ["test/sweeps/*.test.ts", "test/long/thousands.test.ts"] },
+  {
+    name: "long:sweeps",
+    need: "strace",
+    include: ["test/sweeps/*.test.ts", "test/long/{thousands,watch-month}.test.ts"],
+  },
   // More than four machines at once.
   {
     name: "long:large",

@@ -58,7 +58,14 @@ export async function openWatched(groups: string, api = "off") {
     const connect = worldConnect(folder.path, around);
     const deps = testDependencies(cwd, {
       hostname,
-      clock,
+      clock: {
+        now: () => clock.now() + self.skewMs,
+        elapsed: () => clock.elapsed(),
+        sleep: async (...sleep) => {
+          await clock.sleep(...sleep);
+          await self.suspension;
+        },
+      },
       run,
       connect,
       random: () => 0.5,
@@ -67,8 +74,13 @@ export async function openWatched(groups: string, api = "off") {
     });
     const file = path.join(cwd, "cluster.yml");
     const self = {
+      name: hostname,
       cwd,
       reports: [] as string[],
+      /** How far its clock is ahead. */
+      skewMs: 0,
+      /** None of its sleeps ends before this. */
+      suspension: undefined,
       describe: async (text: string) => {
         await mkdir(cwd, { recursive: true });
         const head = `version: 1\nname: shop\nprovider: world\nengine: { install: never, api: "${api}" }\n`;
@@ -98,10 +110,20 @@ export async function openWatched(groups: string, api = "off") {
     return self;
   };
 
-  const [ann, bob] = [operator("ann"), operator("bob")];
+  const ann = operator("ann");
+  const another = async (name) => {
+    const other = operator(name);
+    await cp(ann.cwd, other.cwd, { recursive: true });
+    return other;
+  };
+  /** Changes the swarm, as an operator's docker command does. */
+  const changeSwarm = (of) =>
+    change(({ swarms }) => ({
+      swarms: Object.fromEntries(Object.entries(swarms).map(([id, swarm]) => [id, { ...swarm, ...of(swarm) }])),
+    }));
   await ann.describe(`watch: { notify: { command: tell } }\n${groups}`);
   await ann.up();
-  await cp(ann.cwd, bob.cwd, { recursive: true });
+  const bob = await another("bob");
   let told = readWorld(folder.path).ledger.length;
   return {
     ann,
@@ -110,6 +132,16 @@ export async function openWatched(groups: string, api = "off") {
     faults,
     change,
     set,
+    another,
+    changeSwarm,
+    /** Sets the replicas of the only service. A node has four processors. */
+    replicate: (Replicas, cpus = 1) =>
+      changeSwarm(({ services }) => {
+        const TaskTemplate = { ContainerSpec: {}, Resources: { Reservations: { NanoCPUs: cpus * 1e9 } } };
+        const spec = { Name: "web", Labels: {}, Mode: { Replicated: { Replicas } }, TaskTemplate };
+        return { services: { "id-web": { version: (services?.["id-web"]?.version ?? 0) + 1, spec } } };
+      }),
+    nowMs: () => clock.now(),
     world: () => readWorld(folder.path),
     nodes: () => Object.values(readWorld(folder.path).swarms)[0].nodes,
     minutes: (count: number) => clock.sleep(count * 60_000, signal),

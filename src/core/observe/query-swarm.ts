@@ -26,6 +26,8 @@ interface Report {
   readonly local: LocalSwarm;
   readonly nodes: readonly SwarmNode[];
   readonly swarm: SwarmObject;
+  /** The time on its host, in milliseconds since the epoch. */
+  readonly nowMs: number | undefined;
 }
 
 /** The answer of a manager that is in touch with the leader, or why there is none. */
@@ -188,7 +190,7 @@ async function queryOne({ context, deadlineMs, rebuilt }: Query, probe: Probe, s
         },
         () => {},
       );
-    const { swarm: local } = await info;
+    const { swarm: local, nowMs } = await info;
     probe.local = local;
     if (hasExpired(local)) throw noLeader(`the swarm certificate of ${machine.name} has expired`);
     if (local.state !== "active" || !local.isManager) throw noLeader(`${machine.name} is not a swarm manager`);
@@ -200,7 +202,7 @@ async function queryOne({ context, deadlineMs, rebuilt }: Query, probe: Probe, s
     if (rebuilt && (swarm.labels[rebuiltLabel] ?? "") < rebuilt.mark) probe.fault = "outdated";
     else if (!reachesMajority(nodes)) probe.fault = "leaderless";
     if (probe.fault) throw cutOff(probe);
-    return { by, local, nodes, swarm };
+    return { by, local, nodes, swarm, nowMs };
   };
   try {
     probe.report = await withDeadline({ ms: deadlineMs, what: `${machine.name} did not answer` }, clock, signal, ask);

@@ -28,7 +28,7 @@ const schema = z.looseObject({
     .default({}),
   /** The machines whose successors were left drained, because data was lost with them. */
   lostData: z.array(z.string()).default([]),
-  /** The text of each condition that was alerted, by its key. */
+  /** The text of each condition that was alerted, by its subject and stage. */
   alerts: z.record(z.string(), z.string()).default({}),
   /** The host keys of machines that a watcher has requested and that are no nodes yet, by name. */
   hostKeys: z.record(z.string(), z.object({ keys: z.array(z.string()), bootstrap: z.array(z.string()) })).default({}),
@@ -44,7 +44,7 @@ async function read({ configs }: Manager, signal: AbortSignal) {
   const parsed = schema.safeParse(config ? parseJson(config.labels[recordLabel] ?? "") : {});
   if (parsed.success) return { config, record: parsed.data };
   throw new BeltError("state.damaged", `the swarm's config ${config?.name} cannot be read`, {
-    hint: `Remove it, then run belt up: belt docker config rm ${config?.name}`,
+    hint: `Remove it, and apply the file again: belt docker config rm ${config?.name}`,
   });
 }
 

@@ -10,11 +10,13 @@ import { digest } from "../../util/digest.ts";
 import { BeltError } from "../../util/errors.ts";
 import { readTextIfThere, removePath, writeFileAtomic } from "../../util/fs/files.ts";
 import { randomHex } from "../../util/random.ts";
-import { type ClusterContext, machinesByName } from "../context.ts";
+import { type ClusterContext, type LiveCluster, machinesByName } from "../context.ts";
 import { parseText, readSpecText } from "../load-spec.ts";
 import { querySwarm } from "../observe/query-swarm.ts";
 import { paramsOf } from "../variables.ts";
 import { readRecord, revisionLabel, type SharedRecord, updateRecord, withdrawShared } from "./record.ts";
+
+type Sharing = LiveCluster & Pick<ClusterContext, "folder" | "given" | "operatorsKeys" | "source" | "vault">;
 
 const schema = z.object({
   /** The cluster file, with its variables as written. */
@@ -43,13 +45,13 @@ export interface OtherRevision extends NonNullable<SharedRecord["revision"]> {
 const mostBytes = 500 * 1024;
 const cipher = { name: "aes-256-gcm", ivBytes: 12, tagBytes: 16 } as const;
 
-function folderOf({ source, folder }: ClusterContext): string {
+function folderOf({ source, folder }: Sharing): string {
   return source.kind === "file" ? path.dirname(source.path) : folder.path;
 }
 
 /** Reads a text as the cluster's file, with another source for the files that it names. */
 async function parseWith(
-  context: ClusterContext,
+  context: Sharing,
   { text, given }: Pick<Revision, "text"> & Pick<ClusterContext, "given">,
   read: Store["specs"]["read"],
 ): Promise<ClusterSpec> {
@@ -64,11 +66,11 @@ async function parseWith(
 }
 
 /** The cluster that a revision describes. @throws BeltError `spec.invalid` if a credential that it needs is not set here. */
-export async function specOf(context: ClusterContext, revision: Revision): Promise<ClusterSpec> {
+export async function specOf(context: Sharing, revision: Revision): Promise<ClusterSpec> {
   return await parseWith(context, revision, async (file) => revision.files[path.relative(folderOf(context), file)]);
 }
 
-async function revisionHere(context: ClusterContext, edited?: string): Promise<Revision> {
+async function revisionHere(context: Sharing, edited?: string): Promise<Revision> {
   const { source, deps, given } = context;
   const text = edited ?? (await readSpecText(source, deps)).text;
   const files: Record<string, string> = {};
@@ -81,7 +83,7 @@ async function revisionHere(context: ClusterContext, edited?: string): Promise<R
 }
 
 /** Derived from the cluster's SSH key, which operators with their own access do not have. */
-async function keyOf({ folder, vault, id }: ClusterContext): Promise<Uint8Array> {
+async function keyOf({ folder, vault, id }: Sharing): Promise<Uint8Array> {
   const privateKey = (await operatorHere(folder)) === undefined ? await vault.read(sshKeyFile(folder)) : undefined;
   if (privateKey) return new Uint8Array(hkdfSync("sha256", privateKey.trim(), id, "beltkit revision", 32));
   throw new BeltError(
@@ -105,7 +107,7 @@ function seal(revision: Revision, key: Uint8Array): Buffer {
 
 /** The revision with this digest. @throws BeltError `state.damaged` if it is missing, or no operator has made it. */
 export async function readRevision(
-  context: ClusterContext,
+  context: Sharing,
   manager: Pick<Engine, "configs">,
   wanted: string,
   signal: AbortSignal,
@@ -127,14 +129,14 @@ export async function readRevision(
   }
 }
 
-async function answerOf(context: ClusterContext, signal: AbortSignal) {
+async function answerOf(context: Sharing, signal: AbortSignal) {
   if (context.journal.state.swarmId === undefined) return undefined;
   const answer = await querySwarm(context, await machinesByName(context, signal), signal);
   return answer.kind === "answered" ? answer : undefined;
 }
 
 /** The applied revision, if the file here is neither that one nor based on it. Changes nothing. */
-export async function otherRevision(context: ClusterContext, signal: AbortSignal): Promise<OtherRevision | undefined> {
+export async function otherRevision(context: Sharing, signal: AbortSignal): Promise<OtherRevision | undefined> {
   const manager = context.spec.watch && (await answerOf(context, signal))?.by.engine;
   const applied = manager && (await readRecord(manager, signal)).revision;
   if (!manager || !applied || (await isBasedOn(context, applied.digest))) return undefined;
@@ -142,7 +144,7 @@ export async function otherRevision(context: ClusterContext, signal: AbortSignal
   return { ...applied, text: other?.text, ownText: (await revisionHere(context)).text };
 }
 
-async function isBasedOn(context: ClusterContext, applied: string): Promise<boolean> {
+async function isBasedOn(context: Sharing, applied: string): Promise<boolean> {
   return (
     (await readTextIfThere(context.folder.revision)) === applied || digest(await revisionHere(context)) === applied
   );
@@ -165,7 +167,7 @@ export interface Applied {
  * @throws BeltError `guard.changed` if somebody else has applied a file that this one is not based on.
  */
 export async function shareRevision(
-  context: ClusterContext,
+  context: Sharing,
   { edited, isWatched, replaces }: Applied,
   signal: AbortSignal,
 ): Promise<boolean> {

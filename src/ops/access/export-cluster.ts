@@ -102,6 +102,7 @@ async function bundleWith(context: Exporting, credentials: Credentials): Promise
   const { text } = await readSpecText(source, deps);
   const activeNode = await readTextIfThere(folder.activeNode);
   const takenHosts = await readTextIfThere(takenHostsFile(folder));
+  const revision = await readTextIfThere(folder.revision);
   return {
     version: 2,
     name: spec.name,
@@ -119,6 +120,7 @@ async function bundleWith(context: Exporting, credentials: Credentials): Promise
     images: Object.fromEntries([...images].map(([provider, { image }]) => [provider, image])),
     defaults: Object.fromEntries(defaults),
     ...(engine && { engine }),
+    ...(revision && { revision }),
     made: [...made],
   };
 }

@@ -80,6 +80,7 @@ export async function planFor(
       ...alike,
       ...evenManagers(context, seen),
       ...(await unreserved(context, seen, signal)),
+      ...(await supersedes(context, seen, signal)),
     ],
     prices,
     ...(images.length > 0 && { images }),
@@ -154,6 +155,15 @@ async function unreserved(
   if (names.length === 0) return [];
   const what = `without reservations, these services never cause growth: ${names.join(", ")}`;
   return [{ kind: "advice", name: "watch", what, fix: "belt docker service update --reserve-memory 256m SERVICE" }];
+}
+
+/** Warns if the watchers follow a file of somebody else, which this one is not based on. */
+async function supersedes(context: ClusterContext, { by }: Observed, signal: AbortSignal): Promise<readonly Finding[]> {
+  if (!context.spec.watch || by === undefined) return [];
+  const other = await (await import("../../core/shared/revision.ts")).otherRevision(context, signal);
+  if (!other) return [];
+  const what = `${other.by} applied another cluster file at ${other.at}, and this one is not based on it`;
+  return [{ kind: "warning", name: "watch", what, fix: "belt up" }];
 }
 
 /** Warns of an even number of managers if the file is about to lead to it. */

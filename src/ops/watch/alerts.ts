@@ -1,31 +1,84 @@
 import type { ClusterContext } from "../../core/context.ts";
+import { type SharedRecord, updateRecord } from "../../core/shared/record.ts";
+import type { Engine } from "../../swarm/engine.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
-import { BeltError } from "../../util/errors.ts";
+import { BeltError, messageOf } from "../../util/errors.ts";
+import type { Reporter } from "./reports.ts";
 
-/** A condition that begins or ends. */
-export interface Alert {
+/** A condition that begins, changes or ends. */
+interface Alert {
   readonly key: string;
   readonly state: "begins" | "ends";
   readonly condition: string;
 }
 
+/** Alerts that were sent, oldest first: their texts by `SUBJECT`, or by `SUBJECT: STAGE` once the condition has become worse. */
+type Told = SharedRecord["alerts"];
+
+/** What is wrong now. */
+export interface Wrong {
+  /** What is worth an alert, keyed like {@link Told}. */
+  readonly conditions: ReadonlyMap<string, string>;
+  /** Whether a subject is not known to be well again, even without a condition. */
+  readonly lasts: (subject: string) => boolean;
+}
+
 const deadlineMs = 10_000;
 
-/** The alerts that lead from the conditions that were told to those that hold. Pure. */
-export function alertsBetween(
-  told: Readonly<Record<string, string>>,
-  now: ReadonlyMap<string, string>,
-): readonly Alert[] {
-  return [
-    ...[...now].flatMap(([key, condition]) => (key in told ? [] : [{ key, state: "begins", condition } as const])),
-    ...Object.entries(told).flatMap(([key, condition]) =>
-      now.has(key) ? [] : [{ key, state: "ends", condition } as const],
-    ),
-  ];
+/** The last alert of each subject. */
+export function lastAlerts(told: Told): ReadonlyMap<string, string> {
+  return new Map(Object.entries(told).map(([key, text]) => [subjectOf(key), text]));
+}
+
+function subjectOf(key: string): string {
+  return key.replace(/: .*/, "");
+}
+
+/** Sends each stage of a condition once, and its end once. */
+export class Alerts {
+  /** Those that the swarm knows of, if this watcher speaks for all. */
+  shared: Told = {};
+  /** Those that could not be noted there. */
+  #own: Told = {};
+  readonly #reporter: Reporter;
+
+  constructor(reporter: Reporter) {
+    this.#reporter = reporter;
+  }
+
+  /** An alert is noted only after it was sent, so one that fails is sent in the next round. */
+  async send(
+    context: Pick<ClusterContext, "deps" | "spec">,
+    { conditions, lasts }: Wrong,
+    manager: Engine | undefined,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const told = { ...this.shared, ...this.#own };
+    const subjects = new Set([...conditions.keys()].map(subjectOf));
+    const begun = [...conditions].filter(([key]) => !(key in told));
+    const ended = [...lastAlerts(told)].filter(([subject]) => !subjects.has(subject) && !lasts(subject));
+    for (const [key, condition] of [...begun, ...ended]) {
+      const begins = conditions.has(key);
+      try {
+        await sendAlert(context, { key: subjectOf(key), state: begins ? "begins" : "ends", condition }, signal);
+      } catch (error) {
+        signal.throwIfAborted();
+        return this.#reporter.state("error", [messageOf(error)]);
+      }
+      this.#reporter.event(begins ? "alert" : "resolved", condition);
+      const noted = (all: Told): Told =>
+        begins
+          ? { ...all, [key]: condition }
+          : Object.fromEntries(Object.entries(all).filter(([one]) => subjectOf(one) !== key));
+      if (!begins || !manager) this.#own = noted(this.#own);
+      if (manager)
+        this.shared = (await updateRecord(manager, ({ alerts }) => ({ alerts: noted(alerts) }), signal)).alerts;
+    }
+  }
 }
 
 /** Sends an alert to the webhook and the command of the cluster file. @throws BeltError `watch.alert`, without the URL, which is a secret. */
-export async function sendAlert(
+async function sendAlert(
   { spec, deps }: Pick<ClusterContext, "deps" | "spec">,
   alert: Alert,
   signal: AbortSignal,

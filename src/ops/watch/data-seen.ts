@@ -1,13 +1,16 @@
-import { type ClusterContext, reach } from "../../core/context.ts";
-import { usualRoot } from "../../core/hosts/swarm-state.ts";
+import { answerDeadlineMs, type ClusterContext, reach } from "../../core/context.ts";
+import { mustRunScript } from "../../core/hosts/steps/script.ts";
+import { findRoot, usualRoot } from "../../core/hosts/swarm-state.ts";
 import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { Engine, SwarmNode, SwarmService, TaskRecord } from "../../swarm/engine.ts";
 import { fits } from "../../swarm/tasks/placement.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
+import { digest } from "../../util/digest.ts";
+import { BeltError } from "../../util/errors.ts";
 import { holdingsOf, isData } from "../drain/data.ts";
 
-/** The label of a node with what a watcher last saw there: `data`, or `none` followed by a mark for each task that ran. */
+/** The label of a node with what a watcher last saw there: `data`, or `none`, a mark of its volumes and one for each task that ran. */
 const seenLabel = "belt.data-seen";
 
 function marksOn({ id }: SwarmNode, history: readonly TaskRecord[]): readonly string[] {
@@ -17,7 +20,7 @@ function marksOn({ id }: SwarmNode, history: readonly TaskRecord[]): readonly st
 
 /** Whether a node was seen without data, and has started no task since. Pure. */
 export function isSeenEmpty(node: SwarmNode, history: readonly TaskRecord[]): boolean {
-  const [verdict, ...seen] = node.labels[seenLabel]?.split(" ") ?? [];
+  const [verdict, , ...seen] = node.labels[seenLabel]?.split(" ") ?? [];
   return verdict === "none" && marksOn(node, history).every((mark) => seen.includes(mark));
 }
 
@@ -48,7 +51,46 @@ export async function noteData(
   });
   const mayHaveRun = ({ constraints }: SwarmService) => constraints.every((one) => fits(one, node));
   const holdings = holdingsOf({ containers, volumes, services, mayHaveRun });
-  const seen = holdings.some((one) => isData(one, usualRoot)) ? "data" : ["none", ...marksOn(node, history)].join(" ");
-  if (node.labels[seenLabel] !== seen)
-    await manager.nodes.update(node, { labels: { ...node.labels, [seenLabel]: seen } }, signal);
+  const seen = holdings.some((one) => isData(one, usualRoot))
+    ? "data"
+    : [
+        "none",
+        markOf(volumes.flatMap(({ name, driver }) => (driver === "local" ? name : []))),
+        ...marksOn(node, history),
+      ].join(" ");
+  if (node.labels[seenLabel] !== seen) await note({ manager, node }, seen, signal);
+}
+
+/**
+ * Compares the volumes on the disk of a machine whose engine is down with those that were seen: a service that has been removed leaves
+ * its volume, but no task. Passes if nobody can log in.
+ *
+ * @throws BeltError `guard.data` if they differ; the node then counts as holding data.
+ */
+export async function requireSameVolumes(
+  { sessions }: Pick<ClusterContext, "sessions">,
+  survey: Pick<Survey, "machine" | "manager" | "node">,
+  signal: AbortSignal,
+): Promise<void> {
+  const { machine, node } = survey;
+  const text = `${findRoot}\nfor one in "$root"/volumes/*/; do [ ! -d "$one" ] || say volume "$(basename "$one")"; done`;
+  const fields = await sessions
+    .connect(machine, answerDeadlineMs, signal)
+    .then((connection) => mustRunScript(connection, { title: "list the volumes on the disk", text }, signal))
+    .catch(() => void signal.throwIfAborted());
+  if (!fields || markOf(fields.get("volume") ?? []) === node.labels[seenLabel]?.split(" ")[1]) return;
+  await note(survey, "data", signal);
+  throw new BeltError("guard.data", `${machine.name} has other volumes than when it last answered, so it is kept`);
+}
+
+function markOf(volumes: readonly string[]): string {
+  return digest(volumes.toSorted());
+}
+
+async function note(
+  { manager, node }: Pick<Survey, "manager" | "node">,
+  seen: string,
+  signal: AbortSignal,
+): Promise<void> {
+  await manager.nodes.update(node, { labels: { ...node.labels, [seenLabel]: seen } }, signal);
 }

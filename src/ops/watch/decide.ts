@@ -36,6 +36,8 @@ export interface Situation {
   readonly record: SharedRecord;
   /** The names of the extras among the machines of `spec`. */
   readonly extras: ReadonlySet<string>;
+  /** The machine that the watcher runs on. */
+  readonly runsOn: string | undefined;
   /** How long a requested machine may be missing from its provider's list, in milliseconds. */
   readonly settleMs: number;
   /** Whether a node was seen without data, with all the tasks that it last ran. */
@@ -49,7 +51,7 @@ export interface Decision {
   readonly repair: Repair | undefined;
   /** Why nothing is done about the others yet. */
   readonly waits: readonly string[];
-  /** The text of each condition to alert, by a key that stays the same while it lasts. */
+  /** The text of each condition to alert, by its subject and stage. */
   readonly alerts: ReadonlyMap<string, string>;
 }
 
@@ -135,14 +137,19 @@ function judge(patient: Patient, situation: Situation, timers: Timers): Verdict 
   });
   const after = (ms: number, action: Repair["action"], verb: string): Verdict =>
     ageMs >= ms
-      ? { key, repair: { ...patient, action, reason: fact }, alert: `${fact}; it is being ${verb}` }
+      ? {
+          key: action === "replace" ? `${key}: replaced` : key,
+          repair: { ...patient, action, reason: fact },
+          alert: `${fact}; it is being ${verb}`,
+        }
       : leave(`it is ${verb} if that lasts ${Math.round(ms / 1000)} s`);
   const backOff = (tries: number): number => watch.restartAfterMs * Math.min(2 ** Math.max(0, tries - 1), 6);
   const givenUp = (): Verdict => ({
     ...leave(`${mostTries} tries did not help. Find the cause with belt doctor, then: belt watch resume`),
-    key: `given up ${name}`,
+    key: `${key}: given up`,
   });
 
+  if (name === situation.runsOn) return leave("this watcher runs on it");
   if (heal === "off") return leave(`${group} has heal: off`);
   if (state !== "down") {
     // One that the watcher did not request may have been taken out of the swarm on purpose.
@@ -158,5 +165,5 @@ function judge(patient: Patient, situation: Situation, timers: Timers): Verdict 
   if (restarts >= mostTries) return givenUp();
   const verdict = after(backOff(restarts), "restart", "restarted");
   const kept = `${fact} after a restart, and is never replaced, because it may hold data`;
-  return mayReplace ? { ...verdict, key: `kept ${name}`, alert: kept } : verdict;
+  return mayReplace ? { ...verdict, key: `${key}: kept`, alert: kept } : verdict;
 }

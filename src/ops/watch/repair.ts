@@ -20,6 +20,7 @@ import { makeWorker } from "../membership/leave.ts";
 import { applyPower } from "../membership/power.ts";
 import { removeObserved } from "../membership/remove.ts";
 import { unlockAgain } from "../membership/unlock.ts";
+import { requireSameVolumes } from "./data-seen.ts";
 import type { Repair } from "./decide.ts";
 
 /** A repair that was decided under the lock. */
@@ -122,7 +123,12 @@ async function restart(
 
 /** A machine that answers after all is asked for its data, and none is destroyed if its successor would be refused. */
 async function requireReplaceable(context: ClusterContext, { repair, observed }: Repairing, signal: AbortSignal) {
-  const { name } = repair.desired;
+  const {
+    desired: { name },
+    machine,
+    node,
+  } = repair;
+  if (machine && node) await requireSameVolumes(context, { machine, node, manager: observed.leader.engine }, signal);
   const targets = observed.machines.filter((view) => view.name === name);
   const keeping = {
     ...context,

@@ -71,8 +71,8 @@ export function decideScaling(
   if (waiting.length > 0) return grow(situation, { patients, waiting, workload, bins: bins() });
   if (shortfallsOf(services, history, nodes).length > 0) return { alerts: [] };
 
-  const idle = own.filter(({ node, state }) => {
-    if (node?.status !== "ready") return false;
+  const idle = own.filter(({ desired, node, state }) => {
+    if (node?.status !== "ready" || desired.name === situation.runsOn) return false;
     if (wasCordoned(node)) return true; // its removal was interrupted
     const isLow = state === "well" && reservedShare(node, placed.get(node.id) ?? [], services) < leastReserved;
     return isLow && Math.min(timers.ageMs(`low ${node.id}`), youngestMs) >= watch.shrinkAfterMs;

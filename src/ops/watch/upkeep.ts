@@ -5,27 +5,57 @@ import { judgeChange } from "../../core/plan/guards.ts";
 import { actionsOn } from "../../core/run/approval.ts";
 import { cautious } from "../../core/run/overrides.ts";
 import { underLock } from "../../core/run/under-lock.ts";
-import { BeltError } from "../../util/errors.ts";
+import { BeltError, messageOf } from "../../util/errors.ts";
 import { Secret } from "../../util/secret.ts";
 import { up } from "../apply/up.ts";
 import { parseKeep, superfluous } from "../backup/retention.ts";
 import { type BackupPlace, backupsIn } from "../backup/store.ts";
 import { takeBackup } from "../backup/take-backup.ts";
 import { closedWindow } from "../rollout/order.ts";
+import type { Reporter } from "./reports.ts";
 
-/** Work that keeps a healthy cluster so. */
-export interface Chore {
+/** What upkeep goes by. */
+interface Keeping {
+  readonly observed: Observed;
+  /** Whether all nodes and services are well. */
+  readonly isWell: boolean;
+  readonly place: (context: ClusterContext) => BackupPlace;
+  readonly reporter: Reporter;
+}
+
+/** Does what is due, and reports it. Backups are made whenever a manager answers; engines restart only in a cluster that is well. */
+export async function keepUp(
+  context: ClusterContext,
+  { observed, isWell, place, reporter }: Keeping,
+  signal: AbortSignal,
+): Promise<void> {
+  const finders = [
+    () => dueBackup(context, place(context), signal),
+    ...(isWell ? [() => dueRenewal(context, observed)] : []),
+  ];
+  for (const find of finders) {
+    let what = "look for upkeep";
+    try {
+      const chore = await find();
+      if (!chore) continue;
+      what = chore.what;
+      await chore.run(signal);
+      reporter.event("upkeep", `${what}: done`);
+    } catch (error) {
+      signal.throwIfAborted();
+      reporter.state("error", [`cannot ${what}: ${messageOf(error)}`]);
+    }
+  }
+}
+
+interface Chore {
   readonly what: string;
   /** @throws BeltError */
   run(signal: AbortSignal): Promise<void>;
 }
 
 /** The backup, if the newest is as old as `backup.every`. Old ones are pruned after it. */
-export async function dueBackup(
-  context: ClusterContext,
-  place: BackupPlace,
-  outer: AbortSignal,
-): Promise<Chore | undefined> {
+async function dueBackup(context: ClusterContext, place: BackupPlace, outer: AbortSignal): Promise<Chore | undefined> {
   const { spec, deps } = context;
   const { everyMs, keep, recipients = [] } = spec.backup ?? {};
   if (everyMs === undefined) return undefined;
@@ -50,7 +80,7 @@ export async function dueBackup(
  * The renewal of one engine's certificate, inside the rollout window. An engine with other changes pending is left to `up`, and so is a
  * manager that the swarm cannot spare.
  */
-export async function dueRenewal(context: ClusterContext, observed: Observed): Promise<Chore | undefined> {
+async function dueRenewal(context: ClusterContext, observed: Observed): Promise<Chore | undefined> {
   const { spec, deps } = context;
   const drift = await settingsDrift(context, observed);
   const view = observed.machines.findLast(

@@ -16,7 +16,7 @@ import { archiveScript, engineOn } from "./archives.ts";
 import { throwawayEngine, worldEngine } from "./engine.ts";
 import { examinationScript } from "./examination.ts";
 import { type Around, changeWorld, countLook, engines, handled, readWorld, type WorldMachine } from "./state.ts";
-import { filesOn } from "./storage.ts";
+import { filesOn, volumesOn } from "./storage.ts";
 import { changeMachine, makeCopy, placeCopy, sendCopy } from "./swarm-copies.ts";
 import { appliedOn, certificatesOn, receive, withCertificateRead } from "./uploads.ts";
 
@@ -282,6 +282,15 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
       return said(folder, title, { bytes: String(readWorld(folder).snapshotBytes ?? 0) });
     case "look for data":
       return said(folder, title, filesOn(readWorld(folder), name, String(stdin)));
+    case "list the volumes on the disk":
+      return said(
+        folder,
+        title,
+        {},
+        volumesOn(readWorld(folder), name)
+          .map((one) => `belt.volume=${Object(one).Name}\n`)
+          .join(""),
+      );
     case "look for an engine's data":
       return said(folder, title, host.volumes || host.containers ? { found: "yes" } : {});
     case "look at the disk":

@@ -29,5 +29,9 @@ export function powerIn(folder: string): PowerControl {
 
 /** A machine after its start, at an address that none had before. */
 export function started(machine: Machine, { ledger }: Pick<World, "ledger">): Machine {
-  return { ...machine, state: { kind: "running" }, publicAddress: `10.9.1.${ledger.length}` };
+  return {
+    ...machine,
+    state: { kind: "running" },
+    publicAddress: `10.9.${1 + (ledger.length >> 8)}.${ledger.length % 256}`,
+  };
 }

@@ -63,8 +63,7 @@ export async function approveRestarts(
 }
 
 /** Shows how the file differs from one that another operator has applied since, and asks. */
-export async function approveRevision(context: CliContext, { by, at, text, ownText }: OtherRevision): Promise<boolean> {
-  say(context, `${by} applied another cluster file at ${at}, and yours is not based on it.`);
+export async function approveRevision(context: CliContext, { text, ownText }: OtherRevision): Promise<boolean> {
   const same = "The text is the same, but its variables or the files that it names differ.";
   if (text !== undefined) say(context, lineDiff(text, ownText).trimEnd() || same);
   return await confirm(context, { text: "Replace it with yours?", what: "replacing the applied cluster file" });

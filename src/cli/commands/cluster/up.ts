@@ -100,7 +100,8 @@ async function bringUp(
   if (left.length > 0) say(context, findingsText(left, context.io.columns).trimEnd());
   const saved = file === undefined ? undefined : await readPlanFile(context, file, cluster, plan);
   refuseBlocked(plan);
-  const other = cluster.spec.watch && (await cluster.watch.otherRevision(context.signal));
+  const isBehind = plan.findings.some(({ kind, name }) => kind === "warning" && name === "watch");
+  const other = isBehind ? await cluster.watch.otherRevision(context.signal) : undefined;
   if (other && !(await approveRevision(context, other))) return exitCodes.declined;
   const agreement = saved ?? (await ask(context, cluster, plan));
   if (!agreement) return exitCodes.declined;

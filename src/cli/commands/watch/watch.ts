@@ -1,4 +1,4 @@
-import type { WatchReport } from "../../../ops/watch/watcher.ts";
+import type { WatchReport } from "../../../ops/watch/reports.ts";
 import { visibleLine } from "../../../util/text/visible.ts";
 import { durationText } from "../../arguments/units.ts";
 import type { CliCommand } from "../../command.ts";
@@ -15,6 +15,10 @@ export const watch: CliCommand = {
     { flags: "--dry-run", summary: "Print the decisions, but change nothing and send no alert" },
     { flags: "--metrics <address>", summary: "Serve Prometheus metrics at /metrics on this HOST:PORT" },
     { flags: "--once", summary: "End after one round; exit with 1 if something failed in it" },
+    {
+      flags: "--runs-on <machine>",
+      summary: "The machine of the cluster that this runs on, which it then leaves alone",
+    },
   ],
   examples: [
     ["belt watch --dry-run", "See what it would do"],
@@ -34,7 +38,10 @@ export const watch: CliCommand = {
       context.endHeartbeat?.();
       say(context, `Watching ${cluster.name}; Ctrl-C ends it.`);
     }
-    await cluster.watch.run({ dryRun, once, metrics: call.text("--metrics"), onReport }, context.signal);
+    await cluster.watch.run(
+      { dryRun, once, metrics: call.text("--metrics"), runsOn: call.text("--runs-on"), onReport },
+      context.signal,
+    );
     return hasFailed ? exitCodes.failed : exitCodes.done;
   },
 };

@@ -1,0 +1,56 @@
+import { stoppedLabel } from "../../core/plan/owned-labels.ts";
+import { heartbeatMs, type SharedRecord } from "../../core/shared/record.ts";
+import type { SwarmNode } from "../../swarm/engine.ts";
+import { swarmLockExpiryMs } from "../../swarm/swarm-lock.ts";
+import type { Patient } from "./decide.ts";
+import type { Timers } from "./timers.ts";
+
+/** How long the heartbeat of a silent watcher is kept, in milliseconds. */
+const rememberedMs = 86_400_000;
+
+/** The heartbeats with this watcher's, if that is due. `nowMs` is a manager's time. Pure. */
+export function withHeartbeat(
+  { watchers }: SharedRecord,
+  { id, who, nowMs }: { readonly id: string; readonly who: string; readonly nowMs: number },
+): Pick<SharedRecord, "watchers"> {
+  if (Math.abs(nowMs - (watchers[id]?.atMs ?? 0)) < heartbeatMs.every) return { watchers };
+  const recent = Object.entries(watchers).filter(([, { atMs }]) => nowMs - atMs < rememberedMs);
+  return { watchers: { ...Object.fromEntries(recent), [id]: { who, atMs: nowMs } } };
+}
+
+function isUp({ node, machine, state }: Patient): boolean {
+  return (state === "well" || state === "held") && node?.status === "ready" && machine?.state.kind === "running";
+}
+
+/**
+ * The record without what no longer holds. A machine that has joined may be recreated at once again; one that keeps failing keeps its
+ * count of restarts, until it has been up for `forgetMs`.
+ */
+export function settled(
+  { tries, hostKeys, lostData }: SharedRecord,
+  all: readonly Patient[],
+  { timers, forgetMs }: { readonly timers: Timers; readonly forgetMs: number },
+): Partial<SharedRecord> {
+  const patients = new Map(all.map((one) => [one.desired.name, one]));
+  const lasting = Object.entries(tries).flatMap(([name, own]) => {
+    const patient = patients.get(name);
+    if (!patient || !isUp(patient)) return patient ? [[name, own] as const] : [];
+    return timers.ageMs(`up ${patient.node?.id}`) < forgetMs
+      ? [[name, { restarts: own.restarts, creates: 0 }] as const]
+      : [];
+  });
+  const unfinished = new Set(all.flatMap((one) => (isUp(one) ? [] : one.desired.name)));
+  return {
+    tries: Object.fromEntries(lasting),
+    hostKeys: Object.fromEntries(Object.entries(hostKeys).filter(([name]) => unfinished.has(name))),
+    lostData: lostData.filter((name) => (patients.get(name)?.state ?? "well") !== "well"),
+  };
+}
+
+/** The nodes that are marked as stopped, but run again. One that has just been stopped is still listed as ready, so this takes a while. */
+export function startedAgain(patients: readonly Patient[], timers: Timers): readonly SwarmNode[] {
+  return patients
+    .filter(isUp)
+    .flatMap(({ node }) => (node && stoppedLabel in node.labels ? [node] : []))
+    .filter(({ id }) => timers.ageMs(`marked ${id}`) >= swarmLockExpiryMs);
+}

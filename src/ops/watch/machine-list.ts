@@ -1,0 +1,53 @@
+import { type ClusterContext, machinesByName } from "../../core/context.ts";
+import type { Machine } from "../../providers/provider.ts";
+import { messageOf } from "../../util/errors.ts";
+
+type Listing = Pick<ClusterContext, "deps" | "fleet" | "id" | "journal" | "sessions" | "spec">;
+
+/** The pause after a list has failed, in milliseconds: it doubles each time. */
+const backOffMs = { first: 60_000, most: 600_000 };
+
+/** The provider's last list of the machines. After a failure, and after an empty answer, the one before stays. */
+export class MachineList {
+  machines: ReadonlyMap<string, Machine> = new Map();
+  /** When the provider was last asked, by the monotonic clock. */
+  atMs = Number.NEGATIVE_INFINITY;
+  /** Why the list is old; empty if it is not. */
+  error = "";
+  #failures = 0;
+  #isEmpty = false;
+
+  /** Asks the provider if the list is older than this. */
+  async refresh(context: Listing, mostAgeMs: number, signal: AbortSignal): Promise<void> {
+    const nowMs = context.deps.clock.elapsed();
+    const dueMs = this.error ? Math.min(backOffMs.first * 2 ** (this.#failures - 1), backOffMs.most) : mostAgeMs;
+    if (nowMs - this.atMs < dueMs) return;
+    const listed = await machinesByName(context, signal).catch((error: unknown) => {
+      signal.throwIfAborted();
+      this.error = `the provider does not list the machines: ${messageOf(error)}`;
+    });
+    this.atMs = nowMs;
+    this.#isEmpty = listed?.size === 0;
+    if (this.#isEmpty)
+      this.error = "the provider lists no machine of the cluster; if that was removed, end this watcher";
+    if (!listed || this.#isEmpty) return void this.#failures++;
+    await this.#replace(context, listed);
+    [this.error, this.#failures] = ["", 0];
+  }
+
+  /** No manager answers. If the provider knows no machine either, their addresses may be somebody else's by now. */
+  async doubt(context: Listing): Promise<void> {
+    if (this.#isEmpty) await this.#replace(context, new Map());
+  }
+
+  /** Makes the next `refresh` ask. */
+  expire(): void {
+    this.atMs = Number.NEGATIVE_INFINITY;
+  }
+
+  async #replace({ sessions }: Listing, machines: ReadonlyMap<string, Machine>): Promise<void> {
+    for (const machine of this.machines.values())
+      if (machines.get(machine.name)?.id !== machine.id) await sessions.drop(machine);
+    this.machines = machines;
+  }
+}

@@ -1,0 +1,84 @@
+import type { ClusterContext } from "../../core/context.ts";
+import type { Observed } from "../../core/observe/observed.ts";
+import type { Engine } from "../../swarm/engine.ts";
+import { mapBounded } from "../../util/async/concurrency.ts";
+import type { Condition } from "../doctor/health.ts";
+import { isUnseen, noteData } from "./data-seen.ts";
+import type { Workload } from "./scale.ts";
+
+/** Reads a cluster's health. */
+export type HealthReader = (
+  context: ClusterContext,
+  observed: Observed,
+  allDisks: boolean,
+  signal: AbortSignal,
+) => Promise<readonly Condition[]>;
+
+/** How often the health is read, the nodes that may be replaced are asked for data, and all nodes for data and disks, in milliseconds. */
+const everyMs = { health: 60_000, replaceable: 300_000, all: 1_800_000 };
+
+/** What the watcher asks less often than the list of nodes: health, tasks, and which nodes hold data. */
+export class Survey {
+  workload: Workload = { services: [], history: [] };
+  readonly #health: HealthReader;
+  readonly #askedMs = new Map<keyof typeof everyMs, number>();
+  #found = { disks: [] as readonly Condition[], others: [] as readonly Condition[] };
+
+  constructor(health: HealthReader) {
+    this.#health = health;
+  }
+
+  get conditions(): readonly Condition[] {
+    return [...this.#found.others, ...this.#found.disks];
+  }
+
+  /** Asks what is due. Only with `mayWrite` are nodes asked for their data, since the answer is noted on them. */
+  async refresh(
+    context: ClusterContext,
+    {
+      observed,
+      manager,
+      mayWrite,
+    }: { readonly observed: Observed; readonly manager: Engine; readonly mayWrite: boolean },
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { spec, deps, sessions } = context;
+    const nowMs = deps.clock.elapsed();
+    const isDue = (what: keyof typeof everyMs): boolean => {
+      if (nowMs - (this.#askedMs.get(what) ?? Number.NEGATIVE_INFINITY) < everyMs[what]) return false;
+      this.#askedMs.set(what, nowMs);
+      return true;
+    };
+    if (!isDue("health")) return spec.extras?.length ? await this.#followServices(manager, signal) : undefined;
+    const [asksAll, asksReplaceable] = [isDue("all"), mayWrite && isDue("replaceable")];
+    const found = await this.#health(context, observed, asksAll, signal);
+    const { disks = [], others = [] } = Object.groupBy(found, ({ name }) => (name === "disks" ? name : "others"));
+    this.#found = { others, disks: asksAll ? disks : this.#found.disks };
+    await this.readWorkload(manager, signal);
+    const { services, history } = this.workload;
+    const ready = observed.machines.flatMap(({ machine, node }) =>
+      machine && node?.status === "ready" ? [{ machine, node }] : [],
+    );
+    const due = ready.filter(
+      ({ machine, node }) =>
+        asksAll || isUnseen(node, history) || (asksReplaceable && spec.watch?.heal[machine.group] === "replace"),
+    );
+    // One that fails stays unseen, and so is never destroyed.
+    if (mayWrite) await mapBounded(due, 8, (one) => noteData(context, { ...one, manager, services, history }, signal));
+    for (const { machine, node } of ready) if (!node.manager) await sessions.drop(machine);
+  }
+
+  async readWorkload({ services, tasks }: Engine, signal: AbortSignal): Promise<void> {
+    const [all, history] = await Promise.all([services.list(signal), tasks.history(signal)]);
+    this.workload = { services: all, history };
+  }
+
+  /** The list of tasks is long, so it is not read while the services are as they were and run all their tasks. */
+  async #followServices(manager: Engine, signal: AbortSignal): Promise<void> {
+    const services = await manager.services.list(signal);
+    const mark = (all: Workload["services"]) => all.map(({ id, version, running }) => [id, version, running]).join();
+    const isFull = services.every(({ running, desired }) => running === desired);
+    if (isFull && mark(services) === mark(this.workload.services)) return;
+    this.workload = { services, history: await manager.tasks.history(signal) };
+  }
+}
