@@ -94,6 +94,7 @@ hetzner.firewalls: [office]
 hetzner.labels: { team: web }
 hetzner.userData: "#cloud-config"
 local.subnet: 10.80.0.0/24
+watch.machines: { mg1: 10.0.0.2 }
 watch.notify.webhook: https://alerts.example/hook
 watch.notify.command: logger -t belt
 groups.NAME.extra: "node[4:10]"

@@ -1,8 +1,11 @@
 import { type ClusterContext, reach } from "../core/context.ts";
+import { installedAs } from "../core/hosts/watcher-files.ts";
 import { machinesIn, type Observed } from "../core/observe/observed.ts";
 import { type Condition, type HealthOptions, healthOf } from "../ops/doctor/health.ts";
 import { withDeadline } from "../util/async/deadline.ts";
 import { messageOf } from "../util/errors.ts";
+import { quoteCommand } from "../util/process/shell.ts";
+import { compressNames } from "../util/ranges/ranges.ts";
 
 /** How late a backup may be, as a factor of the time between two: making one takes a while. */
 const grace = 1.2;
@@ -22,8 +25,22 @@ export async function health(
       healthOf(context, observed, options, signal),
       overdueBackup(context, signal),
       ofWatcher(context, observed, signal),
+      exposedWatchers(context, observed),
     ])
   ).flat();
+}
+
+/** Machines with an installed watcher that somebody has opened for tasks without belt. */
+function exposedWatchers({ spec }: ClusterContext, { machines }: Observed): readonly Condition[] {
+  return machines
+    .filter(({ name, node }) => spec.watch?.machines?.includes(name) && node && node.availability !== "drain")
+    .map(({ name }) => ({
+      kind: "problem",
+      name: "nodes",
+      machines: [name],
+      what: `${name} is not drained, and a task there could read the credentials of its watcher`,
+      fix: `belt swarm drain ${name}`,
+    }));
 }
 
 /** A watched cluster that nobody heals. A watcher that is at work renews the lock instead of its heartbeat. */
@@ -37,6 +54,7 @@ async function ofWatcher(
   const condition = (kind: Condition["kind"], what: string, fix: string) => [
     { kind, name: "watcher", what, fix } as const,
   ];
+  const installed = context.spec.watch.machines ?? [];
   const [{ livingWatchers, readRecord }, { swarmHolder }] = await Promise.all([
     import("../core/shared/record.ts"),
     import("../core/run/lock-state.ts"),
@@ -49,9 +67,16 @@ async function ofWatcher(
     ]);
     if (record.pausedBy)
       return condition("warning", `the watchers are paused by ${record.pausedBy}`, "belt watch resume");
-    if (livingWatchers(record, nowMs).length > 0) return [];
+    const living = livingWatchers(record, nowMs).map((id) => record.watchers[id]?.who);
+    const silent = installed.filter((name) => !living.includes(installedAs(name)));
+    if (living.length > 0 && silent.length === 0) return [];
     const holder = await swarmHolder(context, engine, inner);
     if (holder?.command === "belt watch" && !holder.expired) return [];
+    if (silent.length > 0) {
+      const what = `no watcher on ${compressNames(silent)} has been heard from for three minutes`;
+      const fix = quoteCommand(["belt", "watch", "install", compressNames(silent)]);
+      return condition("warning", living.length > 0 ? what : `${what}, so nothing is healed`, fix);
+    }
     return condition("warning", "no watcher has been heard from for three minutes, so nothing is healed", "belt watch");
   };
   return await withDeadline({ ms: listMs, what: "no answer" }, context.deps.clock, signal, ask).catch(

@@ -1,4 +1,5 @@
 import { type ClusterContext, machinesByName } from "../core/context.ts";
+import { fromInside } from "../core/machine-address.ts";
 import { leaderAmong } from "../core/observe/leader.ts";
 import { livingWatchers, readRecord, type SharedRecord, updateRecord } from "../core/shared/record.ts";
 import { type OtherRevision, otherRevision, specOf } from "../core/shared/revision.ts";
@@ -9,6 +10,7 @@ import { BeltError } from "../util/errors.ts";
 import { serveText } from "../util/net/serve-text.ts";
 import { storeOf } from "./backup-store.ts";
 import { health } from "./health.ts";
+import { installingOn, type WatchInstalling } from "./watch-install.ts";
 
 /** What the swarm knows of its watchers. */
 export interface WatchStatus {
@@ -23,8 +25,8 @@ export interface WatchStatus {
   readonly alerts: readonly string[];
 }
 
-/** The watcher of a cluster whose file has `watch`. Without that, all but `otherRevision` throw BeltError `usage.invalid`. */
-export interface Watch {
+/** The watcher of a cluster whose file has `watch`. Without that, all but `otherRevision` and `uninstall` throw BeltError `usage.invalid`. */
+export interface Watch extends WatchInstalling {
   /** Heals the cluster until the signal aborts, and then rejects with its reason. */
   run(options: WatchOptions, signal: AbortSignal): Promise<void>;
   status(signal: AbortSignal): Promise<WatchStatus>;
@@ -54,6 +56,7 @@ export function watchOn(context: ClusterContext, openAs: OpenAs): Watch {
     return { engine, revision: record.revision };
   };
   return {
+    ...installingOn(context, notWatched),
     run: async (options, signal) => {
       if (!spec.watch) throw notWatched();
       const { runsOn } = options;
@@ -62,12 +65,21 @@ export function watchOn(context: ClusterContext, openAs: OpenAs): Watch {
           hint: "See the names: belt ls",
         });
       if (!options.dryRun) await requireAuthority(context.keys);
-      await using watcher = new Watcher(context, {
+      // On a machine, it reaches the others from inside, and goes by that machine's name.
+      const openHere: OpenAs = async (described) => {
+        if (runsOn === undefined) return await openAs(described);
+        const opened = await openAs({ ...described, spec: fromInside(described.spec) });
+        return { ...opened, deps: { ...opened.deps, hostname: runsOn } };
+      };
+      const own = runsOn === undefined ? context : await openHere({ spec, given: context.given });
+      await using _fleet = own === context ? undefined : own.fleet;
+      await using _sessions = own === context ? undefined : own.sessions;
+      await using watcher = new Watcher(own, {
         ...options,
         backups: (inner) => storeOf(inner, deps).place,
         health: (inner, observed, allDisks, round) => health(inner, observed, { allDisks }, round),
         open: async (revision) => {
-          const opened = await openAs({ spec: await specOf(context, revision), given: revision.given });
+          const opened = await openHere({ spec: await specOf(context, revision), given: revision.given });
           const { operatorKeys } = revision;
           const authorizedKeys = async () => [(await opened.keys()).ssh.publicKey, ...operatorKeys];
           // A backup must get the applied file, not the one in this folder.

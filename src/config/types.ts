@@ -129,6 +129,8 @@ export interface WatchSpec {
   readonly shrinkAfterMs: number;
   /** What it may do, by the name of the group. */
   readonly heal: Readonly<Record<string, "off" | "restart" | "replace">>;
+  /** The names of the machines with an installed watcher. The firewall counts their addresses among the operators. */
+  readonly machines?: readonly string[] | undefined;
   /** Absent in the journal's copy. */
   readonly notify?: { readonly webhook: Secret | undefined; readonly command: string | undefined };
 }
@@ -152,6 +154,8 @@ export interface ClusterSpec {
     readonly jump?: string | undefined;
     /** Which address of a machine this host connects to: `public` if absent. */
     readonly reach?: "public" | "private" | undefined;
+    /** Whether this host is a machine of the cluster: it needs no jump host, and has no operator's SSH configuration. */
+    readonly isInside?: boolean;
   };
   readonly engine: EngineSpec;
   /** Absent in the journal's copy, and if the file has none. */

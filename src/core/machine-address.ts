@@ -16,3 +16,9 @@ export function jumpTo(
 ): string | undefined {
   return addressFromHere({ reach }, machine) === machine.publicAddress ? undefined : jump;
 }
+
+/** The cluster as one of its own machines reaches it: at the addresses that the swarm uses, which the firewalls know. */
+export function fromInside(spec: ClusterSpec): ClusterSpec {
+  const reach = spec.swarm.advertise === "public" ? "public" : "private";
+  return { ...spec, ssh: { ...spec.ssh, reach, isInside: true } };
+}

@@ -54,7 +54,7 @@ interface SessionsOptions {
   /** Logs in with the operator's own SSH, on a host without the cluster's key. */
   readonly asOperator: (machine: Machine, way: OwnHost, signal: AbortSignal) => Promise<Connection>;
   /** Which address machines are reached at, and the jump hosts on the way to private ones. */
-  readonly ssh: Pick<ClusterSpec["ssh"], "jump" | "reach">;
+  readonly ssh: Pick<ClusterSpec["ssh"], "isInside" | "jump" | "reach">;
 }
 
 /** A machine's connection, from the moment that it is dialed. */
@@ -192,8 +192,10 @@ export class Sessions implements AsyncDisposable {
       privateKey: await this.#options.privateKey(),
       // A host key from the provider is as reliable as one pinned at creation, and survives a lost folder.
       hostKeys: pinned.length > 0 || machine.hostKey === undefined ? pinned : [machine.hostKey],
-      way: machine.given?.way ?? this.#jumpTo(machine, address),
-      settings: machine.given?.settings,
+      ...(!this.#options.ssh.isInside && {
+        way: machine.given?.way ?? this.#jumpTo(machine, address),
+        settings: machine.given?.settings,
+      }),
     };
     return await this.#options.reach(target, deadlineMs, signal);
   }

@@ -12,6 +12,7 @@ export const phases = [
   "label",
   "verify",
   "access",
+  "watcher",
   "power",
   "node",
   "leave",

@@ -66,6 +66,7 @@ const schema = z.object({
       growAfterMs: z.number(),
       shrinkAfterMs: z.number(),
       heal: z.record(z.string(), z.enum(["off", "restart", "replace"])),
+      machines: z.array(z.string()).optional(),
     })
     .optional(),
   protect: z.boolean(),

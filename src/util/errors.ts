@@ -107,6 +107,11 @@ export type ErrorCode =
    * Fix: Run belt in that cluster's folder, choose another name, or add `--allow-same-name`.
    */
   | "guard.namesake"
+  /**
+   * A machine would have both tasks and the credentials of an installed watcher.
+   * Fix: Install on drained managers or machines outside the swarm, and run `belt watch uninstall` before such a machine gets tasks.
+   */
+  | "guard.watcher"
   /** The watcher could not deliver an alert, and tries again in its next round. Fix: Check `watch.notify` in the cluster file. */
   | "watch.alert"
   /**

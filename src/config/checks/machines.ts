@@ -5,6 +5,7 @@ import {
   type Entry,
   entriesOf,
   groupNames,
+  keyProblemIn,
   lookUp,
   type MapTree,
   type Path,
@@ -41,7 +42,7 @@ export function checkMachines(tree: MapTree): Checked {
   const problems: SpecProblem[] = [];
   const groups = entriesOf(lookUp(tree, ["groups"])).map(([name, entry]) => readGroup(name, entry, problems));
   problems.push(...sharedMachines(groups), ...groups.flatMap(checkOverrides));
-  problems.push(...checkExtras(tree, groups));
+  problems.push(...checkExtras(tree, groups), ...checkWatchers(tree, groups));
   problems.push(...missingManagers(tree, groups), ...tooManyMachines(tree, groups));
   return { groups, problems };
 }
@@ -114,6 +115,20 @@ function checkExtras(tree: MapTree, groups: readonly Group[]): readonly SpecProb
     const taken = read.names.filter((machine) => (owners.get(machine) ?? name) !== name);
     for (const machine of read.names) owners.set(machine, name);
     return taken.length === 0 ? [] : problem(`${subject(taken, "is", "are")} already in another group`);
+  });
+}
+
+/** A task could read the credentials of an installed watcher, so the file must keep all tasks off its machine. */
+function checkWatchers(tree: MapTree, groups: readonly Group[]): readonly SpecProblem[] {
+  if (!groups.every(({ valid }) => valid)) return [];
+  return entriesOf(lookUp(tree, ["watch", "machines"])).flatMap(([name]) => {
+    const group = groups.find(({ names }) => names.includes(name));
+    const at = (...path: Path) => textOf(lookUp(group?.entry.node, path));
+    const isDrained = (at("hosts", name, "availability") ?? at("availability")) === "drain";
+    if (group?.role === "none" || group?.role === "bare" || (group?.role === "manager" && isDrained)) return [];
+    const fault = group ? "must stay a drained manager or outside the swarm" : "must stay in a group";
+    const message = `${name} has a watcher, so it ${fault}; undo that, and first run: belt watch uninstall ${name}`;
+    return [keyProblemIn(tree, ["watch", "machines", name], message)];
   });
 }
 

@@ -1,4 +1,4 @@
-import { type Document, isMap, isScalar, type Pair, parseDocument } from "yaml";
+import { type Document, isMap, isScalar, type Node, type Pair, parseDocument, visit } from "yaml";
 import { BeltError } from "../../util/errors.ts";
 import { compressNames, parseRange } from "../../util/ranges/ranges.ts";
 import { hostsInRange, isHostRange } from "../read/host-ranges.ts";
@@ -74,6 +74,30 @@ export function setSize(text: string, groups: GroupNames, names: readonly string
     result = setInClusterFile(result, [[["groups", group, ...at], size]]);
   }
   return result;
+}
+
+/** Sets the addresses of installed watchers by their machines' names; `undefined` removes one. */
+export function setWatchers(text: string, watchers: Readonly<Record<string, string | undefined>>): string {
+  return Object.entries(watchers).reduce((current, [name, addresses]) => {
+    if (addresses !== undefined) return setInClusterFile(current, [[["watch", "machines", name], addresses]]);
+    const { document, restore, guarded } = read(current);
+    const all = document.getIn(["watch", "machines"]);
+    if (!isMap(all) || !pairOf(all, name)) return current;
+    const [path, key] = all.items.length === 1 ? [["watch"], "machines"] : [["watch", "machines"], name];
+    const holder = pairAt(document, path);
+    const splices = holder && replacing(guarded, holder, ({ pair }) => (keyOf(pair) === key ? [] : undefined));
+    return restore(spliced(guarded, splices ?? []));
+  }, text);
+}
+
+/** The file without what only a bootstrap needs: that may name other files and credentials. Its layout is not kept. */
+export function withoutHostSettings(text: string, groups: readonly string[]): string {
+  const { document, restore } = read(text);
+  visit(document, { Alias: (_, alias) => alias.resolve(document)?.clone() as Node | undefined });
+  const ofEngine = ["daemon", "proxy", "registries"].map((key) => ["engine", key]);
+  for (const path of [["host"], ...ofEngine, ...groups.map((group) => ["groups", group, "host"])])
+    if (document.hasIn(path)) document.deleteIn(path);
+  return restore(document.toString({ lineWidth: 0 }));
 }
 
 /** The keys that `belt create` writes for a group. */

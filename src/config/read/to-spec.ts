@@ -1,4 +1,6 @@
 import { rotated } from "../../util/async/serial.ts";
+import { parseIpv4Network } from "../../util/net/ipv4-network.ts";
+import { parseIpv6Network } from "../../util/net/ipv6-network.ts";
 import { parseRange } from "../../util/ranges/ranges.ts";
 import { Secret } from "../../util/secret.ts";
 import { parseDurationMs } from "../../util/text/durations.ts";
@@ -86,6 +88,7 @@ function watchOf(
     replaceAfter,
     growAfter,
     shrinkAfter,
+    machines,
     notify: { webhook, command },
   }: NonNullable<ClusterFile["watch"]>,
   { groups }: ClusterFile,
@@ -96,6 +99,7 @@ function watchOf(
     growAfterMs: parseDurationMs(growAfter) ?? 0,
     shrinkAfterMs: parseDurationMs(shrinkAfter) ?? 0,
     heal: Object.fromEntries(Object.entries(groups).map(([name, { heal = "restart" }]) => [name, heal])),
+    machines: Object.keys(machines),
     notify: { webhook: webhook ? new Secret(webhook) : undefined, command },
   };
 }
@@ -115,7 +119,7 @@ function backupOf({ every, ...backup }: NonNullable<ClusterFile["backup"]>): Clu
 
 function firewallOf(file: ClusterFile, firewall: NonNullable<ClusterFile["firewall"]>): ClusterSpec["firewall"] {
   return {
-    operators: firewall.operators,
+    operators: [...firewall.operators, ...watcherNetworks(file.watch, firewall.operators)],
     engineForMembers: file.engine.api === "members" || file.engine.api === "operators",
     engineForOperators: file.engine.api === "operators",
     ...(file.swarm.dataPathPort === undefined ? {} : { dataPathPort: file.swarm.dataPathPort }),
@@ -127,6 +131,21 @@ function firewallOf(file: ClusterFile, firewall: NonNullable<ClusterFile["firewa
       });
     }),
   };
+}
+
+/** Installed watchers log in as operators do. Azure refuses a rule whose sources overlap. */
+function watcherNetworks(watch: ClusterFile["watch"], operators: readonly string[]): readonly string[] {
+  const addresses = Object.values(watch?.machines ?? {}).flatMap((text) => text.split(" "));
+  const networks = [...new Set(addresses)].map((address) => {
+    const parse = address.includes(":") ? parseIpv6Network : parseIpv4Network;
+    const own = parse(`${address}/${address.includes(":") ? 128 : 32}`);
+    const isOpen = operators.some((text) => {
+      const other = parse(text);
+      return own && other && other.first <= own.first && own.last <= other.last;
+    });
+    return own && !isOpen ? [own.canonical] : [];
+  });
+  return networks.flat();
 }
 
 type Group = ClusterFile["groups"][string];

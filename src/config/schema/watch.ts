@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { parseDurationMs } from "../../util/text/durations.ts";
-import { duration } from "./schema-parts.ts";
+import { duration, ipAddress, label } from "./schema-parts.ts";
 
 const delay = duration.refine((text) => (parseDurationMs(text) ?? 0) >= 10_000, {
   error: "must be ten seconds or more",
@@ -21,6 +21,17 @@ export const watch = z.strictObject({
   shrinkAfter: delay
     .default("10m")
     .describe("How long an extra machine is less than half reserved, and the newest one exists, before it is removed."),
+  machines: z
+    .record(
+      label,
+      z.string().refine((text) => text.split(" ").every((one) => ipAddress.safeParse(one).success), {
+        error: "must be IP addresses with a space between them, such as 10.0.0.11",
+      }),
+    )
+    .default({})
+    .describe(
+      "The machines with an installed watcher, each with the addresses from which it may reach SSH on the others. belt watch install and uninstall write this.",
+    ),
   notify: z
     .strictObject({
       webhook: z

@@ -84,9 +84,14 @@ export function differingParts(label: string, desired: string, today: string): r
 
 /** A label with the certificates of another one; the rest of the machine's settings stays as it was. */
 export function withCertificates(label: string, { from }: { readonly from: string }): string {
+  return withFields(label, from, ["certificates", "renewal"]);
+}
+
+/** A label with these fields of another one. */
+export function withFields(label: string, from: string, fields: readonly string[]): string {
   const [had, has] = [fieldsOf(label), fieldsOf(from)];
   if (had.get("key") !== has.get("key")) return label;
-  const taken = [...has].filter(([part]) => part === "certificates" || part === "renewal");
+  const taken = [...has].filter(([part]) => fields.includes(part));
   return [...new Map([...had, ...taken])].map((field) => field.join(":")).join(" ");
 }
 

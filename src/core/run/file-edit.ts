@@ -1,6 +1,13 @@
 import path from "node:path";
 import { resolveSetting, setInClusterFile } from "../../config/edit/edit.ts";
-import { addMachines, type GroupNames, removeMachines, setGroupMachines, setSize } from "../../config/edit/machines.ts";
+import {
+  addMachines,
+  type GroupNames,
+  removeMachines,
+  setGroupMachines,
+  setSize,
+  setWatchers,
+} from "../../config/edit/machines.ts";
 import { readTemplate } from "../../config/templates.ts";
 import { type ClusterSpec, ungroupedMachines } from "../../config/types.ts";
 import type { Dependencies } from "../../state/dependencies.ts";
@@ -34,6 +41,8 @@ export type FileEdit =
   | { readonly kind: "size"; readonly names: readonly string[]; readonly size: string }
   /** The new machines of groups. */
   | { readonly kind: "groups"; readonly groups: GroupNames }
+  /** The addresses of installed watchers, by their machines' names; `undefined` removes one. */
+  | { readonly kind: "watchers"; readonly watchers: Readonly<Record<string, string | undefined>> }
   /** Keys by their path (`protect`, `engine.version`), or single words as options of the provider (`region`). */
   | { readonly kind: "set"; readonly settings: readonly Setting[] };
 
@@ -81,7 +90,8 @@ export async function editFile(context: FileReading, edit: FileEdit): Promise<Ed
   const read = paramsOf(context.given, deps.env);
   const edited = { file: label, text: after, folder: path.dirname(file), isOurs: true };
   const changed = await parseText(edited, read.sets, { ...deps, env: read.env });
-  if (read.sets.length > 0 && sameWithSecrets(changed, spec)) throw overridden(read.sets);
+  // Another address of a watcher shows only in a firewall.
+  if (read.sets.length > 0 && edit.kind !== "watchers" && sameWithSecrets(changed, spec)) throw overridden(read.sets);
   if (changed.name !== spec.name)
     throw new BeltError("usage.renamed", `a cluster cannot be renamed: ${spec.name} to ${changed.name}`, {
       hint: "To create a cluster with another name, use a separate file: belt up FILE",
@@ -144,6 +154,8 @@ async function apply(
   { spec, deps }: Pick<ClusterContext, "deps" | "spec">,
 ): Promise<string> {
   const groups = groupNames(spec);
+  const withoutWatchers = (goes: (name: string) => boolean): string =>
+    setWatchers(text, Object.fromEntries((spec.watch?.machines ?? []).filter(goes).map((name) => [name, undefined])));
   switch (edit.kind) {
     case "add": {
       const fresh = edit.names.filter((name) => !spec.machines.some((machine) => machine.name === name));
@@ -152,11 +164,20 @@ async function apply(
         : addMachines(text, groups, { ...ungroupedMachines(edit.bare), names: fresh, size: edit.size });
     }
     case "remove":
-      return removeMachines(text, groups, edit.names);
+      return removeMachines(
+        withoutWatchers((name) => edit.names.includes(name)),
+        groups,
+        edit.names,
+      );
     case "size":
       return setSize(text, groups, edit.names, edit.size);
-    case "groups":
-      return [...edit.groups].reduce((current, [group, names]) => setGroupMachines(current, group, names), text);
+    case "groups": {
+      const staying = [...new Map([...groups, ...edit.groups]).values()].flat();
+      const rest = withoutWatchers((name) => !staying.includes(name));
+      return [...edit.groups].reduce((current, [group, names]) => setGroupMachines(current, group, names), rest);
+    }
+    case "watchers":
+      return setWatchers(text, edit.watchers);
     case "set":
       return await withSettings(text, edit.settings, { provider: spec.provider, providers: deps.providers });
   }

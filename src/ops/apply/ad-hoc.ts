@@ -1,6 +1,7 @@
 import type { NodeSpec, Role } from "../../config/types.ts";
 import { ungroupedMachines } from "../../config/types.ts";
 import { type ClusterContext, type LiveCluster, machinesByName } from "../../core/context.ts";
+import { refuseTasksOnWatchers } from "../../core/hosts/watcher-files.ts";
 import { obtainMachines, startStopped } from "../../core/machines/obtain.ts";
 import { refuseUnmakeable } from "../../core/machines/provider-check.ts";
 import type { Task } from "../../core/machines/task.ts";
@@ -146,6 +147,10 @@ export async function joinNamed(
   signal: AbortSignal,
 ): Promise<Outcome> {
   const others = names.filter((name) => name !== leader).map((name) => ({ name, role }));
+  refuseTasksOnWatchers(
+    context.spec,
+    others.map(({ name }) => name),
+  );
   const how = role === "manager" ? ["--manager"] : [];
   const resumeCommand = (failed: readonly string[]) => {
     const left = failed.filter((name) => name !== leader);

@@ -1,6 +1,7 @@
 import { type EngineContext, type LiveCluster, reach } from "../../core/context.ts";
 import { inspectDisk, requireRoom } from "../../core/hosts/disk-risks.ts";
 import { readNodeCertificate, usualRoot } from "../../core/hosts/swarm-state.ts";
+import { refuseTasksOnWatchers } from "../../core/hosts/watcher-files.ts";
 import { queryOwnNode } from "../../core/observe/identity.ts";
 import { managerAmong } from "../../core/observe/manager-client.ts";
 import { observe } from "../../core/observe/observe.ts";
@@ -45,6 +46,7 @@ interface ChangeNodes extends Overrides {
  * each step, and the first failure ends the command: the remaining changes were confirmed under other conditions.
  */
 export async function changeNodes(context: LiveCluster, request: ChangeNodes, signal: AbortSignal): Promise<Outcome> {
+  if (request.change.kind === "activate") refuseTasksOnWatchers(context.spec, request.names);
   const observed = await observe(context, true, signal);
   const targets = pickViews(request.names, observed.machines);
   enforce(report(request.change, targets, observed), request.acceptNoSpare);

@@ -1,6 +1,7 @@
 import { type ClusterContext, emit, type LiveCluster, machinesByName, reach } from "../../core/context.ts";
 import { planEngineRelease, releaseEngine } from "../../core/hosts/engine/release-engine.ts";
 import { readNodeCertificate } from "../../core/hosts/swarm-state.ts";
+import { removeWatcher } from "../../core/hosts/watcher-files.ts";
 import type { Session } from "../../core/sessions.ts";
 import type { Machine, RemoveOutcome } from "../../providers/provider.ts";
 import type { Engine } from "../../swarm/engine.ts";
@@ -52,13 +53,14 @@ interface Releasing {
 }
 
 async function release(
-  context: Pick<ClusterContext, "deps" | "id" | "journal" | "sessions">,
+  context: Pick<ClusterContext, "deps" | "id" | "journal" | "sessions" | "spec">,
   { machine, ours }: Releasing,
   signal: AbortSignal,
 ): Promise<void> {
   const session = await reach(context, machine, signal).catch((error: unknown) => {
     throw wayOut(machine, error);
   });
+  if (context.spec.watch) await removeWatcher(session.connection, context.spec.name, signal);
   const plan = await planEngineRelease(session.connection, signal);
   const running = await leaveAndCount(context, { session, ours }, signal);
   await releaseEngine(session.connection, { ...plan, restart: running === 0 }, signal);

@@ -1,0 +1,49 @@
+import type { ClusterSpec } from "../../config/types.ts";
+import type { Connection } from "../../ssh/connection.ts";
+import { BeltError } from "../../util/errors.ts";
+import { quoteCommand } from "../../util/process/shell.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
+import { field, mustRunScript } from "./steps/script.ts";
+
+/** Where the installed watcher of a cluster lies on a machine. A cluster's name needs no quotes in a shell. */
+export function watcherFiles(cluster: string) {
+  const unit = `belt-watch-${cluster}.service`;
+  return {
+    unit,
+    unitFile: `/etc/systemd/system/${unit}`,
+    /** One folder for each build of the program. */
+    programs: `/opt/belt-watch-${cluster}`,
+    /** The keys, the credentials and the journal; only root may enter. */
+    state: `/var/lib/belt-watch-${cluster}`,
+    /** The user's own variables, which belt never writes or removes. */
+    ownVariables: `/etc/beltkit/watch-${cluster}.env`,
+  };
+}
+
+/** How the watcher that is installed on a machine signs its heartbeat. */
+export function installedAs(machine: string): string {
+  return `root on ${machine}`;
+}
+
+/** Stops a machine's watcher, and removes its unit, program and keys. Resolves with whether there was any of them. */
+export async function removeWatcher(connection: Connection, cluster: string, signal: AbortSignal): Promise<boolean> {
+  const { unit, unitFile, programs, state } = watcherFiles(cluster);
+  const text = `
+if [ -e ${unitFile} ]; then
+  say found yes
+  systemctl disable --now ${unit} && rm -f ${unitFile} && systemctl daemon-reload || return 1
+  systemctl reset-failed ${unit} 2>/dev/null
+fi
+if [ -e ${state} ] || [ -e ${programs} ]; then say found yes; rm -rf ${state} ${programs} && sync -f /var/lib; fi`;
+  const fields = await mustRunScript(connection, { title: "remove the watcher", text, deadlineMs: 120_000 }, signal);
+  return field(fields, "found") === "yes";
+}
+
+/** @throws BeltError `guard.watcher` if one of these machines, which are about to get tasks, has a watcher. */
+export function refuseTasksOnWatchers({ watch }: ClusterSpec, names: readonly string[]): void {
+  const watching = compressNames(names.filter((name) => watch?.machines?.includes(name)));
+  if (watching === "") return;
+  throw new BeltError("guard.watcher", `a task on ${watching} could read the credentials of the watcher there`, {
+    hint: `Remove that first: ${quoteCommand(["belt", "watch", "uninstall", watching])}`,
+  });
+}

@@ -1,0 +1,49 @@
+import { type ClusterContext, emit, reach } from "../../../core/context.ts";
+import { keepFirewall } from "../../../core/hosts/firewall/host-firewall.ts";
+import { withFields } from "../../../core/hosts/settings.ts";
+import { settingsDigests } from "../../../core/hosts/settings-drift.ts";
+import { inspectShared, keepShared } from "../../../core/machines/provider-resources.ts";
+import { hasHostFirewall, hostFirewallProviders } from "../../../core/observe/host-firewall-providers.ts";
+import type { ObservedSwarm } from "../../../core/observe/observe.ts";
+import { settingsLabel } from "../../../core/plan/owned-labels.ts";
+import { isPresent, type PresentView } from "../../../core/plan/pick.ts";
+import { nodeNow } from "../../../core/run/node-wait.ts";
+import type { RunResults } from "../../../core/run/results.ts";
+import { despiteConflicts } from "../../../swarm/conflict.ts";
+import { mapBounded } from "../../../util/async/concurrency.ts";
+import { messageOf } from "../../../util/errors.ts";
+
+/** Makes the firewalls of providers and hosts match the file, and changes nothing else on the machines. */
+export async function applyFirewalls(
+  context: ClusterContext,
+  { machines, leader }: ObservedSwarm,
+  results: RunResults,
+  signal: AbortSignal,
+): Promise<void> {
+  if (!context.spec.firewall) return;
+  await keepShared(context, await inspectShared(context, signal), results, signal);
+  const [walled, digestOf] = await Promise.all([hostFirewallProviders(context), settingsDigests(context)]);
+  const present = machines.filter(isPresent);
+  const members = async () => present.map(({ machine }) => machine);
+  const keep = async ({ machine, node }: PresentView): Promise<void> => {
+    const { effect } = await keepFirewall(context, await reach(context, machine, signal), members, signal);
+    if (effect === "changed") results.changed = true;
+    if (!node || !digestOf) return;
+    // The plan reads from this label which rules the host has.
+    await despiteConflicts(async () => {
+      const now = await nodeNow(leader.engine, node, signal);
+      const had = now.labels[settingsLabel] ?? "";
+      const has = withFields(had, digestOf(machine, now.engineVersion), ["firewall"]);
+      if (has !== had)
+        await leader.engine.nodes.update(now, { labels: { ...now.labels, [settingsLabel]: has } }, signal);
+    });
+  };
+  const hosts = present.filter(({ machine }) => hasHostFirewall(machine, walled));
+  await mapBounded(hosts, 16, (view) =>
+    keep(view).catch((error: unknown) => {
+      const message = `its firewall was not updated; the next belt up does it: ${messageOf(error)}`;
+      if (!signal.aborted) emit(context, { event: "note", machine: view.name, message });
+    }),
+  );
+  signal.throwIfAborted();
+}

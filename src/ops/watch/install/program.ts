@@ -1,0 +1,151 @@
+import { promisify } from "node:util";
+import { gzip } from "node:zlib";
+import { field, mustRunScript, runScript } from "../../../core/hosts/steps/script.ts";
+import { watcherFiles } from "../../../core/hosts/watcher-files.ts";
+import type { Connection } from "../../../ssh/connection.ts";
+import { BeltError } from "../../../util/errors.ts";
+import { kindOf, sha256Of } from "../../../util/fs/file-contents.ts";
+import { readBytes } from "../../../util/fs/host-files.ts";
+import { type OwnProgram, packageFiles } from "../../../util/process/own-program.ts";
+import { quoteCommand } from "../../../util/process/shell.ts";
+
+/** What a machine says of itself. */
+export interface Platform {
+  readonly name: string;
+  /** As `uname -m` prints it. */
+  readonly processor: string;
+  /** The path and the version of its Node.js; empty if it has none. */
+  readonly node: string;
+  readonly nodeVersion: string;
+}
+
+/** How belt gets onto a machine. */
+export interface Delivery {
+  /** The file here that is copied: a single executable, or Node.js. */
+  readonly executable?: string;
+  /** The machine's own Node.js, which is used instead. */
+  readonly node?: string;
+  readonly hasPackage: boolean;
+}
+
+const wayOut =
+  "Install Node.js 22.13 or newer there, or name belt's single executable for that system with --program FILE.";
+const systems: Readonly<Record<string, string>> = { x86_64: "linux x64", aarch64: "linux arm64" };
+
+/** Chooses the smallest delivery that can run on a machine. Pure. @throws BeltError `host.unfit` */
+export function deliveryFor({ name, processor, node, nodeVersion }: Platform, own: OwnProgram): Delivery {
+  const [major = 0, minor = 0] = nodeVersion.slice(1).split(".").map(Number);
+  const isRecent = major === 20 ? minor >= 19 : major * 1000 + minor >= 22_013;
+  if (own.form === "package" && isRecent) return { node, hasPackage: true };
+  if (own.form !== "sources" && systems[processor] === own.system)
+    return { executable: own.executable, hasPackage: own.form === "package" };
+  const why = {
+    sources: "this belt runs from its sources",
+    single: `it is linux ${processor}, and this executable is for ${own.system}`,
+    package: `it is linux ${processor} with ${node ? `Node.js ${nodeVersion}` : "no Node.js"}, and this host is ${own.system}`,
+  };
+  throw new BeltError("host.unfit", `belt cannot be copied to ${name}: ${why[own.form]}`, {
+    hint: own.form === "package" ? wayOut : "Name belt's single executable for that system with --program FILE.",
+  });
+}
+
+/** @throws BeltError `host.unfit` for a host without systemd. */
+export async function readPlatform(connection: Connection, signal: AbortSignal): Promise<Platform> {
+  const text = `
+[ ! -d /run/systemd/system ] || say systemd yes
+say processor "$(uname -m)"
+if node=$(command -v node); then say node "$node"; say version "$("$node" --version 2>/dev/null)"; fi`;
+  const fields = await mustRunScript(connection, { title: "look for Node.js", text }, signal);
+  const { name } = connection;
+  if (field(fields, "systemd") !== "yes")
+    throw new BeltError("host.unfit", `${name} does not run systemd`, { hint: "Choose another machine." });
+  return {
+    name,
+    processor: field(fields, "processor"),
+    node: field(fields, "node"),
+    nodeVersion: field(fields, "version"),
+  };
+}
+
+/** The program on a machine. */
+export interface Delivered {
+  readonly folder: string;
+  /** The words that start it. */
+  readonly command: readonly string[];
+}
+
+/** Copies belt to machines, beside the build that may be running there. Each archive is made once. */
+export class Courier {
+  readonly #cluster: string;
+  readonly #archives = new Map<string, ReturnType<typeof pack>>();
+
+  constructor(cluster: string) {
+    this.#cluster = cluster;
+  }
+
+  /** Copies it unless it is there, and tries it. @throws BeltError `host.unfit` if it does not run. */
+  async deliver(connection: Connection, delivery: Delivery, signal: AbortSignal): Promise<Delivered> {
+    const key = JSON.stringify(delivery);
+    const packing = this.#archives.get(key) ?? pack(delivery);
+    this.#archives.set(key, packing);
+    const { digest, archive } = await packing;
+    const { programs } = watcherFiles(this.#cluster);
+    const folder = `${programs}/${digest}`;
+    const command = delivery.hasPackage ? [delivery.node ?? `${folder}/node`, `${folder}/bin.js`] : [`${folder}/belt`];
+    // Without a home, it leaves no cache behind.
+    const trying = `HOME=/nonexistent ${quoteCommand([...command, "watch", "--help"])} >/dev/null`;
+    const isThere = await runScript(connection, { title: "try belt", text: trying }, signal);
+    if (isThere.code === 0) return { folder, command };
+    await connection.writeFile(`${folder}.tgz`, await archive(), 0o600, signal);
+    const text = `
+rm -rf ${folder} ${folder}.new && mkdir ${folder}.new && tar -xzf ${folder}.tgz -C ${folder}.new &&
+  rm ${folder}.tgz && sync -f ${programs} && mv ${folder}.new ${folder} && ${trying} && return
+rm -rf ${folder} ${folder}.new ${folder}.tgz
+rmdir ${programs} 2>/dev/null
+return 1`;
+    const { code, output } = await runScript(connection, { title: "unpack belt", text, deadlineMs: 300_000 }, signal);
+    if (code === 0) return { folder, command };
+    const said = output.split("\n").at(-1) || "no output";
+    throw new BeltError("host.unfit", `belt does not run on ${connection.name}: ${said}`, { hint: wayOut });
+  }
+}
+
+/** @throws BeltError `usage.invalid` unless this is a file. */
+export async function requireProgram(file: string): Promise<void> {
+  if ((await kindOf(file)) === "file") return;
+  throw new BeltError("usage.invalid", `there is no file ${file}`, {
+    hint: "Name belt's single executable for Linux.",
+  });
+}
+
+async function pack({ executable, hasPackage }: Delivery) {
+  const files = new Map(hasPackage ? await packageFiles() : []);
+  if (executable !== undefined)
+    files.set(hasPackage ? "node" : "belt", (await readBytes(executable, 0, 2 ** 30)).bytes);
+  const tar = tarOf(files);
+  let archive: Promise<Uint8Array> | undefined;
+  return { digest: sha256Of(tar).slice(0, 16), archive: () => (archive ??= promisify(gzip)(tar, { level: 1 })) };
+}
+
+/** An archive of executable files that root owns, with short names. See "ustar Interchange Format" in POSIX's pax. */
+function tarOf(files: ReadonlyMap<string, Uint8Array>): Buffer {
+  const entries = [...files].flatMap(([name, content]) => {
+    const header = Buffer.alloc(512);
+    const octal = (value: number, digits: number): string => `${value.toString(8).padStart(digits, "0")}\0`;
+    header.write(name, 0, 100);
+    header.write(
+      `${octal(0o755, 7)}${octal(0, 7)}${octal(0, 7)}${octal(content.length, 11)}${octal(1e9, 11)}${" ".repeat(8)}0`,
+      100,
+    );
+    header.write("ustar\u000000", 257);
+    header.write(
+      octal(
+        header.reduce((sum, byte) => sum + byte, 0),
+        6,
+      ),
+      148,
+    );
+    return [header, content, Buffer.alloc(-content.length & 511)];
+  });
+  return Buffer.concat([...entries, Buffer.alloc(1024)]);
+}

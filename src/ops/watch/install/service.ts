@@ -1,0 +1,135 @@
+import { withoutHostSettings } from "../../../config/edit/machines.ts";
+import type { ClusterContext } from "../../../core/context.ts";
+import { mustRunScript, runScript } from "../../../core/hosts/steps/script.ts";
+import { installedAs, watcherFiles } from "../../../core/hosts/watcher-files.ts";
+import { readRecord, updateRecord } from "../../../core/shared/record.ts";
+import type { Connection } from "../../../ssh/connection.ts";
+import { seal } from "../../../state/seal.ts";
+import type { Engine } from "../../../swarm/engine.ts";
+import { poll } from "../../../util/async/wait.ts";
+import { credentialsIn, hidingCredentials } from "../../../util/credentials.ts";
+import { BeltError, isBeltError } from "../../../util/errors.ts";
+import { quoteArgument, quoteCommand } from "../../../util/process/shell.ts";
+import { randomHex } from "../../../util/random.ts";
+import { Secret } from "../../../util/secret.ts";
+import { visibleLine } from "../../../util/text/visible.ts";
+import { bundleOf } from "../../access/export-cluster.ts";
+import type { Delivered } from "./program.ts";
+import { environmentText, unitText } from "./unit.ts";
+
+/** How long a new watcher may take until its first heartbeat, in milliseconds. */
+const firstBeatMs = 90_000;
+
+/** An export of the cluster, as `belt import` reads it. */
+interface Export {
+  readonly sealed: string;
+  readonly passphrase: Secret;
+}
+
+/** The cluster for a watcher's folder. The file there only has to lead it to the swarm, which has the applied one. */
+export async function exportForWatcher(context: ClusterContext): Promise<Export> {
+  const { given, ...bundle } = await bundleOf(context, true);
+  const clusterFile = withoutHostSettings(bundle.clusterFile, context.spec.groups);
+  const sets = given?.sets.filter(
+    (set) => !/^(?:engine\.(?:daemon|proxy|registries)|(?:groups\.[^.]+\.)?host)[.=]/.test(set),
+  );
+  const passphrase = new Secret(randomHex(32));
+  const sealed = await seal(JSON.stringify({ ...bundle, clusterFile, given: given && { ...given, sets } }), passphrase);
+  return { sealed, passphrase };
+}
+
+/** What one machine's service is made of. */
+export interface Service extends Export {
+  readonly connection: Connection;
+  readonly manager: Engine;
+  readonly program: Delivered;
+  readonly variables: Readonly<Record<string, string>>;
+  /** More options of `belt watch`. */
+  readonly options: readonly string[];
+}
+
+/**
+ * Sets up a machine's watcher, in place of an earlier one, and waits for its heartbeat. All secrets are in the text of a script, which goes
+ * over standard input, and only the shell's own commands handle them.
+ *
+ * @throws BeltError `timeout` with the end of the unit's log, `ssh.command-failed`
+ */
+export async function startService(context: ClusterContext, service: Service, signal: AbortSignal): Promise<void> {
+  const { connection, manager, program, variables, sealed, passphrase } = service;
+  const { name } = connection;
+  const cluster = context.spec.name;
+  const { unit, unitFile, programs, state } = watcherFiles(cluster);
+  const [home, credentialsFile] = [`${state}/home`, `${state}/environment`];
+  const text = unitText({
+    cluster,
+    program: program.command,
+    options: ["--runs-on", name, ...service.options],
+    uid: 0,
+    folder: state,
+    variables: { HOME: state, BELT_HOME: home },
+    credentialsFile,
+  });
+  const write = (file: string, content: string): string => `printf %s ${quoteArgument(content)} >${file}`;
+  // The earlier watcher runs on until the new folder is complete.
+  const placing = `
+set -e
+umask 077
+mkdir -p ${state}
+chmod 700 ${state}
+cd ${state}
+rm -rf new
+mkdir new
+trap 'rm -rf ${state}/new' EXIT
+${write("new/export", sealed)}
+${write("new/passphrase", passphrase.reveal())}
+${write("new/environment", environmentText(variables))}
+${write("new/unit", text)}
+HOME=${state} BELT_HOME=${state}/new/home ${quoteCommand(program.command)} import new/export --passphrase-file new/passphrase >/dev/null
+[ ! -e ${unitFile} ] || systemctl stop ${unit}
+rm -rf ${home}
+mv new/home new/environment .
+install -m 644 new/unit ${unitFile}
+for old in ${programs}/*; do [ "$old" = ${program.folder} ] || rm -rf "$old"; done
+systemctl daemon-reload
+systemctl enable --quiet ${unit}
+rm -rf new
+sync -f ${state} ${unitFile}`;
+  await mustRunScript(connection, { title: "install the watcher", text: placing, deadlineMs: 180_000 }, signal);
+  await forgetHeartbeats(manager, [name], signal);
+  await mustRunScript(connection, { title: "start the watcher", text: `systemctl start ${unit}` }, signal);
+
+  const what = `the watcher on ${name} did not send a heartbeat`;
+  const wait = {
+    ms: firstBeatMs,
+    everyMs: 1000,
+    what,
+    retryIf: (error: unknown) => isBeltError(error) && error.retryable,
+  };
+  const isHeard = await poll(context.deps, wait, signal, async (inner) =>
+    Object.values((await readRecord(manager, inner)).watchers).some(({ who }) => who === installedAs(name)),
+  );
+  if (isHeard) return;
+  const reading = {
+    title: "read the watcher's log",
+    text: `journalctl --unit ${unit} --lines 8 --output cat --no-pager`,
+  };
+  const hide = hidingCredentials(credentialsIn(variables));
+  const lines = hide((await runScript(connection, reading, signal)).output)
+    .split("\n")
+    .map(visibleLine);
+  throw new BeltError("timeout", `${what} within ${firstBeatMs / 1000} s. Its log ends with:\n${lines.join("\n")}`, {
+    hint: `Its credentials stay there. Correct the cause and install it again, or remove it: belt watch uninstall ${name}`,
+  });
+}
+
+/** Removes the heartbeats of the watchers that were installed on these machines. */
+export async function forgetHeartbeats(manager: Engine, names: readonly string[], signal: AbortSignal): Promise<void> {
+  const gone = names.map(installedAs);
+  await updateRecord(
+    manager,
+    ({ watchers }) => ({
+      watchers: Object.fromEntries(Object.entries(watchers).filter(([, { who }]) => !gone.includes(who))),
+    }),
+    signal,
+  );
+}
