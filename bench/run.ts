@@ -5,6 +5,7 @@ import { benchHosts } from "./hosts.ts";
 import { benchLost } from "./lost.ts";
 import { type Report, tableText } from "./support/report.ts";
 import { benchUp } from "./up.ts";
+import { benchIdle, benchRepair } from "./watch.ts";
 
 /** Every benchmark by its name. */
 const benchmarks: Readonly<Record<string, () => AsyncIterable<Report>>> = {
@@ -14,6 +15,8 @@ const benchmarks: Readonly<Record<string, () => AsyncIterable<Report>>> = {
   hosts: benchHosts,
   lost: benchLost,
   fanout: benchFanOut,
+  repair: benchRepair,
+  idle: benchIdle,
 };
 
 const words = process.argv.slice(2);

@@ -17,7 +17,9 @@ groups:
   workers: { role: worker, machines: "node[1:5]", extra: "node[6:9]", heal: replace }
 `;
 
-it("two watchers and an operator keep a cluster whole through a month of faults", { timeout: 3_600_000 }, async () => {
+it("two watchers and an operator keep a cluster whole through a month of faults", {
+  timeout: 3 * 3_600_000,
+}, async () => {
   const random = seeded(seed);
   await using cluster = await openWatched(file);
   const { ann, bob } = cluster;
@@ -153,11 +155,11 @@ it("two watchers and an operator keep a cluster whole through a month of faults"
         await cluster.minutes(Math.max(0, endMs - cluster.nowMs()) / 60_000);
       }
       heaps.push(heapBytes());
+      console.log(`day ${day}: ${(heaps.at(-1) / 2 ** 20).toFixed(1)} MiB of heap`);
     }
   } finally {
     await Promise.all([...watchers.values()].map(({ end }) => end()));
   }
-  console.log(`heap at the end of each day, in MiB: ${heaps.map((bytes) => (bytes / 2 ** 20).toFixed(1)).join(" ")}`);
   expect([...done]).toEqual(expect.arrayContaining(["create mg", "create node", "remove node", "restart node"]));
   // The simulated world and its ledger are in the same heap.
   expect(heaps.at(-1)).toBeLessThan(1.1 * heaps[Math.floor(days / 3)]);

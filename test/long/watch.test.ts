@@ -1,31 +1,29 @@
 import { once } from "node:events";
+import { existsSync } from "node:fs";
+import { cp } from "node:fs/promises";
 import { createServer } from "node:http";
 import path from "node:path";
 import { json } from "node:stream/consumers";
+import { setTimeout as delay } from "node:timers/promises";
 import { expect, it } from "vitest";
-import { openCluster } from "../../src/index.ts";
-import { endingOf, openRig } from "../support/rig.ts";
+import { removeAtProvider } from "../support/remove-at-provider.ts";
+import { leastWhile } from "../support/replicas.ts";
+import { endingOf, openRig, startBelt } from "../support/rig.ts";
+import { temporaryFolder } from "../support/temporary.ts";
 
+const image = "localhost:1/sleep";
+const importImage = `tar -chf - /bin/sleep $(ldd /bin/sleep | grep -o '/[^ ]*lib[^ ]*' | sort -u) 2>/dev/null | docker import - ${image}`;
 const patiently = { timeout: 150_000, interval: 1000 };
 
 it("belt watch restarts a machine whose engine is down, recreates one that is gone, and leaves a stopped one alone", async () => {
-  const alerts: string[] = [];
-  await using webhook = createServer(async (request, response) => {
-    alerts.push((await json(request)).text);
-    response.end();
-  });
-  await once(webhook.listen(0, "127.0.0.1"), "listening");
-  const { port } = webhook.address();
-  await using rig = await openRig(
+  await using cluster = await openWatched(
     "watched",
-    `watch: { restartAfter: 10s, notify: { webhook: "http://127.0.0.1:${port}/hook" } }
-groups:
-  managers: { role: manager, machines: mg1, availability: drain }
+    "restartAfter: 10s",
+    `  managers: { role: manager, machines: mg1, availability: drain }
   workers: { role: worker, machines: node1, labels: { disk: ssd } }
-  others: { role: worker, machines: node2 }
-`,
+  others: { role: worker, machines: node2 }`,
   );
-  expect(endingOf(await rig.up())).toBe("done");
+  const { rig, alerts, port } = cluster;
   expect(endingOf(await rig.up())).toBe("unchanged");
   expect((await rig.belt("watch", "status")).code).toBe(6);
   expect((await rig.belt("stop", "node2", "--yes")).code).toBe(0);
@@ -40,7 +38,7 @@ groups:
     await expect.poll(() => alerts, patiently).toHaveLength(2);
     expect(await worker()).toMatchObject({ id, node: { status: "ready" } });
 
-    await removeAtProvider(rig, "node1");
+    await removeAtProvider(cluster.cwd, rig.name, "node1");
     await expect.poll(() => alerts, patiently).toHaveLength(4);
     expect(await worker()).toMatchObject({ id: expect.not.stringMatching(id), node: { status: "ready" } });
     const nodes =
@@ -48,7 +46,7 @@ groups:
     expect(await (await rig.machine("mg1")).script(nodes)).toBe(
       "mg1 drain ready\nnode1 active ready\nnode2 active down\n",
     );
-    expect(alerts.map((text) => text.replace(/^\S+ /, ""))).toEqual([
+    expect(alerts).toEqual([
       "node1 is down; it is being restarted",
       "resolved: node1 is down; it is being restarted",
       "node1 is gone; it is being recreated",
@@ -64,11 +62,134 @@ groups:
   }
 });
 
-/** As from a cloud's console: the swarm and the journal are told nothing. */
-async function removeAtProvider(rig, name) {
-  const { signal } = new AbortController();
-  await using cluster = await openCluster({ name: rig.name, cwd: path.resolve(rig.state, "../..") });
-  const provider = await cluster.provider();
-  const machines = (await provider.list(cluster.id, signal)).filter((machine) => machine.name === name);
-  expect(await provider.remove(machines, signal)).toMatchObject([{ kind: "removed" }]);
+it("belt watch keeps a machine with data, and holds while a firewall cuts most workers off", async () => {
+  await using cluster = await openWatched(
+    "kept",
+    "restartAfter: 10s, replaceAfter: 10s",
+    `  managers: { role: manager, machines: mg1, availability: drain }
+  workers: { role: worker, machines: "node[1:3]", heal: replace }`,
+  );
+  const { rig, alerts, ids } = cluster;
+  const [manager, first, ...others] = await Promise.all(["mg1", "node1", "node2", "node3"].map(rig.machine));
+  await first.script("docker volume create db && echo kept >/var/lib/docker/volumes/db/_data/file");
+  const before = await ids();
+  const watcher = rig.start("watch");
+  await expect
+    .poll(() => manager.script(`docker node inspect node1 node2 node3`), patiently)
+    .toMatch(/(data-seen.*){3}/s);
+
+  const cut = (verb) =>
+    Promise.all(others.map((one) => one.script(`iptables ${verb} OUTPUT -p tcp --dport 2377 -j DROP`)));
+  await cut("-I");
+  await expect.poll(() => alerts, patiently).toEqual([expect.stringMatching(/^2 of the 3 machines of workers/)]);
+  await delay(25_000); // more than the time until a restart, and one more round
+  await cut("-D");
+  await expect.poll(() => alerts, patiently).toHaveLength(2);
+  expect((await rig.belt("watch", "status")).stdout).not.toContain("tried");
+
+  await first.script("systemctl mask --quiet --now docker.socket docker");
+  await expect.poll(() => alerts.at(-1), { ...patiently, timeout: 300_000 }).toMatch(/3 tries did not help/);
+  expect(alerts).toContainEqual(expect.stringMatching(/^node1 .* may hold data$/));
+  watcher.interrupt();
+  expect((await watcher.ended).stdout).not.toMatch(/repairs +(replace|restart node[23])/);
+  expect(await ids()).toEqual(before);
+  expect(await first.script("cat /var/lib/docker/volumes/db/_data/file")).toBe("kept\n");
+});
+
+it("a second watcher completes the manager that a killed one has requested", async () => {
+  await using cluster = await openWatched(
+    "taken",
+    "restartAfter: 10s",
+    `  managers: { role: manager, machines: "mg[1:3]" }`,
+  );
+  const { rig, ids } = cluster;
+  await using other = await temporaryFolder();
+  await cp(cluster.cwd, other.path, { recursive: true });
+  const survivor = await rig.machine("mg2");
+  const members = async () => (await survivor.queryEngine("/nodes")).filter(({ ManagerStatus }) => ManagerStatus);
+  const first = rig.start("watch");
+  await expect.poll(async () => (await rig.belt("watch", "status")).code, patiently).toBe(0);
+  await removeAtProvider(cluster.cwd, rig.name, "mg1");
+  const record = path.join(await rig.folder(), "machines/mg1/machine.json");
+  await expect.poll(() => existsSync(record), { ...patiently, interval: 20 }).toBe(true);
+  const seen = await rig.machine("mg1");
+  await seen.run("true");
+  first.kill();
+  await first.ended;
+  expect(await members()).toHaveLength(2);
+  const requested = await ids();
+
+  const second = startBelt(other.path, ["watch"]);
+  try {
+    const states = async () => (await members()).map(({ ManagerStatus }) => ManagerStatus.Reachability);
+    await expect.poll(states, patiently).toEqual(["reachable", "reachable", "reachable"]);
+    await expect.poll(() => survivor.queryEngine("/nodes"), patiently).toHaveLength(3);
+    expect(await ids()).toEqual(requested);
+    expect((await rig.belt("ssh", "mg1", "hostname")).stdout).toContain("mg1");
+  } finally {
+    second.interrupt();
+    await second.ended;
+  }
+});
+
+it("belt watch adds the workers that waiting tasks need at once, sits out a swing, and removes them one by one", async () => {
+  await using cluster = await openWatched(
+    "grown",
+    "growAfter: 10s, shrinkAfter: 1m",
+    `  managers: { role: manager, machines: mg1, availability: drain }
+  workers: { role: worker, machines: node1, extra: "node[2:5]", host: { hooks: { beforeJoin: "${importImage}" } } }`,
+  );
+  const { rig, ids } = cluster;
+  const manager = await rig.machine("mg1");
+  const [{ Description }] = await manager.queryEngine("/nodes");
+  const quarter = Math.floor(Description.Resources.MemoryBytes / 4.1);
+  const watcher = rig.start("watch");
+  await manager.script(
+    `docker service create -d --no-resolve-image --name web --replicas 16 --reserve-memory ${quarter} --stop-grace-period 0s ${image} /bin/sleep 3600`,
+  );
+  const running = async () => (await manager.queryEngine("/services?status=true"))[0].ServiceStatus.RunningTasks;
+  await expect.poll(running, patiently).toBe(16);
+  const grown = await ids();
+  expect(Object.keys(grown)).toEqual(["mg1", "node1", "node2", "node3", "node4"]);
+
+  await manager.script("docker service scale -d web=2");
+  await delay(30_000); // half of shrinkAfter
+  await manager.script("docker service scale -d web=16");
+  await expect.poll(running, patiently).toBe(16);
+  expect(await ids()).toEqual(grown);
+
+  await manager.script("docker service scale -d web=2");
+  const machines = await Promise.all(Object.keys(grown).map(rig.machine));
+  const { least } = await leastWhile(machines, "web", async () => {
+    await expect
+      .poll(async () => Object.keys(await ids()), { ...patiently, timeout: 400_000 })
+      .toEqual(["mg1", "node1"]);
+    await expect.poll(() => manager.queryEngine("/nodes"), patiently).toHaveLength(2);
+  });
+  expect(least).toBe(2);
+  watcher.interrupt();
+  const repairs = (await watcher.ended).stdout.match(/(?<=(repairs|error) +)\S+ \S+/g);
+  expect(repairs.sort()).toEqual(["create node[2:4]:", "remove node2:", "remove node3:", "remove node4:"]);
+});
+
+/** A cluster that is up, with a webhook that keeps its alerts. */
+async function openWatched(name, settings, groups) {
+  const stack = new AsyncDisposableStack();
+  const alerts: string[] = [];
+  const webhook = stack.use(
+    createServer(async (request, response) => {
+      alerts.push((await json(request)).text.replace(/^\S+ /, ""));
+      response.end();
+    }),
+  );
+  await once(webhook.listen(0, "127.0.0.1"), "listening");
+  const { port } = webhook.address();
+  const notify = `notify: { webhook: "http://127.0.0.1:${port}/hook" }`;
+  const rig = stack.use(await openRig(name, `watch: { ${settings}, ${notify} }\ngroups:\n${groups}\n`));
+  const ending = endingOf(await rig.up());
+  if (ending !== "done") await stack.disposeAsync();
+  expect(ending).toBe("done");
+  const ids = async () => Object.fromEntries((await rig.list()).flatMap(({ name, id }) => (id ? [[name, id]] : [])));
+  const cwd = path.resolve(rig.state, "../..");
+  return { rig, cwd, alerts, port, ids, [Symbol.asyncDispose]: () => stack.disposeAsync() };
 }

@@ -53,7 +53,7 @@ export const projects = [
     name: "long:large",
     need: "machines",
     include: [
-      "test/long/{backup,evacuate,identity,membership,recover,rolls,upgrade}.test.ts",
+      "test/long/{backup,evacuate,identity,membership,recover,rolls,upgrade,watch}.test.ts",
       "test/long/{aws,azure,digitalocean,hetzner}.test.ts",
     ],
   },

@@ -172,9 +172,10 @@ function isNotHttp(error: unknown): boolean {
   return code.startsWith("HPE_") && code !== "HPE_INVALID_EOF_STATE";
 }
 
+const errorSchema = z.object({ message: z.string() });
+
 /** The engine's errors are `{"message": …}`; those of a proxy may be anything. */
 function messageIn(reply: HttpReply): string {
-  const errorSchema = z.object({ message: z.string() });
   try {
     return readObject(reply.body, errorSchema).message.slice(0, longestMessage);
   } catch {
