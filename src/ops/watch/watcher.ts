@@ -53,7 +53,7 @@ export interface Watching extends WatchOptions {
 }
 
 /** How often things are asked, in milliseconds. The provider is also asked as soon as a node's state changes. */
-const everyMs = { swarm: 10_000, provider: 120_000, doubt: 30_000, upkeep: 300_000 };
+const everyMs = { swarm: 10_000, provider: 120_000, doubt: 30_000, upkeep: 300_000, reopen: 3_600_000 };
 
 /** How long a condition lasts before it is alerted, unless the decision has its own time, in milliseconds. */
 const alertAfterMs = 120_000;
@@ -86,6 +86,7 @@ export class Watcher implements AsyncDisposable {
   /** The cluster as the revision with this digest describes it. */
   #context: ClusterContext;
   #digest: string | undefined;
+  #openedMs = 0;
   #nodeStates = "";
   #keptUpMs = Number.NEGATIVE_INFINITY;
 
@@ -179,10 +180,11 @@ export class Watcher implements AsyncDisposable {
     const record = await readRecord(manager, signal);
     if (!record.revision)
       return void this.#reporter.state("waits", ["the swarm has no applied file with watch; belt up publishes one"]);
-    if (record.revision.digest !== this.#digest) {
+    // Node.js 20 keeps a trace of each call for as long as its connection.
+    if (record.revision.digest !== this.#digest || beganMs - this.#openedMs >= everyMs.reopen) {
       const opened = await this.#options.open(await readRevision(this.#own, manager, record.revision.digest, signal));
       await this[Symbol.asyncDispose]();
-      [this.#context, this.#digest] = [opened, record.revision.digest];
+      [this.#context, this.#digest, this.#openedMs] = [opened, record.revision.digest, beganMs];
       list.expire();
       return await this.#look(signal);
     }

@@ -77,11 +77,12 @@ export const accessRm: CliCommand = {
     const code = await perform(context, async (open) => {
       const operator = (await open.access.list()).find((one) => one.name === name);
       const outcome = await open.access.end(name, context.signal);
-      left = operator && certificateLeft(open, operator);
+      const watched = `A watcher in another folder still lets ${name} in on the machines that it creates: import or install it again.`;
+      left = [operator && certificateLeft(open, operator), open.spec.watch && watched].filter(Boolean).join("\n");
       const done = `The key of ${name} was removed from all machines of ${open.name}`;
       return { outcome, done, unchanged: done };
     });
-    if (left !== undefined) say(context, left);
+    if (left) say(context, left);
     return code;
   },
 };
