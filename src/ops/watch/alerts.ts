@@ -13,11 +13,11 @@ interface Alert {
 }
 
 /** Alerts that were sent, oldest first: their texts by `SUBJECT`, or by `SUBJECT: STAGE` once the condition has become worse. */
-type Told = SharedRecord["alerts"];
+type Sent = SharedRecord["alerts"];
 
 /** What is wrong now. */
 export interface Wrong {
-  /** What is worth an alert, keyed like {@link Told}. */
+  /** What is worth an alert, keyed like {@link Sent}. */
   readonly conditions: ReadonlyMap<string, string>;
   /** Whether a subject is not known to be well again, even without a condition. */
   readonly lasts: (subject: string) => boolean;
@@ -26,8 +26,8 @@ export interface Wrong {
 const deadlineMs = 10_000;
 
 /** The last alert of each subject. */
-export function lastAlerts(told: Told): ReadonlyMap<string, string> {
-  return new Map(Object.entries(told).map(([key, text]) => [subjectOf(key), text]));
+export function lastAlerts(sent: Sent): ReadonlyMap<string, string> {
+  return new Map(Object.entries(sent).map(([key, text]) => [subjectOf(key), text]));
 }
 
 function subjectOf(key: string): string {
@@ -36,10 +36,10 @@ function subjectOf(key: string): string {
 
 /** Sends each stage of a condition once, and its end once. */
 export class Alerts {
-  /** Those that the swarm knows of, if this watcher speaks for all. */
-  shared: Told = {};
+  /** Those that the swarm knows of, if this watcher sends them for all. */
+  shared: Sent = {};
   /** Those that could not be noted there. */
-  #own: Told = {};
+  #own: Sent = {};
   readonly #reporter: Reporter;
 
   constructor(reporter: Reporter) {
@@ -53,10 +53,10 @@ export class Alerts {
     manager: Engine | undefined,
     signal: AbortSignal,
   ): Promise<void> {
-    const told = { ...this.shared, ...this.#own };
+    const sent = { ...this.shared, ...this.#own };
     const subjects = new Set([...conditions.keys()].map(subjectOf));
-    const begun = [...conditions].filter(([key]) => !(key in told));
-    const ended = [...lastAlerts(told)].filter(([subject]) => !subjects.has(subject) && !lasts(subject));
+    const begun = [...conditions].filter(([key]) => !(key in sent));
+    const ended = [...lastAlerts(sent)].filter(([subject]) => !subjects.has(subject) && !lasts(subject));
     for (const [key, condition] of [...begun, ...ended]) {
       const begins = conditions.has(key);
       try {
@@ -66,7 +66,7 @@ export class Alerts {
         return this.#reporter.state("error", [messageOf(error)]);
       }
       this.#reporter.event(begins ? "alert" : "resolved", condition);
-      const noted = (all: Told): Told =>
+      const noted = (all: Sent): Sent =>
         begins
           ? { ...all, [key]: condition }
           : Object.fromEntries(Object.entries(all).filter(([one]) => subjectOf(one) !== key));

@@ -2,7 +2,7 @@ import { stoppedLabel } from "../../core/plan/owned-labels.ts";
 import { heartbeatMs, type SharedRecord } from "../../core/shared/record.ts";
 import type { SwarmNode } from "../../swarm/engine.ts";
 import { swarmLockExpiryMs } from "../../swarm/swarm-lock.ts";
-import type { Patient } from "./decide.ts";
+import type { Watched } from "./decide.ts";
 import type { Timers } from "./timers.ts";
 
 /** How long the heartbeat of a silent watcher is kept, in milliseconds. */
@@ -18,7 +18,7 @@ export function withHeartbeat(
   return { watchers: { ...Object.fromEntries(recent), [id]: { who, atMs: nowMs } } };
 }
 
-function isUp({ node, machine, state }: Patient): boolean {
+function isUp({ node, machine, state }: Watched): boolean {
   return (state === "well" || state === "held") && node?.status === "ready" && machine?.state.kind === "running";
 }
 
@@ -28,14 +28,14 @@ function isUp({ node, machine, state }: Patient): boolean {
  */
 export function settled(
   { tries, hostKeys, lostData }: SharedRecord,
-  all: readonly Patient[],
+  all: readonly Watched[],
   { timers, forgetMs }: { readonly timers: Timers; readonly forgetMs: number },
 ): Partial<SharedRecord> {
-  const patients = new Map(all.map((one) => [one.desired.name, one]));
+  const watched = new Map(all.map((one) => [one.desired.name, one]));
   const lasting = Object.entries(tries).flatMap(([name, own]) => {
-    const patient = patients.get(name);
-    if (!patient || !isUp(patient)) return patient ? [[name, own] as const] : [];
-    return timers.ageMs(`up ${patient.node?.id}`) < forgetMs
+    const subject = watched.get(name);
+    if (!subject || !isUp(subject)) return subject ? [[name, own] as const] : [];
+    return timers.ageMs(`up ${subject.node?.id}`) < forgetMs
       ? [[name, { restarts: own.restarts, creates: 0 }] as const]
       : [];
   });
@@ -43,13 +43,13 @@ export function settled(
   return {
     tries: Object.fromEntries(lasting),
     hostKeys: Object.fromEntries(Object.entries(hostKeys).filter(([name]) => unfinished.has(name))),
-    lostData: lostData.filter((name) => (patients.get(name)?.state ?? "well") !== "well"),
+    lostData: lostData.filter((name) => (watched.get(name)?.state ?? "well") !== "well"),
   };
 }
 
 /** The nodes that are marked as stopped, but run again. One that has just been stopped is still listed as ready, so this takes a while. */
-export function startedAgain(patients: readonly Patient[], timers: Timers): readonly SwarmNode[] {
-  return patients
+export function startedAgain(watched: readonly Watched[], timers: Timers): readonly SwarmNode[] {
+  return watched
     .filter(isUp)
     .flatMap(({ node }) => (node && stoppedLabel in node.labels ? [node] : []))
     .filter(({ id }) => timers.ageMs(`marked ${id}`) >= swarmLockExpiryMs);

@@ -11,7 +11,7 @@ import { compressNames } from "../../util/ranges/ranges.ts";
 import type { Timers } from "./timers.ts";
 
 /** One machine of the file, as the watcher sees it. */
-export interface Patient {
+export interface Watched {
   readonly desired: NodeSpec;
   readonly machine: Machine | undefined;
   /** Its node; of a machine that is gone or has not joined, the one that is left of its name. */
@@ -21,7 +21,7 @@ export interface Patient {
 }
 
 /** What the watcher does to one machine. `create` also completes a creation. */
-export interface Repair extends Patient {
+export interface Repair extends Watched {
   readonly action: "restart" | "replace" | "create" | "remove";
   /** Extras that are created with it. */
   readonly more?: readonly NodeSpec[];
@@ -46,7 +46,7 @@ export interface Situation {
 
 /** What is due, and what people should know. */
 export interface Decision {
-  readonly patients: readonly Patient[];
+  readonly watched: readonly Watched[];
   /** At most one: workers before managers. */
   readonly repair: Repair | undefined;
   /** Why nothing is done about the others yet. */
@@ -63,8 +63,8 @@ const mostUnhealthy = 0.2;
 
 /** Decides what to repair. It depends only on the situation, and on how long its parts have lasted. */
 export function decide(situation: Situation, timers: Timers): Decision {
-  const patients = patientsOf(situation);
-  const verdicts = [...Map.groupBy(patients, ({ desired }) => desired.group)].flatMap(([group, all]) => {
+  const watched = watchedIn(situation);
+  const verdicts = [...Map.groupBy(watched, ({ desired }) => desired.group)].flatMap(([group, all]) => {
     const ill = all.filter(({ state }) => state === "down" || state === "gone" || state === "unjoined");
     if (ill.length <= Math.ceil(all.length * mostUnhealthy)) return ill.map((one) => judge(one, situation, timers));
     const down = ill.filter(({ state }) => state === "down");
@@ -81,20 +81,20 @@ export function decide(situation: Situation, timers: Timers): Decision {
     return [`data ${name}`, text] as const;
   });
   return {
-    patients,
+    watched,
     repair: due.find(({ desired }) => desired.role === "worker") ?? due[0],
     waits: verdicts.flatMap(({ wait }) => wait ?? []),
     alerts: new Map([...verdicts.flatMap(({ key, alert }) => (alert ? [[key, alert] as const] : [])), ...drained]),
   };
 }
 
-function patientsOf({ spec, observed }: Situation): readonly Patient[] {
+function watchedIn({ spec, observed }: Situation): readonly Watched[] {
   const views = new Map(observed.machines.map((view) => [view.name, view]));
   const left = new Map(looseNodes(observed).flatMap((node) => (machineOf(node) ? [[node.hostname, node]] : [])));
   return spec.machines.filter(isNodeSpec).map((desired) => {
     const { machine, node: own } = views.get(desired.name) ?? {};
     const node = own ?? left.get(desired.name);
-    const state = (): Patient["state"] => {
+    const state = (): Watched["state"] => {
       const isDrained = node && node.availability !== desired.availability && !(lostLabel in node.labels);
       if (node && (isDrained || stoppedLabel in node.labels)) return "held";
       // The swarm must confirm what the provider says.
@@ -118,8 +118,8 @@ interface Verdict {
   readonly alert?: string;
 }
 
-function judge(patient: Patient, situation: Situation, timers: Timers): Verdict {
-  const { desired, machine, node, state } = patient;
+function judge(subject: Watched, situation: Situation, timers: Timers): Verdict {
+  const { desired, machine, node, state } = subject;
   const { name, group, host } = desired;
   const { watch, record, settleMs } = situation;
   const { restarts = 0, creates = 0, restarted } = record.tries[name] ?? {};
@@ -139,7 +139,7 @@ function judge(patient: Patient, situation: Situation, timers: Timers): Verdict 
     ageMs >= ms
       ? {
           key: action === "replace" ? `${key}: replaced` : key,
-          repair: { ...patient, action, reason: fact },
+          repair: { ...subject, action, reason: fact },
           alert: `${fact}; it is being ${verb}`,
         }
       : leave(`it is ${verb} if that lasts ${Math.round(ms / 1000)} s`);

@@ -1,13 +1,13 @@
-import type { Patient } from "./decide.ts";
+import type { Watched } from "./decide.ts";
 
-const states: readonly Patient["state"][] = ["well", "held", "unclear", "down", "gone", "unjoined"];
+const states: readonly Watched["state"][] = ["well", "held", "unclear", "down", "gone", "unjoined"];
 
 /** What a watcher has seen and done, for Prometheus. */
 export class Metrics {
   /** When a manager last answered, in milliseconds since the epoch. */
   seenMs = 0;
   isBlind = true;
-  patients: readonly Patient[] = [];
+  watched: readonly Watched[] = [];
   conditions = 0;
   repairs = 0;
   errors = 0;
@@ -19,7 +19,7 @@ export class Metrics {
       `# TYPE belt_watch_${name} ${name.endsWith("_total") ? "counter" : "gauge"}`,
       ...samples.map(([labels, value]) => `belt_watch_${name}{cluster="${cluster}"${labels}} ${value}`),
     ];
-    const machines = [...Map.groupBy(this.patients, ({ desired }) => desired.group)].flatMap(([group, some]) =>
+    const machines = [...Map.groupBy(this.watched, ({ desired }) => desired.group)].flatMap(([group, some]) =>
       states.map(
         (one) => [`,group="${group}",state="${one}"`, some.filter(({ state }) => state === one).length] as const,
       ),

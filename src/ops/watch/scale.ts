@@ -8,7 +8,7 @@ import { roomOn } from "../../swarm/tasks/moving.ts";
 import { fits, isOpen, type PlacementNode } from "../../swarm/tasks/placement.ts";
 import { shortfallsOf } from "../../swarm/tasks/shortfall.ts";
 import { isBeltError } from "../../util/errors.ts";
-import type { Patient, Repair, Situation } from "./decide.ts";
+import type { Repair, Situation, Watched } from "./decide.ts";
 import type { Timers } from "./timers.ts";
 
 /** The services, and their tasks in any state. */
@@ -49,7 +49,7 @@ interface Bin {
  */
 export function decideScaling(
   situation: Situation,
-  patients: readonly Patient[],
+  watched: readonly Watched[],
   workload: Workload,
   timers: Timers,
 ): Scaling {
@@ -61,14 +61,14 @@ export function decideScaling(
   );
   const placed = Map.groupBy(live, ({ nodeId }) => nodeId);
   const bins = (): Bin[] => nodes.filter(isOpen).map((node) => ({ node, tasks: [...(placed.get(node.id) ?? [])] }));
-  const own = patients.filter(({ desired }) => extras.has(desired.name));
+  const own = watched.filter(({ desired }) => extras.has(desired.name));
   // All timers are asked in every round, or they would begin anew.
   const youngestMs = Math.min(
     ...own.map(({ desired, machine }) => timers.ageMs(`extra ${desired.name} ${machine?.id}`)),
   );
   const pending = (placed.get("") ?? []).flatMap(({ serviceId }) => services.find(({ id }) => id === serviceId) ?? []);
   const waiting = pending.filter(({ id }) => timers.ageMs(`pending ${id}`) >= watch.growAfterMs);
-  if (waiting.length > 0) return grow(situation, { patients, waiting, workload, bins: bins() });
+  if (waiting.length > 0) return grow(situation, { watched, waiting, workload, bins: bins() });
   if (shortfallsOf(services, history, nodes).length > 0) return { alerts: [] };
 
   const idle = own.filter(({ desired, node, state }) => {
@@ -113,20 +113,20 @@ function place(service: SwarmService, bins: readonly Bin[], services: readonly S
 }
 
 interface Demand {
-  readonly patients: readonly Patient[];
+  readonly watched: readonly Watched[];
   /** The service of each task that waits. */
   readonly waiting: readonly SwarmService[];
   readonly workload: Workload;
   readonly bins: Bin[];
 }
 
-function grow({ spec, observed }: Situation, { patients, waiting, workload, bins }: Demand): Scaling {
+function grow({ spec, observed }: Situation, { watched, waiting, workload, bins }: Demand): Scaling {
   const { services, history } = workload;
   // What is on its way is counted, and a group whose machines do not come gets no more.
-  const coming = patients.filter(({ state }) => state === "gone" || state === "unjoined" || state === "unclear");
+  const coming = watched.filter(({ state }) => state === "gone" || state === "unjoined" || state === "unclear");
   const stalled = new Set(coming.map(({ desired }) => desired.group));
   const modelOf = (desired: NodeSpec): Bin => {
-    const like = patients.find(
+    const like = watched.find(
       (one) => one.desired.group === desired.group && one.desired.size === desired.size && one.node?.resources,
     );
     const { name, role, labels, availability } = desired;

@@ -16,7 +16,7 @@ export class Timers {
     return this.#nowMs - sinceMs;
   }
 
-  /** Forgets everything: after a time without sight, nothing is known to have lasted. */
+  /** Forgets everything: after a time without round, nothing is known to have lasted. */
   reset(): void {
     this.#since.clear();
     this.#asked.clear();

@@ -62,7 +62,7 @@ const alertAfterMs = 120_000;
 const suspendedMs = 60_000;
 
 /** What one round has seen. */
-interface Sight {
+interface Round {
   readonly manager: Engine;
   readonly observed: Observed;
   readonly record: SharedRecord;
@@ -136,38 +136,38 @@ export class Watcher implements AsyncDisposable {
   }
 
   async #round(signal: AbortSignal): Promise<void> {
-    const sight = await this.#look(signal);
-    if (!sight) return;
-    const { manager, observed, record, nowMs, busy } = sight;
+    const seen = await this.#observe(signal);
+    if (!seen) return;
+    const { manager, observed, record, nowMs, busy } = seen;
     const context = this.#context;
     const decision = await this.#decide(observed, record, signal);
-    const { repair, patients, waits } = decision;
+    const { repair, watched, waits } = decision;
     const wrong = this.#wrong(decision);
     const seenMs = context.deps.clock.now();
-    Object.assign(this.metrics, { seenMs, isBlind: false, patients, conditions: wrong.conditions.size });
+    Object.assign(this.metrics, { seenMs, isBlind: false, watched, conditions: wrong.conditions.size });
     const paused = record.pausedBy && `paused by ${record.pausedBy}; to go on: belt watch resume`;
     const hindrance = paused || busy || this.#list.error;
     this.#reporter.state("waits", hindrance ? [hindrance] : waits);
     if (this.#options.dryRun)
       return this.#reporter.state("repairs", repair && !hindrance ? [`would ${textOf(repair)}`] : []);
 
-    const kept = await this.#keepRecord(sight, decision, signal);
-    const isSpeaker = livingWatchers(kept, nowMs)[0] === this.#id;
-    this.#alerts.shared = isSpeaker ? kept.alerts : {};
-    if (!isSpeaker) await this.#alerts.send(context, { conditions: new Map(), lasts: () => false }, undefined, signal);
+    const kept = await this.#keepRecord(seen, decision, signal);
+    const isSender = livingWatchers(kept, nowMs)[0] === this.#id;
+    this.#alerts.shared = isSender ? kept.alerts : {};
+    if (!isSender) await this.#alerts.send(context, { conditions: new Map(), lasts: () => false }, undefined, signal);
     else if (!busy) await this.#alerts.send(context, wrong, manager, signal); // an operator's own work is no news
     if (hindrance) return;
     if (repair) return await this.#repair(repair, signal);
-    if (!isSpeaker || context.deps.clock.elapsed() - this.#keptUpMs < everyMs.upkeep) return;
+    if (!isSender || context.deps.clock.elapsed() - this.#keptUpMs < everyMs.upkeep) return;
     this.#keptUpMs = context.deps.clock.elapsed();
     const isWell =
-      patients.every(({ state }) => state === "well") &&
+      watched.every(({ state }) => state === "well") &&
       this.#survey.conditions.every(({ name }) => name !== "services");
     await keepUp(context, { observed, isWell, place: this.#options.backups, reporter: this.#reporter }, signal);
   }
 
   /** Asks the managers and, if that is due, the provider. `undefined` if there is nothing to go by. */
-  async #look(signal: AbortSignal): Promise<Sight | undefined> {
+  async #observe(signal: AbortSignal): Promise<Round | undefined> {
     const [context, list] = [this.#context, this.#list];
     const { clock } = context.deps;
     const beganMs = clock.elapsed();
@@ -186,7 +186,7 @@ export class Watcher implements AsyncDisposable {
       await this[Symbol.asyncDispose]();
       [this.#context, this.#digest, this.#openedMs] = [opened, record.revision.digest, beganMs];
       list.expire();
-      return await this.#look(signal);
+      return await this.#observe(signal);
     }
 
     const states = nodes.map(({ id, status, manager }) => `${id} ${status} ${manager?.reachability}`).join();
@@ -219,7 +219,7 @@ export class Watcher implements AsyncDisposable {
     return list.error || (healthLine(swarmHealth({ ...seen, swarmError: why, trouble, swarmKnown: true })) ?? why);
   }
 
-  /** Without sight, nothing is done and no other condition ends. */
+  /** Without round, nothing is done and no other condition ends. */
   async #blind(why: string, signal: AbortSignal): Promise<void> {
     this.metrics.isBlind = true;
     this.#reporter.state("waits", [why]);
@@ -250,7 +250,7 @@ export class Watcher implements AsyncDisposable {
   /** Healing comes before scaling. */
   async #decide(observed: Observed, record: SharedRecord, signal: AbortSignal): Promise<Decision> {
     const { watch, extras = [] } = this.#context.spec;
-    if (!watch) return { patients: [], repair: undefined, waits: [], alerts: new Map() };
+    if (!watch) return { watched: [], repair: undefined, waits: [], alerts: new Map() };
     const { workload } = this.#survey;
     const situation = {
       ...this.#described(observed, record),
@@ -263,7 +263,7 @@ export class Watcher implements AsyncDisposable {
     };
     const healing = decide(situation, this.#timers);
     if (extras.length === 0 || [...healing.alerts.keys()].some((key) => key.startsWith("hold "))) return healing;
-    const scaling = decideScaling(situation, healing.patients, workload, this.#timers);
+    const scaling = decideScaling(situation, healing.watched, workload, this.#timers);
     const { repair, alerts } = await affordable({ ...this.#context, spec: situation.spec }, scaling, observed, signal);
     const waits = [...healing.waits, ...alerts.map(([, text]) => text)];
     return { ...healing, repair: healing.repair ?? repair, waits, alerts: new Map([...healing.alerts, ...alerts]) };
@@ -271,13 +271,13 @@ export class Watcher implements AsyncDisposable {
 
   /** Notes the heartbeat, and forgets what no longer holds. */
   async #keepRecord(
-    { manager, record, nowMs, busy }: Sight,
-    { patients }: Decision,
+    { manager, record, nowMs, busy }: Round,
+    { watched }: Decision,
     signal: AbortSignal,
   ): Promise<SharedRecord> {
     const { deps, spec } = this.#context;
     const timers = this.#timers;
-    for (const node of busy ? [] : startedAgain(patients, timers)) {
+    for (const node of busy ? [] : startedAgain(watched, timers)) {
       const { [stoppedLabel]: _, ...labels } = node.labels;
       await manager.nodes.update(node, { labels }, signal);
     }
@@ -287,13 +287,13 @@ export class Watcher implements AsyncDisposable {
       // What another has noted since the machines were observed is not outdated by that observation.
       ...(!busy &&
         isDeepStrictEqual(before.tries, record.tries) &&
-        settled(before, patients, { timers, forgetMs: 2 * (spec.watch?.restartAfterMs ?? 0) })),
+        settled(before, watched, { timers, forgetMs: 2 * (spec.watch?.restartAfterMs ?? 0) })),
     });
     return isDeepStrictEqual(change(record), record) ? record : await updateRecord(manager, change, signal);
   }
 
   /** The decision tells of the machines; all else is alerted once it has lasted. */
-  #wrong({ alerts, patients }: Decision): Wrong {
+  #wrong({ alerts, watched }: Decision): Wrong {
     const others = this.#survey.conditions
       .filter(
         ({ name, kind }) =>
@@ -305,7 +305,7 @@ export class Watcher implements AsyncDisposable {
       );
     const { error } = this.#list;
     const found = [...others, ...(error ? [["provider", error] as const] : [])];
-    const ill = patients.filter(({ state }) => state !== "well" && state !== "held");
+    const ill = watched.filter(({ state }) => state !== "well" && state !== "held");
     const subjects = new Set([...found.map(([key]) => key), ...ill.map(({ desired }) => `machine ${desired.name}`)]);
     return {
       conditions: new Map([...alerts, ...found.filter(([key]) => this.#timers.ageMs(key) >= alertAfterMs)]),
