@@ -22,6 +22,8 @@ export interface SpecText {
   readonly isOurs?: boolean;
   /** What the user should know about the text, one sentence each. */
   readonly notes?: readonly string[];
+  /** Reads a file that it names, in place of the one beside it. */
+  readonly readCopied?: (name: string) => Promise<string | undefined>;
 }
 
 /** What reading a cluster file takes. */
@@ -53,21 +55,24 @@ export async function parseText(text: SpecText, sets: readonly string[], deps: R
 
 /** {@link parseText}, with the names of the file's variables. @throws BeltError `spec.invalid` */
 export async function readWith(
-  { file, text, folder, onlyChecked = false, isOurs = false, notes = [] }: SpecText,
+  { file, text, folder, onlyChecked = false, isOurs = false, notes = [], readCopied }: SpecText,
   sets: readonly string[],
   deps: Reading,
 ): Promise<ValidSpec> {
   const findProviders = (paths: Readonly<Record<string, string>>): Promise<ProviderRegistry> =>
     registryFor(deps, { folder: folder ?? deps.cwd, paths });
   // A file that comes from elsewhere is only checked, and what it copies is not here.
-  const readBeside = onlyChecked
-    ? undefined
-    : (beside: string) => deps.store.specs.read(path.resolve(folder ?? deps.cwd, beside), { isCopied: true });
+  const readBeside = onlyChecked ? undefined : (readCopied ?? copiedFrom(folder ?? deps.cwd, deps));
   const own = { file, text, onlyChecked, readBeside };
   const parsed = await parseSpec({ ...own, env: deps.env, sets, providers: deps.providers, findProviders });
   if (parsed.kind === "problems") throw isOurs ? argumentsInvalid(parsed.problems) : specInvalid(parsed.problems);
   for (const message of notes) deps.emit({ event: "note", at: deps.clock.now(), message });
   return parsed;
+}
+
+/** Reads the files that a cluster file in this folder names. */
+export function copiedFrom(folder: string, { store }: Pick<Reading, "store">): NonNullable<SpecText["readCopied"]> {
+  return (name) => store.specs.read(path.resolve(folder, name), { isCopied: true });
 }
 
 /** The JSON Schema of a cluster file with the options of every provider, or of those in `names`. */

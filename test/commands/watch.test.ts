@@ -1,4 +1,4 @@
-import { readdir, readFile } from "node:fs/promises";
+import { readdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { identityToRecipient } from "age-encryption";
 import { describe, expect, it } from "vitest";
@@ -327,6 +327,20 @@ it("follows the applied file, which no older one replaces unasked, and only the 
   await cluster.ann.describe(small);
   await cluster.ann.up();
   expect(configs()).toEqual([]);
+});
+
+it("a watcher in a folder of another depth has the files that the applied file names", async () => {
+  await using cluster = await openWatched(small);
+  const deep = await cluster.another("far/below");
+  const motd = path.join(cluster.ann.cwd, "motd");
+  await writeFile(motd, "hello");
+  await cluster.ann.describe(`watch: {}\nhost: { files: [{ path: /etc/motd, from: ${motd} }] }\n${small}`);
+  await cluster.ann.up();
+  await using _ = deep.watch();
+  await cluster.minutes(2);
+  cluster.destroy("node1");
+  await cluster.minutes(2);
+  expect(atob(cluster.world().machines.node1.files["/etc/motd"])).toBe("hello");
 });
 
 it("the cluster's health misses a watcher that has died", async () => {

@@ -119,7 +119,7 @@ it("a second watcher completes the manager that a killed one has requested", asy
   expect(await members()).toHaveLength(2);
   const requested = await ids();
 
-  const second = startBelt(other.path, ["watch"]);
+  const second = startBelt(other.path, ["watch", "--trust-folder"]);
   try {
     const states = async () => (await members()).map(({ ManagerStatus }) => ManagerStatus.Reachability);
     await expect.poll(states, patiently).toEqual(["reachable", "reachable", "reachable"]);

@@ -4,14 +4,13 @@ import { gunzipSync, gzipSync } from "node:zlib";
 import { z } from "zod";
 import type { ClusterSpec } from "../../config/types.ts";
 import { operatorHere, sshKeyFile } from "../../state/keys/keys.ts";
-import type { Store } from "../../state/store.ts";
 import type { Engine } from "../../swarm/engine.ts";
 import { digest } from "../../util/digest.ts";
 import { BeltError } from "../../util/errors.ts";
 import { readTextIfThere, removePath, writeFileAtomic } from "../../util/fs/files.ts";
 import { randomHex } from "../../util/random.ts";
 import { type ClusterContext, type LiveCluster, machinesByName } from "../context.ts";
-import { parseText, readSpecText } from "../load-spec.ts";
+import { copiedFrom, parseText, readSpecText } from "../load-spec.ts";
 import { querySwarm } from "../observe/query-swarm.ts";
 import { paramsOf } from "../variables.ts";
 import { readRecord, revisionLabel, type SharedRecord, updateRecord, withdrawShared } from "./record.ts";
@@ -26,7 +25,7 @@ const schema = z.object({
     env: z.record(z.string(), z.string().nullable()),
     hidden: z.array(z.string()),
   }),
-  /** The files that it names, by their paths from its folder. */
+  /** The files that it names, by their names in it. */
   files: z.record(z.string(), z.string()),
   operatorKeys: z.array(z.string()),
 });
@@ -53,30 +52,26 @@ function folderOf({ source, folder }: Sharing): string {
 async function parseWith(
   context: Sharing,
   { text, given }: Pick<Revision, "text"> & Pick<ClusterContext, "given">,
-  read: Store["specs"]["read"],
+  readCopied: (name: string) => Promise<string | undefined>,
 ): Promise<ClusterSpec> {
   const { deps } = context;
   const { sets, env } = paramsOf(given, deps.env);
-  const store = { ...deps.store, specs: { ...deps.store.specs, read } };
-  return await parseText({ file: "the applied cluster file", text, folder: folderOf(context) }, sets, {
-    ...deps,
-    env,
-    store,
-  });
+  const described = { file: "the applied cluster file", text, folder: folderOf(context), readCopied };
+  return await parseText(described, sets, { ...deps, env });
 }
 
 /** The cluster that a revision describes. @throws BeltError `spec.invalid` if a credential that it needs is not set here. */
 export async function specOf(context: Sharing, revision: Revision): Promise<ClusterSpec> {
-  return await parseWith(context, revision, async (file) => revision.files[path.relative(folderOf(context), file)]);
+  return await parseWith(context, revision, async (name) => revision.files[name]);
 }
 
 async function revisionHere(context: Sharing, edited?: string): Promise<Revision> {
   const { source, deps, given } = context;
   const text = edited ?? (await readSpecText(source, deps)).text;
   const files: Record<string, string> = {};
-  await parseWith(context, { text, given }, async (file, options) => {
-    const content = await deps.store.specs.read(file, options);
-    if (content !== undefined) files[path.relative(folderOf(context), file)] = content;
+  await parseWith(context, { text, given }, async (name) => {
+    const content = await copiedFrom(folderOf(context), deps)(name);
+    if (content !== undefined) files[name] = content;
     return content;
   });
   return schema.parse({ text, given, files, operatorKeys: await context.operatorsKeys() });

@@ -295,10 +295,7 @@ export class Watcher implements AsyncDisposable {
   /** The decision tells of the machines; all else is alerted once it has lasted. */
   #wrong({ alerts, watched }: Decision): Wrong {
     const others = this.#survey.conditions
-      .filter(
-        ({ name, kind }) =>
-          !["managers", "nodes", "watcher"].includes(name) && (kind !== "unknown" || name === "backup"),
-      )
+      .filter(({ name, kind }) => name !== "managers" && name !== "nodes" && (kind !== "unknown" || name === "backup"))
       .map(
         ({ name, what, fix, machines }) =>
           [`${name} ${digest([fix, machines])}`, fix ? `${what}. Next: ${fix}` : what] as const,
