@@ -28,7 +28,7 @@ export async function* benchRepair(): AsyncIterable<Report> {
     await delay(5000); // it notes that the node holds no data
     await removeAtProvider(bench.folder, "bench", "node1");
     const goneMs = performance.now();
-    const seenMs = await watcher.until(/node1 is gone/);
+    const seenMs = await watcher.until(/(alert|waits) +node1 is gone/);
     const backMs = await watcher.until(/repaired/);
     times.repair.push(backMs - seenMs);
     times.whole.push(backMs - goneMs);

@@ -52,6 +52,15 @@ describe.each(Object.entries(clouds))("%s", (_name, cloud) => {
     240_000,
   );
 
+  // An idle watcher lists them 31 times an hour, and may use 120 calls.
+  test("lists 50 machines with three calls at most", async () => {
+    await using rig = await open();
+    await rig.run(bringUp(rig, plugin, someRequests(50)));
+    rig.fake.ledger.clear();
+    expect(await rig.run(rig.provider.list("c1", signal))).toHaveLength(50);
+    expect(rig.fake.ledger.calls().length, JSON.stringify(rig.fake.ledger.counts())).toBeLessThanOrEqual(3);
+  });
+
   /** What machines share, made and seen to be whole; and then a machine in it. */
   const whole = async (rig: Rig): Promise<object> => {
     const [shared, spec] = [sharedBy(rig.provider), specOf(requests, { firewall })];

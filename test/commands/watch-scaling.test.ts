@@ -70,6 +70,26 @@ it("adds no more machines while a new one rejects the tasks", async () => {
   expect(cluster.alerts).toContainEqual("begins: no machine is added for web: nodes with room reject its tasks");
 });
 
+it("belt scale sets the floor, and an extra with data stays, with an alert", async () => {
+  await using cluster = await openWatched(groups);
+  await using _ = cluster.ann.watch();
+  cluster.replicate(8);
+  await cluster.minutes(2);
+  expect(machineNews(cluster)).toEqual(["create node2"]);
+  const scaled = (count) => cluster.bob.with((one) => one.planScale([{ group: "workers", to: { count } }], signal));
+  expect(await scaled(1)).toMatchObject({ coming: [], going: [] });
+  expect(await scaled(3)).toMatchObject({ coming: ["node3"], going: [] });
+
+  cluster.set("node2", { volumes: [{ Name: "left", Driver: "local", Mountpoint: "/srv/left" }] });
+  cluster.replicate(2);
+  await cluster.minutes(15);
+  expect(machineNews(cluster)).toEqual([]);
+  expect(cluster.alerts).toContainEqual(expect.stringMatching(/^begins: the extra node2 .* holds data/));
+  cluster.set("node2", { volumes: [] });
+  await cluster.minutes(7);
+  expect(machineNews(cluster)).toEqual(["remove node2"]);
+});
+
 it("belt plan names services without reservations, and an extra of another group is refused", async () => {
   await using cluster = await openWatched(groups);
   cluster.replicate(2, 0);

@@ -343,6 +343,23 @@ it("a watcher in a folder of another depth has the files that the applied file n
   expect(atob(cluster.world().machines.node1.files["/etc/motd"])).toBe("hello");
 });
 
+it("a file without watch is refused while a watcher is installed", async () => {
+  await using cluster = await openWatched(small);
+  const installed = await cluster.another("mg1", "root");
+  await installed.with((one) => one.watch.run({ once: true }, signal));
+  await cluster.ann.describe(small);
+  await expect(cluster.ann.up()).rejects.toMatchObject({ code: "guard.watcher", hint: "belt watch uninstall mg1" });
+});
+
+it("an idle watcher asks the provider every two minutes", async () => {
+  await using cluster = await openWatched(small);
+  await using _ = cluster.ann.watch();
+  await cluster.minutes(1);
+  const before = cluster.world().looks.list;
+  await cluster.minutes(60);
+  expect(cluster.world().looks.list - before).toBeOneOf([30, 31]);
+});
+
 it("the cluster's health misses a watcher that has died", async () => {
   await using cluster = await openWatched(small);
   const health = () =>

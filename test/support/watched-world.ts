@@ -29,7 +29,7 @@ export async function openWatched(groups: string, api = "off") {
   const set = (name, fields) =>
     change(({ machines }) => ({ machines: { ...machines, [name]: { ...machines[name], ...fields } } }));
 
-  const operator = (hostname: string) => {
+  const operator = (hostname: string, username = "tester") => {
     const cwd = path.join(folder.path, hostname);
     const around = { now: () => clock.now(), watch: (moment, call) => faults.onCall(moment, call, hostname) };
     const world = async () => {
@@ -58,6 +58,7 @@ export async function openWatched(groups: string, api = "off") {
     const connect = worldConnect(folder.path, around);
     const deps = testDependencies(cwd, {
       hostname,
+      username,
       clock: {
         now: () => clock.now() + self.skewMs,
         elapsed: () => clock.elapsed(),
@@ -111,8 +112,8 @@ export async function openWatched(groups: string, api = "off") {
   };
 
   const ann = operator("ann");
-  const another = async (name) => {
-    const other = operator(name);
+  const another = async (name, username?) => {
+    const other = operator(name, username);
     await cp(ann.cwd, other.cwd, { recursive: true });
     return other;
   };

@@ -8,8 +8,11 @@ import type { Engine } from "../../swarm/engine.ts";
 import { digest } from "../../util/digest.ts";
 import { BeltError } from "../../util/errors.ts";
 import { readTextIfThere, removePath, writeFileAtomic } from "../../util/fs/files.ts";
+import { quoteCommand } from "../../util/process/shell.ts";
 import { randomHex } from "../../util/random.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
 import { type ClusterContext, type LiveCluster, machinesByName } from "../context.ts";
+import { installedAs } from "../hosts/watcher-files.ts";
 import { copiedFrom, parseText, readSpecText } from "../load-spec.ts";
 import { querySwarm } from "../observe/query-swarm.ts";
 import { paramsOf } from "../variables.ts";
@@ -159,7 +162,7 @@ export interface Applied {
  * Makes a file the applied revision, under the lock; without `watch` in it, withdraws the one that there is. Resolves with `false` if
  * no manager answers.
  *
- * @throws BeltError `guard.changed` if somebody else has applied a file that this one is not based on.
+ * @throws BeltError `guard.changed` if somebody else has applied a file that this one is not based on; `guard.watcher`.
  */
 export async function shareRevision(
   context: Sharing,
@@ -172,6 +175,16 @@ export async function shareRevision(
   const { folder, lock, deps } = context;
   await lock.meet(engine, signal, answer.swarm);
   if (!isWatched) {
+    const watchers = new Set(Object.values((await readRecord(engine, signal)).watchers).map(({ who }) => who));
+    const installed = context.spec.machines.flatMap(({ name }) => (watchers.has(installedAs(name)) ? name : []));
+    if (installed.length > 0)
+      throw new BeltError(
+        "guard.watcher",
+        `without watch, the watcher on ${compressNames(installed)} would be forgotten with its keys`,
+        {
+          hint: quoteCommand(["belt", "watch", "uninstall", compressNames(installed)]),
+        },
+      );
     await lock.assertHeld();
     await withdrawShared(engine, signal);
     await removePath(folder.revision);

@@ -59,22 +59,26 @@ export async function planScale(
   const observed = await observeKnownNodes(context, signal);
   const groups = groupsOf(context);
   const taken = new Set([...groups.values()].flat().concat(observed.machines.map(({ name }) => name)));
+  // A group that grows takes over its extras.
+  for (const { name, group } of context.spec.extras ?? [])
+    if (targets.some((one) => one.group === group)) taken.delete(name);
   const scene: Scene = { observed, taken, spec: context.spec, tasks: await taskCounts(context, observed, signal) };
   const wanted = new Map<string, readonly string[]>();
-  const going: Choice[] = [];
+  const chosen: Choice[] = [];
   const replaced: string[] = [];
   for (const target of targets) {
     const names = groups.get(target.group);
     if (!names) throw noGroup(target.group, [...groups.keys()]);
     const scaled = scaleGroup(target, names, scene);
     wanted.set(target.group, scaled.names);
-    going.push(...scaled.going);
+    chosen.push(...scaled.going);
     if (scaled.isReplaced) replaced.push(target.group);
   }
   const after = new Map([...groups, ...wanted]);
   requireManager(context.spec, after, targets);
   guardNewcomers(context, observed, after);
   const file = await editFile(context, { kind: "groups", groups: wanted });
+  const going = chosen.filter(({ name }) => !isExtra(file.spec, name));
   const coming = toBringUp(file.spec, observed, new Set([...wanted.values()].flat()));
   const existing = machinesIn(observed);
   const leaving = leaversIn(observed, going);
@@ -135,7 +139,9 @@ interface ScaledGroup {
 function scaleGroup(target: ScaleTarget, names: readonly string[], scene: Scene): ScaledGroup {
   const { group, to } = target;
   if ("count" in to) guardSize(scene.spec, to.count);
-  const present = scene.observed.machines.filter((view) => isPresent(view) && view.group === group);
+  const present = scene.observed.machines.filter(
+    (view) => isPresent(view) && view.group === group && !isExtra(scene.spec, view.name),
+  );
   const members = [...new Set([...names, ...present.map(({ name }) => name)])];
   const going = leavingOf(target, { members, names }, scene);
   if ("names" in to) {
@@ -149,6 +155,11 @@ function scaleGroup(target: ScaleTarget, names: readonly string[], scene: Scene)
   const coming = missing > 0 ? nextNames(group, members, missing, scene.taken) : [];
   for (const name of coming) scene.taken.add(name);
   return { names: [...stay, ...coming], going, isReplaced: false };
+}
+
+/** Extras are the watcher's to remove. */
+function isExtra({ extras = [] }: ClusterSpec, name: string): boolean {
+  return extras.some((extra) => extra.name === name);
 }
 
 function leavingOf(

@@ -24,9 +24,14 @@ export function isSeenEmpty(node: SwarmNode, history: readonly TaskRecord[]): bo
   return verdict === "none" && marksOn(node, history).every((mark) => seen.includes(mark));
 }
 
+/** Whether a node held data when it was last asked. Pure. */
+export function isSeenWithData(node: SwarmNode): boolean {
+  return node.labels[seenLabel] === "data";
+}
+
 /** Whether what is noted on a node does not tell if it holds data. Pure. */
 export function isUnseen(node: SwarmNode, history: readonly TaskRecord[]): boolean {
-  return node.labels[seenLabel] !== "data" && !isSeenEmpty(node, history);
+  return !isSeenWithData(node) && !isSeenEmpty(node, history);
 }
 
 /** A node that answers, and what the managers know of its tasks. */

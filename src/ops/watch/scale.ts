@@ -8,6 +8,7 @@ import { roomOn } from "../../swarm/tasks/moving.ts";
 import { fits, isOpen, type PlacementNode } from "../../swarm/tasks/placement.ts";
 import { shortfallsOf } from "../../swarm/tasks/shortfall.ts";
 import { isBeltError } from "../../util/errors.ts";
+import { isSeenWithData } from "./data-seen.ts";
 import type { Repair, Situation, Watched } from "./decide.ts";
 import type { Timers } from "./timers.ts";
 
@@ -17,7 +18,7 @@ export interface Workload {
   readonly history: readonly TaskRecord[];
 }
 
-/** The extra machines to add or the one to remove, and why waiting tasks get none. */
+/** The extra machines to add or the one to remove, and why waiting tasks get none or an idle one stays. */
 export interface Scaling {
   readonly repair?: Repair;
   readonly alerts: readonly (readonly [key: string, text: string])[];
@@ -25,6 +26,9 @@ export interface Scaling {
 
 /** An extra is removed once less than this part of its processors and of its memory is reserved. */
 const leastReserved = 0.5;
+
+/** How long after a failed removal the next is tried, in milliseconds. */
+const retryMs = 60_000;
 
 /** The cluster with those of its extras as machines that have these names. */
 export function withExtras(spec: ClusterSpec, names: ReadonlySet<string>): ClusterSpec {
@@ -73,9 +77,10 @@ export function decideScaling(
 
   const idle = own.filter(({ desired, node, state }) => {
     if (node?.status !== "ready" || desired.name === situation.runsOn) return false;
-    if (wasCordoned(node)) return true; // its removal was interrupted
+    // Its removal was interrupted, or has failed.
+    if (wasCordoned(node)) return timers.ageMs(lowKey(node)) >= retryMs;
     const isLow = state === "well" && reservedShare(node, placed.get(node.id) ?? [], services) < leastReserved;
-    return isLow && Math.min(timers.ageMs(`low ${node.id}`), youngestMs) >= watch.shrinkAfterMs;
+    return isLow && Math.min(timers.ageMs(lowKey(node)), youngestMs) >= watch.shrinkAfterMs;
   });
   const going = idle.findLast(({ node }) => {
     if (!node || !situation.isEmpty(node)) return false;
@@ -85,10 +90,19 @@ export function decideScaling(
     );
     return moving.every((service) => service.isGlobal || (service.isReplicated && place(service, others, services)));
   });
+  const kept = idle.flatMap(({ desired, node }) => (node && isSeenWithData(node) ? desired.name : []));
   return {
-    alerts: [],
+    alerts: kept.map((name) => [
+      `extra ${name}`,
+      `the extra ${name} is not removed, because it holds data: belt rm ${name}`,
+    ]),
     ...(going && { repair: { ...going, action: "remove", reason: "its tasks fit on the other nodes" } }),
   };
+}
+
+/** The timer of an extra that may be removed. */
+export function lowKey({ id }: SwarmNode): string {
+  return `low ${id}`;
 }
 
 function reservedShare({ resources }: SwarmNode, tasks: Bin["tasks"], services: readonly SwarmService[]): number {
@@ -179,7 +193,7 @@ function grow({ spec, observed }: Situation, { watched, waiting, workload, bins 
   const repair =
     desired &&
     ({ desired, more, machine: undefined, node: undefined, state: "gone", action: "create", reason } as const);
-  return { alerts: [...alerts], ...(repair && { repair }) };
+  return repair ? { alerts: [], repair } : { alerts: [...alerts] };
 }
 
 /** Cuts a growth down to the machines that the price limit covers. */

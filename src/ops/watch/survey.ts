@@ -14,7 +14,7 @@ export type HealthReader = (
   signal: AbortSignal,
 ) => Promise<readonly Condition[]>;
 
-/** How often the health is read, the nodes that may be replaced are asked for data, and all nodes for data and disks, in milliseconds. */
+/** How often the health is read, the nodes that may be destroyed are asked for data, and all nodes for data and disks, in milliseconds. */
 const everyMs = { health: 60_000, replaceable: 300_000, all: 1_800_000 };
 
 /** What the watcher asks less often than the list of nodes: health, tasks, and which nodes hold data. */
@@ -59,9 +59,12 @@ export class Survey {
     const ready = observed.machines.flatMap(({ machine, node }) =>
       machine && node?.status === "ready" ? [{ machine, node }] : [],
     );
+    const extras = new Set(spec.extras?.map(({ name }) => name));
     const due = ready.filter(
       ({ machine, node }) =>
-        asksAll || isUnseen(node, history) || (asksReplaceable && spec.watch?.heal[machine.group] === "replace"),
+        asksAll ||
+        isUnseen(node, history) ||
+        (asksReplaceable && (spec.watch?.heal[machine.group] === "replace" || extras.has(machine.name))),
     );
     // One that fails stays unseen, and so is never destroyed.
     if (mayWrite) await mapBounded(due, 8, (one) => noteData(context, { ...one, manager, services, history }, signal));

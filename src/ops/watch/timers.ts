@@ -16,6 +16,12 @@ export class Timers {
     return this.#nowMs - sinceMs;
   }
 
+  /** Lets the time of something begin anew. */
+  forget(key: string): void {
+    this.#since.delete(key);
+    this.#asked.delete(key);
+  }
+
   /** Forgets everything: after a time without round, nothing is known to have lasted. */
   reset(): void {
     this.#since.clear();

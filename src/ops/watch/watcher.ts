@@ -25,7 +25,7 @@ import { MachineList } from "./machine-list.ts";
 import { Metrics } from "./metrics.ts";
 import { makeRepair, namesOf } from "./repair.ts";
 import { Reporter, type WatchReport } from "./reports.ts";
-import { affordable, decideScaling, withExtras } from "./scale.ts";
+import { affordable, decideScaling, lowKey, withExtras } from "./scale.ts";
 import { type HealthReader, Survey } from "./survey.ts";
 import { Timers } from "./timers.ts";
 import { keepUp } from "./upkeep.ts";
@@ -338,6 +338,7 @@ export class Watcher implements AsyncDisposable {
       reporter.state("error", [`cannot ${decided.action} ${name}: ${messageOf(error)}`]);
     });
     this.#list.expire();
+    if (decided.node) this.#timers.forget(lowKey(decided.node));
     for (const { error } of outcome?.failures ?? [])
       reporter.event("error", `cannot ${decided.action} ${name}: ${error.message}`);
     if (outcome?.kind === "done") reporter.event("repaired", `${name}: ${done[decided.action]}`);

@@ -16,6 +16,7 @@ import { requireAuthority } from "../../../state/keys/keys.ts";
 import type { Outcome } from "../../../state/result.ts";
 import { mapBounded } from "../../../util/async/concurrency.ts";
 import { BeltError } from "../../../util/errors.ts";
+import { listenAddress } from "../../../util/net/serve-text.ts";
 import { ownProgram } from "../../../util/process/own-program.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
@@ -61,6 +62,7 @@ async function prepare(
     throw new BeltError("usage.invalid", "no machine is named for the watcher", {
       hint: "Name one: belt watch install mg1",
     });
+  optionsOf(options);
   const program = options.program === undefined ? undefined : path.resolve(deps.cwd, options.program);
   if (program !== undefined) await requireProgram(program);
   const observed = await observeSwarm(context, signal);
@@ -264,5 +266,7 @@ export async function unitHere(context: ClusterContext, options: WatchUnitOption
 }
 
 function optionsOf({ metrics }: WatchUnitOptions): readonly string[] {
-  return metrics === undefined ? [] : ["--metrics", metrics];
+  if (metrics === undefined) return [];
+  listenAddress(metrics);
+  return ["--metrics", metrics];
 }
