@@ -86,7 +86,7 @@ export type ErrorCode =
   /** The cluster file has `protect: true`. Fix: Set it to `false` before `belt down`. */
   | "guard.protected"
   /**
-   * The provider lists none of the machines that the cluster had.
+   * The provider lists none of the machines that the cluster had, or lacks one whose node answers.
    * Fix: Check the account and region. If they are gone: `belt restore BACKUP` or `belt down NAME --forget`.
    */
   | "guard.unseen"

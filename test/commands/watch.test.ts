@@ -226,6 +226,17 @@ describe("nothing is changed", () => {
     expect(cluster.alerts).toContainEqual(expect.stringMatching(/^begins: the provider /));
   });
 
+  it("for a machine that the provider forgets while its node answers, also not by belt up", async () => {
+    await using cluster = await openWatched(small);
+    await using _ = cluster.ann.watch();
+    cluster.faults.list = (all) => all.filter(({ name }) => name !== "node1");
+    const calls = new Set();
+    cluster.faults.onCall = (_moment, call) => calls.add(call);
+    await cluster.minutes(8);
+    await expect(cluster.bob.up()).rejects.toMatchObject({ code: "guard.unseen" });
+    expect(calls).not.toContain("create node1");
+  });
+
   it("without a quorum, and the alert names belt recover", async () => {
     await using cluster = await openWatched(groupsOf("mg[1:3]", "node1"));
     await using _ = cluster.ann.watch();

@@ -1,10 +1,12 @@
-import { type ClusterContext, machinesByName, providerNames } from "../../core/context.ts";
+import { type ClusterContext, emit, machinesByName, providerNames } from "../../core/context.ts";
 import type { HostReading } from "../../core/hosts/read-ahead.ts";
 import { settingsDrift, withRestarts } from "../../core/hosts/settings-drift.ts";
 import { inspectShared } from "../../core/machines/provider-resources.ts";
 import { queryDoubtful } from "../../core/observe/identity.ts";
+import { leaderAmong } from "../../core/observe/leader.ts";
 import { observe, observedFrom } from "../../core/observe/observe.ts";
 import { machinesIn, type Observed } from "../../core/observe/observed.ts";
+import { isDead, looseNodes } from "../../core/plan/findings.ts";
 import { destructive } from "../../core/plan/plan.ts";
 import { disruptionsIn, type Proposal, propose, type Selection } from "../../core/plan/proposal.ts";
 import { type Approval, requireApproved } from "../../core/run/approval.ts";
@@ -14,6 +16,11 @@ import { RunResults } from "../../core/run/results.ts";
 import { stoppedInstead } from "../../core/run/stopped-instead.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { Outcome, Saving } from "../../state/result.ts";
+import { machineOf } from "../../swarm/identity.ts";
+import { mayPass } from "../../swarm/managers.ts";
+import { poll } from "../../util/async/wait.ts";
+import { BeltError } from "../../util/errors.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
 import { learnSwarm } from "../membership/swarm-settings.ts";
 import { wayBackAfter } from "../rollout/history.ts";
 import { execute } from "./execute.ts";
@@ -58,7 +65,46 @@ export async function applyFile(
   const { actions, guard } = disruptionsIn(context.spec, proposal);
   requireApproved(approval, actions, guard);
   await enforcePreflight({ ...proposal, context, approval }, signal);
+  await requireGone(context, proposal, signal);
   return (await execute(context, proposal, { approval, results, readings, only, save }, signal)).running;
+}
+
+/** How long the swarm may take to see that a node is down, in milliseconds: three heartbeats, and twice that after an election. */
+const downWithinMs = 45_000;
+
+/** A provider's list may lack a machine that runs. None is made anew while its node answers. @throws BeltError `guard.unseen` */
+async function requireGone(
+  context: ClusterContext,
+  { changes, observed }: Proposal,
+  signal: AbortSignal,
+): Promise<void> {
+  const made = new Set(
+    changes.flatMap(({ action, adopts, machine }) => (action === "create" && !adopts ? machine : [])),
+  );
+  let alive = looseNodes(observed).filter(
+    (node) => made.has(node.hostname) && machineOf(node) && node.status === "ready" && !isDead(node, observed),
+  );
+  if (alive.length === 0) return;
+  const names = () => compressNames(alive.map(({ hostname }) => hostname));
+  emit(context, {
+    event: "note",
+    message: `the provider does not list ${names()}; waiting until the swarm sees that too`,
+  });
+  const { engine } = await leaderAmong(context, machinesIn(observed), signal);
+  const wait = { ms: downWithinMs, everyMs: 500, what: "no manager has answered", retryIf: mayPass };
+  const isDown = await poll(context.deps, wait, signal, async (inner) => {
+    const ready = new Set((await engine.nodes.list(inner)).flatMap(({ id, status }) => (status === "ready" ? id : [])));
+    alive = alive.filter(({ id }) => ready.has(id));
+    return alive.length === 0;
+  });
+  if (isDown) return;
+  throw new BeltError(
+    "guard.unseen",
+    `the provider does not list ${names()}, but the swarm still hears from there; nothing was done`,
+    {
+      hint: `Check the account and region, and try again later. To make a second machine anyway: belt docker node rm --force ${alive.map(({ id }) => id).join(" ")}`,
+    },
+  );
 }
 
 interface Planning extends Selection, Pick<Applying, "recent"> {
