@@ -87,6 +87,7 @@ export class Watcher implements AsyncDisposable {
   #context: ClusterContext;
   #digest: string | undefined;
   #openedMs = 0;
+  #manager = "";
   #nodeStates = "";
   #keptUpMs = Number.NEGATIVE_INFINITY;
 
@@ -173,7 +174,7 @@ export class Watcher implements AsyncDisposable {
     const beganMs = clock.elapsed();
     this.#timers.advance(beganMs);
     await list.refresh(context, everyMs.provider, signal);
-    const answer = await querySwarm(context, list.machines, signal, readingDeadlineMs);
+    const answer = await this.#query(signal);
     if (answer.kind === "none") return void (await this.#blind(await this.#whyBlind(answer, signal), signal));
     const { nodes, by, swarm, nowMs = clock.now() } = answer;
     const manager = by.engine;
@@ -209,6 +210,17 @@ export class Watcher implements AsyncDisposable {
     await this.#survey.refresh(context, { observed, manager, mayWrite: !this.#options.dryRun && !isBusy }, signal);
     const busy = isBusy ? `\`${holder.command}\` of ${holder.user} on ${holder.host} is changing the cluster` : "";
     return { manager, observed, record, nowMs, busy };
+  }
+
+  /** The manager that answered last is enough: before a repair, all are asked again. */
+  async #query(signal: AbortSignal): Promise<SwarmAnswer> {
+    const { machines } = this.#list;
+    const last = machines.get(this.#manager);
+    const first = last && (await querySwarm(this.#context, new Map([[last.name, last]]), signal, readingDeadlineMs));
+    const answer =
+      first?.kind === "answered" ? first : await querySwarm(this.#context, machines, signal, readingDeadlineMs);
+    this.#manager = answer.kind === "answered" ? answer.by.machine.name : "";
+    return answer;
   }
 
   async #whyBlind({ why, trouble }: Extract<SwarmAnswer, { kind: "none" }>, signal: AbortSignal): Promise<string> {
