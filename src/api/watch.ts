@@ -1,6 +1,6 @@
-import { type ClusterContext, machinesByName } from "../core/context.ts";
+import type { ClusterContext } from "../core/context.ts";
 import { fromInside } from "../core/machine-address.ts";
-import { leaderAmong } from "../core/observe/leader.ts";
+import { observeSwarm } from "../core/observe/observe.ts";
 import { livingWatchers, readRecord, type SharedRecord, updateRecord } from "../core/shared/record.ts";
 import { type OtherRevision, otherRevision, specOf } from "../core/shared/revision.ts";
 import { lastAlerts } from "../ops/watch/alerts.ts";
@@ -50,7 +50,7 @@ export function watchOn(context: ClusterContext, openAs: OpenAs): Watch {
     });
   const change = async (of: (record: SharedRecord) => Partial<SharedRecord>, signal: AbortSignal) => {
     if (!spec.watch) throw notWatched();
-    const { engine } = await leaderAmong(context, await machinesByName(context, signal), signal);
+    const { engine } = (await observeSwarm(context, signal)).leader;
     const record = await updateRecord(engine, of, signal);
     if (!record.revision) throw notWatched();
     return { engine, revision: record.revision };

@@ -99,6 +99,13 @@ it("two watchers and an operator keep a cluster whole through a month of faults"
     "the operator restarts the workers": () => operate((one) => one.machines.restart(["node2", "node3"], {}, signal)),
   };
 
+  /** Quiet hours take most of the time, so the watchers make fewer rounds in them. */
+  const rest = async (minutes) => {
+    for (const one of [ann, bob]) one.roundMs = 55_000;
+    await cluster.minutes(minutes);
+    for (const one of [ann, bob]) one.roundMs = 10_000;
+  };
+
   /** Ends the faults. People do only what the watcher leaves to them: machines with data, stopped ones, and repairs that it gave up. */
   const calm = async () => {
     for (const name of outage.of) {
@@ -120,7 +127,8 @@ it("two watchers and an operator keep a cluster whole through a month of faults"
       if (role === "worker" && availability !== "active" && floor.includes(hostname))
         await operate((one) => one.nodes.change([hostname], { change: { kind: "activate" } }, signal));
     }
-    await cluster.minutes(60);
+    await cluster.minutes(20);
+    await rest(40);
   };
 
   const heaps: number[] = [];
@@ -152,7 +160,7 @@ it("two watchers and an operator keep a cluster whole through a month of faults"
         });
         expect(await cleo.with((one) => one.watch.status(signal)), told).toMatchObject({ alerts: [], tries: [] });
         for (const list of [story, ann.reports, bob.reports, cluster.alerts]) list.length = 0;
-        await cluster.minutes(Math.max(0, endMs - cluster.nowMs()) / 60_000);
+        await rest(Math.max(0, endMs - cluster.nowMs()) / 60_000);
       }
       heaps.push(heapBytes());
       console.log(`day ${day}: ${(heaps.at(-1) / 2 ** 20).toFixed(1)} MiB of heap`);

@@ -62,8 +62,8 @@ export async function openWatched(groups: string, api = "off") {
       clock: {
         now: () => clock.now() + self.skewMs,
         elapsed: () => clock.elapsed(),
-        sleep: async (...sleep) => {
-          await clock.sleep(...sleep);
+        sleep: async (ms, ...rest) => {
+          await clock.sleep(ms === 10_000 ? self.roundMs : ms, ...rest);
           await self.suspension;
         },
       },
@@ -80,6 +80,8 @@ export async function openWatched(groups: string, api = "off") {
       reports: [] as string[],
       /** How far its clock is ahead. */
       skewMs: 0,
+      /** How long the ten seconds between two rounds of its watcher take. */
+      roundMs: 10_000,
       /** None of its sleeps ends before this. */
       suspension: undefined,
       describe: async (text: string) => {
