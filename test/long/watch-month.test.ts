@@ -106,7 +106,7 @@ it("two watchers and an operator keep a cluster whole through a month of faults"
     for (const one of [ann, bob]) one.roundMs = 10_000;
   };
 
-  /** Ends the faults. People do only what the watcher leaves to them: machines with data, stopped ones, and repairs that it gave up. */
+  /** Ends the faults. People do only what the watcher leaves to them: machines with data, stopped ones, groups with too many down, and repairs that it gave up. */
   const calm = async () => {
     for (const name of outage.of) {
       await watchers.get(name).end();
@@ -122,8 +122,10 @@ it("two watchers and an operator keep a cluster whole through a month of faults"
     }
     await cluster.minutes(15);
     await operate((one) => one.watch.resume(signal));
-    for (const { hostname, labels, availability, role } of cluster.nodes()) {
-      if ("belt.stopped" in labels) await operate((one) => one.machines.power([hostname], { action: "start" }, signal));
+    const isHeld = cluster.nodes().filter(({ status }) => status === "down").length > 1;
+    for (const { hostname, labels, availability, role, status } of cluster.nodes()) {
+      if ("belt.stopped" in labels || (isHeld && status === "down"))
+        await operate((one) => one.machines.power([hostname], { action: "start" }, signal));
       if (role === "worker" && availability !== "active" && floor.includes(hostname))
         await operate((one) => one.nodes.change([hostname], { change: { kind: "activate" } }, signal));
     }
