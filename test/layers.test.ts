@@ -25,7 +25,20 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** The folders of `src/ops/`. Each may import from those before it. */
-const order = ["doctor", "drain", "membership", "rollout", "access", "apply", "recovery", "backup", "watch"];
+const order = [
+  "doctor",
+  "drain",
+  "images",
+  "tasks",
+  "stacks",
+  "membership",
+  "rollout",
+  "access",
+  "apply",
+  "recovery",
+  "backup",
+  "watch",
+];
 const CAPABILITIES = Object.fromEntries(order.map((name, index) => [name, order.slice(0, index)]));
 
 /** Packages that one folder only may import. */

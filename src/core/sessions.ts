@@ -5,6 +5,7 @@ import type { Connection, Target } from "../ssh/connection.ts";
 import type { OwnHost } from "../ssh/openssh/own-host.ts";
 import type { OnWaiting } from "../ssh/waiting.ts";
 import type { Dependencies } from "../state/dependencies.ts";
+import type { EngineCalls } from "../swarm/api/calls.ts";
 import { overSsh } from "../swarm/api/dial.ts";
 import type { Engine } from "../swarm/engine.ts";
 import type { Clock } from "../util/async/clock.ts";
@@ -17,6 +18,7 @@ export interface Session {
   readonly machine: Machine;
   readonly connection: Connection;
   readonly engine: Engine;
+  readonly calls: EngineCalls;
 }
 
 /** Opens a connection before a deadline, retrying while the machine boots. */
@@ -101,11 +103,11 @@ export class Sessions implements AsyncDisposable {
   async open(machine: Machine, deadlineMs: number, signal: AbortSignal): Promise<Session> {
     const line = await this.#line(machine, deadlineMs, signal);
     line.session ??= line.dialed.then(async (connection) => {
-      const { openEngine } = await import("../swarm/api/client.ts");
+      const { openCalls } = await import("../swarm/api/client.ts");
       const dial = overSsh({
         openSocket: (path, inner) => this.#successor(machine, connection).openSocket(path, inner),
       });
-      return { machine, connection, engine: openEngine({ name: machine.name, dial, clock: this.#options.clock }) };
+      return { machine, connection, ...openCalls({ name: machine.name, dial, clock: this.#options.clock }) };
     });
     return await line.session;
   }

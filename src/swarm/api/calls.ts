@@ -5,7 +5,7 @@ import { withDeadline } from "../../util/async/deadline.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { parseExactly } from "../../util/text/json.ts";
 import type { Dial } from "./dial.ts";
-import { BodyTooLarge, type HttpCall, HttpClient, type HttpReply } from "./http.ts";
+import { BodyTooLarge, type HttpCall, HttpClient, type HttpReply, type StreamCall, type StreamReply } from "./http.ts";
 import { Misunderstood, readList, readObject } from "./read-answer.ts";
 import { refusal } from "./refusal.ts";
 
@@ -64,11 +64,11 @@ export class EngineCalls implements AsyncDisposable {
     return this.#read(call, () => readObject(answer, schema, parseExactly));
   }
 
-  /** Reads a list, item by item. */
-  async list<T>(path: string, schema: z.ZodType<T>, signal: AbortSignal): Promise<readonly T[]> {
+  /** Reads a list, item by item. With `isExact`, large numbers are not rounded. */
+  async list<T>(path: string, schema: z.ZodType<T>, signal: AbortSignal, isExact = false): Promise<readonly T[]> {
     const call = { method: "GET", path } as const;
     const answer = await this.#call(call, signal);
-    return this.#read(call, () => readList(answer, schema));
+    return this.#read(call, () => readList(answer, schema, isExact ? parseExactly : undefined));
   }
 
   /** Reads a header of the reply to `GET /_ping`, which an engine gives without asking anybody. */
@@ -86,6 +86,36 @@ export class EngineCalls implements AsyncDisposable {
     const call = { method: "POST", path, body } as const;
     const answer = await this.#call(call, signal);
     return this.#read(call, () => readObject(answer, schema));
+  }
+
+  /** Any call, with headers; large numbers of its reply are not rounded. */
+  async send<T>(call: HttpCall, schema: z.ZodType<T>, signal: AbortSignal): Promise<T> {
+    const answer = await this.#call(call, signal);
+    return this.#read(call, () => readObject(answer, schema, parseExactly));
+  }
+
+  /** Opens a reply that may be long or endless. Only the signal limits it, so the caller needs a deadline. */
+  async open(call: StreamCall, signal: AbortSignal): Promise<StreamReply> {
+    const apiVersion = this.#apiVersion ?? (await this.#negotiate(signal));
+    const reply = await this.#http
+      .open({ ...call, path: `/v${apiVersion}${call.path}` }, signal)
+      .catch((cause: unknown) => {
+        if (signal.aborted || isBeltError(cause)) throw cause;
+        const message = `${this.name}: no answer to ${label(call)}: ${messageOf(cause)}`;
+        throw new BeltError("engine.unreachable", message, { hint: this.#lookThere, retryable: true, cause });
+      });
+    if (reply.status < 300) return reply;
+    let body = "";
+    for await (const chunk of reply.body) {
+      body += String(chunk);
+      if (body.length > 2 * longestMessage) break;
+    }
+    throw refusal({
+      machine: this.name,
+      call: label(call),
+      status: reply.status,
+      message: messageIn({ ...reply, body }),
+    });
   }
 
   async delete(path: string, signal: AbortSignal): Promise<void> {
@@ -162,7 +192,7 @@ export class EngineCalls implements AsyncDisposable {
 }
 
 /** The call as shown to the user, without ids and queries. */
-function label(call: HttpCall): string {
+function label(call: StreamCall): string {
   return `${call.method} ${call.path.split("?")[0]}`;
 }
 

@@ -13,8 +13,13 @@ import { tasksOf } from "./tasks.ts";
  * all streams and fails pending requests. Errors: see {@link EngineCalls}.
  */
 export function openEngine(options: EngineOptions): Engine {
+  return openCalls(options).engine;
+}
+
+/** The same with its plain calls, for the subjects that few commands load. */
+export function openCalls(options: EngineOptions): { readonly engine: Engine; readonly calls: EngineCalls } {
   const calls = new EngineCalls(options);
-  return {
+  const engine: Engine = {
     name: options.name,
     version: (signal) => calls.get("/version", versionSchema, signal),
     info: (signal) => calls.get("/info", infoSchema, signal),
@@ -26,4 +31,5 @@ export function openEngine(options: EngineOptions): Engine {
     storage: storageOf(calls),
     [Symbol.asyncDispose]: () => calls[Symbol.asyncDispose](),
   };
+  return { engine, calls };
 }

@@ -1,5 +1,5 @@
 import { Agent, type IncomingHttpHeaders, type IncomingMessage, request } from "node:http";
-import type { Duplex } from "node:stream";
+import { type Duplex, Readable, type Writable } from "node:stream";
 import { Semaphore } from "../../util/async/concurrency.ts";
 import { BoundedBytes } from "../../util/text/bounded-bytes.ts";
 import type { Dial } from "./dial.ts";
@@ -9,6 +9,9 @@ const maxBodyBytes = 64 * 1024 ** 2;
 
 /** How many interim responses (RFC 9110, 15.2) may precede the final one; an engine sends none. */
 const mostNotices = 100;
+
+/** Otherwise Node.js works out a name for TLS, which takes several milliseconds at first. */
+const plain = { servername: "" };
 
 /** A reply was larger than the maximum. */
 export class BodyTooLarge extends Error {
@@ -24,6 +27,21 @@ export interface HttpCall {
   readonly path: string;
   /** Sent as JSON. */
   readonly body?: unknown;
+  readonly headers?: Readonly<Record<string, string>>;
+}
+
+/** A call whose reply is read as it arrives. A `body` that is a stream is sent as it is. */
+export interface StreamCall extends Omit<HttpCall, "method"> {
+  readonly method: HttpCall["method"] | "PUT" | "HEAD";
+  /** Whether to ask for a stream in both directions. */
+  readonly upgrade?: boolean;
+}
+
+/** The start of a reply. Whoever gets it reads `body` to its end, or destroys it. */
+export interface StreamReply extends Omit<HttpReply, "body"> {
+  readonly body: Readable;
+  /** After an upgrade, where input goes. */
+  readonly input?: Writable;
 }
 
 export interface HttpReply {
@@ -65,6 +83,39 @@ export class HttpClient implements AsyncDisposable {
         }
       }
       return await this.#over(await this.#connect(combined), call, combined);
+    });
+  }
+
+  /** Sends a call over a stream of its own, which takes none of the places and ends with the reply or with the signal. */
+  async open({ method, path, body, headers, upgrade }: StreamCall, outer: AbortSignal): Promise<StreamReply> {
+    const signal = AbortSignal.any([outer, this.#closed.signal]);
+    const channel = await this.#connect(signal);
+    const { stream } = channel;
+    const end = (): void => void stream.destroy();
+    signal.addEventListener("abort", end);
+    stream.once("close", () => signal.removeEventListener("abort", end));
+    const isJson = body !== undefined && !(body instanceof Readable);
+    const own = {
+      host: "docker",
+      ...(isJson && { "content-type": "application/json" }),
+      ...(upgrade && { connection: "Upgrade", upgrade: "tcp" }),
+    };
+    return await new Promise((resolve, reject) => {
+      const outgoing = request({ agent: channel, method, path, headers: { ...own, ...headers }, signal, ...plain });
+      outgoing.on("error", (error) => {
+        end();
+        reject(signal.aborted ? signal.reason : isEnding(error) ? endedEarly(error) : error);
+      });
+      outgoing.on("response", (incoming) => {
+        incoming.once("close", end);
+        resolve({ status: incoming.statusCode ?? 0, headers: incoming.headers, body: incoming });
+      });
+      outgoing.on("upgrade", (incoming, socket, head) => {
+        if (head.length > 0) socket.unshift(head);
+        resolve({ status: incoming.statusCode ?? 0, headers: incoming.headers, body: socket, input: socket });
+      });
+      if (!(body instanceof Readable)) return void outgoing.end(isJson ? JSON.stringify(body) : undefined);
+      body.on("error", (error) => outgoing.destroy(error)).pipe(outgoing);
     });
   }
 
@@ -155,8 +206,11 @@ function exchange(channel: Channel, call: HttpCall, signal: AbortSignal): Promis
   return new Promise((resolve, reject) => {
     const { method, path } = call;
     const payload = call.body === undefined ? undefined : JSON.stringify(call.body);
-    const headers = { host: "docker", ...(payload === undefined ? {} : { "content-type": "application/json" }) };
-    const plain = { servername: "" }; // otherwise Node.js works out a name for TLS, which takes several milliseconds at first
+    const headers = {
+      host: "docker",
+      ...(payload === undefined ? {} : { "content-type": "application/json" }),
+      ...call.headers,
+    };
     const outgoing = request({ agent: channel, method, path, headers, signal, ...plain });
     let reply: HttpReply | undefined;
     outgoing.on("error", reject);

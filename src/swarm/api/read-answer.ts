@@ -29,12 +29,12 @@ export function readObject<T>(text: string, schema: z.ZodType<T>, parser: (text:
  *
  * @throws Misunderstood
  */
-export function readList<T>(text: string, schema: z.ZodType<T>): readonly T[] {
+export function readList<T>(text: string, schema: z.ZodType<T>, parser?: (text: string) => unknown): readonly T[] {
   if (text.trim() === "null") return [];
   const items: T[] = [];
   for (const item of itemsOf(text)) {
     if (items.length === MOST_ITEMS) throw new Misunderstood(`a list has more than ${MOST_ITEMS} items`);
-    items.push(readObject(item, schema));
+    items.push(readObject(item, schema, parser));
   }
   return items;
 }

@@ -7,6 +7,11 @@ import { z } from "zod";
 
 export const nanosecondsPerMillisecond = 1_000_000;
 
+/** The query of a list with these filters. */
+export function filtered(filters: Readonly<Record<string, readonly string[]>>): string {
+  return `?filters=${encodeURIComponent(JSON.stringify(filters))}`;
+}
+
 /** A string that may be missing. */
 export const text = z
   .string()

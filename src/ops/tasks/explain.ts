@@ -1,0 +1,66 @@
+import type { TaskDetails } from "../../swarm/api/task-details.ts";
+import type { SwarmNode, SwarmService } from "../../swarm/engine.ts";
+import { fits, isOpen } from "../../swarm/tasks/placement.ts";
+import { bytesText } from "../../util/text/bytes-text.ts";
+import { visibleLine } from "../../util/text/visible.ts";
+
+/** What only the container's own engine knows. */
+export interface ContainerFacts {
+  readonly isOutOfMemory?: boolean;
+  /** The last output of its health check. */
+  readonly healthOutput?: string;
+}
+
+/** What a task is explained from. */
+export interface TaskSetting {
+  readonly service: Pick<SwarmService, "constraints" | "hostPorts" | "maxPerNode" | "reserves">;
+  readonly nodes: readonly SwarmNode[];
+  readonly container?: ContainerFacts | undefined;
+}
+
+/** Why a task waits or has failed, as a sentence without its subject's name; empty if nothing is wrong. Pure. */
+export function explainTask(
+  { state, error, image, nodeId }: TaskDetails,
+  { service, nodes, container }: TaskSetting,
+): string {
+  if (error.startsWith("no suitable node")) return visibleLine(`no node fits: ${whyNoNode(error, service, nodes)}`);
+  if (error !== "") return visibleLine(whyFailed(error, image.replace(/@.*/, ""), container ?? {}));
+  const isLost = state === "running" && nodes.find(({ id }) => id === nodeId)?.status === "down";
+  return isLost ? "its node is down" : "";
+}
+
+/** The scheduler counts nodes by the first filter that they fail: `no suitable node (insufficient resources on 2 nodes; …)`. */
+function whyNoNode(error: string, service: TaskSetting["service"], nodes: readonly SwarmNode[]): string {
+  const { constraints, reserves, hostPorts, maxPerNode } = service;
+  const open = nodes.filter(isOpen);
+  const unmet = constraints.find((one) => !open.some((node) => fits(one, node)));
+  if (open.length === 0) return "all nodes are down, drained or paused";
+  if (unmet !== undefined) return `no available node meets the constraint ${unmet}`;
+  const reserved = [
+    ...(reserves.nanoCpus > 0 ? [`${reserves.nanoCpus / 1e9} CPUs`] : []),
+    ...(reserves.memoryBytes > 0 ? [bytesText(reserves.memoryBytes)] : []),
+  ];
+  return error
+    .replace(/^no suitable node \((.*)\)$/, "$1")
+    .replace("insufficient resources", () => `no room for its reservation of ${reserved.join(" and ") || "resources"}`)
+    .replace("scheduling constraints not satisfied", () => `${constraints.join(", ")} is not met`)
+    .replace("host-mode port already in use", () => `port ${hostPorts.join(" or ")} is taken`)
+    .replace("max replicas per node limit exceed", `the limit of ${maxPerNode} per node is reached`);
+}
+
+function whyFailed(error: string, image: string, { isOutOfMemory, healthOutput }: ContainerFacts): string {
+  if (isOutOfMemory) return "it ran out of memory, and was killed";
+  if (/No such image|pull access denied|manifest unknown/i.test(error))
+    return `no such image: ${image} is not on its node, and no registry gave it`;
+  if (/unhealthy container/.test(error))
+    return `its health check fails${healthOutput ? `: ${healthOutput.trim().slice(0, 200)}` : ""}`;
+  if (/port is already allocated|address already in use/.test(error))
+    return `port ${/.*[\d\]]:(\d+)\b/.exec(error)?.[1] ?? "that it publishes"} is taken on its node`;
+  const missing = /exec: "(.*?)": (?:executable file not found|stat .*no such file)/.exec(error)?.[1];
+  if (missing !== undefined) return `its image has no command ${missing}`;
+  const source = /bind source path does not exist: (.*)/.exec(error)?.[1];
+  if (source !== undefined) return `its node has no ${source} to mount`;
+  const code = /^task: non-zero exit \((\d+)\)$/.exec(error)?.[1];
+  if (code === "137") return "it was killed (exit code 137), perhaps for lack of memory";
+  return code === undefined ? error : `it ended with exit code ${code}`;
+}
