@@ -10,7 +10,7 @@ const root = path.resolve(import.meta.dirname, "..");
 const sources = [
   "src/**/*.ts",
   "release/*.ts",
-  "templates/*",
+  "templates/**/*.yml",
   "{package,tsconfig,tsconfig.build}.json",
   "LICENSE",
   "node_modules/.package-lock.json",

@@ -85,6 +85,9 @@ export function workspaceOn(
     templates: async () =>
       (await templates()).listTemplates().map(({ name, description }) => ({ name, summary: description })),
     templateText: async (name) => (await templates()).readTemplate(name).text,
+    stackTemplates: async () =>
+      (await templates()).listTemplates("stack").map(({ name, description }) => ({ name, summary: description })),
+    stackTemplateText: async (name) => (await templates()).readTemplate(name, "stack").text,
     providers: async () => Object.keys(await (await providers()).registryHere(await deps())),
     policy: async (provider) => (await providers()).policyOf(provider, await deps()),
     listProviders: async (target) => {

@@ -52,6 +52,10 @@ export interface Workspace {
   templates(): Promise<readonly Template[]>;
   /** @throws BeltError `usage.invalid` for an unknown template. */
   templateText(name: string): Promise<string>;
+  /** The built-in stack files. */
+  stackTemplates(): Promise<readonly Template[]>;
+  /** The text of a built-in stack file. @throws BeltError `usage.invalid` for an unknown template. */
+  stackTemplateText(name: string): Promise<string>;
   /** The names of the providers available in the working folder. */
   providers(): Promise<readonly string[]>;
   /** The minimum permissions for a provider's credentials, if any. @throws BeltError `usage.invalid` for an unknown one. */
@@ -111,7 +115,7 @@ export interface HostsFrom {
   readonly jump?: string | undefined;
 }
 
-/** A built-in cluster file. */
+/** A built-in cluster file or stack file. */
 export interface Template {
   readonly name: string;
   readonly summary: string;

@@ -16,7 +16,16 @@ export interface CliCommand {
   /** What to type for all machines, if it takes machines and there is a way: "`belt up` starts all that are off". */
   readonly forAll?: string;
   /** What its arguments are, for completion. */
-  readonly completes?: "machines" | "groups" | "clusters" | "templates" | "shells" | "providers" | "operators" | "logs";
+  readonly completes?:
+    | "machines"
+    | "groups"
+    | "clusters"
+    | "templates"
+    | "stack templates"
+    | "shells"
+    | "providers"
+    | "operators"
+    | "logs";
   /**
    * Whether this call changes something without the cluster's lock. Such commands leave a log, and so do all with JSON lines: those
    * change a cluster.

@@ -1,8 +1,11 @@
 import { BeltError } from "../util/errors.ts";
-import { templates } from "../util/own-files.ts";
+import { stackTemplates, templates } from "../util/own-files.ts";
 import { nearest } from "../util/text/nearest.ts";
 
-/** A cluster file to start from. */
+const textsOf = { cluster: templates, stack: stackTemplates };
+type Kind = keyof typeof textsOf;
+
+/** A cluster file or a stack file to start from. */
 export interface Template {
   readonly name: string;
   /** A one-line description: the first comment that is not for an editor. */
@@ -10,9 +13,11 @@ export interface Template {
   readonly text: string;
 }
 
-/** All templates, by name. */
-export function listTemplates(): readonly Template[] {
-  return Object.keys(templates).sort().map(readTemplate);
+/** All templates of a kind, by name. */
+export function listTemplates(kind: Kind = "cluster"): readonly Template[] {
+  return Object.keys(textsOf[kind])
+    .sort()
+    .map((name) => readTemplate(name, kind));
 }
 
 /**
@@ -20,12 +25,13 @@ export function listTemplates(): readonly Template[] {
  *
  * @throws BeltError `usage.invalid` for an unknown template; the hint names the nearest one.
  */
-export function readTemplate(name: string): Template {
-  const text = Object.hasOwn(templates, name) ? templates[name] : undefined;
+export function readTemplate(name: string, kind: Kind = "cluster"): Template {
+  const texts = textsOf[kind];
+  const text = Object.hasOwn(texts, name) ? texts[name] : undefined;
   if (text !== undefined) return { name, description: describe(text), text };
-  const names = Object.keys(templates).sort();
+  const names = Object.keys(texts).sort();
   const near = nearest(name, names);
-  throw new BeltError("usage.invalid", `there is no template "${name}"`, {
+  throw new BeltError("usage.invalid", `there is no ${kind === "stack" ? "stack " : ""}template "${name}"`, {
     hint: near === undefined ? `existing templates: ${names.join(", ")}` : `did you mean ${near}?`,
   });
 }

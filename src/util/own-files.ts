@@ -12,9 +12,14 @@ const manifest: { readonly version: string } = JSON.parse(readFileSync(path.join
 export const version: string = manifest.version;
 
 /** The texts of the cluster files to start from, by name. */
-export const templates: Readonly<Record<string, string>> = Object.fromEntries(
-  readdirSync(path.join(root, "templates")).map((file) => [
-    path.basename(file, ".yml"),
-    readFileSync(path.join(root, "templates", file), "utf8"),
-  ]),
-);
+export const templates: Readonly<Record<string, string>> = readYamlFiles("templates");
+
+/** The texts of the stack files to start from, by name. */
+export const stackTemplates: Readonly<Record<string, string>> = readYamlFiles("templates/stacks");
+
+function readYamlFiles(folder: string): Record<string, string> {
+  const files = readdirSync(path.join(root, folder)).filter((file) => file.endsWith(".yml"));
+  return Object.fromEntries(
+    files.map((file) => [path.basename(file, ".yml"), readFileSync(path.join(root, folder, file), "utf8")]),
+  );
+}

@@ -165,6 +165,8 @@ export function fakeLibrary(change: Partial<Library> = {}): Library {
       { name: "quickstart", summary: "One manager and two workers." },
     ],
     templateText: unscripted("templateText"),
+    stackTemplates: unscripted("stackTemplates"),
+    stackTemplateText: unscripted("stackTemplateText"),
     providers: async () => ["local"],
     policy: unscripted("policy"),
     listProviders: unscripted("listProviders"),

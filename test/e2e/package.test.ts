@@ -144,6 +144,10 @@ describe.each([...oldestNodes, process.versions.node])("on Node.js %s", (version
     expect((await execute(node(), [path.join(folder.path, "library.mjs")])).stdout).toBe("function\n");
   });
 
+  it("has the templates of stacks", async () => {
+    expect((await execute(node(), [belt(), "stack", "template", "traefik"])).stdout).toContain("image: traefik:");
+  });
+
   it("plans a cluster, also from kept code and behind a proxy, whose modules are imported late", async () => {
     // Only root may read the host's own folder of machines, if there is one.
     const own = { HOME: folder.path, BELT_LOCAL_ROOT: path.join(folder.path, "machines") };

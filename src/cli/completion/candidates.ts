@@ -84,6 +84,7 @@ async function namesOf(
   if (kind === "clusters") return await library.clusterNames();
   if (kind === "providers") return await library.providers();
   if (kind === "templates") return (await library.templates()).map(({ name }) => name);
+  if (kind === "stack templates") return (await library.stackTemplates()).map(({ name }) => name);
   const name = named ?? (await clusterName(context));
   if (kind === "logs") return await logsOf(context, name);
   if (kind === "machines") return (await library.knownNames(name)).machines;

@@ -1,0 +1,66 @@
+# Traefik on ports 80 and 443 of one node, with certificates from Let's Encrypt.
+#
+# With your address, and the name of the node that your domains point to in place of node1:
+#
+#   export DATA_NODE=node1 ACME_EMAIL=you@example.com
+#   belt stack deploy -c stack.yml traefik
+#
+# Port 443 of that node must be open to the internet. A service of another stack joins the external network
+# traefik-public, and has these labels under deploy:
+#
+#     traefik.enable: "true"
+#     traefik.http.routers.shop.rule: Host(`shop.example.com`)
+#     traefik.http.services.shop.loadbalancer.server.port: "80"
+version: "3.8"
+
+services:
+  # One replica, because instances cannot share the file of certificates. The dashboard is off.
+  proxy:
+    image: traefik:v3
+    command:
+      - --providers.swarm.endpoint=tcp://engine:2375
+      - --providers.swarm.exposedbydefault=false
+      - --providers.swarm.network=traefik-public
+      - --entrypoints.http.address=:80
+      - --entrypoints.http.http.redirections.entrypoint.to=https
+      - --entrypoints.https.address=:443
+      - --entrypoints.https.asdefault=true
+      - --entrypoints.https.http.tls.certresolver=letsencrypt
+      - --certificatesresolvers.letsencrypt.acme.email=${ACME_EMAIL:?give the address for your account at the certificate authority}
+      - --certificatesresolvers.letsencrypt.acme.storage=/certificates/acme.json
+      - --certificatesresolvers.letsencrypt.acme.tlschallenge=true
+      - --ping=true
+    # Past the routing mesh, so that services see the addresses of clients.
+    ports:
+      - { target: 80, published: 80, mode: host }
+      - { target: 443, published: 443, mode: host }
+    networks: [public, engine]
+    volumes: ["certificates:/certificates"]
+    healthcheck:
+      test: [CMD, traefik, healthcheck, --ping]
+      interval: 10s
+    deploy:
+      placement:
+        constraints: ["node.hostname == ${DATA_NODE:?name the node that keeps the data}"]
+
+  # Traefik faces the internet, so it gets no socket. This lets it read the swarm, the variables of services too, and change nothing.
+  engine:
+    image: tecnativa/docker-socket-proxy:v0.4.2
+    environment: { SERVICES: 1, TASKS: 1, NETWORKS: 1, NODES: 1, POST: 0 }
+    networks: [engine]
+    volumes: ["/var/run/docker.sock:/var/run/docker.sock:ro"]
+    healthcheck:
+      test: [CMD, wget, -qO, /dev/null, "http://127.0.0.1:2375/_ping"]
+      interval: 10s
+    deploy:
+      mode: global
+      placement:
+        constraints: [node.role == manager]
+      update_config: { order: start-first, failure_action: rollback }
+
+networks:
+  public: { name: traefik-public }
+  engine: { internal: true }
+
+volumes:
+  certificates:
