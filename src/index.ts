@@ -10,6 +10,7 @@ export {
   type WorkspaceOptions,
 } from "./api/open.ts";
 export { readPlan, type WrittenPlan, writePlan } from "./api/plan-document.ts";
+export type { PushOutcome } from "./api/push.ts";
 export type { State } from "./api/state.ts";
 export type { ResumeOptions } from "./api/types.ts";
 export type { Watch, WatchStatus } from "./api/watch.ts";
@@ -30,6 +31,8 @@ export type { ScalePlan, ScaleTarget } from "./ops/apply/scale-plan.ts";
 export { type BackupKey, openBackup } from "./ops/backup/open-backup.ts";
 export { backupsIn } from "./ops/backup/store.ts";
 export type { Condition } from "./ops/doctor/health.ts";
+export type { NodePush, PushOptions } from "./ops/images/push.ts";
+export type { SentImage } from "./ops/images/transfer.ts";
 export type { Resizing } from "./ops/rollout/resize.ts";
 export type { RolloutStatus, StoredRollout } from "./ops/rollout/status.ts";
 export type { WatchInstallOptions, WatchInstallPlan, WatchUnitOptions } from "./ops/watch/install/install.ts";

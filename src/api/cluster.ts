@@ -130,6 +130,7 @@ export function clusterOn(context: ClusterContext, reopen: Cluster["reopen"], op
     },
     resumeRollout: async (options, signal) =>
       (await import("./resume-rollout.ts")).resumeRollout(cluster, options, signal),
+    push: async (images, options, signal) => (await import("./push.ts")).push(context, { ...options, images }, signal),
     export: async (passphrase, { withAuthority = false } = {}) =>
       (await import("../ops/access/export-cluster.ts")).exportCluster(context, passphrase, withAuthority),
     [Symbol.asyncDispose]: async () => {

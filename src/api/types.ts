@@ -10,6 +10,7 @@ import type { ScaleOptions } from "../ops/apply/scale.ts";
 import type { ScalePlan, ScaleTarget } from "../ops/apply/scale-plan.ts";
 import type { Backups } from "../ops/backup/backups.ts";
 import type { Condition, HealthOptions } from "../ops/doctor/health.ts";
+import type { PushOptions } from "../ops/images/push.ts";
 import type { Recovery } from "../ops/recovery/plan.ts";
 import type { RecoverOptions } from "../ops/recovery/recover.ts";
 import type { Problem, Provider } from "../providers/provider.ts";
@@ -20,6 +21,7 @@ import type { Agreement, DownOptions, UpOptions } from "./approvals.ts";
 import type { ClusterFile } from "./file.ts";
 import type { Machines } from "./machines.ts";
 import type { Nodes } from "./nodes.ts";
+import type { PushOutcome } from "./push.ts";
 import type { State } from "./state.ts";
 import type { Watch } from "./watch.ts";
 
@@ -138,6 +140,13 @@ export interface Cluster extends AsyncDisposable {
    * @throws BeltError `guard.removal` if every machine of a group would be replaced and `replaceAll` is not set.
    */
   scale(plan: ScalePlan, options: Partial<Leniency & ScaleOptions>, signal: AbortSignal): Promise<Outcome>;
+  /**
+   * Sends images from the local engine or a tar to nodes, each of which gets only the layers that it lacks. It takes no lock. A machine
+   * that fails is in the outcome, and does not stop the others.
+   *
+   * @throws BeltError before anything is sent: `usage.invalid` for a missing image or a damaged tar, `engine.unreachable`.
+   */
+  push(images: readonly string[], options: PushOptions, signal: AbortSignal): Promise<PushOutcome>;
   /**
    * Everything that another operator needs for the cluster, encrypted. Creating machines also needs the authority's key.
    *

@@ -107,6 +107,7 @@ export const program: readonly Entry[] = [
   { name: "swarm activate", heading: "Swarm", summary: "Let nodes run tasks again", load: async () => (await import("./commands/swarm/nodes.ts")).swarmActivate },
   { name: "swarm label", heading: "Swarm", summary: "Set or remove node labels", load: async () => (await import("./commands/swarm/nodes.ts")).swarmLabel },
   { name: "swarm leave", heading: "Swarm", summary: "Remove nodes from the swarm; the machines stay", load: async () => (await import("./commands/swarm/nodes.ts")).swarmLeave },
+  { name: "push", heading: "Swarm", summary: "Send images to the nodes, without a registry", load: async () => (await import("./commands/swarm/push.ts")).push },
   { name: "rebalance", heading: "Swarm", summary: "Spread tasks evenly over the nodes", load: async () => (await import("./commands/swarm/services.ts")).rebalance },
   { name: "rollback", heading: "Swarm", summary: "Undo the last update of a service", load: async () => (await import("./commands/swarm/services.ts")).rollback },
   { name: "provider ls", heading: "Help and upkeep", summary: "List the providers, including third-party ones", load: async () => (await import("./commands/tools/provider.ts")).providerLs },

@@ -8,6 +8,7 @@ export const phases = [
   "engine",
   "certificates",
   "configure",
+  "images",
   "join",
   "label",
   "verify",
@@ -64,6 +65,15 @@ export type BeltEvent =
       readonly machine: string;
       readonly owes: string;
       readonly until: number;
+    }
+  /** How much of an image's layers a machine has got: every second, and when it has all. */
+  | {
+      readonly event: "sending";
+      readonly at: number;
+      readonly machine: string;
+      readonly image: string;
+      readonly sentBytes: number;
+      readonly totalBytes: number;
     }
   | { readonly event: "machine-ready"; readonly at: number; readonly machine: string }
   /** `released` for a host that existed before the cluster and keeps running. */

@@ -27,6 +27,7 @@ export interface MachineProgress {
   /** How each phase ended that it has begun; `begun` while it is in it. */
   readonly phases?: Readonly<Partial<Record<Phase, keyof PhaseCount>>>;
   readonly waiting?: Pick<Event<"waiting">, "owes" | "until"> | undefined;
+  readonly sending?: Pick<Event<"sending">, "image" | "sentBytes" | "totalBytes"> | undefined;
   readonly failure?: Pick<Event<"phase-failed">, "phase" | "code" | "message" | "hint">;
   readonly readyAt?: number;
   readonly removedAt?: number;
@@ -80,6 +81,10 @@ export function progressAfter(before: Progress, event: BeltEvent): Progress {
       return changed(before, { name: event.machine, state: event.state });
     case "waiting":
       return changed(before, { name: event.machine, waiting: { owes: event.owes, until: event.until } });
+    case "sending": {
+      const { machine: name, image, sentBytes, totalBytes } = event;
+      return changed(before, { name, sending: { image, sentBytes, totalBytes } });
+    }
     case "machine-ready":
       return changed(before, { name: event.machine, readyAt: event.at });
     case "machine-removed":

@@ -228,6 +228,7 @@ export function fakeCluster(given: ClusterChange = {}): Cluster {
     planRecovery: unscripted("planRecovery"),
     recover: unscripted("recover"),
     scale: unscripted("scale"),
+    push: unscripted("push"),
     export: unscripted("export"),
     [Symbol.asyncDispose]: async () => {},
     ...change,

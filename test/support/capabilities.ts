@@ -19,6 +19,7 @@ export const capabilities: Readonly<Record<string, readonly string[]>> = {
   watch: ["test/long/watch*.test.ts"],
   drain: ["test/long/{data,evacuate,owners-services,requests}.test.ts"],
   hosts: ["test/integration/{given-half-way,host-firewall,moved-hosts,odd-hosts,ssh-provider}.test.ts"],
+  images: ["test/long/push.test.ts"],
   kills: ["test/sweeps/*.test.ts", "test/long/kill-sweep.test.ts"],
   local: [
     "test/integration/local-provider.test.ts",

@@ -22,6 +22,8 @@ export interface Outside {
   queryEngine(path: string, body?: object): Promise<unknown>;
   /** The containers whose process lives, also while the engine is stopped or busy. A machine that is off has none. */
   containers(): Promise<readonly Container[]>;
+  /** The path by which this host reaches a file or a socket inside. */
+  pathOf(file: string): Promise<string>;
   /** Runs a shell script inside as root. */
   script(text: string): Promise<string>;
   /** Starts a command inside as a service of this name, which lasts until it is stopped or the machine is off. */
@@ -64,6 +66,7 @@ export function outside({ id, name }: Pick<Machine, "id" | "name">): Outside {
       const init = await initOf(id);
       return init === undefined ? [] : await containersBelow(`/proc/${init}/root`);
     },
+    pathOf: async (file) => `/proc/${await untilInit(id, name)}/root${file}`,
     script: (text) => run("sh", "-euc", text),
     serve: async (unit, ...argv) => {
       await until(

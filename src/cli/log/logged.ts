@@ -12,7 +12,7 @@ import { exitCodeOf, exitCodes } from "../exit-code.ts";
 import { say } from "../output.ts";
 import { errorJson, stackLines } from "../render/error.ts";
 import { verifiedLine } from "../render/progress/plain-lines.ts";
-import { failureText, waitingText } from "../render/progress/texts.ts";
+import { failureText, sendingText, waitingText } from "../render/progress/texts.ts";
 import { type Level, levels } from "./levels.ts";
 import { listening } from "./listening.ts";
 
@@ -211,6 +211,8 @@ function describe(event: BeltEvent): readonly [Level, string] {
       return ["debug", `${event.machine}: ${event.state}`];
     case "waiting":
       return ["warn", `${event.machine} ${waitingText(event)}`];
+    case "sending":
+      return ["debug", `${event.machine}: ${sendingText(event)}`];
     case "machine-ready":
       return ["info", `${event.machine}: ready`];
     case "machine-removed":

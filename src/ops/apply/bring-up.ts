@@ -20,6 +20,7 @@ import { noteReached } from "../../state/attach-machine.ts";
 import type { ExpectedNode } from "../../swarm/join/verify.ts";
 import { Mutex, mapBounded } from "../../util/async/concurrency.ts";
 import { letOperatorsIn } from "../access/authorized-keys.ts";
+import { LateImages } from "../images/late-images.ts";
 import { guardNewManagers } from "../membership/engine-guard.ts";
 import { type Entry, enterSwarm } from "../membership/enter-swarm.ts";
 import { Formation, type Why } from "../membership/formation.ts";
@@ -86,6 +87,7 @@ export async function bringUp(
   const hadSwarm =
     context.journal.state.swarmId !== undefined || managers.some(({ existed, node }) => existed || node?.host);
   let digests: ReturnType<typeof settingsDigests> | undefined;
+  await using images = hadSwarm ? new LateImages(context, results, signal) : undefined;
   const shared: Shared = {
     context,
     results,
@@ -99,6 +101,7 @@ export async function bringUp(
     guardManager: async (name, swarm) => {
       if (hadSwarm) await guardNewManagers(context, { names: [name], swarm }, { allowBadEngine }, signal);
     },
+    images,
     firewalls,
     restarts: new SettingsRollout(context, { ...options, results, early: early.map(({ name }) => name) }, signal),
   };
@@ -124,6 +127,7 @@ interface Shared {
   readonly engineChoice: EngineChoice;
   readonly rotatesLogs: () => Promise<boolean>;
   readonly guardManager: Entry["guardManager"];
+  readonly images: Entry["images"];
   readonly formation: Formation;
   readonly managerJoins: Mutex;
   readonly copies: CopiedHosts;

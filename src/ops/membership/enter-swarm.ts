@@ -31,6 +31,7 @@ import type { Mutex } from "../../util/async/concurrency.ts";
 import { retry } from "../../util/async/retry.ts";
 import { poll } from "../../util/async/wait.ts";
 import { restoreSpecsFor } from "../drain/service-specs.ts";
+import type { LateImages } from "../images/late-images.ts";
 import { expiredAs } from "./expired.ts";
 import type { Formation } from "./formation.ts";
 import { choosePools } from "./swarm-pools.ts";
@@ -52,6 +53,8 @@ export interface Entry {
   readonly adopt: string | undefined;
   /** Called before a machine joins as a manager. @throws BeltError `guard.bad-engine` */
   readonly guardManager: (name: string, swarm: Leader["engine"]) => Promise<void>;
+  /** Absent in a swarm that this command starts. */
+  readonly images: LateImages | undefined;
   readonly session: Session;
   readonly facts: HostFacts;
   readonly node: NodeSpec;
@@ -86,7 +89,8 @@ async function enterAsWorker(entry: Entry, signal: AbortSignal): Promise<Joined>
   if (swarm.state === "active" && swarm.isManager)
     return await entry.results.phase(entry.node.name, "join", () => lead(entry, swarm, signal));
   // The wait for a leader is not this machine's own work: it stays outside its phase.
-  await entry.formation.leader.catch(() => {});
+  const leader = await entry.formation.leader.catch(() => undefined);
+  if (leader && swarm.state === "inactive") await entry.images?.bringTo(entry.session, leader);
   return await entry.results.phase(entry.node.name, "join", async () =>
     join(entry, await entry.formation.leader, signal, swarm),
   );
@@ -103,10 +107,12 @@ async function enterAsManager(entry: Entry, signal: AbortSignal): Promise<Joined
   if (swarm.state !== "inactive") return await results.phase(node.name, "join", () => leadAgain(entry, swarm, signal));
   const decision = await formation.decide(node.name).catch((error: unknown) => ({ kind: "refused" as const, error }));
   // Like the wait for a leader, the wait for its turn is not this machine's own work: it stays outside its phase.
-  if (decision.kind === "join")
+  if (decision.kind === "join") {
+    await entry.images?.bringTo(session, decision.leader);
     return await entry.managerJoins.run(() =>
       results.phase(node.name, "join", () => join(entry, decision.leader, signal, swarm)),
     );
+  }
   return await results.phase(node.name, "join", async () => {
     if (decision.kind === "refused") throw decision.error;
     return await entry.context.journal.around("init", node.name, () => lead(entry, swarm, signal));
@@ -270,7 +276,13 @@ async function label(entry: Entry, leader: Leader, nodeId: string, signal: Abort
   const { zone } = session.machine;
   const inherited = before && { ...inheritedLabels(before), ...present?.labels };
   const hostKey = context.spec.watch && { [hostKeyLabel]: session.connection.hostKey };
-  const labels = { ...inherited, ...hostKey, ...labelsFor(node, present, { zone, settings: entry.settings }) };
+  const pushed = entry.images?.labelsOf(node.name);
+  const labels = {
+    ...inherited,
+    ...hostKey,
+    ...pushed,
+    ...labelsFor(node, present, { zone, settings: entry.settings }),
+  };
   const ownedLabelKeys = present ? [...keysToDrop(node, present), cordonLabel, stoppedLabel] : [];
   const settings = { machineId, labels, ownedLabelKeys, availability };
   const apply = () => applyNodeSettings(leader.engine, nodeId, settings, signal);

@@ -6,7 +6,7 @@ import { durationText } from "../../arguments/units.ts";
 import type { Paint } from "../paint.ts";
 import { isWaitNote } from "./heartbeat.ts";
 import type { Renderer } from "./renderer.ts";
-import { closingLines, failureText, waitingText } from "./texts.ts";
+import { closingLines, failureText, sendingText, waitingText } from "./texts.ts";
 
 /** How long the first of several machines waits for others with the same fate: their events come within a few writes to the disk. */
 const gatheringMs = 100;
@@ -59,6 +59,12 @@ function plainLine(event: BeltEvent, before: Progress): string | undefined {
   switch (event.event) {
     case "waiting":
       return `${event.machine} ${waitingText(event)}`;
+    case "sending": {
+      const last = machineIn(before, event.machine)?.sending;
+      const quarter = (sentBytes: number): number => Math.floor((4 * sentBytes) / event.totalBytes);
+      const isFurther = quarter(event.sentBytes) > quarter(last?.image === event.image ? last.sentBytes : 0);
+      return isFurther ? `${event.machine}: ${sendingText(event)}` : undefined;
+    }
     case "machine-ready": {
       const { changed = false, since } = machineIn(before, event.machine) ?? {};
       return changed ? `${event.machine}: ready${after(since, event.at)}` : undefined;

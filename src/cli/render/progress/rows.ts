@@ -1,7 +1,7 @@
 import { type BeltEvent, type Phase, phases } from "../../../state/events.ts";
 import { nothingYet, type PhaseCount, type Progress, progressAfter } from "../../../state/progress.ts";
 import { count, durationText } from "../../arguments/units.ts";
-import { failureText, waitingText } from "./texts.ts";
+import { failureText, sendingText, waitingText } from "./texts.ts";
 
 /** The text of the live rows, updated by events: the phases with counts, and the failed and slowest machines. */
 export class Rows {
@@ -64,11 +64,12 @@ export class Rows {
       failure ? [`${name.padEnd(width)}  failed ${failureText({ machine: name, ...failure })}`] : [],
     );
     const slowest = machines
-      .flatMap(({ name, atWork, waiting }) => (atWork ? [{ name, waiting, ...atWork }] : []))
+      .flatMap(({ name, atWork, waiting, sending }) => (atWork ? [{ name, waiting, sending, ...atWork }] : []))
       .sort((a, b) => a.since - b.since)
-      .map(({ name, phase, since, waiting }) => {
+      .map(({ name, phase, since, waiting, sending }) => {
+        const sent = sending && phase === "images" ? `  ${sendingText(sending)}` : "";
         const waitingFor = waiting && waiting.until > nowMs ? `  ${waitingText(waiting)}` : "";
-        return `${name.padEnd(width)}  ${phase.padEnd(phaseWidth)}  ${durationText(nowMs - since)}${waitingFor}`;
+        return `${name.padEnd(width)}  ${phase.padEnd(phaseWidth)}  ${durationText(nowMs - since)}${waitingFor}${sent}`;
       });
     const shownFailed = failed.slice(0, Math.max(limit - 2, Math.floor(limit / 2)));
     return [...shownFailed, ...slowest].slice(0, limit);

@@ -1,10 +1,16 @@
 import type { BeltEvent } from "../../../state/events.ts";
-import type { Note } from "../../../state/progress.ts";
+import type { MachineProgress, Note } from "../../../state/progress.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
+import { bytesText } from "../../../util/text/bytes-text.ts";
 
 /** What a machine has yet to do, and until when belt waits for it, in local time: `has yet to let root in; belt waits until 14:03:20 at most`. */
 export function waitingText({ owes, until }: Pick<Extract<BeltEvent, { event: "waiting" }>, "owes" | "until">): string {
   return `has yet to ${owes}; belt waits until ${new Date(until).toTimeString().slice(0, 8)} at most`;
+}
+
+/** How far an image is: `shop:2, 120 MiB of 300 MiB`. */
+export function sendingText({ image, sentBytes, totalBytes }: NonNullable<MachineProgress["sending"]>): string {
+  return `${image}, ${bytesText(sentBytes)} of ${bytesText(totalBytes)}`;
 }
 
 /** Where a machine failed and why, after its name: `at reach: no route`. Messages often begin with that name. */

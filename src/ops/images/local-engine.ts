@@ -1,0 +1,62 @@
+import { once } from "node:events";
+import { connect } from "node:net";
+import { ProcessStream } from "../../ssh/openssh/process-stream.ts";
+import type { Dependencies } from "../../state/dependencies.ts";
+import { EngineCalls } from "../../swarm/api/calls.ts";
+import type { Dial } from "../../swarm/api/dial.ts";
+import { withDeadline } from "../../util/async/deadline.ts";
+import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
+import { startPiped } from "../../util/process/child-processes.ts";
+
+type Host = Pick<Dependencies, "clock" | "env" | "run">;
+
+const name = "the local engine";
+
+/**
+ * The engine that the operator's docker client would use. A unix socket is opened directly; anything else through that client, which
+ * knows its TLS files and its ssh.
+ *
+ * @throws BeltError `engine.unreachable` if there is no client to ask.
+ */
+export async function openLocalEngine(host: Host, signal: AbortSignal): Promise<EngineCalls> {
+  const address = host.env["DOCKER_HOST"] || (await addressOfContext(host, signal));
+  const overSocket: Dial = async (inner) => {
+    const socket = connect(address.slice("unix://".length));
+    await once(socket, "connect", { signal: inner }).catch((error: unknown) => {
+      socket.destroy();
+      throw error;
+    });
+    return socket;
+  };
+  const overClient: Dial = async () =>
+    new ProcessStream(startPiped({ argv: ["docker", "system", "dial-stdio"], env: host.env }), (code, said) =>
+      code === 0 ? undefined : new Error(said || `docker ended with ${code}`),
+    );
+  return new EngineCalls({ name, dial: address.startsWith("unix://") ? overSocket : overClient, clock: host.clock });
+}
+
+/** Rethrows an error of the local engine with a hint that fits: those of {@link EngineCalls} are for machines. */
+export function asLocalFault(error: unknown): never {
+  if (!isBeltError(error) || !/^(engine\.|internal)/.test(error.code)) throw error;
+  throw unreachable(error.message, error);
+}
+
+async function addressOfContext({ clock, env, run }: Host, signal: AbortSignal): Promise<string> {
+  const argv = ["docker", "context", "inspect", "--format", "{{.Endpoints.docker.Host}}"];
+  const late = { ms: 20_000, what: "docker did not answer" };
+  const { code, stdout, stderr } = await withDeadline(late, clock, signal, (inner) =>
+    run(argv, { env, signal: inner }),
+  ).catch((cause: unknown) => {
+    signal.throwIfAborted();
+    throw unreachable(`cannot find ${name}: ${messageOf(cause)}`, cause);
+  });
+  if (code !== 0) throw unreachable(`cannot find ${name}: ${stderr.trim()}`);
+  return stdout.trim();
+}
+
+function unreachable(message: string, cause?: unknown): BeltError {
+  return new BeltError("engine.unreachable", message, {
+    hint: "Check it with docker version; DOCKER_HOST or the docker context chooses it. A saved image needs no engine: belt push --input FILE",
+    cause,
+  });
+}

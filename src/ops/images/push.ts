@@ -1,0 +1,250 @@
+import path from "node:path";
+import type { Readable } from "node:stream";
+import { type ClusterContext, type EngineContext, emit, reach } from "../../core/context.ts";
+import type { ObservedSwarm } from "../../core/observe/observe.ts";
+import { isPresent, type PresentView, pickViews } from "../../core/plan/pick.ts";
+import type { EngineCalls } from "../../swarm/api/calls.ts";
+import { despiteConflicts } from "../../swarm/conflict.ts";
+import type { Engine, SwarmNode } from "../../swarm/engine.ts";
+import { mapBounded } from "../../util/async/concurrency.ts";
+import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
+import { diskFault } from "../../util/fs/disk-faults.ts";
+import { isMissing } from "../../util/fs/files.ts";
+import { streamFile } from "../../util/fs/spool.ts";
+import { quoteArgument } from "../../util/process/shell.ts";
+import { bytesText } from "../../util/text/bytes-text.ts";
+import { visibleLine } from "../../util/text/visible.ts";
+import { asLocalFault, openLocalEngine } from "./local-engine.ts";
+import { pushedLabel, withPushed } from "./pushed-label.ts";
+import type { ArchivedImage } from "./read-archive.ts";
+import { type ImageIdentity, type ImageName, parseImageName, pushedPath, referenceOf } from "./reference.ts";
+import { deliver, inspectImage, type Outgoing, type SentImage, Staging } from "./transfer.ts";
+
+export { isPushedReference } from "./reference.ts";
+
+/** Where images come from, and where they go. */
+export interface PushOptions {
+  /** The machines that get them; all nodes by default. */
+  readonly to?: readonly string[] | undefined;
+  /** A tar of `docker save` or of an OCI layout, as a path or a stream, in place of the local engine. */
+  readonly input?: string | Readable | undefined;
+}
+
+/** What one machine got. */
+export interface NodePush {
+  readonly machine: string;
+  /** The images that it has now. */
+  readonly images: readonly SentImage[];
+  /** Why it did not get all of them. */
+  readonly error: BeltError | undefined;
+}
+
+/** How many machines are served at a time; each takes about a megabyte. */
+const mostParallel = 32;
+
+/**
+ * The reference that {@link pushImages} gives to each of these images, by the name that was asked for. Names that the local engine
+ * lacks are absent. Nothing is sent.
+ *
+ * @throws BeltError `engine.unreachable` if the local engine cannot be asked.
+ */
+export async function referencesOf(
+  context: Pick<ClusterContext, "deps">,
+  images: readonly string[],
+  signal: AbortSignal,
+): Promise<ReadonlyMap<string, string>> {
+  if (images.length === 0) return new Map();
+  await using calls = await openLocalEngine(context.deps, signal);
+  const found = [...new Set(images)].map(async (name) => {
+    const parsed = parseImageName(name);
+    const stored = parsed && (await inspectImage(calls, name, signal).catch(asLocalFault));
+    return stored ? [[name, referenceOf(parsed, stored)] as const] : [];
+  });
+  return new Map((await Promise.all(found)).flat());
+}
+
+/**
+ * Gives images to machines, under their names and their references. With `input` and no names, those are all images of the tar. It takes
+ * no lock. A machine's failure is in its result and in an event, and does not stop the others.
+ *
+ * @throws BeltError before anything is sent: `usage.invalid`, `usage.no-such-machine`, `engine.unreachable`, `disk.full`.
+ */
+export async function pushImages(
+  context: EngineContext,
+  {
+    images,
+    observed,
+    to,
+    input,
+  }: PushOptions & { readonly images: readonly string[]; readonly observed: ObservedSwarm },
+  signal: AbortSignal,
+): Promise<readonly NodePush[]> {
+  if (images.length === 0 && input === undefined) return [];
+  const targets = targetsIn(observed, to);
+  await using calls = input === undefined ? await openLocalEngine(context.deps, signal) : undefined;
+  await using staging = new Staging(context.deps.clock, signal);
+  const names = [...new Set(images)];
+  const outgoing = calls
+    ? await Promise.all(names.map((name) => fromEngine(calls, staging, name, signal)))
+    : await fromArchive(context, { staging, names, input: input ?? "" });
+  const byName = [...Map.groupBy(outgoing.flat(), ({ name }) => name).values()];
+  if (!to) noteUnmanaged(context, observed);
+  const manager = observed.leader.engine;
+  const settled = await mapBounded(targets, mostParallel, (view) => pushTo(context, { view, byName, manager }, signal));
+  return settled.map((result) => {
+    if (result.status === "rejected") throw result.reason;
+    return result.value;
+  });
+}
+
+/** The machines of a push. @throws BeltError `usage.no-such-machine` */
+export function targetsIn({ machines }: ObservedSwarm, to: PushOptions["to"]): readonly PresentView[] {
+  return to ? pickViews([...new Set(to)], machines) : machines.filter(isPresent).filter(({ node }) => node);
+}
+
+function noteUnmanaged(context: EngineContext, { machines, nodes }: ObservedSwarm): void {
+  const own = new Set(machines.map(({ node }) => node?.id));
+  const others = nodes.filter(({ id, status }) => !own.has(id) && status === "ready").map(({ hostname }) => hostname);
+  if (others.length > 0)
+    emit(context, { event: "note", message: `no images for nodes that belt does not manage: ${others.join(", ")}` });
+}
+
+function nameOf(name: string): ImageName {
+  const parsed = parseImageName(name);
+  if (parsed) return parsed;
+  throw new BeltError("usage.invalid", visibleLine(`"${name}" is not the name of an image`), {
+    hint: tarHint(name) ?? "Names are in lower case, such as shop/web:1.4. To give one to an id: docker tag ID NAME",
+  });
+}
+
+function tarHint(name: string): string | undefined {
+  return /\.(tar|t?gz|zst)$/.test(name) ? `For a file: belt push --input ${quoteArgument(name)}` : undefined;
+}
+
+function outgoingAs(name: string, image: ImageIdentity, content: Outgoing["content"]): Outgoing {
+  const parsed = nameOf(name);
+  const tags = parsed.tagged === undefined ? [] : [parsed.tagged];
+  return { ...image, name, reference: referenceOf(parsed, image), tags, content };
+}
+
+async function fromEngine(calls: EngineCalls, staging: Staging, name: string, signal: AbortSignal): Promise<Outgoing> {
+  nameOf(name);
+  const stored = await inspectImage(calls, name, signal).catch(asLocalFault);
+  if (stored) return outgoingAs(name, stored, () => staging.export(calls, stored).catch(asLocalFault));
+  throw new BeltError("usage.invalid", `the local engine has no image ${name}`, {
+    hint: tarHint(name) ?? "Build or pull it first; docker image ls lists the images.",
+  });
+}
+
+interface Archived {
+  readonly staging: Staging;
+  readonly names: readonly string[];
+  readonly input: string | Readable;
+}
+
+async function fromArchive(context: EngineContext, { staging, names, input }: Archived): Promise<readonly Outgoing[]> {
+  for (const name of names) nameOf(name);
+  const title = typeof input === "string" ? input : "the input";
+  const work = `reading ${title}`;
+  emit(context, { event: "work-started", work });
+  const chunks = typeof input === "string" ? fileChunks(path.resolve(context.deps.cwd, input)) : input;
+  const chosen = chosenFrom(await staging.read({ title, chunks }), names, title);
+  const outgoing = chosen.map(([name, image]) => outgoingAs(name, image, async () => image));
+  // Here a damaged file is one clear error, and not a refusal by each node.
+  for (const [, { layers }] of chosen) for (const layer of layers) await layer.verify();
+  emit(context, { event: "work-finished", work, effect: "unchanged" });
+  return outgoing;
+}
+
+async function* fileChunks(file: string): AsyncGenerator<Buffer> {
+  try {
+    yield* streamFile(file);
+  } catch (cause) {
+    if (!isMissing(cause)) throw diskFault("read", file, cause);
+    throw new BeltError("usage.invalid", `there is no file ${file}`, {
+      hint: "Write one with: docker save -o FILE IMAGE",
+      cause,
+    });
+  }
+}
+
+/** The images of an archive that are meant, with their names. One name may be given to an archive that has none. */
+function chosenFrom(
+  images: readonly ArchivedImage[],
+  names: readonly string[],
+  title: string,
+): readonly (readonly [string, ArchivedImage])[] {
+  const named = images.flatMap((image) => image.names.map((name) => [nameOf(name).tagged ?? name, image] as const));
+  const [only] = names;
+  const isOneImage = new Set(images.map(({ os, architecture }) => `${os}/${architecture}`)).size === images.length;
+  if (named.length === 0 && isOneImage && only !== undefined && names.length === 1)
+    return images.map((image) => [only, image]);
+  if (named.length === 0 || (names.length === 0 && images.some((image) => image.names.length === 0)))
+    throw new BeltError("usage.invalid", `${title} has an image without a name`, {
+      hint: "Save images by their names. If it is the only one, give it a name: belt push NAME --input FILE",
+    });
+  if (names.length === 0) return named;
+  return names.flatMap((name) => {
+    const found = named.filter(([own]) => own === nameOf(name).tagged);
+    if (found.length > 0) return found;
+    const has = [...new Set(named.map(([own]) => own))].slice(0, 10).join(", ");
+    throw new BeltError("usage.invalid", `${title} has no image ${name}`, { hint: `It has ${has}.` });
+  });
+}
+
+interface Target {
+  readonly view: PresentView;
+  /** The platforms of each image. */
+  readonly byName: readonly (readonly Outgoing[])[];
+  readonly manager: Engine;
+}
+
+/** One image after another, so that a layer that they share is sent once. */
+async function pushTo(
+  context: EngineContext,
+  { view, byName, manager }: Target,
+  signal: AbortSignal,
+): Promise<NodePush> {
+  signal.throwIfAborted();
+  const at = { machine: view.name, phase: "images" } as const;
+  const images: SentImage[] = [];
+  const errors: unknown[] = [];
+  emit(context, { event: "phase-started", ...at });
+  try {
+    if (view.machine.state.kind === "stopped")
+      throw new BeltError("engine.unreachable", `${view.name} is off`, { hint: `Start it: belt start ${view.name}` });
+    const session = await reach(context, view.machine, signal);
+    for (const platforms of byName)
+      try {
+        images.push(await deliver(context, { session, platforms }, signal));
+      } catch (error) {
+        errors.push(error);
+        if (!isBeltError(error, "engine.unfit")) break; // after an image for another platform, the next may fit
+      }
+    if (view.node) await labelNode(manager, view.node, images, signal);
+  } catch (error) {
+    errors.push(error);
+  }
+  signal.throwIfAborted();
+  if (errors.length > 0) {
+    const [cause] = errors;
+    const error = isBeltError(cause) ? cause : new BeltError("internal", messageOf(cause), { cause });
+    const { code, message, hint } = error;
+    emit(context, { event: "phase-failed", ...at, code, message, ...(hint !== undefined && { hint }) });
+    return { machine: view.name, images, error };
+  }
+  const effect = images.some(({ isChanged }) => isChanged) ? "changed" : "unchanged";
+  const detail = `${bytesText(images.reduce((sum, { sentBytes }) => sum + sentBytes, 0))} sent`;
+  emit(context, { event: "phase-finished", ...at, effect, detail });
+  return { machine: view.name, images, error: undefined };
+}
+
+async function labelNode(manager: Engine, seen: SwarmNode, images: readonly SentImage[], signal: AbortSignal) {
+  const paths = images.map(({ reference }) => pushedPath(nameOf(reference)));
+  if (withPushed(seen, paths) === (seen.labels[pushedLabel] ?? "")) return;
+  await despiteConflicts(async () => {
+    const node = await manager.nodes.get(seen.id, signal);
+    if (node)
+      await manager.nodes.update(node, { labels: { ...node.labels, [pushedLabel]: withPushed(node, paths) } }, signal);
+  });
+}

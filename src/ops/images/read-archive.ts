@@ -1,0 +1,266 @@
+import { createHash } from "node:crypto";
+import path from "node:path";
+import { pipeline, Readable, type Transform } from "node:stream";
+import { buffer } from "node:stream/consumers";
+import zlib from "node:zlib";
+import { Parser } from "tar/parse";
+import type { ReadEntry } from "tar/read-entry";
+import { z } from "zod";
+import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
+import type { Extent, Spool } from "../../util/fs/spool.ts";
+import { visibleLine } from "../../util/text/visible.ts";
+import { configSchema, type ImageIdentity } from "./reference.ts";
+
+/** An image in an archive. */
+export interface ArchivedImage extends ImageIdentity {
+  readonly names: readonly string[];
+  /** Its configuration file, byte for byte. */
+  readonly config: Buffer;
+  readonly layers: readonly Layer[];
+}
+
+/** A layer in an archive. */
+export interface Layer {
+  readonly diffId: string;
+  readonly isGzip: boolean;
+  readonly storedBytes: number;
+  /** Its bytes as the archive has them. */
+  stored(): AsyncIterable<Buffer>;
+  /** Its uncompressed bytes. */
+  plain(): AsyncIterable<Buffer>;
+  /** How many those are. A compressed layer is read for that, once. */
+  plainBytes(): Promise<number>;
+  /** @throws BeltError `usage.invalid` unless it matches its diff id. */
+  verify(): Promise<unknown>;
+}
+
+/** Where an archive comes from, and where its files are kept while it is used. */
+export interface ArchiveSource {
+  /** For messages. */
+  readonly title: string;
+  readonly chunks: AsyncIterable<Buffer>;
+  readonly spool: Spool;
+}
+
+const mostFiles = 20_000;
+const mostImages = 1000;
+/** For all manifests and configurations together, which are kept in memory. */
+const mostJsonBytes = 32 * 1024 ** 2;
+const mostLinks = 8;
+
+/**
+ * Reads a tar of `docker save`, or of an OCI image layout; plain, gzip or zstd. No name in it becomes a path on this host.
+ *
+ * @throws BeltError `usage.invalid` if it is none, is damaged or exceeds a limit; `disk.full`.
+ */
+export async function readArchive(source: ArchiveSource, signal: AbortSignal): Promise<readonly ArchivedImage[]> {
+  const archive = new Archive(source, signal);
+  await archive.unpack();
+  const listed = await listedIn(archive);
+  if (listed.length === 0) throw archive.fault("it has no image");
+  const images: ArchivedImage[] = [];
+  for (const { names, configFile, layerFiles } of listed) {
+    const { bytes: config, value: identity } = await archive.json(configFile, configSchema);
+    if (identity.os === "unknown") continue; // an attestation
+    if (layerFiles.length !== identity.diffIds.length)
+      throw archive.fault(`${configFile} lists ${identity.diffIds.length} layers, its manifest ${layerFiles.length}`);
+    const layers = await Promise.all(identity.diffIds.map((id, index) => archive.layer(layerFiles[index] ?? "", id)));
+    images.push({ ...identity, names, config, layers });
+  }
+  return images;
+}
+
+interface Listed {
+  readonly names: readonly string[];
+  readonly configFile: string;
+  readonly layerFiles: readonly string[];
+}
+
+const files = z.array(z.string()).max(1000);
+const savedSchema = z
+  .array(z.object({ Config: z.string(), RepoTags: files.nullish(), Layers: files.nullish() }))
+  .max(mostImages);
+const descriptor = z.object({ digest: z.string(), annotations: z.record(z.string(), z.string()).nullish() });
+const ociSchema = z.object({
+  manifests: z.array(descriptor).nullish(),
+  config: descriptor.nullish(),
+  layers: z.array(descriptor).max(1000).nullish(),
+});
+
+/** The OCI index comes first, because manifest.json has only one platform of each image. */
+async function listedIn(archive: Archive): Promise<readonly Listed[]> {
+  if (!archive.has("index.json") && !archive.has("manifest.json"))
+    throw archive.fault("it has neither manifest.json nor index.json, so it is no image, or its end is missing");
+  const indexed = archive.has("index.json") ? await indexedIn(archive) : [];
+  if (indexed.length > 0 || !archive.has("manifest.json")) return indexed;
+  const { value } = await archive.json("manifest.json", savedSchema);
+  return value.map(({ Config, RepoTags, Layers }) => ({
+    names: RepoTags ?? [],
+    configFile: Config,
+    layerFiles: Layers ?? [],
+  }));
+}
+
+async function indexedIn(archive: Archive): Promise<readonly Listed[]> {
+  const fileOf = ({ digest }: { readonly digest: string }): string => `blobs/${digest.replace(":", "/")}`;
+  const listed: Listed[] = [];
+  const queue = [{ file: "index.json", names: [] as readonly string[] }];
+  for (const { file, names } of queue) {
+    if (queue.length > mostImages) throw archive.fault(`it has more than ${mostImages} manifests`);
+    const { manifests, config, layers } = (await archive.json(file, ociSchema)).value;
+    if (config) listed.push({ names, configFile: fileOf(config), layerFiles: (layers ?? []).map(fileOf) });
+    // An index also names the platforms that were not saved.
+    for (const inner of (manifests ?? []).filter((one) => archive.has(fileOf(one)))) {
+      const { "io.containerd.image.name": full, "org.opencontainers.image.ref.name": ref } = inner.annotations ?? {};
+      const name = full ?? (ref && /[:/]/.test(ref) ? ref : undefined); // otherwise it is only a tag
+      queue.push({ file: fileOf(inner), names: name === undefined ? names : [name] });
+    }
+  }
+  const whole = listed.filter(({ configFile, layerFiles }) => [configFile, ...layerFiles].every(archive.has));
+  return whole.length > 0 ? whole : listed;
+}
+
+/** The files of a tar, by their names. */
+class Archive {
+  readonly #source: ArchiveSource;
+  readonly #signal: AbortSignal;
+  readonly #files = new Map<string, Extent | { readonly link: string }>();
+  readonly #layers = new Map<string, Promise<Layer>>();
+  #jsonBytes = 0;
+
+  constructor(source: ArchiveSource, signal: AbortSignal) {
+    this.#source = source;
+    this.#signal = signal;
+  }
+
+  fault(why: string, cause?: unknown): BeltError {
+    return new BeltError("usage.invalid", visibleLine(`cannot read ${this.#source.title}: ${why}`), {
+      hint: "Write the archive again with: docker save -o FILE IMAGE. For one of docker export, run docker import first.",
+      cause,
+    });
+  }
+
+  async unpack(): Promise<void> {
+    const { chunks, spool } = this.#source;
+    let failure: unknown;
+    let count = 0;
+    const take = (entry: ReadEntry): void => {
+      count += 1;
+      if (count > mostFiles || entry.path.length + (entry.linkpath?.length ?? 0) > 2000)
+        failure ??= this.fault(`it has more than ${mostFiles} files or very long names, so it is no image`);
+      const name = cleaned(entry.path);
+      const from = entry.type === "SymbolicLink" ? path.posix.dirname(name) : ".";
+      if (entry.linkpath) this.#files.set(name, { link: cleaned(path.posix.join(from, entry.linkpath)) });
+      else if (entry.type !== "Directory") this.#files.set(name, { start: spool.size, size: entry.size });
+      entry.on("data", (chunk) => spool.add(chunk));
+    };
+    // Every entry flows, so the parser has passed a chunk on when `write` returns.
+    const parser = new Parser({ strict: true, brotli: false, onReadEntry: take });
+    parser.on("error", (error: unknown) => {
+      failure ??= this.fault(whyNoTar(messageOf(error), count), error);
+    });
+    let isOver = false;
+    parser.on("eof", () => {
+      isOver = true;
+    });
+    for await (const chunk of chunks) {
+      this.#signal.throwIfAborted();
+      if (!isOver) parser.write(chunk); // it would keep whatever follows in memory
+      if (failure) throw failure;
+      await spool.flush(1024 ** 2);
+    }
+    if (!isOver) parser.end();
+    if (failure) throw failure;
+    await spool.flush();
+  }
+
+  readonly has = (name: string): boolean => this.#find(name) !== undefined;
+
+  async json<T>(name: string, schema: z.ZodType<T>): Promise<{ readonly bytes: Buffer; readonly value: T }> {
+    const extent = this.#extentOf(name);
+    this.#jsonBytes += extent.size;
+    if (this.#jsonBytes > mostJsonBytes) throw this.fault(`with ${name}, its manifests have more than 32 MiB`);
+    const bytes = await buffer(this.#source.spool.read(extent));
+    const named = /(?:^|\/)([0-9a-f]{64})(?:\.json)?$/.exec(name)?.[1];
+    if (named !== undefined && named !== createHash("sha256").update(bytes).digest("hex"))
+      throw this.fault(`${name} is damaged: it does not match its digest`);
+    try {
+      return { bytes, value: schema.parse(JSON.parse(bytes.toString())) };
+    } catch (cause) {
+      const [issue] = cause instanceof z.ZodError ? cause.issues : [];
+      throw this.fault(issue ? `${name}, at .${issue.path.join(".")}: ${issue.message}` : `${name} is not JSON`, cause);
+    }
+  }
+
+  layer(name: string, diffId: string): Promise<Layer> {
+    const key = `${diffId} ${name}`;
+    const layer = this.#layers.get(key) ?? this.#openLayer(name, diffId);
+    this.#layers.set(key, layer);
+    return layer;
+  }
+
+  async #openLayer(name: string, diffId: string): Promise<Layer> {
+    const { spool } = this.#source;
+    const extent = this.#extentOf(name);
+    const magic = (await buffer(spool.read({ ...extent, size: Math.min(4, extent.size) }))).toString("hex");
+    const isGzip = magic.startsWith("1f8b");
+    const decoder: (() => Transform) | undefined = isGzip
+      ? () => zlib.createGunzip({ chunkSize: 256 * 1024 })
+      : magic === "28b52ffd"
+        ? () => this.#zstd(name)
+        : undefined;
+    const stored = () => spool.read(extent);
+    const plain = (): AsyncIterable<Buffer> =>
+      decoder ? pipeline(Readable.from(stored(), { objectMode: false }), decoder(), () => {}) : stored();
+    let measured: Promise<number> | undefined;
+    const verify = () => (measured ??= this.#measure(name, diffId, plain));
+    const plainBytes = async () => (decoder ? await verify() : extent.size);
+    return { diffId, isGzip, storedBytes: extent.size, stored, plain, plainBytes, verify };
+  }
+
+  #zstd(name: string): Transform {
+    if (zlib.createZstdDecompress) return zlib.createZstdDecompress();
+    throw this.fault(`the layer ${name} is compressed with zstd, which needs Node.js 22.15 or newer`);
+  }
+
+  async #measure(name: string, diffId: string, plain: Layer["plain"]): Promise<number> {
+    const hash = createHash("sha256");
+    let size = 0;
+    try {
+      for await (const chunk of plain()) {
+        this.#signal.throwIfAborted();
+        hash.update(chunk);
+        size += chunk.length;
+      }
+    } catch (cause) {
+      if (this.#signal.aborted || isBeltError(cause)) throw cause;
+      throw this.fault(`the layer ${name} is damaged: ${messageOf(cause)}`, cause);
+    }
+    if (`sha256:${hash.digest("hex")}` === diffId) return size;
+    throw this.fault(`the layer ${name} is damaged: it does not match its digest`);
+  }
+
+  #extentOf(name: string): Extent {
+    const extent = this.#find(name);
+    if (!extent) throw this.fault(`it lacks ${name}`);
+    return extent;
+  }
+
+  /** Engines before 25 save a repeated layer as a link. */
+  #find(name: string, links = 0): Extent | undefined {
+    const file = this.#files.get(cleaned(name));
+    if (!file || !("link" in file)) return file;
+    return links < mostLinks ? this.#find(file.link, links + 1) : undefined;
+  }
+}
+
+function cleaned(name: string): string {
+  return path.posix.normalize(name).replace(/^\//, "");
+}
+
+function whyNoTar(said: string, filesBefore: number): string {
+  if (/Truncated input|unexpected end of file/.test(said)) return "its end is missing";
+  if (/decompression ratio/.test(said)) return "it unpacks to more than 1000 times its size; unpack it first";
+  if (filesBefore > 0) return `it is damaged after ${filesBefore} of its files: ${said}`;
+  return "it is not a tar, neither plain nor compressed with gzip or zstd";
+}

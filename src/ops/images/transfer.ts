@@ -1,0 +1,303 @@
+import { createInterface } from "node:readline";
+import { Readable } from "node:stream";
+import { z } from "zod";
+import { type ClusterContext, emit } from "../../core/context.ts";
+import type { Session } from "../../core/sessions.ts";
+import type { EngineCalls } from "../../swarm/api/calls.ts";
+import { text } from "../../swarm/api/values.ts";
+import type { Clock } from "../../util/async/clock.ts";
+import { BeltError, isBeltError } from "../../util/errors.ts";
+import { Spool } from "../../util/fs/spool.ts";
+import { bytesText } from "../../util/text/bytes-text.ts";
+import { type ArchivedImage, type ArchiveSource, readArchive } from "./read-archive.ts";
+import {
+  hasSameLayers,
+  type ImageIdentity,
+  isPushedReference,
+  type StoredImage,
+  sharedLayers,
+  storedSchema,
+} from "./reference.ts";
+import { pack, type Shipment } from "./write-archive.ts";
+
+/** An image on its way to nodes. */
+export interface Outgoing extends ImageIdentity {
+  /** As the user knows it. */
+  readonly name: string;
+  readonly reference: string;
+  /** Its other names on the nodes. */
+  readonly tags: readonly string[];
+  /** Its files. They are fetched when the first node needs them. */
+  content(): Promise<ArchivedImage>;
+}
+
+/** What one node got of one image. */
+export interface SentImage {
+  readonly name: string;
+  /** `localhost:1/NAME:HASH`, which follows the content. */
+  readonly reference: string;
+  /** `false` if the node had the image, under all its names. */
+  readonly isChanged: boolean;
+  readonly sentLayers: number;
+  readonly sentBytes: number;
+}
+
+/** An engine's image; `undefined` if it has none of that name. */
+export async function inspectImage(
+  calls: EngineCalls,
+  name: string,
+  signal: AbortSignal,
+): Promise<StoredImage | undefined> {
+  return await calls.get(`/images/${encodeURI(name)}/json`, storedSchema, signal).catch((error: unknown) => {
+    if (!isBeltError(error, "engine.missing")) throw error;
+    return undefined;
+  });
+}
+
+/** The images that one command has fetched, in temporary files. Disposal ends what is under way, and frees the space. */
+export class Staging implements AsyncDisposable {
+  readonly #clock: Clock;
+  readonly #ended = new AbortController();
+  readonly #signal: AbortSignal;
+  readonly #spools: Promise<Spool>[] = [];
+  readonly #exports = new Map<string, Promise<ArchivedImage>>();
+
+  constructor(clock: Clock, signal: AbortSignal) {
+    this.#clock = clock;
+    this.#signal = AbortSignal.any([signal, this.#ended.signal]);
+  }
+
+  /** See {@link readArchive}. */
+  async read(source: Omit<ArchiveSource, "spool">): Promise<readonly ArchivedImage[]> {
+    this.#signal.throwIfAborted();
+    const spool = Spool.open();
+    this.#spools.push(spool);
+    return await readArchive({ ...source, spool: await spool }, this.#signal);
+  }
+
+  /** An engine's image, fetched once. By its id, because a build may move the name meanwhile. */
+  export(calls: EngineCalls, image: StoredImage): Promise<ArchivedImage> {
+    const key = `${calls.name} ${image.id}`;
+    const fetched = this.#exports.get(key) ?? this.#export(calls, image);
+    this.#exports.set(key, fetched);
+    return fetched;
+  }
+
+  async #export(calls: EngineCalls, image: StoredImage): Promise<ArchivedImage> {
+    const title = `${image.tags[0] ?? image.id} from ${calls.name}`;
+    const watch = { what: `${calls.name} sent nothing`, sizeBytes: image.sizeBytes, clock: this.#clock };
+    const images = await whileMoving(watch, this.#signal, async (inner, moved) => {
+      const { body } = await calls.open({ method: "GET", path: `/images/${encodeURI(image.id)}/get` }, inner);
+      return await this.read({ title, chunks: counted(body, moved) }).catch(orBrokenOff(calls, inner));
+    });
+    const same = images.find((one) => hasSameLayers(one, image) && one.architecture === image.architecture);
+    if (same) return same;
+    throw new BeltError("engine.refused", `the export of ${title} does not have all its layers`, {
+      hint: "Pull or build the image there again.",
+    });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#ended.abort();
+    for (const spool of await Promise.allSettled(this.#spools))
+      if (spool.status === "fulfilled") await spool.value[Symbol.asyncDispose]();
+  }
+}
+
+/**
+ * Gives an image to a node. It gets its names only after the engine has checked every layer, so a broken transfer changes none.
+ *
+ * @param platforms the same image for one or more platforms.
+ * @throws BeltError `engine.unfit` if none runs there; `engine.refused`, `engine.unreachable`, `disk.full`, `timeout`.
+ */
+export async function deliver(
+  context: Pick<ClusterContext, "deps">,
+  { session, platforms }: { readonly session: Session; readonly platforms: readonly Outgoing[] },
+  signal: AbortSignal,
+): Promise<SentImage> {
+  const { calls } = session;
+  const image = await fitting(session, platforms, signal);
+  const { name, reference } = image;
+  const found = await inspectImage(calls, reference, signal);
+  const { stored, sentLayers, sentBytes } =
+    found && hasSameLayers(found, image)
+      ? { stored: found, sentLayers: 0, sentBytes: 0 }
+      : await send(context, session, image, signal);
+  const missing = [...new Set([reference, ...image.tags])].filter((tag) => !stored.tags.includes(tag));
+  for (const tag of missing) {
+    const colon = tag.lastIndexOf(":");
+    const query = new URLSearchParams({ repo: tag.slice(0, colon), tag: tag.slice(colon + 1) });
+    await calls.post(`/images/${stored.id}/tag?${query}`, undefined, signal);
+  }
+  return { name, reference, isChanged: missing.length > 0, sentLayers, sentBytes };
+}
+
+/** What processors run besides their own code. */
+const alsoRuns: Readonly<Record<string, string>> = { amd64: "386", arm64: "arm" };
+
+async function fitting({ engine }: Session, platforms: readonly Outgoing[], signal: AbortSignal): Promise<Outgoing> {
+  const { os, architecture } = await engine.version(signal);
+  const [image] = [architecture, alsoRuns[architecture], ""].flatMap((runs) =>
+    platforms.filter((one) => (one.os || os) === os && one.architecture === runs),
+  );
+  if (image) return image;
+  const offered = platforms.map((one) => `${one.os}/${one.architecture}`).join(", ");
+  const message = `${engine.name}: ${platforms[0]?.name} is for ${offered}, and this machine is ${os}/${architecture}`;
+  throw new BeltError("engine.unfit", message, {
+    hint: `Build it with: docker build --platform ${os}/${architecture}`,
+  });
+}
+
+const reportEveryMs = 1000;
+
+async function send(context: Pick<ClusterContext, "deps">, session: Session, image: Outgoing, signal: AbortSignal) {
+  const { calls, engine, machine } = session;
+  const { clock } = context.deps;
+  const hasContainerdStore = (await engine.info(signal)).hasSnapshotter ?? false;
+  const [content, presentLayers] = await Promise.all([
+    image.content(),
+    layersPresent(calls, image, hasContainerdStore, signal),
+  ]);
+  const shipment = await pack(content, { hasContainerdStore, presentLayers });
+  const totalBytes = shipment.layerBytes;
+  let [sentBytes, reportedMs] = [0, clock.elapsed()];
+  const watch = { what: `${machine.name} took nothing of ${image.name}`, sizeBytes: totalBytes, clock };
+  await whileMoving(watch, signal, (inner, moved) => {
+    const onSent = (bytes: number): void => {
+      moved();
+      const isLast = sentBytes < totalBytes && sentBytes + bytes >= totalBytes;
+      sentBytes += bytes;
+      if (!isLast && clock.elapsed() - reportedMs < reportEveryMs) return;
+      reportedMs = clock.elapsed();
+      const progress = { image: image.name, sentBytes: Math.min(sentBytes, totalBytes), totalBytes };
+      emit(context, { event: "sending", machine: machine.name, ...progress });
+    };
+    return load(calls, { name: image.name, shipment, onSent, onReply: moved }, inner);
+  });
+  const stored = await inspectImage(calls, shipment.imageId, signal);
+  if (stored && hasSameLayers(stored, image)) return { stored, sentLayers: shipment.layers, sentBytes };
+  throw notLoaded(machine.name, image.name, "it does not have the image after loading it");
+}
+
+/** How many of an engine's images are searched for layers. */
+const mostSearched = 100;
+
+const listedSchema = z.object({ Id: z.string(), RepoTags: z.array(z.string()).nullish() });
+
+/**
+ * How many of an image's lowest layers an engine has. In the containerd store only pushed images count: others have their layers as
+ * compressed files, whose digests the API does not tell, and an image without its own files could not be relayed.
+ */
+async function layersPresent(
+  calls: EngineCalls,
+  { reference, diffIds }: Outgoing,
+  hasContainerdStore: boolean,
+  signal: AbortSignal,
+): Promise<number> {
+  const repository = reference.slice(0, reference.lastIndexOf(":") + 1);
+  const isOwn = ({ RepoTags }: z.infer<typeof listedSchema>) => RepoTags?.some((tag) => tag.startsWith(repository));
+  const listed = await calls.list("/images/json", listedSchema, signal); // the newest first
+  const usable = listed.filter(({ RepoTags }) => !hasContainerdStore || RepoTags?.some(isPushedReference));
+  const likely = [...usable.filter(isOwn).slice(0, mostSearched / 4), ...usable.filter((one) => !isOwn(one))];
+  const shared = likely.slice(0, mostSearched).map(async ({ Id }) => {
+    const other = await inspectImage(calls, Id, signal).catch(() => signal.throwIfAborted());
+    return sharedLayers(diffIds, other?.diffIds ?? []);
+  });
+  return Math.max(0, ...(await Promise.all(shared)));
+}
+
+interface Loading {
+  readonly name: string;
+  readonly shipment: Shipment;
+  readonly onSent: (bytes: number) => void;
+  readonly onReply: () => void;
+}
+
+const lineSchema = z.object({ stream: text, errorDetail: z.object({ message: text }).nullish() });
+
+async function load(calls: EngineCalls, { name, shipment, onSent, onReply }: Loading, signal: AbortSignal) {
+  const body = Readable.from(counted(shipment.chunks(), onSent), { objectMode: false });
+  const headers = { "content-type": "application/x-tar" };
+  try {
+    const reply = await calls.open({ method: "POST", path: "/images/load?quiet=0", headers, body }, signal);
+    for await (const line of createInterface(reply.body)) {
+      onReply();
+      const { stream = "", errorDetail } = lineSchema.safeParse(jsonIn(line)).data ?? {};
+      // The containerd store reports a damaged layer as a remark.
+      const fault = errorDetail?.message ?? (stream.startsWith("Error unpacking") ? stream : undefined);
+      if (fault !== undefined) throw notLoaded(calls.name, name, fault.trim().slice(0, 1000), shipment);
+    }
+  } catch (error) {
+    orBrokenOff(calls, signal)(error);
+  } finally {
+    body.destroy();
+  }
+}
+
+function jsonIn(line: string): unknown {
+  try {
+    return JSON.parse(line);
+  } catch {
+    return undefined;
+  }
+}
+
+function notLoaded(machine: string, image: string, why: string, shipment?: Shipment): BeltError {
+  if (shipment && /no space left on device|disk quota exceeded/.test(why))
+    return new BeltError("disk.full", `${machine}: its disk has no room for ${image}`, {
+      hint: `Loading takes about twice the ${bytesText(shipment.layerBytes)} that it lacks. See what uses the space: belt ssh ${machine} -- docker system df`,
+    });
+  return new BeltError("engine.refused", `${machine}: the engine did not load ${image}: ${why}`, {
+    hint: `Run the same command again. The engine's log may say more: belt ssh ${machine} -- journalctl -u docker -n 50`,
+  });
+}
+
+/** A reply that breaks off fails with an error of Node.js. */
+function orBrokenOff({ name }: EngineCalls, signal: AbortSignal): (cause: unknown) => never {
+  return (cause) => {
+    signal.throwIfAborted();
+    if (isBeltError(cause)) throw cause;
+    throw new BeltError("engine.unreachable", `${name}: the transfer of an image broke off`, {
+      hint: "Run the same command again.",
+      retryable: true,
+      cause,
+    });
+  };
+}
+
+async function* counted(chunks: AsyncIterable<Buffer>, onChunk: (bytes: number) => void): AsyncGenerator<Buffer> {
+  for await (const chunk of chunks) {
+    onChunk(chunk.length);
+    yield chunk;
+  }
+}
+
+/** An engine is silent while it packs or unpacks an image; this is the pace of a slow disk. */
+const slowestBytesPerMs = 5000;
+
+/** Runs a transfer, which may take any time as long as it calls `moved` now and then. @throws BeltError `timeout` */
+async function whileMoving<T>(
+  { what, sizeBytes, clock }: { readonly what: string; readonly sizeBytes: number; readonly clock: Clock },
+  outer: AbortSignal,
+  work: (signal: AbortSignal, moved: () => void) => Promise<T>,
+): Promise<T> {
+  const ended = new AbortController();
+  const signal = AbortSignal.any([outer, ended.signal]);
+  const limitMs = 60_000 + sizeBytes / slowestBytesPerMs;
+  let untilMs = clock.elapsed() + limitMs;
+  const watch = async (): Promise<never> => {
+    while (clock.elapsed() < untilMs) await clock.sleep(untilMs - clock.elapsed(), signal);
+    throw new BeltError("timeout", `${what} for ${Math.round(limitMs / 1000)} s`, {
+      hint: "Check its disk and the network, then run the same command again.",
+      retryable: true,
+    });
+  };
+  const moved = (): void => {
+    untilMs = clock.elapsed() + limitMs;
+  };
+  try {
+    return await Promise.race([work(signal, moved), watch()]);
+  } finally {
+    ended.abort();
+  }
+}
