@@ -47,7 +47,6 @@ const HOMES: Readonly<Record<string, string>> = {
   "node-forge": "pki/",
   yaml: "config/",
   "csv-parse": "core/hosts/adopt/formats/table.ts",
-  tar: "ops/",
   commander: "cli/",
   listr2: "cli/",
   "digitalocean-js": "providers/digitalocean/api/client.ts",

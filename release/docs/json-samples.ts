@@ -55,9 +55,11 @@ const calls: Readonly<Record<string, readonly string[]>> = {
   plan: [],
   policy: ["aws"],
   "provider ls": [],
+  ps: [],
   refresh: [],
   report: ["up.log"],
   "rollout status": [],
+  stats: [],
   status: [],
   "swarm status": [],
   "template ls": [],
@@ -112,7 +114,39 @@ const report: HostReport = {
   restart: { stops: 3 },
 };
 
+const task = { id: "q7k2m9x4c1v8b5n3z6l0p2w4e", name: "web.1", node: "node1" };
+
 const cluster = fakeCluster({
+  tasks: {
+    list: async () => [
+      {
+        ...task,
+        service: "web",
+        state: "failed",
+        desiredState: "shutdown",
+        reason: "it ran out of memory, and was killed",
+        image: "nginx:1.27",
+        containerId: "3f9a…",
+        updatedAt: made,
+      },
+    ],
+    stats: async () => ({
+      tasks: [
+        {
+          ...task,
+          cpuPercent: 12.5,
+          memoryBytes: 8_388_608,
+          memoryLimitBytes: 268_435_456,
+          receivedBytes: 52_000,
+          sentBytes: 910_000,
+          readBytes: 4096,
+          writtenBytes: 0,
+          processes: 3,
+        },
+      ],
+      failures: [{ node: "node2", message: "node2 is down" }],
+    }),
+  },
   observe: async () => swarm,
   plan: async () => ({
     ...noChanges,

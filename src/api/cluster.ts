@@ -12,6 +12,7 @@ import { fileOn } from "./file.ts";
 import { machinesOn } from "./machines.ts";
 import { nodesOn } from "./nodes.ts";
 import { stateOn } from "./state.ts";
+import { tasksOn } from "./tasks.ts";
 import type { Cluster } from "./types.ts";
 import type { OpenAs } from "./watch.ts";
 
@@ -30,6 +31,7 @@ export function clusterOn(context: ClusterContext, reopen: Cluster["reopen"], op
     reopen,
     machines: machinesOn(context, cache),
     nodes: nodesOn(context, cache),
+    tasks: tasksOn(context),
     file: fileOn(context),
     state: stateOn(context),
     access: accessOn(context),

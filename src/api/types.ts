@@ -23,6 +23,7 @@ import type { Machines } from "./machines.ts";
 import type { Nodes } from "./nodes.ts";
 import type { PushOutcome } from "./push.ts";
 import type { State } from "./state.ts";
+import type { Tasks } from "./tasks.ts";
 import type { Watch } from "./watch.ts";
 
 /**
@@ -38,6 +39,7 @@ export interface Cluster extends AsyncDisposable {
   readonly source: SpecSource;
   readonly machines: Machines;
   readonly nodes: Nodes;
+  readonly tasks: Tasks;
   readonly file: ClusterFile;
   readonly state: State;
   /** The operators' own access. */

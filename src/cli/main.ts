@@ -1,5 +1,4 @@
 import { BeltError } from "../util/errors.ts";
-import { quoteCommand } from "../util/process/shell.ts";
 import { nearest } from "../util/text/nearest.ts";
 import { visible } from "../util/text/visible.ts";
 import { type Leading, splitLeading } from "./arguments/globals.ts";
@@ -54,7 +53,7 @@ async function dispatch(argv: readonly string[], io: Io, failing: Failing): Prom
   const match = findCommand(args);
   switch (match.kind) {
     case "unknown":
-      throw unknownCommand(match.word, match.known, args.slice(1));
+      throw unknownCommand(match.word, match.known);
     case "family":
       return familyAlone(match.family, leading, match.rest, io);
     case "command": {
@@ -138,9 +137,6 @@ function familyAlone(family: string, leading: Leading, rest: readonly string[], 
   });
 }
 
-/** What docker does with a service; people look for it here, too. */
-const ofServices: ReadonlySet<string> = new Set(["logs", "ps"]);
-
 /** Our commands by what other tools call them. */
 const elsewhere: ReadonlyMap<string, string> = new Map([
   ["destroy", "down"],
@@ -150,13 +146,8 @@ const elsewhere: ReadonlyMap<string, string> = new Map([
   ["stack", "docker stack"],
 ]);
 
-function unknownCommand(arg: string, known: readonly string[], given: readonly string[]): BeltError {
+function unknownCommand(arg: string, known: readonly string[]): BeltError {
   const message = `there is no command "${arg}"`;
-  if (ofServices.has(arg)) {
-    const command = quoteCommand(["belt", "docker", "service", arg, ...(given.length > 0 ? given : ["NAME"])]);
-    const hint = `\`belt docker service ls\` lists the services. Then: ${command}`;
-    return new BeltError("usage.invalid", message, { hint });
-  }
   const near = elsewhere.get(arg) ?? nearest(arg, known.length > 0 ? known : topCommands());
   return new BeltError("usage.invalid", message, {
     hint: near ? `Did you mean \`belt ${near}\`? \`belt --help\` lists all.` : "`belt --help` lists all commands.",

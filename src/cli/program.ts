@@ -11,7 +11,7 @@ export interface Entry {
 }
 
 /** The headings of `belt --help`, in their order. */
-export const headings = ["Clusters", "Machines", "Work on machines", "Swarm", "Help and upkeep"] as const;
+export const headings = ["Clusters", "Machines", "Work on machines", "Services", "Swarm", "Help and upkeep"] as const;
 export type Heading = (typeof headings)[number];
 
 /** The words that group a family of commands, with their summaries for `belt --help`. */
@@ -95,6 +95,12 @@ export const program: readonly Entry[] = [
   { name: "env", heading: "Work on machines", summary: "Print the variables for the plain docker command", load: async () => (await import("./commands/remote/endpoint.ts")).env },
   { name: "context", heading: "Work on machines", summary: "Create a docker context for the cluster", load: async () => (await import("./commands/remote/endpoint.ts")).dockerContext },
   { name: "inventory", heading: "Work on machines", summary: "Print the cluster for Ansible", load: async () => (await import("./commands/remote/configs.ts")).inventory },
+  { name: "ps", heading: "Services", summary: "List tasks, and why they wait or have failed", load: async () => (await import("./commands/tasks/ps.ts")).ps },
+  { name: "logs", heading: "Services", summary: "Print or follow the logs of tasks, merged by time", load: async () => (await import("./commands/tasks/logs.ts")).logs },
+  { name: "stats", heading: "Services", summary: "Show what tasks use: processor, memory, network, disk", load: async () => (await import("./commands/tasks/ps.ts")).stats },
+  { name: "exec", heading: "Services", summary: "Open a shell or run a command in a task", load: async () => (await import("./commands/tasks/exec.ts")).exec },
+  { name: "cp", heading: "Services", summary: "Copy files to and from a task", load: async () => (await import("./commands/tasks/cp.ts")).cp },
+  { name: "run", heading: "Services", summary: "Run a command in a new task of a service", load: async () => (await import("./commands/tasks/exec.ts")).run },
   { name: "swarm init", heading: "Swarm", summary: "Create a swarm with its first manager", load: async () => (await import("./commands/swarm/nodes.ts")).swarmInit },
   { name: "swarm join", heading: "Swarm", summary: "Join machines to a leader's swarm", load: async () => (await import("./commands/swarm/nodes.ts")).swarmJoin },
   { name: "swarm status", heading: "Swarm", summary: "List the nodes as a manager sees them", load: async () => (await import("./commands/swarm/status.ts")).swarmStatus },

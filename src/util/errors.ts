@@ -37,6 +37,10 @@ export type ErrorCode =
    * Fix: See `belt ls`, or run `belt up`.
    */
   | "usage.no-such-machine"
+  /** The swarm has no service, stack or task of this name. Fix: See `belt ps`. */
+  | "usage.no-such-task"
+  /** The name fits several running tasks, and the command needs one. Fix: Name one of those that the message lists. */
+  | "usage.ambiguous-task"
   /**
    * A provider plug-in cannot be loaded, has changed since you trusted it, or does not fit the contract.
    * Fix: Review or update the plug-in.
@@ -278,6 +282,10 @@ export type ErrorCode =
   | "swarm.unverified"
   /** A service's tasks fail with its previous spec, or someone changed it during `belt rollback`. Fix: see why with `belt docker service ps --no-trunc SERVICE`. */
   | "swarm.rollback-failed"
+  /** The name fits no task that is running. Fix: `belt ps NAME` says why. */
+  | "task.not-running"
+  /** The task of `belt run` did not start, or its node was lost. Fix: Correct what the message names, then run the command again. */
+  | "task.failed"
   /**
    * The `.belt` folder or the cluster belongs to someone else, or the folder came from a clone, copy or archive.
    * Fix: Run belt as its owner, or review the folder and add `--trust-folder`.

@@ -197,7 +197,7 @@ export const shopNames = ["mg0", "node1", "node2"];
 
 /** What a test says of a fake cluster: any part of it, or single methods of a subject. */
 export type ClusterChange = Partial<Omit<Cluster, Subject>> & { readonly [Name in Subject]?: Partial<Cluster[Name]> };
-type Subject = "machines" | "nodes" | "file" | "state" | "access" | "backups" | "keys" | "watch";
+type Subject = "machines" | "nodes" | "file" | "state" | "access" | "backups" | "keys" | "tasks" | "watch";
 
 /** A cluster `shop` of one manager and two workers, all running, in no swarm; what is not scripted fails. */
 export function fakeCluster(given: ClusterChange = {}): Cluster {
@@ -234,6 +234,16 @@ export function fakeCluster(given: ClusterChange = {}): Cluster {
     ...change,
     machines: { ...fakeMachines, ...machines },
     nodes: { ...fakeNodes, ...nodes },
+    tasks: {
+      list: unscripted("list"),
+      logs: () => ({ [Symbol.asyncIterator]: () => ({ next: unscripted("logs") }) }),
+      stats: unscripted("stats"),
+      exec: unscripted("exec"),
+      copyFrom: unscripted("copyFrom"),
+      copyTo: unscripted("copyTo"),
+      run: unscripted("run"),
+      ...change.tasks,
+    },
     file: { edit: async () => unedited, write: unscripted("write"), ...file },
     state: { ...fakeState, ...state },
     access: { ...fakeAccess, ...access },

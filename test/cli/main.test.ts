@@ -29,8 +29,6 @@ describe("a command line", () => {
     [["stauts"], 'there is no command "stauts"', "belt status"],
     [["cluster", "nwe"], 'there is no command "cluster nwe"', "belt cluster new"],
     [["destroy"], 'there is no command "destroy"', "Did you mean `belt down`?"],
-    [["logs"], 'there is no command "logs"', "lists the services. Then: belt docker service logs NAME"],
-    [["logs", "web", "-f"], 'there is no command "logs"', "belt docker service logs web -f"],
     [["cluster"], "belt cluster needs one of: new, ls, update, config", "belt cluster --help"],
     [["ls", "--namse"], "(Did you mean --names?)", "belt ls --help"],
     [["--clustr", "a", "ls"], "did you mean --cluster?", "belt --help"],

@@ -16,6 +16,7 @@ export const capabilities: Readonly<Record<string, readonly string[]>> = {
   ],
   docs: ["test/e2e/{book,examples}.test.ts", "test/long/docs.test.ts"],
   doctor: ["test/long/{doctor,health}.test.ts"],
+  tasks: ["test/long/tasks.test.ts"],
   watch: ["test/long/watch*.test.ts"],
   drain: ["test/long/{data,evacuate,owners-services,requests}.test.ts"],
   hosts: ["test/integration/{given-half-way,host-firewall,moved-hosts,odd-hosts,ssh-provider}.test.ts"],

@@ -75,9 +75,11 @@ function takeRest(
 }
 
 /** Refuses to take an option away from a remote command, as in `belt ssh node1 apt-get upgrade -y`. */
-function refuseAmbiguous({ entry, args }: Typed): void {
+function refuseAmbiguous({ entry, definition, args }: Typed): void {
+  const own = (definition.options ?? []).flatMap(({ flags }) => (flags.includes("<") ? flags.split(/,? /) : []));
+  const withValue = [...optionsWithValue, ...own];
   const [, second] = args.flatMap((arg, index) =>
-    arg.startsWith("-") || optionsWithValue.includes(args[index - 1] ?? "") ? [] : [index],
+    arg.startsWith("-") || withValue.includes(args[index - 1] ?? "") ? [] : [index],
   );
   const option = second === undefined ? undefined : args.slice(second).find((arg) => arg.startsWith("-"));
   if (option === undefined) return;
@@ -107,6 +109,7 @@ function buildCommand(entry: Entry, definition: CliCommand, columns: number | un
   command.addHelpOption(new Option("-h, --help", "Show help").helpGroup(globalGroup));
   const operands = definition.rest === "everything" ? "" : definition.usage.replace(/ ?\[?-- .*$/, "");
   if (operands !== "") command.arguments(operands);
+  command.allowExcessArguments(definition.usage.includes("-- CMD")); // a command without the dashes
   for (const spec of options) command.addOption(optionOf(spec));
   for (const spec of globalOptions) {
     if (!spec.flags.includes("--help")) command.addOption(globalOptionOf(spec, definition));

@@ -10,19 +10,35 @@ const headerBytes = 8;
  * Splits the output of a container without a terminal. A frame is passed on in pieces as they arrive, so that memory does not depend on
  * its size. Source: Engine API, "Attach to a container".
  */
-export async function* framesOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<Frame> {
-  let rest: Buffer = Buffer.alloc(0);
-  let [stream, leftBytes]: [Frame["stream"], number] = ["stdout", 0];
-  for await (const chunk of chunks) {
-    rest = rest.length === 0 ? chunk : Buffer.concat([rest, chunk]);
-    while (leftBytes > 0 ? rest.length > 0 : rest.length >= headerBytes) {
-      const taken = rest.subarray(0, leftBytes > 0 ? leftBytes : headerBytes);
-      rest = rest.subarray(taken.length);
-      if (leftBytes === 0) [stream, leftBytes] = [taken[0] === 1 ? "stdout" : "stderr", taken.readUInt32BE(4)];
-      else {
-        leftBytes -= taken.length;
-        yield { stream, data: taken };
+export class FrameSplitter {
+  #rest: Buffer = Buffer.alloc(0);
+  #stream: Frame["stream"] = "stdout";
+  #leftBytes = 0;
+
+  /** The pieces in this chunk. */
+  push(chunk: Buffer): readonly Frame[] {
+    const frames: Frame[] = [];
+    const bytes = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
+    let at = 0;
+    while (bytes.length - at >= (this.#leftBytes > 0 ? 1 : headerBytes)) {
+      if (this.#leftBytes === 0) {
+        this.#stream = bytes[at] === 1 ? "stdout" : "stderr";
+        this.#leftBytes = bytes.readUInt32BE(at + 4);
+        at += headerBytes;
+        continue;
       }
+      const data = bytes.subarray(at, at + this.#leftBytes);
+      frames.push({ stream: this.#stream, data });
+      this.#leftBytes -= data.length;
+      at += data.length;
     }
+    this.#rest = bytes.subarray(at);
+    return frames;
   }
+}
+
+/** The pieces of a whole stream; see {@link FrameSplitter}. */
+export async function* framesOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<Frame> {
+  const splitter = new FrameSplitter();
+  for await (const chunk of chunks) yield* splitter.push(chunk);
 }

@@ -1,0 +1,114 @@
+import type { TaskCommand } from "../../../ops/tasks/exec.ts";
+import { BeltError, isBeltError } from "../../../util/errors.ts";
+import { parseDuration } from "../../arguments/units.ts";
+import { firstArgument } from "../../arguments/values.ts";
+import type { Call, CliCommand, OptionSpec } from "../../command.ts";
+import type { CliContext } from "../../context.ts";
+import { exitCodes } from "../../exit-code.ts";
+import { stoppable } from "../../host/stoppable.ts";
+import { notesTo, openCluster } from "../../open-cluster.ts";
+import { renderError } from "../../render/error.ts";
+import { writeAll } from "../../render/machine-output.ts";
+
+const commandOptions: readonly OptionSpec[] = [
+  {
+    flags: "-e, --env <key=value>",
+    summary: "Set a variable; a name alone takes its value from here (repeatable)",
+    repeatable: true,
+  },
+  { flags: "-u, --user <user>", summary: "Run as this user, or USER:GROUP" },
+  { flags: "-w, --workdir <folder>", summary: "Run in this folder" },
+];
+
+/** Runs a command in a running task. */
+export const exec: CliCommand = {
+  usage: "<task> [-- CMD...]",
+  details:
+    "A task is SERVICE.SLOT, SERVICE.NODE, the start of its id, or SERVICE if only one of its tasks runs. The command, sh by default, reads standard input, and has a terminal if input and output are one. No shell reads its arguments. If belt is interrupted, the command is ended too. The exit code is the command's; 255 if its node cannot be reached.",
+  options: [...commandOptions, { flags: "-T, --no-tty", summary: "Give the command no terminal" }],
+  examples: [
+    ["belt exec web.2", "A shell in the second replica"],
+    ["belt exec agent.node3 -- ls -l /data", "A command in the task on node3"],
+    ["belt exec db -- psql -U app < dump.sql", "Standard input goes to the command"],
+  ],
+  json: "none",
+  rest: "after-dashes",
+  run: async (call, context) => {
+    const { io } = context;
+    const command = commandOf(call, context);
+    const argv = command.argv.length > 0 ? command.argv : ["sh"];
+    const terminal = io.terminal.stdin && io.terminal.stdout && !call.flag("--no-tty") ? io.streams : undefined;
+    await using cluster = await openCluster(context);
+    return await attached(context, (output, signal) =>
+      cluster.tasks.exec(firstArgument(call), { ...command, ...output, argv, stdin: io.stdin, terminal }, signal),
+    );
+  },
+};
+
+/** Runs a command in a new task. */
+export const run: CliCommand = {
+  usage: "<service> [-- CMD...]",
+  details:
+    "Starts one task with the service's image, environment, secrets, configs, mounts, constraints and networks, and without its ports, network aliases, health check and labels. The command replaces the service's, after the entrypoint, and has no input. The task is removed afterwards, also if belt is interrupted. The exit code is the command's.",
+  options: [
+    ...commandOptions,
+    { flags: "--entrypoint <program>", summary: "Run this program in place of the entrypoint" },
+    { flags: "--timeout <duration>", summary: "How long the task may take to start (default: 5m)" },
+  ],
+  examples: [["belt run shop_web -- ./manage.py migrate", "A migration, with the service's secrets and networks"]],
+  json: "none",
+  rest: "after-dashes",
+  run: async (call, context) => {
+    const timeout = call.text("--timeout");
+    const options = {
+      ...commandOf(call, context),
+      entrypoint: call.text("--entrypoint"),
+      startTimeoutMs: timeout === undefined ? undefined : parseDuration(timeout, "--timeout"),
+    };
+    await using cluster = await openCluster(context, notesTo(context));
+    context.endHeartbeat?.(); // the wait for the task reports by itself
+    return await attached(context, (output, signal) =>
+      cluster.tasks.run(firstArgument(call), { ...options, ...output }, signal),
+    );
+  },
+};
+
+function commandOf(call: Call, { io }: CliContext): TaskCommand {
+  const [, ...words] = call.args;
+  if (call.rest && words.length > 0)
+    throw new BeltError("usage.invalid", `only one name comes before --, and ${words[0]} is a second`, {
+      hint: "Put the whole command after --.",
+    });
+  const variables = call.list("--env").map((entry) => {
+    const [, key = "", value = io.env[key]] = /^([^=]*)(?:=(.*))?$/s.exec(entry) ?? [];
+    if (key !== "" && value !== undefined) return [key, value] as const;
+    const what = key === "" ? "a variable needs a name" : `${key} is not set here`;
+    throw new BeltError("usage.invalid", `--env: ${what}`, { hint: "Write it as --env NAME=value." });
+  });
+  const env = Object.fromEntries(variables);
+  return { argv: call.rest ?? words, env, user: call.text("--user"), workdir: call.text("--workdir") };
+}
+
+/** Gives a command belt's own outputs, and ends as `belt ssh` does: quietly on Ctrl-C or a closed output, with 255 without a connection. */
+function attached(
+  outer: CliContext,
+  work: (output: Omit<TaskCommand, "argv">, signal: AbortSignal) => Promise<number>,
+): Promise<number> {
+  return stoppable(outer, async (context) => {
+    const { io } = context;
+    const signal = AbortSignal.any([context.signal, io.outputClosed]);
+    const to = (stream: NodeJS.WritableStream) => (chunk: Buffer) =>
+      io.outputClosed.aborted ? undefined : writeAll(stream, chunk, signal);
+    const output = { onStart: () => context.endHeartbeat?.(), onStdout: to(io.stdout), onStderr: to(io.stderr) };
+    try {
+      return await work(output, signal);
+    } catch (error) {
+      if (context.signal.aborted) throw context.signal.reason;
+      if (io.outputClosed.aborted) return exitCodes.done;
+      if (!isBeltError(error) || !(error.code.startsWith("ssh.") || error.code === "engine.unreachable")) throw error;
+      const { debug, cluster } = context.globals;
+      io.stderr.write(renderError(error, { paint: context.paint.stderr, debug, cluster }));
+      return exitCodes.connection;
+    }
+  });
+}

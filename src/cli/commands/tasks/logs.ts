@@ -1,0 +1,88 @@
+import type { LogLine } from "../../../ops/tasks/log-lines.ts";
+import type { TaskLogOptions } from "../../../ops/tasks/logs.ts";
+import { BeltError } from "../../../util/errors.ts";
+import { parseDurationMs } from "../../../util/text/durations.ts";
+import { visible, visibleLine } from "../../../util/text/visible.ts";
+import type { CliCommand } from "../../command.ts";
+import { exitCodes } from "../../exit-code.ts";
+import { stoppable } from "../../host/stoppable.ts";
+import { openCluster, quiet } from "../../open-cluster.ts";
+import { say } from "../../output.ts";
+import { prefixLines, writeAll } from "../../render/machine-output.ts";
+
+/** Prints the logs of tasks. */
+export const logs: CliCommand = {
+  usage: "<name...>",
+  details:
+    'Names are those of belt ps. The lines of all tasks, also of ended ones, are merged by time and go to standard output, each after its task and node. A node that does not answer is named on standard error, and the exit code is 3. With --json, each line is an object with "event": "log", time, taskId, task, node, stream and text.',
+  options: [
+    { flags: "-f, --follow", summary: "Go on with new lines and new tasks, until interrupted" },
+    { flags: "-n, --tail <lines>", summary: "Begin with the last lines of each task" },
+    { flags: "--since <time>", summary: "Begin at a time (2026-12-17T06:00Z), or so long ago (10m)" },
+    { flags: "-t, --timestamps", summary: "Show the time of each line, in UTC" },
+  ],
+  examples: [
+    ["belt logs web", "All tasks of a service"],
+    ["belt logs shop -f --tail 10", "Follow a stack"],
+    ["belt logs web.2 --since 1h", "The last hour of one slot"],
+  ],
+  json: "lines",
+  changes: () => false,
+  run: async (call, outer) => {
+    const { io, globals } = outer;
+    const [tail, sinceMs] = [parseTail(call.text("--tail")), parseSince(call.text("--since"), io.clock.now())];
+    await using cluster = await openCluster(outer, quiet);
+    let width = 0;
+    let code: number = exitCodes.done;
+    const sourceOf = ({ task, node }: Pick<LogLine, "task" | "node">): string => {
+      const source = task.endsWith(`.${node}`) ? task : `${task}@${node}`;
+      width = Math.max(width, source.length);
+      return visibleLine(source);
+    };
+    const showsTime = call.flag("--timestamps");
+    const format = (line: LogLine): string =>
+      globals.json
+        ? `${visible(JSON.stringify({ version: 1, event: "log", ...line }))}\n`
+        : prefixLines(sourceOf(line), [showsTime ? `${line.time} ${line.text}` : line.text], width);
+    const options: TaskLogOptions = {
+      follow: call.flag("--follow"),
+      tail,
+      sinceMs,
+      onStart: (tasks) => {
+        outer.endHeartbeat?.();
+        for (const task of tasks) sourceOf(task);
+      },
+      onFailure: ({ node, message }) => {
+        code = exitCodes.partial;
+        say(outer, visibleLine(`belt: lines are missing from ${node}: ${message}`));
+      },
+    };
+    return await stoppable(outer, async (context) => {
+      const signal = AbortSignal.any([context.signal, io.outputClosed]);
+      try {
+        for await (const lines of cluster.tasks.logs(call.args, options, signal))
+          await writeAll(io.stdout, lines.map(format).join(""), signal);
+      } catch (error) {
+        if (!io.outputClosed.aborted) throw error;
+      }
+      return code;
+    });
+  },
+};
+
+function parseTail(text: string | undefined): number | undefined {
+  if (text === undefined || text === "all") return undefined;
+  if (/^\d{1,15}$/.test(text)) return Number(text);
+  throw new BeltError("usage.invalid", `--tail: "${text}" is not a number of lines`, {
+    hint: "For example: --tail 100",
+  });
+}
+
+function parseSince(text: string | undefined, nowMs: number): number | undefined {
+  if (text === undefined) return undefined;
+  const ms = /^\d{4}-\d\d-\d\d/.test(text) ? Date.parse(text) : nowMs - (parseDurationMs(text) ?? Number.NaN);
+  if (!Number.isNaN(ms)) return ms;
+  throw new BeltError("usage.invalid", `--since: "${text}" is neither a time nor a duration`, {
+    hint: "Write it as 10m, 2d or 2026-12-17T06:00Z.",
+  });
+}

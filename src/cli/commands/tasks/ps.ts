@@ -1,0 +1,71 @@
+import { bytesText } from "../../../util/text/bytes-text.ts";
+import { visibleLine } from "../../../util/text/visible.ts";
+import type { CliCommand } from "../../command.ts";
+import { exitCodes } from "../../exit-code.ts";
+import { openCluster, quiet } from "../../open-cluster.ts";
+import { printJson, printTable, say } from "../../output.ts";
+
+/** Lists tasks. */
+export const ps: CliCommand = {
+  usage: "[name...]",
+  details:
+    "A name is a service, a stack or a task: SERVICE.SLOT, SERVICE.NODE or the start of its id. Without a name, all services are listed. A task that waits or has failed comes with the reason. Of the ended tasks, only the last one of a slot is shown, while nothing runs in its place or for a minute.",
+  options: [{ flags: "-a, --all", summary: "Show all ended tasks that the swarm remembers" }],
+  examples: [
+    ["belt ps", "The tasks of all services"],
+    ["belt ps shop --all", "Those of a stack, with their history"],
+  ],
+  json: "document",
+  run: async (call, context) => {
+    await using cluster = await openCluster(context, quiet);
+    const tasks = await cluster.tasks.list(call.args, { all: call.flag("--all") }, context.signal);
+    if (context.globals.json) return printJson(context, { cluster: cluster.name, tasks });
+    if (tasks.length === 0) return say(context, "There are no tasks.");
+    const hasReasons = tasks.some(({ reason }) => reason !== null);
+    const rows = tasks.map(({ name, id, node, state, desiredState, updatedAt, image, reason }) => [
+      name,
+      id.slice(0, 12),
+      node ?? "-",
+      state === "running" && desiredState !== "running" ? "stopping" : state,
+      ageText(context.io.clock.now() - Date.parse(updatedAt)),
+      image.replace(/@.*/, ""),
+      reason ?? "",
+    ]);
+    printTable(context, ["TASK", "ID", "NODE", "STATE", "FOR", "IMAGE", ...(hasReasons ? ["WHY"] : [])], rows);
+  },
+};
+
+function ageText(ms: number): string {
+  const units = Object.entries({ d: 86_400_000, h: 3_600_000, m: 60_000 });
+  const [unit, unitMs] = units.find(([, one]) => ms >= 2 * one) ?? ["s", 1000];
+  return `${Math.max(0, Math.floor(ms / unitMs))}${unit}`;
+}
+
+/** Shows what tasks use. */
+export const stats: CliCommand = {
+  usage: "[name...]",
+  details:
+    "Measures the running tasks for a second, each on its own node. Names are those of belt ps. 100% is one processor; network and disk are totals since the task started. A node that does not answer is named, and the exit code is 3.",
+  examples: [["belt stats web", "The tasks of one service"]],
+  json: "document",
+  run: async (call, context) => {
+    await using cluster = await openCluster(context, quiet);
+    const { tasks, failures } = await cluster.tasks.stats(call.args, context.signal);
+    const pair = (first: number, second: number): string => `${bytesText(first)} / ${bytesText(second)}`;
+    const rows = tasks.map((task) => [
+      task.name,
+      task.node,
+      `${task.cpuPercent.toFixed(1)}%`,
+      pair(task.memoryBytes, task.memoryLimitBytes),
+      pair(task.receivedBytes, task.sentBytes),
+      pair(task.readBytes, task.writtenBytes),
+      String(task.processes),
+    ]);
+    if (context.globals.json) printJson(context, { cluster: cluster.name, tasks, failures });
+    else if (rows.length > 0)
+      printTable(context, ["TASK", "NODE", "CPU", "MEMORY / LIMIT", "NET IN / OUT", "READ / WRITTEN", "PIDS"], rows);
+    else if (failures.length === 0) say(context, "No task is running.");
+    for (const { node, message } of failures) say(context, visibleLine(`belt: no figures from ${node}: ${message}`));
+    return failures.length > 0 ? exitCodes.partial : exitCodes.done;
+  },
+};

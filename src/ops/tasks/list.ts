@@ -1,0 +1,78 @@
+import type { EngineContext } from "../../core/context.ts";
+import type { SwarmSession } from "../../core/observe/manager-session.ts";
+import { mapBounded } from "../../util/async/concurrency.ts";
+import { explainTask } from "./explain.ts";
+import { postMortem } from "./post-mortem.ts";
+import { hasEnded, type NamedTask, selectTasks } from "./select.ts";
+
+/** One task of a service. */
+export interface Task {
+  readonly id: string;
+  /** `SERVICE.SLOT`, or `SERVICE.NODE` if it has no slot. The tasks that replace it have the same name. */
+  readonly name: string;
+  readonly service: string;
+  /** The name of its machine, or the hostname of a node that is none of the cluster's; `null` while it has no node. */
+  readonly node: string | null;
+  /** Docker's word, such as `pending`, `running` or `failed`. */
+  readonly state: string;
+  readonly desiredState: string;
+  /** Why it waits or has failed, as a sentence; `null` if nothing is wrong. */
+  readonly reason: string | null;
+  readonly image: string;
+  /** `null` until its node has created the container. */
+  readonly containerId: string | null;
+  /** When it last changed, by the leader's clock, in ISO 8601. */
+  readonly updatedAt: string;
+}
+
+/** How long a failure is shown beside the task that runs in its place, in milliseconds: a crash loop runs now and then. */
+const recentMs = 60_000;
+
+/** How many containers are inspected at a time. */
+const mostAtOnce = 32;
+
+/** The tasks that the names mean, each with its reason. Only nodes that know more than the managers are asked. */
+export async function explainedTasks(
+  context: EngineContext,
+  swarm: SwarmSession,
+  { names, all }: { readonly names: readonly string[]; readonly all: boolean },
+  signal: AbortSignal,
+): Promise<readonly Task[]> {
+  const { observed } = swarm;
+  const selected = await selectTasks(swarm, names, signal);
+  const isById = (task: NamedTask): boolean => names.some((name) => name.length >= 4 && task.id.startsWith(name));
+  const current = new Set(currentTasks(selected, context.deps.clock.now()));
+  const tasks = selected.filter((task) => all || current.has(task) || isById(task));
+  const unclear = tasks.filter(({ error, node }) => /exit \(137\)|unhealthy/.test(error) && node?.status === "ready");
+  const facts = await mapBounded(unclear, mostAtOnce, (task) =>
+    postMortem(context, { task, observed, lines: 0 }, signal),
+  );
+  signal.throwIfAborted();
+  return tasks.map((task) => {
+    const asked = facts[unclear.indexOf(task)];
+    const container = asked?.status === "fulfilled" ? asked.value : undefined;
+    return {
+      id: task.id,
+      name: task.name,
+      service: task.service.name,
+      node: task.nodeName || null,
+      state: task.state,
+      desiredState: task.desiredState,
+      reason: explainTask(task, { service: task.service, nodes: observed.nodes, container }) || null,
+      image: task.image,
+      containerId: task.containerId || null,
+      updatedAt: new Date(task.updatedMs).toISOString(),
+    };
+  });
+}
+
+/** The tasks that have not ended, and for each name the last one that ended by itself, unless another has long taken over. */
+export function currentTasks(oldestFirst: readonly NamedTask[], nowMs: number): readonly NamedTask[] {
+  return [...Map.groupBy(oldestFirst, ({ name }) => name).values()].flatMap((tasks) => {
+    const last = tasks.findLast(hasEnded);
+    const isReplaced = tasks.some(({ state }) => state === "running");
+    const tells = last && ["failed", "rejected", "complete"].includes(last.state);
+    const isShown = tells && (!isReplaced || nowMs - last.updatedMs < recentMs);
+    return tasks.filter((task) => !hasEnded(task) || (isShown && task === last));
+  });
+}

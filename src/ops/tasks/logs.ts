@@ -1,0 +1,226 @@
+import type { LiveCluster } from "../../core/context.ts";
+import { openSwarm, type SwarmSession } from "../../core/observe/manager-session.ts";
+import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
+import { withDeadline } from "../../util/async/deadline.ts";
+import { IdleDeadline } from "../../util/async/idle-deadline.ts";
+import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
+import { justAfter, type LogLine, LogParser } from "./log-lines.ts";
+import { Merge, type MergeSource } from "./merge.ts";
+import { containerPath, hasEnded, machineOfTask, type NamedTask, selectTasks } from "./select.ts";
+import type { NodeFailure } from "./stats.ts";
+import { StreamPool } from "./stream-pool.ts";
+
+/** Which lines of logs to read. */
+export interface TaskLogOptions {
+  /** Whether to go on with new lines and new tasks, until the signal aborts or all that was named is removed. */
+  readonly follow?: boolean;
+  /** How many of each task's last lines to begin with; all by default. */
+  readonly tail?: number | undefined;
+  /** The earliest time, in milliseconds since the epoch. */
+  readonly sinceMs?: number | undefined;
+  /** Called with the tasks that have logs, before the first line. */
+  readonly onStart?: (tasks: readonly Pick<LogLine, "task" | "node">[]) => void;
+  /** Called once for a node whose lines are missing, and again only if it has answered in between. The other nodes go on. */
+  readonly onFailure?: (failure: NodeFailure) => void;
+}
+
+/** How long a node may take to begin its reply, and to go on with a log that is not followed. */
+const openMs = 2.5 * readingDeadlineMs;
+const idleMs = 60_000;
+
+/** After how long a silence a followed log counts as read up to the present. */
+const caughtUpMs = 1000;
+
+/** How often a manager is asked for new tasks, and how long to wait for a node that has failed. */
+const pollMs = 1000;
+const retryMs = 5000;
+
+/** How far the log of one task was read. */
+interface Cursor {
+  readonly tail: number | undefined;
+  lastTime?: string | undefined;
+  /** When to read on, by the monotonic clock; never while it is being read, or is complete. */
+  dueMs: number;
+}
+
+/**
+ * The logs of the tasks that the names mean, each from its own node, merged by time. Followed logs are merged until they reach the
+ * present; from then on, lines pass as they arrive.
+ */
+export async function* taskLogs(
+  context: LiveCluster,
+  swarm: SwarmSession,
+  options: TaskLogOptions & { readonly names: readonly string[] },
+  outer: AbortSignal,
+): AsyncGenerator<readonly LogLine[]> {
+  const { names, tail, follow, sinceMs } = options;
+  if (tail !== undefined && !(Number.isSafeInteger(tail) && tail >= 0))
+    throw new BeltError("usage.invalid", `the number of lines must be a whole number, not ${tail}`);
+  if (sinceMs !== undefined && !Number.isFinite(sinceMs)) throw new BeltError("usage.invalid", `${sinceMs} is no time`);
+  const tasks = (await selectTasks(swarm, names, outer)).filter(hasLog);
+  const ended = new AbortController();
+  const signal = AbortSignal.any([outer, ended.signal]);
+  await using pool = new StreamPool(context, signal);
+  const reader = new LogReader(context, { pool, options, signal });
+  try {
+    options.onStart?.(tasks.map(({ name, nodeName }) => ({ task: name, node: nodeName })));
+    reader.read(tasks, true);
+    if (follow) {
+      const more = reader.merge.add(false);
+      watchTasks(context, { swarm, names, reader }, signal).then(more.end, (error) => ended.abort(error));
+    }
+    yield* reader.merge.read(signal);
+  } finally {
+    ended.abort();
+  }
+}
+
+function hasLog({ containerId }: NamedTask): boolean {
+  return containerId !== "";
+}
+
+/** Hands new tasks to the reader until nothing that was named exists. The open logs go on while no manager answers. */
+async function watchTasks(
+  context: LiveCluster,
+  { swarm: first, names, reader }: { swarm: SwarmSession; names: readonly string[]; reader: LogReader },
+  signal: AbortSignal,
+): Promise<void> {
+  const { clock } = context.deps;
+  const late = { ms: openMs, what: "the manager did not answer" };
+  let swarm: SwarmSession | undefined = first;
+  const list = async (session: SwarmSession, inner: AbortSignal): Promise<readonly NamedTask[] | undefined> => {
+    const each = (names.length === 0 ? [[]] : names.map((name) => [name])).map((some) =>
+      selectTasks(session, some, inner).catch((error: unknown) => {
+        // A slot or a node may get a task again; a service that is gone has left its name too.
+        if (!isBeltError(error, "usage.no-such-task")) throw error;
+        const [service, place] = some[0]?.split(".") ?? [];
+        if (service === undefined || place === undefined) return undefined;
+        return selectTasks(session, [service], inner).then(
+          () => [],
+          () => undefined,
+        );
+      }),
+    );
+    const found = (await Promise.all(each)).filter((tasks) => tasks !== undefined);
+    return found.length === 0 ? undefined : found.flat().filter(hasLog);
+  };
+  for (let observedMs = clock.elapsed(); ; ) {
+    await clock.sleep(pollMs, signal);
+    try {
+      if (!swarm) [swarm, observedMs] = [await openSwarm(context, signal), clock.elapsed()];
+      const session: SwarmSession = swarm;
+      const tasks = await withDeadline(late, clock, signal, (inner) => list(session, inner));
+      if (!tasks) return;
+      reader.answered("the managers");
+      // Observing asks the providers too, so it is repeated only for a node that was unknown or down.
+      const isStale = ({ node, desiredState }: NamedTask) => desiredState === "running" && node?.status !== "ready";
+      const wantsLook = tasks.some(isStale) && clock.elapsed() - observedMs > retryMs;
+      if (wantsLook) swarm = undefined;
+      reader.read(
+        tasks.filter((task) => !isStale(task)),
+        false,
+      );
+    } catch (error) {
+      signal.throwIfAborted();
+      // One manager may just have gone, or a service between two calls.
+      if (!swarm) {
+        reader.failed("the managers", error);
+        await clock.sleep(retryMs, signal);
+      }
+      swarm = undefined;
+    }
+  }
+}
+
+/** Reads the logs of tasks into one merge, each line once. */
+class LogReader {
+  readonly merge = new Merge<LogLine>();
+  readonly #context: Pick<LiveCluster, "deps">;
+  readonly #pool: StreamPool;
+  readonly #options: TaskLogOptions;
+  readonly #signal: AbortSignal;
+  readonly #cursors = new Map<string, Cursor>();
+  readonly #failing = new Set<string>();
+
+  constructor(
+    context: Pick<LiveCluster, "deps">,
+    { pool, options, signal }: { pool: StreamPool; options: TaskLogOptions; signal: AbortSignal },
+  ) {
+    this.#context = context;
+    this.#pool = pool;
+    this.#options = options;
+    this.#signal = signal;
+  }
+
+  /** Starts on the tasks that have more to read. Those that appear later are read from their first line, and hold up no others. */
+  read(tasks: readonly NamedTask[], isFirst: boolean): void {
+    const { clock } = this.#context.deps;
+    for (const task of tasks) {
+      const cursor = this.#cursors.get(task.id) ?? { tail: isFirst ? this.#options.tail : undefined, dueMs: 0 };
+      this.#cursors.set(task.id, cursor);
+      if (cursor.dueMs > clock.elapsed()) continue;
+      cursor.dueMs = Number.POSITIVE_INFINITY;
+      const source = this.merge.add(isFirst);
+      const done = (): void => {
+        // The log of a container that has not started ends at once.
+        if (task.state !== "running" && !hasEnded(task)) cursor.dueMs = 0;
+      };
+      const failed = (error: unknown): void => {
+        if (this.#signal.aborted || isBeltError(error, "engine.missing")) return; // old containers are removed
+        if (!isBeltError(error, "engine.refused")) cursor.dueMs = clock.elapsed() + retryMs;
+        this.failed(task.nodeName, error);
+      };
+      this.#readOne(task, cursor, source).then(done, failed).finally(source.end);
+    }
+  }
+
+  failed(node: string, error: unknown): void {
+    if (!this.#failing.has(node)) this.#options.onFailure?.({ node, message: messageOf(error) });
+    this.#failing.add(node);
+  }
+
+  answered(node: string): void {
+    if (this.#options.follow) this.#failing.delete(node);
+  }
+
+  async #readOne(task: NamedTask, cursor: Cursor, source: MergeSource<LogLine>): Promise<void> {
+    const { clock } = this.#context.deps;
+    const follows = this.#options.follow === true && !hasEnded(task);
+    using place = await this.#pool.take(machineOfTask(task));
+    using idle = new IdleDeadline({ ms: idleMs, what: `${task.nodeName} sent nothing` }, clock, this.#signal);
+    const call = { method: "GET", path: `${containerPath(task)}/logs?${this.#query(cursor, follows)}` } as const;
+    const late = { ms: openMs, what: `${task.nodeName} did not answer` };
+    const { body, headers } = await withDeadline(late, clock, idle.signal, (inner) => place.calls.open(call, inner));
+    this.answered(task.nodeName);
+    // The node's own time, because its clock may differ from ours.
+    const present = new Date(Date.parse(headers.date ?? "") || 0).toISOString().slice(0, 19);
+    using quiet = new IdleDeadline({ ms: caughtUpMs, what: "no line came" }, clock, idle.signal);
+    if (follows) quiet.signal.addEventListener("abort", source.release);
+    const counted = follows ? quiet : idle;
+    const parser = new LogParser(task);
+    const pass = async (lines: readonly LogLine[]): Promise<void> => {
+      counted.pause();
+      await source.push(lines);
+      counted.restart();
+      cursor.lastTime = lines.at(-1)?.time ?? cursor.lastTime;
+      if (follows && (cursor.lastTime ?? "") >= present) source.release();
+    };
+    (follows ? idle : quiet).pause();
+    try {
+      for await (const chunk of body) await pass(parser.push(chunk));
+    } catch (cause) {
+      idle.signal.throwIfAborted();
+      throw new BeltError("engine.unreachable", `the connection to ${task.nodeName} broke`, { cause });
+    }
+    await pass(parser.flush());
+  }
+
+  #query({ lastTime, tail }: Cursor, follows: boolean): URLSearchParams {
+    const { sinceMs } = this.#options;
+    const query = new URLSearchParams({ stdout: "1", stderr: "1", timestamps: "1", follow: follows ? "1" : "0" });
+    if (sinceMs !== undefined) query.set("since", (Math.max(0, sinceMs) / 1000).toFixed(3));
+    if (lastTime !== undefined) query.set("since", justAfter(lastTime));
+    else if (tail !== undefined) query.set("tail", String(tail));
+    return query;
+  }
+}

@@ -1,0 +1,69 @@
+import { z } from "zod";
+import type { RawObject } from "../../swarm/engine.ts";
+import { dataLabel, moveLabel } from "../../swarm/tasks/moving.ts";
+import { ownSpec } from "../../swarm/tasks/temporary-spec.ts";
+import { envList, type TaskCommand } from "./exec.ts";
+
+/** The label of a service that `run` made. Its value says who waits for it. */
+export const runLabel = "belt.run";
+
+/** What differs from the service in a task that runs once. */
+export interface RunOverrides extends Pick<TaskCommand, "argv" | "env" | "user" | "workdir"> {
+  /** The program in place of the service's entrypoint, which otherwise gets `argv` as its arguments. */
+  readonly entrypoint?: string | undefined;
+}
+
+const raw = z.record(z.string(), z.unknown());
+const networks = z.array(raw).nullish();
+const specSchema = z.object({
+  Labels: raw.nullish(),
+  Networks: networks, // where clients before API 1.25 put them
+  TaskTemplate: z.looseObject({
+    ContainerSpec: z.looseObject({ Image: z.string(), Env: z.array(z.string()).nullish(), Labels: raw.nullish() }),
+    Networks: networks,
+  }),
+});
+
+/**
+ * The spec of a service with one task that is like those of another service, and that nothing takes for one of them: it has no ports,
+ * aliases or labels of theirs. Pure.
+ *
+ * It is no job, because the managers start a failed job again when they elect a leader.
+ */
+export function runSpec(
+  service: RawObject,
+  { name, owner }: { readonly name: string; readonly owner: string },
+  { argv, env = {}, user, workdir, entrypoint }: RunOverrides,
+): RawObject & { readonly TaskTemplate: { readonly ContainerSpec: { readonly Image: string } } } {
+  const { Labels, Networks, TaskTemplate: template } = specSchema.parse(ownSpec(service));
+  const container = template.ContainerSpec;
+  const data = Labels?.[dataLabel] ?? container.Labels?.[dataLabel];
+  const inherited = (container.Env ?? []).filter((entry) => !Object.hasOwn(env, entry.split("=", 1)[0] ?? ""));
+  const ContainerSpec = {
+    ...container,
+    ...(entrypoint !== undefined && { Command: [entrypoint] }),
+    ...((argv.length > 0 || entrypoint !== undefined) && { Args: argv }),
+    ...(user !== undefined && { User: user }),
+    ...(workdir !== undefined && { Dir: workdir }),
+    Env: [...inherited, ...envList(env)],
+    Labels: {},
+    Healthcheck: { Test: ["NONE"] },
+    TTY: false,
+    OpenStdin: false,
+  };
+  const TaskTemplate = {
+    ...template,
+    ContainerSpec,
+    Networks: (template.Networks ?? Networks ?? []).map(({ Aliases: _, ...attachment }) => attachment),
+    RestartPolicy: { Condition: "none" },
+    // The output comes from the log, and this driver keeps bytes as they are.
+    LogDriver: { Name: "local", Options: { "max-size": "1g", "max-file": "2", compress: "false" } },
+  };
+  return {
+    Name: name,
+    Labels: { [runLabel]: owner, [moveLabel]: "stop-first", ...(data !== undefined && { [dataLabel]: data }) },
+    TaskTemplate,
+    Mode: { Replicated: { Replicas: 1 } },
+    EndpointSpec: { Mode: "dnsrr" },
+  };
+}

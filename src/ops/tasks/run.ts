@@ -1,0 +1,177 @@
+import { z } from "zod";
+import { emit, type LiveCluster, reach } from "../../core/context.ts";
+import { openSwarm, type SwarmSession } from "../../core/observe/manager-session.ts";
+import type { EngineCalls } from "../../swarm/api/calls.ts";
+import { listTasks, type TaskDetails } from "../../swarm/api/task-details.ts";
+import type { SwarmService } from "../../swarm/engine.ts";
+import { withDeadline } from "../../util/async/deadline.ts";
+import { waitFor } from "../../util/async/wait.ts";
+import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
+import { bootId, processStartTime } from "../../util/process/liveness.ts";
+import { randomHex } from "../../util/random.ts";
+import { parseJson } from "../../util/text/json.ts";
+import { registryAuthFor } from "../images/login.ts";
+import { relay, type TaskCommand, untilAborted } from "./exec.ts";
+import { explainTask } from "./explain.ts";
+import { type RunOverrides, runLabel, runSpec } from "./run-spec.ts";
+import { containerPath, hasEnded, labelledServices, machineOfTask, nameTasks, noSuchName } from "./select.ts";
+
+/** A task that runs once. With an empty `argv`, it runs the service's own command. */
+export interface TaskRunOptions extends TaskCommand, RunOverrides {
+  /** How long the task may take to find a node, get its image and start, in milliseconds; 5 minutes by default. */
+  readonly startTimeoutMs?: number | undefined;
+}
+
+/** The process that waits for a run. */
+const ownerSchema = z.object({
+  host: z.string(),
+  boot: z.string(),
+  pid: z.number(),
+  startTime: z.string(),
+  startTimeoutMs: z.number(),
+});
+type Owner = z.output<typeof ownerSchema>;
+
+/** How long an owner on another host has to read the output of a task that has ended. */
+const abandonedMs = 600_000;
+const answerMs = 30_000;
+
+const containerSchema = z.object({
+  State: z.object({ Running: z.boolean(), ExitCode: z.number(), OOMKilled: z.boolean().nullish() }),
+});
+
+/** Runs one task like those of a service, in a service of its own that is removed afterwards; resolves with the exit code. */
+export async function runTask(
+  context: LiveCluster,
+  swarm: SwarmSession,
+  options: TaskRunOptions & { readonly service: string },
+  signal: AbortSignal,
+): Promise<number> {
+  const { engine, calls } = swarm.manager;
+  const { hostname: host, pid } = context.deps;
+  const { startTimeoutMs = 300_000 } = options;
+  const services = await engine.services.list(signal);
+  const service = services.find(({ name }) => name === options.service);
+  const specs = service && (await engine.services.specs(service.id, signal));
+  const names = services.map(({ name }) => name);
+  if (!service || !specs) throw noSuchName(options.service, names, "service");
+  const owner = { host, boot: await bootId(), pid, startTime: (await processStartTime(pid)) ?? "", startTimeoutMs };
+  await clearLeftovers(context, calls, owner, signal);
+  const name = `belt-run-${service.name.slice(0, 40)}-${randomHex(4)}`;
+  const body = runSpec(specs.spec, { name, owner: JSON.stringify(owner) }, options);
+  const login = registryAuthFor(context.spec, body.TaskTemplate.ContainerSpec.Image);
+  const headers = login ? { "X-Registry-Auth": login.reveal() } : {};
+  signal.throwIfAborted();
+  // An abort must not cut these calls short: the service could appear after its removal.
+  const steady = new AbortController().signal;
+  let stopped: (() => Promise<unknown>) | undefined;
+  try {
+    const call = { method: "POST", path: "/services/create", body, headers } as const;
+    const { ID: id } = await calls.send(call, z.object({ ID: z.string() }), steady);
+    const own = { ...service, id };
+    const started = await startedTask(context, swarm, { service: own, startTimeoutMs }, signal);
+    const isKnown = swarm.observed.nodes.some((node) => node.id === started.nodeId && node.status === "ready");
+    const [task] = nameTasks([started], [own], (isKnown ? swarm : await openSwarm(context, signal)).observed);
+    if (!task) throw new BeltError("internal", `${name} has a task of another service`);
+    const node = await reach(context, machineOfTask(task), signal);
+    const at = containerPath(task);
+    const ended = (inner: AbortSignal) =>
+      waitFor(
+        context.deps,
+        { ms: answerMs, what: `the task on ${task.nodeName} did not end` },
+        inner,
+        async (check) => {
+          const { State } = await node.calls.get(`${at}/json`, containerSchema, check);
+          return !State.Running && State;
+        },
+      );
+    stopped = () => ended(steady);
+    const late = { ms: answerMs, what: `${task.nodeName} did not send the output` };
+    const log = await withDeadline(late, context.deps.clock, signal, (inner) =>
+      node.calls.open({ method: "GET", path: `${at}/logs?stdout=1&stderr=1&follow=1` }, inner),
+    );
+    options.onStart?.();
+    const cause = await untilAborted(relay(log.body, false, options), signal).finally(() => log.body.destroy());
+    signal.throwIfAborted();
+    if (cause) throw new BeltError("task.failed", `the connection to ${task.nodeName} broke during the run`, { cause });
+    const { ExitCode, OOMKilled } = await ended(signal);
+    stopped = undefined;
+    if (OOMKilled) emit(context, { event: "note", message: "The task ran out of memory." });
+    return ExitCode;
+  } finally {
+    await removeRun(context, calls, name, steady);
+    await stopped?.().catch(() => {}); // its container may be gone, or its node
+  }
+}
+
+/** Waits until the task's command has started. @throws BeltError `task.failed`, `timeout` */
+async function startedTask(
+  { deps }: Pick<LiveCluster, "deps">,
+  { manager, observed }: SwarmSession,
+  { service, startTimeoutMs }: { readonly service: SwarmService; readonly startTimeoutMs: number },
+  signal: AbortSignal,
+): Promise<TaskDetails> {
+  let why = "";
+  const what = (): string => `the task of ${service.name}${why && ` (${why})`} did not start`;
+  const wait = { ms: startTimeoutMs, everyMs: 200, what, retryIf: (one: unknown) => isBeltError(one) && one.retryable };
+  return await waitFor(deps, wait, signal, async (inner) => {
+    const [task] = await listTasks(manager.calls, { service: [service.id] }, inner);
+    if (!task) return undefined;
+    if (["running", "complete"].includes(task.state) || task.error.startsWith("task: non-zero exit")) return task;
+    why = explainTask(task, { service, nodes: observed.nodes }) || task.state;
+    if (!hasEnded(task)) return undefined;
+    throw new BeltError("task.failed", `the task of ${service.name} did not start: ${why}`, {
+      hint: "Correct that, then run the same command again.",
+    });
+  });
+}
+
+/** Removes a run's service, through another manager if the first has gone meanwhile. A failure is a note: the run's result counts. */
+async function removeRun(context: LiveCluster, calls: EngineCalls, name: string, signal: AbortSignal): Promise<void> {
+  await removeService(calls, name, signal)
+    .catch(async () => await removeService((await openSwarm(context, signal)).manager.calls, name, signal))
+    .catch((error: unknown) => {
+      const message = `The service ${name} is left (${messageOf(error)}). The next belt run removes it.`;
+      emit(context, { event: "note", message });
+    });
+}
+
+async function removeService(calls: EngineCalls, nameOrId: string, signal: AbortSignal): Promise<void> {
+  await calls.delete(`/services/${encodeURIComponent(nameOrId)}`, signal).catch(unlessMissing);
+}
+
+function unlessMissing(error: unknown): undefined {
+  if (!isBeltError(error, "engine.missing")) throw error;
+}
+
+/** Removes the services of runs that nobody waits for any more. */
+async function clearLeftovers(
+  context: Pick<LiveCluster, "deps">,
+  calls: EngineCalls,
+  self: Owner,
+  signal: AbortSignal,
+): Promise<void> {
+  for (const { id, name, value } of await labelledServices(calls, runLabel, signal)) {
+    const owner = ownerSchema.safeParse(parseJson(value)).data;
+    if (!owner) continue;
+    const isHere = owner.host === self.host && owner.boot === self.boot && self.boot !== "";
+    const tasks = isHere ? [] : await listTasks(calls, { service: [id] }, signal).catch(unlessMissing);
+    const isLeft = isHere
+      ? (await processStartTime(owner.pid)) !== owner.startTime
+      : isAbandoned(tasks ?? [], owner, context.deps.clock.now());
+    if (!isLeft) continue;
+    await removeService(calls, id, signal);
+    emit(context, { event: "note", message: `Removed ${name}, which a killed run had left.` });
+  }
+}
+
+/** Whether a run is over whose owner cannot be asked. One whose task still runs never is. Pure. */
+export function isAbandoned(
+  tasks: readonly Pick<TaskDetails, "state" | "updatedMs">[],
+  { startTimeoutMs }: Pick<Owner, "startTimeoutMs">,
+  nowMs: number,
+): boolean {
+  const isOver = (task: (typeof tasks)[number]): boolean =>
+    task.state !== "running" && nowMs - task.updatedMs > abandonedMs + (hasEnded(task) ? 0 : startTimeoutMs);
+  return tasks.length > 0 && tasks.every(isOver);
+}
