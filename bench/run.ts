@@ -1,4 +1,5 @@
 import { benchCommands } from "./commands.ts";
+import { benchExec } from "./exec.ts";
 import { benchFanOut } from "./fan-out.ts";
 import { benchHelp } from "./help.ts";
 import { benchHosts } from "./hosts.ts";
@@ -15,6 +16,7 @@ const benchmarks: Readonly<Record<string, () => AsyncIterable<Report>>> = {
   hosts: benchHosts,
   lost: benchLost,
   fanout: benchFanOut,
+  exec: benchExec,
   repair: benchRepair,
   idle: benchIdle,
 };

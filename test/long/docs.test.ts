@@ -40,6 +40,7 @@ const pages: readonly Page[] = [
   { file: "docs/cluster-files.md" },
   { file: "docs/docker.md", before: up },
   { file: "docs/ssh.md", before: up },
+  { file: "docs/tasks.md", before: [...up, ...runService] },
   { file: "docs/health.md", before: up },
   { file: "docs/plan.md", before: up },
   { file: "docs/nodes.md", before: up },

@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { link, mkdir, readdir, readFile, readlink, stat, symlink, writeFile } from "node:fs/promises";
 import path from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { quoteCommand } from "../../src/util/process/shell.ts";
 import { busyboxTar } from "../support/busybox-image.ts";
 import type { Outside } from "../support/outside.ts";
@@ -57,7 +57,7 @@ const create = (name, script, ...options) =>
   );
 const tasks = async (...words) => JSON.parse((await rig.belt("ps", "--json", ...words)).stdout).tasks;
 const running = (name, count) =>
-  expect.poll(async () => (await tasks(name)).filter(({ state }) => state === "running").length, patiently).toBe(count);
+  vi.waitUntil(async () => (await tasks(name)).filter(({ state }) => state === "running").length === count, patiently);
 const runs = async () =>
   (await manager.script("docker service ls -q --filter label=belt.run")).split("\n").slice(0, -1);
 
