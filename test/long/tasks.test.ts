@@ -145,7 +145,7 @@ it("belt cp copies files and folders both ways, and no link that leads out", asy
     "site/in shop_db:/one",
   ];
   expect(await shell(copies.map((words) => `belt cp ${words}`).join(" && "))).toEqual({ code: 0, output: "" });
-  const listed = await rig.belt("exec", "shop_db", "--", "ls", "/data/site/out", "/data/named/sub/twin", "/one");
+  const listed = await rig.belt("exec", "shop_db", "--", "stat", "/data/site/out", "/data/named/sub/twin", "/one");
   expect(listed.code).toBe(0);
 
   const back = await rig.belt("cp", "shop_db:/data/site", "back");
