@@ -7,6 +7,8 @@ import { visibleLine } from "../../util/text/visible.ts";
 /** What only the container's own engine knows. */
 export interface ContainerFacts {
   readonly isOutOfMemory?: boolean;
+  /** Whether it failed its health check often enough to be stopped. */
+  readonly isUnhealthy?: boolean;
   /** The last output of its health check. */
   readonly healthOutput?: string;
 }
@@ -25,6 +27,8 @@ export function explainTask(
 ): string {
   if (error.startsWith("no suitable node")) return visibleLine(`no node fits: ${whyNoNode(error, service, nodes)}`);
   if (error !== "") return visibleLine(whyFailed(error, image.replace(/@.*/, ""), container ?? {}));
+  // The managers hear of no error if a container exits with 0 when it is stopped for its health.
+  if (state === "complete" && container?.isUnhealthy) return visibleLine(whyUnhealthy(container));
   const isLost = state === "running" && nodes.find(({ id }) => id === nodeId)?.status === "down";
   return isLost ? "its node is down" : "";
 }
@@ -48,12 +52,11 @@ function whyNoNode(error: string, service: TaskSetting["service"], nodes: readon
     .replace("max replicas per node limit exceed", `the limit of ${maxPerNode} per node is reached`);
 }
 
-function whyFailed(error: string, image: string, { isOutOfMemory, healthOutput }: ContainerFacts): string {
-  if (isOutOfMemory) return "it ran out of memory, and was killed";
+function whyFailed(error: string, image: string, container: ContainerFacts): string {
+  if (container.isOutOfMemory) return "it ran out of memory, and was killed";
   if (/No such image|pull access denied|manifest unknown/i.test(error))
     return `no such image: ${image} is not on its node, and no registry gave it`;
-  if (/unhealthy container/.test(error))
-    return `its health check fails${healthOutput ? `: ${healthOutput.trim().slice(0, 200)}` : ""}`;
+  if (/unhealthy container/.test(error)) return whyUnhealthy(container);
   if (/port is already allocated|address already in use/.test(error))
     return `port ${/.*[\d\]]:(\d+)\b/.exec(error)?.[1] ?? "that it publishes"} is taken on its node`;
   const missing = /exec: "(.*?)": (?:executable file not found|stat .*no such file)/.exec(error)?.[1];
@@ -63,4 +66,9 @@ function whyFailed(error: string, image: string, { isOutOfMemory, healthOutput }
   const code = /^task: non-zero exit \((\d+)\)$/.exec(error)?.[1];
   if (code === "137") return "it was killed (exit code 137), perhaps for lack of memory";
   return code === undefined ? error : `it ended with exit code ${code}`;
+}
+
+function whyUnhealthy({ healthOutput = "" }: ContainerFacts): string {
+  const output = healthOutput.trim().slice(0, 200);
+  return `its health check fails${output && `: ${output}`}`;
 }

@@ -43,7 +43,7 @@ export async function explainedTasks(
   const isById = (task: NamedTask): boolean => names.some((name) => name.length >= 4 && task.id.startsWith(name));
   const current = new Set(currentTasks(selected, context.deps.clock.now()));
   const tasks = selected.filter((task) => all || current.has(task) || isById(task));
-  const unclear = tasks.filter(({ error, node }) => /exit \(137\)|unhealthy/.test(error) && node?.status === "ready");
+  const unclear = tasks.filter((task) => task.node?.status === "ready" && knowsMore(task));
   const facts = await mapBounded(unclear, mostAtOnce, (task) =>
     postMortem(context, { task, observed, lines: 0 }, signal),
   );
@@ -64,6 +64,11 @@ export async function explainedTasks(
       updatedAt: new Date(task.updatedMs).toISOString(),
     };
   });
+}
+
+/** Whether a task's container may tell of a lack of memory or a failing health check. */
+function knowsMore({ state, error, jobIteration }: NamedTask): boolean {
+  return /exit \(137\)|unhealthy/.test(error) || (state === "complete" && jobIteration === undefined);
 }
 
 /** The tasks that have not ended, and for each name the last one that ended by itself, unless another has long taken over. */

@@ -56,12 +56,17 @@ async function readLog(
 
 const schema = z
   .object({
+    Config: z.object({ Healthcheck: z.object({ Retries: z.number().nullish() }).nullish() }).nullish(),
     State: z.object({
       OOMKilled: z.boolean().nullish(),
-      Health: z.object({ Log: z.array(z.object({ Output: text })).nullish() }).nullish(),
+      Health: z
+        .object({ FailingStreak: z.number().nullish(), Log: z.array(z.object({ Output: text })).nullish() })
+        .nullish(),
     }),
   })
-  .transform(({ State }) => ({
+  .transform(({ Config, State }) => ({
+    // Its status says nothing: every container with a health check is `unhealthy` once it has stopped.
+    isUnhealthy: (State.Health?.FailingStreak ?? 0) >= (Config?.Healthcheck?.Retries || 3),
     isOutOfMemory: State.OOMKilled ?? false,
     healthOutput: State.Health?.Log?.at(-1)?.Output ?? "",
   }));
