@@ -1,4 +1,5 @@
 import { benchCommands } from "./commands.ts";
+import { benchDeploy } from "./deploy.ts";
 import { benchExec } from "./exec.ts";
 import { benchFanOut } from "./fan-out.ts";
 import { benchHelp } from "./help.ts";
@@ -12,6 +13,7 @@ import { benchIdle, benchRepair } from "./watch.ts";
 const benchmarks: Readonly<Record<string, () => AsyncIterable<Report>>> = {
   help: benchHelp,
   commands: benchCommands,
+  deploy: benchDeploy,
   up: benchUp,
   hosts: benchHosts,
   lost: benchLost,

@@ -11,6 +11,7 @@ export {
 } from "./api/open.ts";
 export { readPlan, type WrittenPlan, writePlan } from "./api/plan-document.ts";
 export type { PushOutcome } from "./api/push.ts";
+export type { Stacks } from "./api/stacks.ts";
 export type { State } from "./api/state.ts";
 export type { Tasks } from "./api/tasks.ts";
 export type { ResumeOptions } from "./api/types.ts";
@@ -36,6 +37,16 @@ export type { NodePush, PushOptions } from "./ops/images/push.ts";
 export type { SentImage } from "./ops/images/transfer.ts";
 export type { Resizing } from "./ops/rollout/resize.ts";
 export type { RolloutStatus, StoredRollout } from "./ops/rollout/status.ts";
+export type {
+  FieldChange,
+  ServiceChange,
+  ServiceFailure,
+  StackDiff,
+  StackFiles,
+  StackRevision,
+  StackSummary,
+  StackWait,
+} from "./ops/stacks/types.ts";
 export type { TaskCopy, TaskCopyOptions } from "./ops/tasks/copy.ts";
 export type { TaskExecOptions } from "./ops/tasks/exec.ts";
 export type { Task } from "./ops/tasks/list.ts";

@@ -60,6 +60,9 @@ const calls: Readonly<Record<string, readonly string[]>> = {
   report: ["up.log"],
   "rollout status": [],
   stats: [],
+  "stack diff": ["shop", "-c", "stack.yml"],
+  "stack ls": [],
+  "stack template": [],
   status: [],
   "swarm status": [],
   "template ls": [],
@@ -194,6 +197,28 @@ const cluster = fakeCluster({
       next: ["upgrade", "engine", "node2", "--hold", "5m"],
     }),
   },
+  stacks: {
+    diff: async () => ({
+      stack: "shop",
+      isTakeover: false,
+      services: [
+        {
+          service: "shop_web",
+          action: "update",
+          restarts: true,
+          fields: [{ field: "image", from: "web:1", to: "web:2" }],
+        },
+      ],
+      creates: [{ kind: "secret", name: "shop_key_5f0c2b9e71d4" }],
+    }),
+    list: async () => [
+      {
+        name: "shop",
+        services: [{ name: "shop_web", ready: 3, desired: 3 }],
+        revisions: [{ number: 4, state: "good", by: "anna on laptop", at: made, restores: 2 }],
+      },
+    ],
+  },
   watch: {
     pause: async () => {},
     resume: async () => {},
@@ -228,6 +253,7 @@ const library: Partial<Library> = {
   checkHost: async () => [{ kind: "problem", name: "packages", what: "mmdebstrap is missing", fix: "belt up --yes" }],
   probeHosts: async () => [{ kind: "seen", name: "box1", report }],
   policy: async () => "{ … }",
+  stackTemplates: async () => [{ name: "wordpress", summary: "WordPress with MySQL, on port 8080." }],
   openImages: async () => ({
     store: { list: async () => [image], build: unused, keep: unused, exclusively: unused, remove: unused },
     check: unused,

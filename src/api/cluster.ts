@@ -11,6 +11,7 @@ import { cacheOn } from "./cache.ts";
 import { fileOn } from "./file.ts";
 import { machinesOn } from "./machines.ts";
 import { nodesOn } from "./nodes.ts";
+import { stacksOn } from "./stacks.ts";
 import { stateOn } from "./state.ts";
 import { tasksOn } from "./tasks.ts";
 import type { Cluster } from "./types.ts";
@@ -32,6 +33,7 @@ export function clusterOn(context: ClusterContext, reopen: Cluster["reopen"], op
     machines: machinesOn(context, cache),
     nodes: nodesOn(context, cache),
     tasks: tasksOn(context),
+    stacks: stacksOn(context),
     file: fileOn(context),
     state: stateOn(context),
     access: accessOn(context),

@@ -22,6 +22,7 @@ import type { ClusterFile } from "./file.ts";
 import type { Machines } from "./machines.ts";
 import type { Nodes } from "./nodes.ts";
 import type { PushOutcome } from "./push.ts";
+import type { Stacks } from "./stacks.ts";
 import type { State } from "./state.ts";
 import type { Tasks } from "./tasks.ts";
 import type { Watch } from "./watch.ts";
@@ -40,6 +41,7 @@ export interface Cluster extends AsyncDisposable {
   readonly machines: Machines;
   readonly nodes: Nodes;
   readonly tasks: Tasks;
+  readonly stacks: Stacks;
   readonly file: ClusterFile;
   readonly state: State;
   /** The operators' own access. */

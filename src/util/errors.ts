@@ -287,6 +287,13 @@ export type ErrorCode =
   /** The task of `belt run` did not start, or its node was lost. Fix: Correct what the message names, then run the command again. */
   | "task.failed"
   /**
+   * A service of a stack does not run as deployed, or something of a removed stack is still in use.
+   * Fix: Correct the cause that the message names and run the command again, or go back with `belt stack rollback STACK`.
+   */
+  | "stack.failed"
+  /** This host has no docker client to read Compose files with. Fix: Install one as the hint says; it needs no engine. */
+  | "stack.no-client"
+  /**
    * The `.belt` folder or the cluster belongs to someone else, or the folder came from a clone, copy or archive.
    * Fix: Run belt as its owner, or review the folder and add `--trust-folder`.
    */

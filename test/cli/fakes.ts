@@ -197,7 +197,7 @@ export const shopNames = ["mg0", "node1", "node2"];
 
 /** What a test says of a fake cluster: any part of it, or single methods of a subject. */
 export type ClusterChange = Partial<Omit<Cluster, Subject>> & { readonly [Name in Subject]?: Partial<Cluster[Name]> };
-type Subject = "machines" | "nodes" | "file" | "state" | "access" | "backups" | "keys" | "tasks" | "watch";
+type Subject = "machines" | "nodes" | "file" | "state" | "access" | "backups" | "keys" | "tasks" | "stacks" | "watch";
 
 /** A cluster `shop` of one manager and two workers, all running, in no swarm; what is not scripted fails. */
 export function fakeCluster(given: ClusterChange = {}): Cluster {
@@ -257,6 +257,14 @@ export function fakeCluster(given: ClusterChange = {}): Cluster {
       ...backups,
     },
     keys: { ...fakeKeys, ...keys },
+    stacks: {
+      deploy: unscripted("deploy"),
+      diff: unscripted("diff"),
+      list: unscripted("list"),
+      rollback: unscripted("rollback"),
+      remove: unscripted("remove"),
+      ...change.stacks,
+    },
     watch: {
       run: unscripted("run"),
       status: unscripted("status"),

@@ -68,5 +68,5 @@ const schema = z
     // Its status says nothing: every container with a health check is `unhealthy` once it has stopped.
     isUnhealthy: (State.Health?.FailingStreak ?? 0) >= (Config?.Healthcheck?.Retries || 3),
     isOutOfMemory: State.OOMKilled ?? false,
-    healthOutput: State.Health?.Log?.at(-1)?.Output ?? "",
+    healthOutput: State.Health?.Log?.findLast(({ Output }) => Output !== "")?.Output ?? "", // the stop cuts the last one short
   }));

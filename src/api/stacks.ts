@@ -1,0 +1,53 @@
+import { type ClusterContext, requireFresh } from "../core/context.ts";
+import { underLock } from "../core/run/under-lock.ts";
+import type { StackDiff, StackFiles, StackSummary, StackWait } from "../ops/stacks/types.ts";
+import type { Outcome } from "../state/result.ts";
+
+/** The swarm's stacks. Compose files are read by the docker client of this host. */
+export interface Stacks {
+  /**
+   * Deploys a stack, and resolves once every service has converged and stayed so.
+   *
+   * @throws BeltError `usage.invalid` or `stack.no-client` before anything is done; `stack.failed`.
+   */
+  deploy(stack: StackFiles, options: StackWait, signal: AbortSignal): Promise<Outcome>;
+  /** What a deploy would do. Changes nothing. @throws BeltError `usage.invalid`, `stack.no-client` */
+  diff(stack: StackFiles, signal: AbortSignal): Promise<StackDiff>;
+  list(signal: AbortSignal): Promise<readonly StackSummary[]>;
+  /**
+   * Returns a stack to the revision `to`. By default that is the last good one, or the one before if the stack is just that.
+   *
+   * @throws BeltError `usage.invalid` if there is none; `stack.failed`.
+   */
+  rollback(
+    name: string,
+    options: StackWait & { readonly to?: number | undefined },
+    signal: AbortSignal,
+  ): Promise<Outcome>;
+  /** Removes a stack with its networks, secrets, configs and revisions; volumes stay. @throws BeltError `stack.failed` */
+  remove(name: string, options: Pick<StackWait, "timeoutMs">, signal: AbortSignal): Promise<Outcome>;
+}
+
+/** The stacks of an open cluster. Each operation is loaded at first use. */
+export function stacksOn(context: ClusterContext): Stacks {
+  const deploying = () => import("../ops/stacks/deploy.ts");
+  const locked = (command: string, outer: AbortSignal, work: (signal: AbortSignal) => Promise<Outcome>) =>
+    underLock(context, { command: `stack ${command}`, machines: [], signal: outer }, ({ signal }) => work(signal));
+  return {
+    // The journal's copy of the cluster file has no logins.
+    deploy: (stack, options, outer) =>
+      locked("deploy", outer, async (signal) =>
+        (await deploying()).deployStack(requireFresh(context), { ...stack, ...options }, signal),
+      ),
+    diff: async (stack, signal) => (await deploying()).diffStack(requireFresh(context), stack, signal),
+    list: async (signal) => (await import("../ops/stacks/list.ts")).listStacks(context, signal),
+    rollback: (name, options, outer) =>
+      locked("rollback", outer, async (signal) =>
+        (await import("../ops/stacks/rollback.ts")).rollBackStack(context, { ...options, name }, signal),
+      ),
+    remove: (name, options, outer) =>
+      locked("rm", outer, async (signal) =>
+        (await import("../ops/stacks/remove.ts")).removeStack(context, { ...options, name }, signal),
+      ),
+  };
+}

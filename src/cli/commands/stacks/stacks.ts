@@ -1,0 +1,261 @@
+import type { Cluster } from "../../../api/types.ts";
+import type { ServiceChange, ServiceFailure, StackDiff, StackFiles, StackWait } from "../../../ops/stacks/types.ts";
+import { BeltError } from "../../../util/errors.ts";
+import { BoundedBytes } from "../../../util/text/bounded-bytes.ts";
+import { decodeText } from "../../../util/text/decode.ts";
+import { visibleLine } from "../../../util/text/visible.ts";
+import { count, parseDuration } from "../../arguments/units.ts";
+import { firstArgument } from "../../arguments/values.ts";
+import type { Call, CliCommand, OptionSpec } from "../../command.ts";
+import type { CliContext } from "../../context.ts";
+import { exitCodes } from "../../exit-code.ts";
+import { notesTo, openCluster } from "../../open-cluster.ts";
+import { printJson, printTable, printText, say } from "../../output.ts";
+import { type Performed, perform } from "../../perform.ts";
+import { confirm } from "../../prompts/prompt.ts";
+
+const resolving = ["always", "changed", "never"] as const;
+
+const fileOptions: readonly OptionSpec[] = [
+  {
+    flags: "-c, --compose-file <file>",
+    summary: "A Compose file, or - for standard input (repeatable)",
+    repeatable: true,
+  },
+  {
+    flags: "--env-file <file>",
+    summary: "Read variables from this file; the environment wins (repeatable)",
+    repeatable: true,
+  },
+  { flags: "--prune", summary: "Remove the services that the files no longer have" },
+  { flags: "--push", summary: "Use the images that this host's engine has, and send them to the nodes" },
+  {
+    flags: "--resolve-image <when>",
+    summary: "When to ask the registry for the digest of a tag (default: always)",
+    choices: resolving,
+  },
+  { flags: "--with-registry-auth", summary: "Also use the registry logins of this host's docker client" },
+];
+
+const waitOptions: readonly OptionSpec[] = [
+  {
+    flags: "--grace <duration>",
+    summary: "How long tasks may fail or lack a node before that is a failure (default: 30s)",
+  },
+  { flags: "--timeout <duration>", summary: "How long to wait for all services (default: 10m)" },
+];
+
+const mostInputBytes = 16 * 2 ** 20;
+
+async function filesOf(call: Call, { io }: CliContext): Promise<StackFiles> {
+  const [name, files] = [firstArgument(call), call.list("--compose-file")];
+  if (files.length === 0) throw new BeltError("usage.invalid", "name a Compose file", { hint: "Add -c FILE." });
+  const input = new BoundedBytes(mostInputBytes);
+  if (files.includes("-"))
+    for await (const chunk of io.stdin)
+      if (!input.push(Buffer.from(chunk)))
+        throw new BeltError("usage.invalid", "standard input is larger than 16 MiB", {
+          hint: "Check what is piped to belt.",
+        });
+  return {
+    name,
+    files,
+    stdin: decodeText(input.toBuffer(), "standard input"),
+    envFiles: call.list("--env-file"),
+    prune: call.flag("--prune"),
+    push: call.flag("--push"),
+    resolveImage: resolving.find((when) => when === call.text("--resolve-image")),
+    withRegistryAuth: call.flag("--with-registry-auth"),
+  };
+}
+
+function durationOf(call: Call, option: `--${string}`): number | undefined {
+  const text = call.text(option);
+  return text === undefined ? undefined : parseDuration(text, option);
+}
+
+/** {@link perform} for work that waits. The log lines of failed tasks follow the progress, and stay out of belt's own log. */
+async function waiting(
+  call: Call,
+  context: CliContext,
+  work: (cluster: Cluster, wait: StackWait) => Promise<Performed>,
+): Promise<number> {
+  const failures: ServiceFailure[] = [];
+  const onFailure = (failure: ServiceFailure): void => void failures.push(failure);
+  const wait = { timeoutMs: durationOf(call, "--timeout"), graceMs: durationOf(call, "--grace"), onFailure };
+  try {
+    return await perform(context, (cluster) => work(cluster, wait));
+  } finally {
+    for (const { task, lastLines } of context.globals.log === undefined ? failures : [])
+      for (const line of lastLines) context.io.stderr.write(`${visibleLine(`${task} | ${line}`)}\n`);
+  }
+}
+
+/** Deploys a stack, and waits for it. */
+export const stackDeploy: CliCommand = {
+  usage: "<stack>",
+  details:
+    "Creates or updates the services of Compose files, and exits with 0 once all of them run and have kept running. Otherwise it names the failing task, its node and the cause, with the end of its log. Secrets and configs are named after their content, so a changed file updates the services that use it. The files are read by the docker client of this host.",
+  options: [...fileOptions, ...waitOptions],
+  examples: [
+    ["belt stack deploy -c stack.yml shop", "Deploy the stack shop"],
+    ["belt stack deploy -c stack.yml -c production.yml --env-file .env --prune shop", "Two files, with variables"],
+    ["belt stack deploy -c stack.yml --push shop", "With images from this host, without a registry"],
+  ],
+  json: "lines",
+  run: async (call, context) => {
+    const stack = await filesOf(call, context);
+    return await waiting(call, context, async ({ stacks }, wait) => ({
+      outcome: await stacks.deploy(stack, wait, context.signal),
+      done: `Deployed ${stack.name}`,
+      unchanged: `Nothing changed: ${stack.name} matches its files, and runs`,
+      next: `belt ps ${stack.name}`,
+    }));
+  },
+};
+
+/** Shows what a deploy would change. */
+export const stackDiff: CliCommand = {
+  usage: "<stack>",
+  details:
+    "Takes the options of a deploy, and changes nothing. Prints nothing if the stack matches its files. The values of environment variables are hidden.",
+  options: [
+    ...fileOptions,
+    { flags: "--detailed-exit-code", summary: "Exit with 10 if a deploy would change something" },
+  ],
+  examples: [["belt stack diff -c stack.yml shop", "What a deploy of this file would change"]],
+  json: "document",
+  run: async (call, context) => {
+    const stack = await filesOf(call, context);
+    await using cluster = await openCluster(context, notesTo(context));
+    const diff = await cluster.stacks.diff(stack, context.signal);
+    const hasChanges = diff.creates.length > 0 || diff.services.some(({ action }) => action !== "keep");
+    if (context.globals.json) printJson(context, { cluster: cluster.name, ...diff });
+    else
+      printText(
+        context,
+        diffLines(diff, context)
+          .map((line) => `${line}\n`)
+          .join(""),
+      );
+    for (const { service, action } of diff.services)
+      if (action === "keep") say(context, `${service} has left the files, and stays unless you add --prune.`);
+    if (!hasChanges) say(context, `${stack.name} matches its files.`);
+    return hasChanges && call.flag("--detailed-exit-code") ? exitCodes.changes : exitCodes.done;
+  },
+};
+
+function diffLines(
+  { stack, isTakeover, services, creates }: StackDiff,
+  { paint: { stdout: paint } }: CliContext,
+): readonly string[] {
+  const linesOf = ({ service, action, restarts, fields }: ServiceChange): readonly string[] => {
+    if (action === "keep") return [];
+    if (action !== "update")
+      return [action === "create" ? paint("green", `+ service ${service}`) : paint("red", `- service ${service}`)];
+    return [
+      `${paint("yellow", `~ service ${service}`)}${restarts ? " (its tasks are replaced)" : ""}`,
+      ...fields.map(({ field, from, to }) => {
+        const change = from === to ? "changed" : `${from ?? "unset"} → ${to ?? "unset"}`;
+        return `    ${visibleLine(`${field}: ${change}`)}`;
+      }),
+    ];
+  };
+  const renames = services.some(({ fields }) => fields.some(({ field }) => /^(?:secrets|configs)\[/.test(field)));
+  const takeover = `${stack} was deployed without belt. Its services with secrets or configs roll once, as those get names that follow their content.`;
+  return [
+    ...(isTakeover && renames ? [takeover] : []),
+    ...creates.map(({ kind, name }) => paint("green", visibleLine(`+ ${kind} ${name}`))),
+    ...services.flatMap(linesOf),
+  ];
+}
+
+/** Lists the stacks, or the revisions of one. */
+export const stackLs: CliCommand = {
+  usage: "[stack]",
+  details: "READY counts the tasks that run, and those of jobs and one-shot services that have completed.",
+  examples: [
+    ["belt stack ls", "All stacks"],
+    ["belt stack ls shop", "The revisions of one"],
+  ],
+  json: "document",
+  run: async ({ args: [name] }, context) => {
+    await using cluster = await openCluster(context);
+    const stacks = (await cluster.stacks.list(context.signal)).filter((one) => name === undefined || one.name === name);
+    if (name !== undefined && stacks.length === 0) throw noStack(name);
+    const time = (at: string): string => `${at.slice(0, 19)}Z`;
+    if (context.globals.json) return printJson(context, { cluster: cluster.name, stacks });
+    if (name !== undefined) {
+      const rows = stacks
+        .flatMap(({ revisions }) => revisions)
+        .map(({ number, state, at, by, restores }) => [
+          String(number),
+          state,
+          time(at),
+          `${by || "(found running)"}${restores === undefined ? "" : `, back to ${restores}`}`,
+        ]);
+      return printTable(context, ["REVISION", "STATE", "AT", "BY"], rows);
+    }
+    const rows = stacks.map(({ name: stack, services, revisions: [last] }) => {
+      const total = (key: "ready" | "desired"): number => services.reduce((sum, service) => sum + service[key], 0);
+      const revision = last ? [`${last.number} ${last.state}`, time(last.at), last.by] : ["", "", ""];
+      return [stack, String(services.length), `${total("ready")}/${total("desired")}`, ...revision];
+    });
+    printTable(context, ["STACK", "SERVICES", "READY", "REVISION", "AT", "BY"], rows);
+  },
+};
+
+function noStack(name: string): BeltError {
+  return new BeltError("usage.invalid", `the swarm has no stack ${name}`, { hint: "List the stacks: belt stack ls" });
+}
+
+/** Returns a stack to an earlier revision. */
+export const stackRollback: CliCommand = {
+  usage: "<stack>",
+  details:
+    "After a failed deploy, returns to the last good revision; after a good one, to the one before, so that a second run goes forth again. Services that were added since are removed. Needs no files and no docker client.",
+  options: [{ flags: "--to <revision>", summary: "The number of the revision to return to" }, ...waitOptions],
+  examples: [
+    ["belt stack rollback shop", "Undo the last deploy"],
+    ["belt stack rollback shop --to 7", "Return to a revision that belt stack ls shop lists"],
+  ],
+  json: "lines",
+  run: async (call, context) => {
+    const [name, to] = [firstArgument(call), call.text("--to")];
+    if (to !== undefined && !/^\d{1,9}$/.test(to))
+      throw new BeltError("usage.invalid", "--to takes the number of a revision", {
+        hint: "belt stack ls STACK lists them.",
+      });
+    return await waiting(call, context, async ({ stacks }, wait) => ({
+      outcome: await stacks.rollback(name, { ...wait, to: to === undefined ? undefined : Number(to) }, context.signal),
+      done: `Rolled back ${name}`,
+      unchanged: `Nothing changed: ${name} is at that revision`,
+      next: `belt ps ${name}`,
+    }));
+  },
+};
+
+/** Removes a stack. */
+export const stackRm: CliCommand = {
+  usage: "<stack>",
+  details:
+    "Removes its services, waits until their tasks have stopped, and removes its networks, secrets, configs and revisions. Volumes stay.",
+  options: [{ flags: "--timeout <duration>", summary: "How long to wait for its tasks to stop (default: 2m)" }],
+  examples: [["belt stack rm shop", "Remove the stack shop"]],
+  json: "lines",
+  run: async (call, context) => {
+    const [name, timeoutMs] = [firstArgument(call), durationOf(call, "--timeout")];
+    return await perform(context, async ({ stacks, name: cluster }) => {
+      const { services = [] } = context.globals.yes
+        ? {}
+        : ((await stacks.list(context.signal)).find((one) => one.name === name) ?? {});
+      const text = `Remove the stack ${name} of cluster ${cluster}, with ${count(services.length, "service")} and its secrets? There is no rollback.`;
+      if (!(await confirm(context, { text, what: `removing the stack ${name}` }))) return exitCodes.declined;
+      return {
+        outcome: await stacks.remove(name, { timeoutMs }, context.signal),
+        done: `Removed ${name}; its volumes stay`,
+        unchanged: `Nothing changed: the swarm has no stack ${name}`,
+      };
+    });
+  },
+};

@@ -1,0 +1,287 @@
+import { z } from "zod";
+import { emit, type LiveCluster } from "../../core/context.ts";
+import { conclude } from "../../core/run/outcome.ts";
+import { RunResults } from "../../core/run/results.ts";
+import type { Outcome } from "../../state/result.ts";
+import type { EngineCalls } from "../../swarm/api/calls.ts";
+import type { RawObject } from "../../swarm/engine.ts";
+import { digest } from "../../util/digest.ts";
+import { BeltError, isBeltError } from "../../util/errors.ts";
+import { converge } from "./converge.ts";
+import { differences, fieldChanges, replacesTasks } from "./differences.ts";
+import { judge, type Verdict } from "./judge.ts";
+import { type LiveStack, listServices, objectOf, readStack, withConfigs } from "./live.ts";
+import { forAll, type Managers } from "./manager.ts";
+import { loginHash, type StackPlan } from "./plan.ts";
+import { removeObject, removeUnneeded } from "./remove.ts";
+import { addRevision, type Content, markRevision, packed, type Revision } from "./revisions.ts";
+import type { Sample } from "./sample.ts";
+import { ingressPorts, labelOf, loginLabel, modeOf, nameOf, valueAt, withReferences, withValue } from "./spec.ts";
+import type { StackWait } from "./types.ts";
+
+/** A plan to carry out. */
+export interface Applying extends StackWait {
+  readonly plan: StackPlan;
+  readonly managers: Managers;
+  /** The stack's tasks when the plan was made. */
+  readonly before: Sample;
+  /** For a rollback, the revision that it returns to. */
+  readonly restores?: number | undefined;
+  /** Whether images were sent to nodes for it. */
+  readonly hasPushed?: boolean;
+}
+
+/** One service to write. `isForced` starts tasks that the swarm has given up on. */
+interface Write {
+  readonly spec: RawObject;
+  readonly work: string;
+  readonly restarts: boolean;
+  readonly isForced?: boolean;
+}
+
+/** How recent a failed task must be to make a deploy without changes watch its service. Generous, as it compares two hosts' clocks. */
+const recentMs = 600_000;
+
+/**
+ * Carries out a plan, and waits for the services. The revision is stored first, so that a killed command can be finished or rolled back.
+ *
+ * @throws BeltError `stack.failed`
+ */
+export async function applyStack(context: LiveCluster, applying: Applying, signal: AbortSignal): Promise<Outcome> {
+  const { plan, managers, before } = applying;
+  const { live, content, keeps } = plan;
+  const results = new RunResults(context);
+  const { nodes } = managers.observed;
+  const verdicts = new Map(
+    before.services.map((service) => [
+      service.name,
+      judge({ service, tasks: before.tasks.get(service.id) ?? [], nodes }),
+    ]),
+  );
+  const writes = writesOf(plan, verdicts);
+  const services = plan.desired.services.map(nameOf);
+  const isCalm = services.every((name) => {
+    const { state, failures = [] } = verdicts.get(name) ?? {};
+    return state === "done" && failures.every(({ updatedMs }) => context.deps.clock.now() - updatedMs > recentMs);
+  });
+  const [newest] = live.revisions;
+  const hasWork = writes.length + plan.creates.length + plan.removes.length > 0;
+  const isRecorded = newest?.state === "good" && isSame(live.content, content);
+  const wait = async (): Promise<void> => {
+    const hasWayBack = applying.restores === undefined && !isRecorded && live.services.size > 0;
+    const back =
+      hasWayBack && (!newest || live.revisions.some(isGood)) ? `; to go back: belt stack rollback ${live.name}` : "";
+    const hint = `Correct it and deploy again${back}. All tasks: belt ps ${live.name}`;
+    const written = new Map(writes.map((write) => [nameOf(write.spec), write]));
+    const { credentials } = plan.desired;
+    if (writes.length > 0 || !isCalm)
+      await converge(context, { ...applying, stack: live.name, services, written, credentials, hint }, signal);
+  };
+  if (keeps.length > 0)
+    emit(context, {
+      event: "note",
+      message: `no longer in the files, and still there: ${keeps.join(", ")}; to remove that, deploy with --prune`,
+    });
+  const on = `stack ${live.name}`;
+  if (!hasWork && isRecorded) await wait();
+  else
+    await context.journal.around("update", on, async () => {
+      const number = await beginRevision(context, { ...applying, verdicts }, signal);
+      const mark = (change: Pick<Revision, "state"> & Partial<Revision>) =>
+        managers.call(signal, ({ engine }) =>
+          markRevision(engine.configs, { stack: live.name, number, ...change }, signal),
+        );
+      try {
+        await write(context, applying, writes, signal);
+        await wait();
+      } catch (error) {
+        if (isBeltError(error, "stack.failed", "engine.refused")) await mark({ state: "failed" });
+        throw error;
+      }
+      await removeServices(context, applying, plan.removes, signal);
+      const after = await managers.call(signal, (manager) => readStack(manager, live.name, signal));
+      await mark({
+        state: "good",
+        stored: { ...after.revisions[0]?.stored, ...storedOtherwise(context, after, content) },
+      });
+      await removeUnneeded(managers, after, signal);
+    });
+  await context.journal.closeOpen((intent) => intent.on === on); // of interrupted commands
+  results.changed = hasWork || applying.hasPushed === true || (newest !== undefined && !isGood(newest));
+  return conclude(context, results, [], `belt ps ${live.name}`);
+}
+
+function isGood({ state }: Revision): boolean {
+  return state === "good";
+}
+
+/** Whether two revisions have the same services. */
+export function isSame(a: Pick<Content, "services"> | undefined, b: Pick<Content, "services">): boolean {
+  const specs = new Map(a?.services.map((spec) => [nameOf(spec), spec]));
+  const isIn = (spec: RawObject): boolean => differences(specs.get(nameOf(spec)) ?? {}, spec).length === 0;
+  return specs.size === b.services.length && b.services.every(isIn);
+}
+
+/** The planned writes, and another try for services that match their files and have failed. */
+function writesOf({ writes, desired, live }: StackPlan, verdicts: ReadonlyMap<string, Verdict>): readonly Write[] {
+  return desired.services.flatMap((spec): readonly Write[] => {
+    const name = nameOf(spec);
+    const { changed } = writes.find((one) => one.spec === spec) ?? {};
+    const now = live.services.get(name);
+    const isStuck = verdicts.get(name)?.state === "stuck";
+    if (!now) return [{ spec, work: `Create ${name}`, restarts: false }];
+    if (!changed && !isStuck) return [];
+    const restarts = replacesTasks(changed ?? []);
+    // Any write resumes a paused update, and runs a job again.
+    const mayRestart = (valueAt(spec, "TaskTemplate", "RestartPolicy", "Condition") || "any") === "any";
+    const isResumed = (now.update.endsWith("paused") && mayRestart) || modeOf(spec).endsWith("Job");
+    const isForced = isStuck && !restarts && !isResumed;
+    return [{ spec, work: `${changed ? "Update" : "Retry"} ${name}`, restarts: restarts || isForced, isForced }];
+  });
+}
+
+/** Stores the plan's revision, or takes up the same one again, and returns its number. */
+async function beginRevision(
+  context: LiveCluster,
+  {
+    plan: { live, content },
+    managers,
+    restores,
+    verdicts,
+  }: Applying & { readonly verdicts: ReadonlyMap<string, Verdict> },
+  signal: AbortSignal,
+): Promise<number> {
+  const {
+    name: stack,
+    revisions: [newest],
+  } = live;
+  const { clock, username, hostname } = context.deps;
+  if (newest && isSame(live.content, content)) {
+    const again = { stack, number: newest.number, state: "unfinished" } as const;
+    if (!isGood(newest)) await managers.call(signal, ({ engine }) => markRevision(engine.configs, again, signal));
+    return newest.number;
+  }
+  let number = newest?.number ?? 0;
+  const add = async (data: Buffer, rest: Pick<Revision, "state" | "by" | "restores">): Promise<void> => {
+    number += 1;
+    const revision = { number, at: new Date(clock.now()).toISOString(), ...rest };
+    await managers.call(signal, ({ engine }) => addRevision(engine.configs, { stack, data, revision }, signal));
+  };
+  const data = packed(content);
+  // What plain docker has deployed or changed is what a rollback should return to.
+  const found = {
+    salt: content.salt,
+    networks: [],
+    services: [...live.services.values()].map(({ asDeployed }) => asDeployed),
+  };
+  const isSound = !newest || (isGood(newest) && [...verdicts.values()].every(({ state }) => state === "done"));
+  if (isSound && found.services.length > 0 && !isSame(live.content, found) && !isSame(content, found))
+    await add(packed(found), { state: "good", by: "" });
+  await add(data, { state: "unfinished", by: `${username} on ${hostname}`, restores });
+  return number;
+}
+
+async function write(
+  context: LiveCluster,
+  applying: Applying,
+  writes: readonly Write[],
+  signal: AbortSignal,
+): Promise<void> {
+  const { plan, managers } = applying;
+  await forAll(plan.creates, ({ kind, spec }) =>
+    managers.call(signal, ({ calls }) =>
+      calls.post(`/${kind}s/create`, spec, signal).catch((error: unknown) => {
+        if (!(isBeltError(error) && /already exists|name conflicts/.test(error.message))) throw error; // its reply was lost
+      }),
+    ),
+  );
+  const live = await managers.call(signal, async (manager) =>
+    withConfigs(
+      manager,
+      { live: await readStack(manager, plan.live.name, signal), services: plan.desired.services },
+      signal,
+    ),
+  );
+  // A port that passes from one service to another must be free first.
+  const holders = new Map(
+    [...live.services.values()].flatMap(({ name, spec }) => ingressPorts(spec).map((port) => [port, name])),
+  );
+  const holdersFor = ({ spec }: Write) =>
+    ingressPorts(spec)
+      .flatMap((port) => holders.get(port) ?? [])
+      .filter((name) => name !== nameOf(spec));
+  const inTheWay = new Set(writes.flatMap(holdersFor));
+  await removeServices(
+    context,
+    applying,
+    plan.removes.filter((name) => inTheWay.has(name)),
+    signal,
+  );
+  for (const isLater of [false, true])
+    await forAll(
+      writes.filter((one) => holdersFor(one).length > 0 === isLater),
+      async (one) => {
+        emit(context, { event: "work-started", work: one.work });
+        await context.lock.assertHeld();
+        await managers.call(signal, ({ calls }) => writeService(calls, { ...one, live, plan }, signal));
+      },
+    );
+}
+
+async function writeService(
+  calls: EngineCalls,
+  { spec: portable, isForced, live, plan: { desired } }: Write & { readonly live: LiveStack; readonly plan: StackPlan },
+  signal: AbortSignal,
+): Promise<void> {
+  const name = nameOf(portable);
+  const now = (await listServices(calls, { name: [name] }, signal)).find((one) => one.name === name);
+  const force = ["TaskTemplate", "ForceUpdate"];
+  const linked = withReferences(portable, (reference) => objectOf(live, reference) ?? reference);
+  const forced = Number(valueAt(live.services.get(name)?.spec ?? {}, ...force) ?? 0) + (isForced ? 1 : 0);
+  // Without a new login the engine keeps the old one.
+  const hash = loginHash(desired, name) ?? (now && labelOf(now.spec, loginLabel));
+  const body = withValue(withValue(linked, force, forced), ["Labels", loginLabel], hash);
+  const login = desired.logins.get(name);
+  const headers = login ? { "x-registry-auth": login.reveal() } : {};
+  // An attempt whose reply was lost has arrived; another would run a job twice.
+  if (now && now.jobIteration > (live.services.get(name)?.jobIteration ?? -1) && modeOf(portable).endsWith("Job"))
+    return;
+  const path = now ? `/services/${now.id}/update?version=${now.version}` : "/services/create";
+  await calls.send({ method: "POST", path, body, headers }, z.unknown(), signal).catch((error: unknown) => {
+    if (!isBeltError(error, "engine.refused")) throw error;
+    const message = `the swarm refuses ${name}: ${error.message.replace(/^.*? refused POST \S+: /, "")}`;
+    throw new BeltError("stack.failed", message, {
+      hint: "Correct it and deploy again; other services may have been updated.",
+      cause: error,
+    });
+  });
+}
+
+async function removeServices(
+  context: LiveCluster,
+  { plan, managers }: Applying,
+  names: readonly string[],
+  signal: AbortSignal,
+): Promise<void> {
+  await forAll(names, async (name) => {
+    await context.lock.assertHeld();
+    const id = plan.live.services.get(name)?.id ?? "";
+    if (await removeObject(managers, { kind: "service", id }, signal))
+      emit(context, { event: "note", message: `removed ${name}` });
+  });
+}
+
+/** The digests of the services that the engine did not store as asked, such as an old one that lacks a setting. */
+function storedOtherwise(context: LiveCluster, after: LiveStack, content: Content): Readonly<Record<string, string>> {
+  const entries = content.services.flatMap((spec) => {
+    const { asDeployed } = after.services.get(nameOf(spec)) ?? {};
+    const fields = asDeployed ? fieldChanges(differences(asDeployed, spec)).map(({ field }) => field) : [];
+    if (fields.length === 0) return [];
+    emit(context, {
+      event: "note",
+      message: `the engine did not keep these settings of ${nameOf(spec)} as written: ${fields.join(", ")}`,
+    });
+    return [[nameOf(spec), digest(asDeployed)]];
+  });
+  return Object.fromEntries(entries);
+}

@@ -1,0 +1,217 @@
+import { emit, type LiveCluster } from "../../core/context.ts";
+import type { TaskDetails } from "../../swarm/api/task-details.ts";
+import { nanosecondsPerMillisecond } from "../../swarm/api/values.ts";
+import type { SwarmNode } from "../../swarm/engine.ts";
+import { poll } from "../../util/async/wait.ts";
+import { credentialsIn, hidingCredentials } from "../../util/credentials.ts";
+import { digest } from "../../util/digest.ts";
+import { BeltError } from "../../util/errors.ts";
+import { explainTask } from "../tasks/explain.ts";
+import { postMortem } from "../tasks/post-mortem.ts";
+import { judge, type Verdict } from "./judge.ts";
+import type { LiveService } from "./live.ts";
+import { forAll, type Managers } from "./manager.ts";
+import { type Sample, sampler } from "./sample.ts";
+import { container, modeOf, valueAt } from "./spec.ts";
+import type { ServiceFailure, StackWait } from "./types.ts";
+
+/** What to wait for. */
+export interface Awaited extends StackWait {
+  readonly stack: string;
+  readonly managers: Managers;
+  readonly services: readonly string[];
+  /** By service that this command has written: what progress calls its work, and whether its tasks are replaced. */
+  readonly written: ReadonlyMap<string, { readonly work: string; readonly restarts: boolean }>;
+  /** The stack before those writes. */
+  readonly before: Sample;
+  readonly credentials: readonly string[];
+  /** What to do if it fails. */
+  readonly hint: string;
+}
+
+/** How long the same tasks must run, unless `update_config.monitor` says more. It is Docker's default for that. */
+const steadyMs = 5000;
+/** The orchestrator replaces a task a moment after it has ended. */
+const stuckMs = 2000;
+const logLines = 10;
+
+/** One service over time. */
+class Course {
+  readonly name: string;
+  /** `failed` is final. `troubled` lasts from a failure, or the lack of a node, until the service is steady. */
+  state: "starting" | "troubled" | "steady" | "failed" = "starting";
+  service: LiveService | undefined;
+  verdict: Verdict | undefined;
+  /** The task to explain. */
+  culprit: TaskDetails | undefined;
+  /** What became of its update. */
+  fate = "";
+  readonly #awaited: Awaited;
+  readonly #knownFailures = new Set<string>();
+  readonly #old: ReadonlySet<string>;
+  #firstSpec: string | undefined;
+  #same = { as: "", sinceMs: 0 };
+  #troubledMs: number | undefined;
+
+  constructor(name: string, awaited: Awaited) {
+    this.name = name;
+    this.#awaited = awaited;
+    const { before, written } = awaited;
+    const tasks = before.tasks.get(before.services.find((one) => one.name === name)?.id ?? "") ?? [];
+    this.#old = new Set(written.get(name)?.restarts ? tasks.map(({ id }) => id) : []);
+    for (const { id, state } of tasks) if (/failed|rejected|complete/.test(state)) this.#knownFailures.add(id);
+  }
+
+  /** @param calmMs since when no other service is starting: tasks may fail until what they need is there. */
+  see({ services, tasks }: Sample, nodes: readonly SwarmNode[], nowMs: number, calmMs: number): undefined {
+    const service = services.find(({ name }) => name === this.name);
+    if (!service) return this.#fail("someone has removed it");
+    const verdict = judge({ service, tasks: tasks.get(service.id) ?? [], nodes, replaced: this.#old });
+    [this.service, this.verdict] = [service, verdict];
+    const fresh = verdict.failures.filter(({ id }) => !this.#knownFailures.has(id));
+    for (const { id } of fresh) this.#knownFailures.add(id);
+    const as = `${verdict.state} ${verdict.good.map(({ id }) => id).join()}`;
+    if (as !== this.#same.as) this.#same = { as, sinceMs: nowMs };
+    const sameMs = nowMs - this.#same.sinceMs;
+    // A write resets the state of the update, so this rollback is of ours. Otherwise it may be long past.
+    const isRolledBack = this.#awaited.written.has(this.name) && service.update.startsWith("rollback");
+    this.culprit = (verdict.state === "unplaced" ? verdict.culprit : fresh.at(-1)) ?? this.culprit;
+    if (isRolledBack) {
+      this.state = "troubled";
+      this.fate = `Docker ${service.update === "rollback_completed" ? "has rolled" : "is rolling"} it back`;
+      if (service.update === "rollback_paused") this.#fail("Docker's rollback has failed too");
+      if (service.update === "rollback_completed") this.#fail(this.fate);
+      return;
+    }
+    this.#firstSpec ??= digest(service.spec);
+    if (this.#firstSpec !== digest(service.spec))
+      return this.#fail(
+        service.update.startsWith("rollback") ? "Docker is rolling it back" : "someone else has changed it",
+      );
+    const monitorMs = Number(valueAt(service.spec, "UpdateConfig", "Monitor") ?? 0) / nanosecondsPerMillisecond;
+    const isOver = modeOf(service.spec).endsWith("Job");
+    const isChanged = this.#awaited.written.has(this.name) || this.#troubledMs !== undefined;
+    if (verdict.state === "done" && (isOver || sameMs >= Math.max(steadyMs, isChanged ? monitorMs : 0))) {
+      [this.state, this.#troubledMs, this.culprit] = ["steady", undefined, undefined];
+      return;
+    }
+    const isFailing = fresh.length > 0 || verdict.state === "unplaced";
+    if (isFailing) this.#troubledMs ??= nowMs;
+    this.state = this.#troubledMs === undefined ? "starting" : "troubled";
+    if (verdict.state === "stuck" && sameMs >= stuckMs)
+      this.#fail(service.update.endsWith("paused") ? "its update is paused" : "the swarm does not start it again");
+    else if (isFailing && nowMs - Math.max(this.#troubledMs ?? nowMs, calmMs) >= (this.#awaited.graceMs ?? 30_000))
+      this.#fail(verdict.state === "unplaced" ? "" : "its tasks keep failing");
+  }
+
+  get progress(): string {
+    return `${this.name} ${this.verdict?.good.length ?? 0}/${this.verdict?.desired ?? "?"}`;
+  }
+
+  #fail(fate: string): undefined {
+    [this.state, this.fate] = ["failed", fate];
+  }
+}
+
+/**
+ * Waits until all services have converged and stayed so.
+ *
+ * @throws BeltError `stack.failed` with each failing task, its node and the cause.
+ */
+export async function converge(context: LiveCluster, awaited: Awaited, signal: AbortSignal): Promise<void> {
+  const { stack, managers, written, timeoutMs = 600_000 } = awaited;
+  const { clock } = context.deps;
+  const courses = awaited.services.map((name) => new Course(name, awaited));
+  const open = (): readonly Course[] => courses.filter(({ state }) => state !== "steady");
+  const sampleStack = sampler(context, managers, stack);
+  const unfinished = new Map(written);
+  const noted = new Set<Course>();
+  let [calmMs, nodesMs] = [clock.elapsed(), clock.elapsed()];
+  let { nodes } = managers.observed;
+  const what = (): string =>
+    `tasks of ${open()
+      .map(({ progress }) => progress)
+      .join(", ")}`;
+  const isOver = await poll(context.deps, { ms: timeoutMs, everyMs: 500, what }, signal, async () => {
+    const sample = await sampleStack(signal);
+    const nowMs = clock.elapsed();
+    if (nowMs - nodesMs > 10_000)
+      [nodes, nodesMs] = [await managers.call(signal, ({ engine }) => engine.nodes.list(signal)), nowMs];
+    for (const course of courses) {
+      course.see(sample, nodes, nowMs, calmMs);
+      const { work } = unfinished.get(course.name) ?? {};
+      if (course.state === "steady" && work !== undefined && unfinished.delete(course.name))
+        emit(context, { event: "work-finished", work, effect: "changed" });
+    }
+    if (courses.some(({ state, verdict }) => state === "starting" && verdict?.state !== "done")) calmMs = nowMs;
+    if (open().length === 0 || courses.some(({ state }) => state === "failed")) return true;
+    const troubled = courses.filter((one) => one.state === "troubled" && !noted.has(one));
+    for (const course of troubled) noted.add(course);
+    for (const failure of await explain(context, { ...awaited, courses: troubled, nodes, lines: 0 }, signal))
+      emit(context, { event: "note", message: sentenceOf(failure) });
+    return false;
+  });
+  if (open().length === 0) return;
+  const failed = open().filter(({ state }) => !isOver || state !== "starting");
+  const failures = await explain(context, { ...awaited, courses: failed, nodes, lines: logLines }, signal);
+  for (const failure of failures) awaited.onFailure?.(failure);
+  const lines = failures.map((failure, index) => [sentenceOf(failure), failed[index]?.fate].filter(Boolean).join("; "));
+  const going = open().filter((one) => !failed.includes(one) && one.verdict?.state !== "done");
+  if (going.length > 0) lines.push(`still starting: ${going.map(({ progress }) => progress).join(", ")}`);
+  const end = isOver
+    ? "has failed"
+    : `did not converge within ${Math.round(timeoutMs / 1000)} s, and the swarm goes on`;
+  const isShort = context.spec.extras?.length && failures.some(({ cause }) => cause.includes("no room"));
+  const growth = isShort ? "A watcher adds machines once this command has ended. " : "";
+  throw new BeltError("stack.failed", [`the stack ${stack} ${end}`, ...lines].join("\n"), {
+    hint: `${growth}${awaited.hint}`,
+  });
+}
+
+function sentenceOf({ task, node, cause }: ServiceFailure): string {
+  return `${task}${node === undefined ? "" : ` on ${node}`}: ${cause}`;
+}
+
+interface Explaining extends Awaited {
+  readonly courses: readonly Course[];
+  readonly nodes: readonly SwarmNode[];
+  readonly lines: number;
+}
+
+async function explain(
+  context: LiveCluster,
+  { courses, nodes, lines, managers, credentials }: Explaining,
+  signal: AbortSignal,
+): Promise<readonly ServiceFailure[]> {
+  if (courses.length === 0) return [];
+  const listed = await managers.call(signal, ({ engine }) => engine.services.list(signal));
+  return await forAll(courses, async ({ name, culprit, verdict, service: live, progress }) => {
+    const service = listed.find((one) => one.name === name);
+    const isLate = verdict?.state !== "done";
+    const task = culprit ?? (isLate ? verdict?.culprit : undefined);
+    if (!task || !service || !live) {
+      const isNowhere = verdict?.state === "unplaced" && service;
+      const cause = isNowhere
+        ? `no available node meets its constraints (${service.constraints.join(", ") || "none"})`
+        : `${progress.slice(name.length + 1)} tasks run`;
+      return { service: name, task: name, node: undefined, cause, lastLines: [] };
+    }
+    const facts = await postMortem(context, { task, observed: managers.observed, lines }, signal);
+    const hide = hidingCredentials([...credentials, ...credentialsOf(live)]);
+    const node = nodes.find(({ id }) => id === task.nodeId)?.hostname;
+    const ended =
+      "it ended with exit code 0, and a service should keep running; for work that ends, write deploy.mode: replicated-job";
+    const cause =
+      explainTask(task, { service, nodes, container: facts }) ||
+      (task.state === "complete" ? ended : `it is still ${task.state}`);
+    const slot = service.isGlobal || modeOf(live.spec) === "GlobalJob" ? node : task.slot;
+    return { service: name, task: `${name}.${slot}`, node, cause: hide(cause), lastLines: facts.lastLines.map(hide) };
+  });
+}
+
+function credentialsOf({ spec }: LiveService): readonly string[] {
+  const env = valueAt(spec, ...container, "Env");
+  return credentialsIn(
+    Object.fromEntries((Array.isArray(env) ? env : []).map((line) => String(line).split(/=(.*)/s, 2))),
+  );
+}

@@ -1,0 +1,171 @@
+import { createHmac } from "node:crypto";
+import { z } from "zod";
+import { emit, type LiveCluster } from "../../core/context.ts";
+import { text } from "../../swarm/api/values.ts";
+import type { RawObject } from "../../swarm/engine.ts";
+import { withDeadline } from "../../util/async/deadline.ts";
+import { randomHex } from "../../util/random.ts";
+import type { Secret } from "../../util/secret.ts";
+import { registryAuthFor } from "../images/login.ts";
+import { isPushedReference } from "../images/reference.ts";
+import type { Converted } from "./compose/convert.ts";
+import type { LiveStack } from "./live.ts";
+import { forAll, type Managers } from "./manager.ts";
+import type { Content } from "./revisions.ts";
+import {
+  container,
+  contentLabel,
+  imageLabel,
+  imageOf,
+  labelOf,
+  nameOf,
+  type Reference,
+  referencesIn,
+  valueAt,
+  withReferences,
+  withValue,
+} from "./spec.ts";
+import type { StackFiles } from "./types.ts";
+
+/** A stack as it should be. */
+export interface Desired extends Content {
+  /** Its secrets and configs with their content, which no revision holds. */
+  readonly stored: readonly (Reference & { readonly spec: RawObject })[];
+  /** By service. */
+  readonly logins: ReadonlyMap<string, Secret>;
+  /** The images to send to the nodes, by their names on this host. */
+  readonly pushes: readonly string[];
+  /** The values to hide in what is shown. */
+  readonly credentials: readonly string[];
+}
+
+interface Sources {
+  readonly stack: StackFiles;
+  readonly converted: Converted;
+  readonly live: LiveStack;
+  readonly managers: Managers;
+}
+
+const hashLength = 12;
+const longestName = 64;
+const registryDeadlineMs = 10_000;
+
+/** A hash that tells nothing without the stack's salt. */
+export function saltedHash(salt: string, value: string): string {
+  return createHmac("sha256", salt).update(value).digest("hex").slice(0, hashLength);
+}
+
+/** Docker's specs, with secrets and configs named after their content, and with each image as the nodes are to get it. */
+export async function desiredStack(context: LiveCluster, sources: Sources, signal: AbortSignal): Promise<Desired> {
+  const { stack, converted, live } = sources;
+  const salt = live.content?.salt ?? randomHex(16);
+  const { service: services = [], network = [] } = Object.groupBy(converted.objects, ({ kind }) => kind);
+  const used = new Set(services.flatMap(({ spec }) => referencesIn(spec)).map(keyOf));
+  const stored = new Map<string, Desired["stored"][number]>();
+  for (const { kind, spec } of converted.objects) {
+    if (kind !== "secret" && kind !== "config") continue;
+    const [own, hash] = [nameOf(spec), saltedHash(salt, JSON.stringify(spec))];
+    const key = keyOf({ kind, name: own });
+    // One that no service of the stack uses is there for other stacks, which know it by name.
+    const name = used.has(key) ? `${own.slice(0, longestName - hashLength - 1)}_${hash}` : own;
+    stored.set(key, { kind, name, spec: withValue({ ...spec, Name: name }, ["Labels", contentLabel], hash) });
+  }
+  const logins = new Map(
+    services.flatMap(({ spec, login: clients }) => {
+      const login = registryAuthFor(context.spec, imageOf(spec)) ?? clients;
+      return login ? [[nameOf(spec), login] as const] : [];
+    }),
+  );
+  const images = [...new Set(services.map(({ spec }) => namedImage(spec)))];
+  const pushed = stack.push
+    ? await (await import("../images/push.ts")).referencesOf(context, images, signal)
+    : new Map<string, string>();
+  const lacking = stack.push ? images.filter((image) => !pushed.has(image)) : [];
+  if (lacking.length > 0)
+    emit(context, { event: "note", message: `not pushed, because this host's engine lacks it: ${lacking.join(", ")}` });
+  const pin = pinning(context, sources, signal);
+  const specs = await forAll(services, async ({ spec: dockers }) => {
+    const spec = withReferences(dockers, (reference) => stored.get(keyOf(reference)) ?? reference);
+    const reference = pushed.get(namedImage(spec));
+    return reference === undefined ? await pin(spec, logins.get(nameOf(spec))) : withValue(spec, imagePath, reference);
+  });
+  const secrets = [...stored.values()].filter(({ kind }) => kind === "secret");
+  const lines = secrets.flatMap(({ spec }) =>
+    Buffer.from(String(spec["Data"] ?? ""), "base64")
+      .toString()
+      .split("\n"),
+  );
+  return {
+    salt,
+    services: specs,
+    networks: network.map(({ spec }) => spec),
+    stored: [...stored.values()],
+    logins,
+    pushes: [...pushed.keys()],
+    credentials: [...converted.credentials, ...lines.map((line) => line.trim()).filter((line) => line.length >= 4)],
+  };
+}
+
+function keyOf({ kind, name }: Reference): string {
+  return `${kind} ${name}`;
+}
+
+function namedImage(spec: RawObject): string {
+  return labelOf(spec, imageLabel) ?? imageOf(spec);
+}
+
+const imagePath = [...container, "Image"];
+const platformsPath = ["TaskTemplate", "Placement", "Platforms"];
+
+/** Gives a spec the digest and the platforms of its image, as Docker's client does. Without an answer, a service keeps its image. */
+function pinning(
+  context: LiveCluster,
+  { stack: { resolveImage = "always" }, live, managers }: Sources,
+  signal: AbortSignal,
+): (spec: RawObject, login: Secret | undefined) => Promise<RawObject> {
+  const answers = new Map<string, Promise<z.infer<typeof distributionSchema> | undefined>>();
+  const ask = (image: string, login: Secret | undefined) => {
+    const headers = login ? { "x-registry-auth": login.reveal() } : {};
+    const call = { method: "GET", path: `/distribution/${encodeURI(image)}/json`, headers } as const;
+    return managers.call(signal, ({ calls }) =>
+      withDeadline({ ms: registryDeadlineMs, what: "no answer" }, context.deps.clock, signal, (inner) =>
+        calls.send(call, distributionSchema, inner),
+      ).catch(() => {
+        signal.throwIfAborted();
+        if (!image.startsWith("localhost:1/"))
+          emit(context, {
+            event: "note",
+            message: `no registry gave the digest of ${image}, so nodes may run different versions of it`,
+          });
+        return undefined;
+      }),
+    );
+  };
+  return async (spec, login) => {
+    const image = imageOf(spec);
+    const now = live.services.get(nameOf(spec))?.asDeployed;
+    const same = now && namedImage(now) === namedImage(spec) ? now : undefined;
+    const isSettled = same && (resolveImage === "changed" || isPushedReference(imageOf(same)));
+    const isAsked = resolveImage !== "never" && !isSettled;
+    if (isAsked && !answers.has(image)) answers.set(image, ask(image, login));
+    const answer = isAsked ? await answers.get(image) : undefined;
+    const pinned = (to: string, platforms: unknown) =>
+      withValue(withValue(spec, imagePath, to), platformsPath, platforms);
+    if (answer) return pinned(image.includes("@") ? image : `${image}@${answer.digest}`, answer.platforms);
+    return same ? pinned(imageOf(same), valueAt(same, ...platformsPath)) : spec;
+  };
+}
+
+const distributionSchema = z
+  .object({
+    Descriptor: z.object({ digest: z.string() }),
+    Platforms: z.array(z.object({ architecture: text, os: text })).nullish(),
+  })
+  .transform(({ Descriptor, Platforms }) => ({
+    digest: Descriptor.digest,
+    // Nodes name 32-bit ARM by its variant, so that `arm` would match none.
+    platforms: (Platforms ?? []).map(({ architecture, os }) => ({
+      ...(architecture !== "" && architecture.toLowerCase() !== "arm" && { Architecture: architecture }),
+      ...(os !== "" && { OS: os }),
+    })),
+  }));

@@ -1,0 +1,168 @@
+import { z } from "zod";
+import type { Session } from "../../core/sessions.ts";
+import type { EngineCalls } from "../../swarm/api/calls.ts";
+import { filtered, labels, text } from "../../swarm/api/values.ts";
+import type { RawObject, ServiceSpecs } from "../../swarm/engine.ts";
+import { ownersSpec } from "../../swarm/tasks/temporary-spec.ts";
+import { digest } from "../../util/digest.ts";
+import { isBeltError } from "../../util/errors.ts";
+import { type Content, contentOf, type Revision, revisionsAmong } from "./revisions.ts";
+import {
+  type Kind,
+  labelOf,
+  loginLabel,
+  nameOf,
+  type Reference,
+  referencesIn,
+  stackLabel,
+  withReferences,
+  withValue,
+} from "./spec.ts";
+
+/** A service as a manager has it. */
+export interface LiveService extends ServiceSpecs {
+  /** The state of its last update, such as `updating` or `rollback_completed`; empty if none has begun. */
+  readonly update: string;
+  /** Which run of a job is the current one. */
+  readonly jobIteration: number;
+}
+
+/** A network, secret or config of the swarm. */
+export interface LiveObject extends Reference {
+  readonly id: string;
+  readonly labels: Readonly<Record<string, string>>;
+}
+
+/** A stack as it is in the swarm. */
+export interface LiveStack {
+  readonly name: string;
+  /** Its services by name, each with its spec in the form of a revision. */
+  readonly services: ReadonlyMap<string, LiveService & { readonly asDeployed: RawObject }>;
+  readonly otherServices: readonly LiveService[];
+  /** All networks and secrets, and the configs that are the stack's or were asked for. */
+  readonly objects: readonly LiveObject[];
+  /** The newest first. */
+  readonly revisions: readonly Revision[];
+  /** What the newest revision holds. */
+  readonly content: Content | undefined;
+}
+
+/** Reads a stack. Other configs come with their data, so they are read only by {@link withConfigs}. */
+export async function readStack({ calls, engine }: Session, name: string, signal: AbortSignal): Promise<LiveStack> {
+  const [all, networks, secrets, configs] = await Promise.all([
+    listServices(calls, {}, signal),
+    calls.list("/networks", networkSchema, signal),
+    calls.list("/secrets", storedSchema("secret"), signal),
+    engine.configs.list(`${stackLabel}=${name}`, signal),
+  ]);
+  const { own = [], other = [] } = Object.groupBy(all, ({ spec }) =>
+    labelOf(spec, stackLabel) === name ? "own" : "other",
+  );
+  const names = new Map(networks.map(({ id, name: network }) => [id, network]));
+  // The swarm's ids of `host` and `bridge` are in no list.
+  for (const { kind, name: id } of own.flatMap(({ spec }) => referencesIn(spec)))
+    if (kind === "network" && !names.has(id)) names.set(id, await networkName(calls, id, signal));
+  const revisions = revisionsAmong(configs);
+  const [newest] = revisions;
+  const content = newest && contentOf(newest);
+  const services = own.map((service) => {
+    const spec = portable(service.spec, names);
+    const isAsStored = newest?.stored[service.name] === digest(spec);
+    const asDeployed = (isAsStored && content?.services.find((one) => nameOf(one) === service.name)) || spec;
+    return [service.name, { ...service, asDeployed }] as const;
+  });
+  const objects = [
+    ...networks.filter(({ scope }) => scope === "swarm"),
+    ...secrets,
+    ...configs.map((config) => ({ ...config, kind: "config" as const })),
+  ];
+  return { name, services: new Map(services), otherServices: other, objects, revisions, content };
+}
+
+/** The stack with the configs of these services that are not its own. */
+export async function withConfigs(
+  { calls }: Session,
+  { live, services }: { readonly live: LiveStack; readonly services: readonly RawObject[] },
+  signal: AbortSignal,
+): Promise<LiveStack> {
+  const lacking = services.flatMap(referencesIn).filter((one) => one.kind === "config" && !objectOf(live, one));
+  if (lacking.length === 0) return live;
+  const found = await calls.list(
+    `/configs${filtered({ name: lacking.map(({ name }) => name) })}`,
+    storedSchema("config"),
+    signal,
+  );
+  return { ...live, objects: [...live.objects, ...found] };
+}
+
+export function objectOf<T extends Reference>(
+  { objects }: { readonly objects: readonly T[] },
+  { kind, name }: Reference,
+): T | undefined {
+  return objects.find((one) => one.kind === kind && one.name === name);
+}
+
+/** The services that pass these filters of `GET /services`. */
+export function listServices(
+  calls: EngineCalls,
+  filters: Readonly<Record<string, readonly string[]>>,
+  signal: AbortSignal,
+): Promise<readonly LiveService[]> {
+  return calls.list(`/services${filtered(filters)}`, serviceSchema, signal, true);
+}
+
+/** A spec without ids, and without what beltkit and `docker service update --force` have added. */
+function portable(spec: RawObject, networks: ReadonlyMap<string, string>): RawObject {
+  const named = withReferences(ownersSpec(spec), ({ kind, name }) => ({
+    name: kind === "network" ? (networks.get(name) ?? name) : name,
+  }));
+  return withValue(withValue(named, ["Labels", loginLabel], undefined), ["TaskTemplate", "ForceUpdate"], undefined);
+}
+
+async function networkName(calls: EngineCalls, id: string, signal: AbortSignal): Promise<string> {
+  try {
+    return (await calls.get(`/networks/${encodeURIComponent(id)}`, networkSchema, signal)).name;
+  } catch (error) {
+    if (isBeltError(error, "engine.missing")) return id;
+    throw error;
+  }
+}
+
+const raw = z.record(z.string(), z.unknown());
+
+const serviceSchema = z
+  .object({
+    ID: z.string(),
+    Version: z.object({ Index: z.number() }),
+    Spec: raw,
+    PreviousSpec: raw.nullish(),
+    UpdateStatus: z.object({ State: text }).nullish(),
+    JobStatus: z.object({ JobIteration: z.object({ Index: z.number().nullish() }).nullish() }).nullish(),
+  })
+  .transform(
+    ({ ID, Version, Spec, PreviousSpec, UpdateStatus, JobStatus }): LiveService => ({
+      id: ID,
+      name: nameOf(Spec),
+      version: Version.Index,
+      spec: Spec,
+      previous: PreviousSpec ?? undefined,
+      update: UpdateStatus?.State ?? "",
+      jobIteration: JobStatus?.JobIteration?.Index ?? 0,
+    }),
+  );
+
+const networkSchema = z
+  .object({ Id: z.string(), Name: z.string(), Scope: text, Labels: labels })
+  .transform(({ Id, Name, Scope, Labels }) => ({
+    kind: "network" as const,
+    id: Id,
+    name: Name,
+    scope: Scope,
+    labels: Labels,
+  }));
+
+function storedSchema(kind: Kind): z.ZodType<LiveObject> {
+  return z
+    .object({ ID: z.string(), Spec: z.object({ Name: z.string(), Labels: labels }) })
+    .transform(({ ID, Spec }) => ({ kind, id: ID, name: Spec.Name, labels: Spec.Labels }));
+}

@@ -1,0 +1,99 @@
+import { emit, type LiveCluster } from "../../core/context.ts";
+import { conclude } from "../../core/run/outcome.ts";
+import { RunResults } from "../../core/run/results.ts";
+import type { Outcome } from "../../state/result.ts";
+import { listTasks } from "../../swarm/api/task-details.ts";
+import { poll } from "../../util/async/wait.ts";
+import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
+import { requireStackName } from "./compose/convert.ts";
+import { type LiveObject, type LiveStack, objectOf, readStack } from "./live.ts";
+import { forAll, type Managers, openManagers } from "./manager.ts";
+import { contentOf } from "./revisions.ts";
+import { contentLabel, type Kind, referencesIn, stackLabel } from "./spec.ts";
+
+/** Removes something from the swarm, and tells whether it was there. */
+export async function removeObject(
+  managers: Managers,
+  { kind, id }: { readonly kind: Kind | "service"; readonly id: string },
+  signal: AbortSignal,
+): Promise<boolean> {
+  try {
+    await managers.call(signal, ({ calls }) => calls.delete(`/${kind}s/${encodeURIComponent(id)}`, signal));
+    return true;
+  } catch (error) {
+    if (isBeltError(error, "engine.missing")) return false;
+    throw error;
+  }
+}
+
+/** Removes the secrets and configs that beltkit named after their content, once no revision and no service needs them. */
+export async function removeUnneeded(managers: Managers, live: LiveStack, signal: AbortSignal): Promise<void> {
+  const specs = [
+    ...live.revisions.flatMap((revision) => contentOf(revision).services),
+    ...[...live.services.values(), ...live.otherServices].flatMap(({ spec, previous = {} }) => [spec, previous]),
+  ];
+  const needed = new Set(specs.flatMap(referencesIn).map((reference) => objectOf(live, reference)));
+  const isOurs = ({ name, labels }: LiveObject): boolean =>
+    labels[stackLabel] === live.name && name.endsWith(`_${labels[contentLabel]}`);
+  await forAll(
+    live.objects.filter((one) => isOurs(one) && !needed.has(one)),
+    (one) =>
+      removeObject(managers, one, signal).catch((error: unknown) => {
+        if (!isBeltError(error, "engine.refused")) throw error; // something has just begun to use it
+      }),
+  );
+}
+
+/**
+ * Removes a stack's services, waits until their tasks have stopped, and removes its networks, secrets, configs and revisions.
+ *
+ * @throws BeltError `stack.failed` for what is still in use.
+ */
+export async function removeStack(
+  context: LiveCluster,
+  { name, timeoutMs = 120_000 }: { readonly name: string; readonly timeoutMs?: number | undefined },
+  signal: AbortSignal,
+): Promise<Outcome> {
+  requireStackName(name);
+  const results = new RunResults(context);
+  const managers = await openManagers(context, signal);
+  const live = await managers.call(signal, (manager) => readStack(manager, name, signal));
+  const objects = live.objects.filter(({ labels }) => labels[stackLabel] === name);
+  const [on, work] = [`stack ${name}`, `Remove ${name}`];
+  results.changed = live.services.size + objects.length > 0;
+  if (results.changed)
+    await context.journal.around("update", on, async () => {
+      emit(context, { event: "work-started", work });
+      await forAll([...live.services.values()], ({ id }) => removeObject(managers, { kind: "service", id }, signal));
+      // A node that is down never reports the end of its tasks.
+      const ready = new Set(managers.observed.nodes.filter(({ status }) => status === "ready").map(({ id }) => id));
+      const haveStopped = await poll(
+        context.deps,
+        { ms: timeoutMs, what: `the tasks of ${name} did not stop` },
+        signal,
+        async () => {
+          const tasks = await managers.call(signal, ({ calls }) =>
+            listTasks(calls, { label: [`${stackLabel}=${name}`] }, signal),
+          );
+          return !tasks.some(({ state, nodeId }) => ready.has(nodeId) && /running|starting/.test(state));
+        },
+      );
+      const refusals = await forAll(objects, (one) =>
+        removeObject(managers, one, signal).then(
+          () => [],
+          (error: unknown) => {
+            if (!isBeltError(error, "engine.refused")) throw error;
+            return [`the ${one.kind} ${one.name} stays: ${messageOf(error).replace(/^.*? refused DELETE \S+: /, "")}`];
+          },
+        ),
+      );
+      const left = [...(haveStopped ? [] : ["some of its tasks have not stopped yet"]), ...refusals.flat()];
+      if (left.length > 0)
+        throw new BeltError("stack.failed", [`the services of ${name} are removed, but`, ...left].join("\n"), {
+          hint: `Once nothing uses them: belt stack rm ${name}`,
+        });
+      emit(context, { event: "work-finished", work, effect: "changed" });
+    });
+  await context.journal.closeOpen((intent) => intent.on === on); // of interrupted commands
+  return conclude(context, results, [], `belt stack rm ${name}`);
+}

@@ -1,0 +1,97 @@
+import type { RawObject } from "../../swarm/engine.ts";
+import { isObject, objectAt, present } from "../../swarm/tasks/previous-spec.ts";
+
+/** Docker's labels: the stack of an object, and a service's image as its file names it. */
+export const stackLabel = "com.docker.stack.namespace";
+export const imageLabel = "com.docker.stack.image";
+/** On a service: a salted hash of its registry login, which the engine never shows. */
+export const loginLabel = "belt.login";
+/** On the secrets and configs that beltkit made: a salted hash of the content. */
+export const contentLabel = "belt.content";
+
+/** What a service refers to by id. */
+export type Kind = "network" | "secret" | "config";
+
+/** Something that a service refers to. */
+export interface Reference {
+  readonly kind: Kind;
+  readonly name: string;
+}
+
+/** The value at a path of keys. */
+export function valueAt(spec: RawObject, ...path: readonly string[]): unknown {
+  return path.reduce<unknown>((value, key) => (isObject(value) ? value[key] : undefined), spec);
+}
+
+/** The objects of the list at a path of keys. */
+export function listAt(spec: RawObject, ...path: readonly string[]): readonly RawObject[] {
+  const list = valueAt(spec, ...path);
+  return Array.isArray(list) ? list.filter(isObject) : [];
+}
+
+/** A copy with another value at a path of keys; without the key for `undefined`. */
+export function withValue(spec: RawObject, [key = "", ...rest]: readonly string[], value: unknown): RawObject {
+  return present({ ...spec, [key]: rest.length === 0 ? value : withValue(objectAt(spec, key), rest, value) });
+}
+
+export const container = ["TaskTemplate", "ContainerSpec"] as const;
+
+export function nameOf(spec: RawObject): string {
+  return String(spec["Name"]);
+}
+
+export function labelOf(spec: RawObject, key: string): string | undefined {
+  const value = valueAt(spec, "Labels", key);
+  return typeof value === "string" ? value : undefined;
+}
+
+export function imageOf(spec: RawObject): string {
+  return String(valueAt(spec, ...container, "Image") ?? "");
+}
+
+/** `Replicated`, `Global`, `ReplicatedJob` or `GlobalJob`. */
+export function modeOf(spec: RawObject): string {
+  return Object.entries(objectAt(spec, "Mode")).find(([, value]) => value)?.[0] ?? "Replicated";
+}
+
+/** The ports that a service takes in the routing mesh, each `80/tcp`. */
+export function ingressPorts(spec: RawObject): readonly string[] {
+  return listAt(spec, "EndpointSpec", "Ports").flatMap(({ PublishMode, PublishedPort, Protocol }) =>
+    PublishMode !== "host" && PublishedPort ? [`${PublishedPort}/${Protocol || "tcp"}`] : [],
+  );
+}
+
+/** A copy in which each network, secret and config has the name and the id that `to` gives. The engine takes networks by name. */
+export function withReferences(
+  spec: RawObject,
+  to: (reference: Reference) => { readonly name: string; readonly id?: string | undefined },
+): RawObject {
+  const mapped = (from: RawObject, path: readonly string[], map: (item: RawObject) => RawObject): RawObject =>
+    listAt(from, ...path).length === 0 ? from : withValue(from, path, listAt(from, ...path).map(map));
+  const stored = (kind: Kind, key: string) => (item: RawObject) => {
+    const { name, id } = to({ kind, name: String(item[`${key}Name`]) });
+    return present({ ...item, [`${key}Name`]: name, [`${key}ID`]: id });
+  };
+  const network = (item: RawObject) => ({
+    ...item,
+    Target: to({ kind: "network", name: String(item["Target"]) }).name,
+  });
+  const withNetworks = mapped(spec, ["TaskTemplate", "Networks"], network);
+  const withSecrets = mapped(withNetworks, [...container, "Secrets"], stored("secret", "Secret"));
+  const result = mapped(withSecrets, [...container, "Configs"], stored("config", "Config"));
+  // A credential spec repeats the id of the one config that is not a file.
+  const runtime = listAt(result, ...container, "Configs").find(({ Runtime }) => Runtime);
+  return runtime
+    ? withValue(result, [...container, "Privileges", "CredentialSpec", "Config"], runtime["ConfigID"])
+    : result;
+}
+
+/** The networks, secrets and configs of a service. */
+export function referencesIn(spec: RawObject): readonly Reference[] {
+  const found: Reference[] = [];
+  withReferences(spec, (reference) => {
+    found.push(reference);
+    return reference;
+  });
+  return found;
+}

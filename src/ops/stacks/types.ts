@@ -1,0 +1,86 @@
+/** A stack, and the Compose files that describe it. */
+export interface StackFiles {
+  readonly name: string;
+  /** Later files override earlier ones; `-` stands for `stdin`. */
+  readonly files: readonly string[];
+  readonly stdin?: string | undefined;
+  /** Files with values for the variables. Later ones win, and the environment wins over all. */
+  readonly envFiles?: readonly string[] | undefined;
+  /** Whether services that the files no longer have are removed. */
+  readonly prune?: boolean | undefined;
+  /** Whether the images that this host's engine has are sent to the nodes. */
+  readonly push?: boolean | undefined;
+  /** When a registry is asked for the digest of a tag; `always` by default. */
+  readonly resolveImage?: "always" | "changed" | "never" | undefined;
+  /** Whether the logins of this host's docker client are used for registries that the cluster file lacks. */
+  readonly withRegistryAuth?: boolean | undefined;
+}
+
+/** How to wait for a stack's services. */
+export interface StackWait {
+  /** The limit for all of them, in milliseconds; 10 minutes by default. The swarm goes on after that. */
+  readonly timeoutMs?: number | undefined;
+  /** How long tasks may fail or lack a node once no other service is starting, in milliseconds; 30 seconds by default. */
+  readonly graceMs?: number | undefined;
+  /** Called for each failed service, before `stack.failed` is thrown. Errors and events hold no log lines. */
+  readonly onFailure?: ((failure: ServiceFailure) => void) | undefined;
+}
+
+/** Why a service does not run. */
+export interface ServiceFailure {
+  readonly service: string;
+  /** Such as `shop_web.2`; the service's name if it has no task. */
+  readonly task: string;
+  /** `undefined` if the task has no node. */
+  readonly node: string | undefined;
+  readonly cause: string;
+  /** The end of the task's log, with known secrets hidden. */
+  readonly lastLines: readonly string[];
+}
+
+/** One setting of a service that changes. A value is absent where the setting is unset; those of variables are hidden. */
+export interface FieldChange {
+  readonly field: string;
+  readonly from?: string;
+  readonly to?: string;
+}
+
+/** What a deploy does to one service. `keep` is for one that has left the files, without `prune`. */
+export interface ServiceChange {
+  readonly service: string;
+  readonly action: "create" | "update" | "remove" | "keep";
+  /** Whether its tasks are replaced, or a job runs again. */
+  readonly restarts: boolean;
+  readonly fields: readonly FieldChange[];
+}
+
+/** What a deploy would do. Services that match their files are absent. */
+export interface StackDiff {
+  readonly stack: string;
+  /** Whether the stack exists, and beltkit has not deployed it yet. */
+  readonly isTakeover: boolean;
+  readonly services: readonly ServiceChange[];
+  /** The networks, secrets and configs to create. */
+  readonly creates: readonly { readonly kind: "network" | "secret" | "config"; readonly name: string }[];
+}
+
+/** One deploy or rollback that the swarm remembers. */
+export interface StackRevision {
+  readonly number: number;
+  /** `unfinished` while its command runs, and after that was interrupted. */
+  readonly state: "unfinished" | "good" | "failed";
+  /** `USER on HOST`; empty for what ran before a deploy without beltkit having put it there. */
+  readonly by: string;
+  readonly at: string;
+  /** For a rollback, the revision that it returned to. */
+  readonly restores?: number | undefined;
+}
+
+/** A stack in the swarm. */
+export interface StackSummary {
+  readonly name: string;
+  /** `ready` counts the tasks that run, and those of jobs and one-shots that have completed. */
+  readonly services: readonly { readonly name: string; readonly ready: number; readonly desired: number }[];
+  /** The newest first; none if beltkit has not deployed it. */
+  readonly revisions: readonly StackRevision[];
+}
