@@ -267,7 +267,7 @@ it("names each cause with the end of the log, and hides secrets there", async ()
   await docker("run", "-d", "--rm", "--name", "squatter", "-p", "9090:80", "localhost:1/nginx:1");
   const onManager = { placement: { constraints: ["node.role == manager"] } };
   const services = {
-    memory: { ...shell("sleep 1; exec tail /dev/zero"), deploy: { resources: { limits: { memory: "8M" } } } },
+    memory: { ...shell("sleep 1; exec tail /dev/zero"), deploy: { resources: { limits: { memory: "32M" } } } },
     sick: { ...shell(idle), healthcheck: { test: "echo no pulse; exit 1", interval: "1s", retries: 1 } },
     port: { ...shell(idle), ports: [{ target: 80, published: 9090, mode: "host" }], deploy: onManager },
     large: { ...shell(idle), deploy: { resources: { reservations: { memory: "900G" } } } },
