@@ -5,6 +5,7 @@ import { benchFanOut } from "./fan-out.ts";
 import { benchHelp } from "./help.ts";
 import { benchHosts } from "./hosts.ts";
 import { benchLost } from "./lost.ts";
+import { benchPush } from "./push.ts";
 import { type Report, tableText } from "./support/report.ts";
 import { benchUp } from "./up.ts";
 import { benchIdle, benchRepair } from "./watch.ts";
@@ -19,6 +20,7 @@ const benchmarks: Readonly<Record<string, () => AsyncIterable<Report>>> = {
   lost: benchLost,
   fanout: benchFanOut,
   exec: benchExec,
+  push: benchPush,
   repair: benchRepair,
   idle: benchIdle,
 };

@@ -39,6 +39,7 @@ const pages: readonly Page[] = [
   { file: "docs/plugins.md" },
   { file: "docs/cluster-files.md" },
   { file: "docs/docker.md", before: up },
+  { file: "docs/push.md", before: up },
   { file: "docs/ssh.md", before: up },
   { file: "docs/tasks.md", before: [...up, ...runService] },
   { file: "docs/health.md", before: up },

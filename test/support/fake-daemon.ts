@@ -75,7 +75,8 @@ export class FakeDaemon {
   async #serve(incoming: IncomingMessage, outgoing: ServerResponse): Promise<void> {
     const url = new URL(incoming.url ?? "/", "http://engine");
     const text = await textOf(incoming);
-    const body = text === "" ? undefined : JSON.parse(text);
+    const isJson = text !== "" && incoming.headers["content-type"] !== "application/x-tar";
+    const body = isJson ? JSON.parse(text) : undefined;
     if (url.pathname === "/_ping") {
       await this.beforePing();
       return this.#ping(outgoing);

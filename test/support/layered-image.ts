@@ -13,6 +13,7 @@ export interface Layered {
   /** Tars, the lowest first. */
   readonly layers: readonly Buffer[];
   readonly settings?: object;
+  readonly os?: string;
   readonly architecture?: string;
 }
 
@@ -37,9 +38,14 @@ export function sha256(bytes: string | Buffer): string {
   return createHash("sha256").update(bytes).digest("hex");
 }
 
-function configOf({ layers, settings = {}, architecture = process.arch.replace("x64", "amd64") }: Layered): string {
+function configOf({
+  layers,
+  settings = {},
+  os = "linux",
+  architecture = process.arch.replace("x64", "amd64"),
+}: Layered): string {
   const rootfs = { type: "layers", diff_ids: layers.map((layer) => `sha256:${sha256(layer)}`) };
-  return JSON.stringify({ architecture, os: "linux", config: settings, rootfs });
+  return JSON.stringify({ architecture, os, config: settings, rootfs });
 }
 
 /** The files that `docker save` writes before Engine 25. */

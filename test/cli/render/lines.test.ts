@@ -209,3 +209,15 @@ describe("live rows", () => {
     expect(rows.clusterTitle(34_000)).toBe("make the image debian-13");
   });
 });
+
+test("an image on its way is a line for each quarter, and is in its machine's row", async () => {
+  const sending = (sentBytes: number) =>
+    ({ event: "sending", at: 0, machine: "node1", image: "web:1", sentBytes, totalBytes: 100 }) as const;
+  expect(await shown([10, 30, 40, 100].map(sending))).toBe(
+    "node1: web:1, 30 B of 100 B\nnode1: web:1, 100 B of 100 B\n",
+  );
+  const rows = new Rows();
+  rows.apply({ event: "phase-started", at: 0, machine: "node1", phase: "images" });
+  rows.apply(sending(10));
+  expect(rows.machineLines(0, 1)[0]).toContain("web:1, 10 B of 100 B");
+});

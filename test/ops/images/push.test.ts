@@ -1,0 +1,136 @@
+import { writeFile } from "node:fs/promises";
+import path from "node:path";
+import { Readable } from "node:stream";
+import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
+import { pushImages, referencesOf } from "../../../src/ops/images/push.ts";
+import { openCalls } from "../../../src/swarm/api/client.ts";
+import { systemClock } from "../../../src/util/async/clock.ts";
+import { FakeClock } from "../../support/clock.ts";
+import { testDependencies } from "../../support/dependencies.ts";
+import { FakeDaemon } from "../../support/fake-daemon.ts";
+import { savedFiles, sha256, tarOf } from "../../support/layered-image.ts";
+import { temporaryFolder } from "../../support/temporary.ts";
+
+// What real engines cannot be made to do. test/long/push.test.ts has the rest.
+const signal = new AbortController().signal;
+const image = { names: ["web:1"], layers: [Buffer.from("layer")], architecture: "amd64" };
+const stored = {
+  Id: "sha256:1",
+  Os: "linux",
+  Architecture: "amd64",
+  RootFS: { Layers: [`sha256:${sha256("layer")}`] },
+};
+
+let folder: Awaited<ReturnType<typeof temporaryFolder>>;
+beforeAll(async () => {
+  folder = await temporaryFolder();
+});
+afterAll(() => folder[Symbol.asyncDispose]());
+
+/** Pushes to one node, whose engine answers a load in this way and never has an image. */
+function pushTo(onLoad, options, change = {}) {
+  const daemon = new FakeDaemon();
+  const replies = { "/version": { Version: "29", ApiVersion: "1.45", Os: "linux", Arch: "amd64" }, "/images/json": [] };
+  daemon.handler = ({ path: full }) => {
+    const call = full.replace("/v1.45", "");
+    if (call === "/images/load") return onLoad();
+    const body = call === "/info" ? { Swarm: { LocalNodeState: "active" } } : replies[call];
+    return body ? { body } : { status: 404, body: { message: "No such image" } };
+  };
+  const machine = { name: "node1", state: { kind: "running" } };
+  const session = { machine, ...openCalls({ name: "node1", dial: daemon.dial, clock: systemClock }) };
+  const context = { deps: testDependencies(folder.path, change), sessions: { open: async () => session } };
+  const observed = { machines: [{ name: "node1", machine }], nodes: [], leader: {} };
+  const done = pushImages(context, { images: [], observed, to: ["node1"], ...options }, signal);
+  return { daemon, done: done.finally(() => session.calls[Symbol.asyncDispose]()) };
+}
+
+const input = (...images) => Readable.from([tarOf(savedFiles(...images))]);
+
+describe("an engine that does not load the image", () => {
+  it.each([
+    ['{"errorDetail":{"message":"invalid diffID"}}', "engine.refused", "invalid diffID"],
+    ['{"stream":"Error unpacking image x: no space left on device"}', "disk.full", "no room for web:1"],
+    ['{"stream":"Loaded image ID: sha256:1"}', "engine.refused", "does not have the image after loading"],
+  ])("is a failure, and gets no name: %s", async (body, code, message) => {
+    const { daemon, done } = pushTo(() => ({ body }), { input: input(image) });
+    expect(await done).toMatchObject([{ images: [], error: { code, message: expect.stringContaining(message) } }]);
+    expect(daemon.requests.filter((request) => request.path.endsWith("/tag"))).toEqual([]);
+  });
+
+  it("is given up if it stays silent", async () => {
+    const clock = new FakeClock();
+    const onLoad = vi.fn(() => new Promise(() => {}));
+    const { done } = pushTo(onLoad, { input: input(image) }, { clock });
+    await vi.waitFor(() => expect(onLoad).toHaveBeenCalled());
+    await clock.advance(61_000);
+    expect((await done)[0].error).toMatchObject({ code: "timeout", message: "node1 took nothing of web:1 for 60 s" });
+  });
+});
+
+describe("the images of a tar", () => {
+  const unnamed = { ...image, names: [] };
+  const other = { ...unnamed, layers: [] };
+
+  it.each([
+    [[image], ["api"], "the input has no image api"],
+    [[image], ["Web"], '"Web" is not the name of an image'],
+    [[unnamed], [], "the input has an image without a name"],
+    [[image, other], [], "the input has an image without a name"],
+    [[unnamed, other], ["web"], "the input has an image without a name"],
+  ])("are not guessed: %#", async (images, names, message) => {
+    const { daemon, done } = pushTo(vi.fn(), { input: input(...images), images: names });
+    await expect(done).rejects.toMatchObject({ code: "usage.invalid", message });
+    expect(daemon.dials).toBe(0);
+  });
+
+  it.each([
+    [unnamed, "api:2"],
+    [image, "docker.io/library/web:1"],
+  ])("are found by a name: %#", async (saved, name) => {
+    const { daemon, done } = pushTo(() => ({}), { input: input(saved), images: [name] });
+    await done;
+    const asked = daemon.requests.map((request) => request.path).join();
+    expect(asked).toMatch(new RegExp(`localhost:1/${name.includes("api") ? "api" : "web"}:\\w{16}/json`));
+  });
+
+  it.each([
+    ["absent.tar", "there is no file"],
+    [".", "is a folder"],
+  ])("need a file: %s", async (file, message) => {
+    await expect(pushTo(vi.fn(), { input: file }).done).rejects.toThrow(message);
+  });
+});
+
+describe("the local engine", () => {
+  const envFor = (name) => ({ env: { DOCKER_HOST: `unix://${path.join(folder.path, name)}` } });
+
+  it("gives references for the names that it has, and is asked for nothing else", async () => {
+    const daemon = new FakeDaemon();
+    daemon.handler = (request) => (request.path.includes("/web:1/") ? { body: stored } : { status: 404 });
+    await using _ = await daemon.listen(path.join(folder.path, "own.sock"));
+    const deps = testDependencies(folder.path, envFor("own.sock"));
+    const references = await referencesOf({ deps }, ["web:1", "db", "Bad name", "web:1"], signal);
+    expect([...references]).toEqual([["web:1", expect.stringMatching(/^localhost:1\/web:\w{16}$/)]]);
+    expect(daemon.requests).toHaveLength(2);
+
+    await expect(pushTo(vi.fn(), { images: ["web.tar"] }, envFor("own.sock")).done).rejects.toMatchObject({
+      message: "the local engine has no image web.tar",
+      hint: "For a file: belt push --input web.tar",
+    });
+  });
+
+  it.each([
+    ["a socket that nobody serves", () => envFor("absent.sock")],
+    ["no docker client", () => ({ env: { PATH: folder.path } })],
+    ["no docker client for its address", () => ({ env: { PATH: folder.path, DOCKER_HOST: "ssh://builder.invalid" } })],
+  ])("is named, with a way out: %s", async (_, change) => {
+    await writeFile(path.join(folder.path, "absent.sock"), "");
+    await expect(
+      referencesOf({ deps: testDependencies(folder.path, change()) }, ["web"], signal),
+    ).rejects.toMatchObject({
+      code: "engine.unreachable",
+      hint: expect.stringContaining("belt push --input FILE"),
+    });
+  });
+});
