@@ -49,7 +49,7 @@ export async function* benchPush(): AsyncIterable<Report> {
   let busyBeforePercent = 0;
   const run = async (change: string, { name: tool, argv }: Tool): Promise<void> => {
     await measure(["sync"], bench.folder);
-    busyBeforePercent = Math.max(busyBeforePercent, await untilQuiet());
+    busyBeforePercent = Math.max(busyBeforePercent, await untilQuiet(30_000));
     const before = await receivedMiB(nodes);
     const { wallMs } = await measure(argv, bench.folder);
     runs.push({ change, tool, wallMs, sentMiB: (await receivedMiB(nodes)) - before });
@@ -89,7 +89,7 @@ export async function* benchPush(): AsyncIterable<Report> {
   };
 
   const memory: Row[] = [];
-  for (const below of [[noise(25)], lower, [...lower, noise(300), noise(300)]]) {
+  for (const below of [lower, [...lower, noise(300), noise(300)]]) {
     await Promise.all([empty(), build(below)]);
     const size = `${Math.round(below.reduce((sum, layer) => sum + layer.length, 0) / megabyte) + 5} MB`;
     const before = await receivedMiB(nodes);

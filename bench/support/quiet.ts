@@ -2,12 +2,11 @@ import { readFile } from "node:fs/promises";
 import { setTimeout as delay } from "node:timers/promises";
 
 const lookMs = 1000;
-const patienceMs = 120_000;
 /** Below this share of busy processors a host counts as quiet. */
 const quietPercent = 5;
 
-/** Waits until the host has little else to do, two minutes at most; resolves with how busy it was in the last second, in percent. */
-export async function untilQuiet(): Promise<number> {
+/** Waits until the host has little else to do, two minutes by default; resolves with how busy it was in the last second, in percent. */
+export async function untilQuiet(patienceMs = 120_000): Promise<number> {
   const end = performance.now() + patienceMs;
   for (;;) {
     const percent = await busyPercent();

@@ -148,6 +148,7 @@ it("reaches the engine of a docker context, and one that only the docker client 
   ]) {
     execFileSync("docker", ["context", "create", node, "--docker", `host=${host}`], {
       env: { ...process.env, ...env },
+      stdio: "pipe",
     });
     const given = { env: { ...env, DOCKER_CONTEXT: node } };
     const ended = await startBelt(path.join(rig.state, "../.."), ["push", name, "--to", node], given).ended;
@@ -241,7 +242,10 @@ it("names a node that does not answer, and serves the others meanwhile", async (
   expect(await version("node1", "localhost:1/late:1")).toBe("late");
 });
 
-it("lets a machine join if no node has an image any more, and says so", async () => {
+it("lets a machine join if no node has an image any more, or has another one under its reference, and says so", async () => {
+  const forged = `localhost:1/plain:${"0".repeat(16)}`;
+  await docker(rig, "tag", "localhost:1/plain:1", forged);
+  await docker(rig, "service", "update", "--detach", "--no-resolve-image", "--image", forged, "pinned");
   await docker(rig, "service", "update", "--detach", "--no-resolve-image", "--image", "localhost:1/plain:2", "plain");
   expect((await rig.belt("swarm", "leave", "node1", "--yes")).code).toBe(0);
   const ended = await rig.up();
@@ -249,4 +253,6 @@ it("lets a machine join if no node has an image any more, and says so", async ()
   expect(ended.events.map(({ message }) => message)).toContain(
     "joins without the image localhost:1/plain:2: no node that answers has it. To send it: belt push localhost:1/plain:2 --to node1",
   );
+  expect(ended.stdout).toContain(`on mg1, ${forged} is not the image that was pushed`);
+  expect(await on("node1", "image", "ls", "-q", forged)).toBe("");
 });

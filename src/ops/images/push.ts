@@ -1,5 +1,5 @@
 import path from "node:path";
-import type { Readable } from "node:stream";
+import { addAbortSignal, type Readable } from "node:stream";
 import { type ClusterContext, type EngineContext, emit, reach } from "../../core/context.ts";
 import type { ObservedSwarm } from "../../core/observe/observe.ts";
 import { isPresent, type PresentView, pickViews } from "../../core/plan/pick.ts";
@@ -86,7 +86,7 @@ export async function pushImages(
   const names = [...new Set(images)];
   const outgoing = calls
     ? await Promise.all(names.map((name) => fromEngine(calls, staging, name, signal)))
-    : await fromArchive(context, { staging, names, input: input ?? "" });
+    : await fromArchive(context, { staging, names, input: input ?? "" }, signal);
   const byName = [...Map.groupBy(outgoing.flat(), ({ name }) => name).values()];
   if (!to) noteUnmanaged(context, observed);
   const manager = observed.leader.engine;
@@ -130,7 +130,7 @@ function outgoingAs(name: string, image: ImageIdentity, content: Outgoing["conte
 async function fromEngine(calls: EngineCalls, staging: Staging, name: string, signal: AbortSignal): Promise<Outgoing> {
   nameOf(name);
   const stored = await inspectImage(calls, name, signal).catch(asLocalFault);
-  if (stored) return outgoingAs(name, stored, () => staging.export(calls, stored).catch(asLocalFault));
+  if (stored) return outgoingAs(name, stored, (present) => staging.export(calls, stored, present).catch(asLocalFault));
   throw new BeltError("usage.invalid", `the local engine has no image ${name}`, {
     hint: tarHint(name) ?? "Build or pull it first; docker image ls lists the images.",
   });
@@ -142,12 +142,16 @@ interface Archived {
   readonly input: string | Readable;
 }
 
-async function fromArchive(context: EngineContext, { staging, names, input }: Archived): Promise<readonly Outgoing[]> {
+async function fromArchive(
+  context: EngineContext,
+  { staging, names, input }: Archived,
+  signal: AbortSignal,
+): Promise<readonly Outgoing[]> {
   for (const name of names) nameOf(name);
   const title = typeof input === "string" ? input : "the input";
   const work = `reading ${title}`;
   emit(context, { event: "work-started", work });
-  const chunks = typeof input === "string" ? fileChunks(path.resolve(context.deps.cwd, input)) : input;
+  const chunks = chunksOf(typeof input === "string" ? path.resolve(context.deps.cwd, input) : input, signal);
   const chosen = chosenFrom(await staging.read({ title, chunks }), names, title);
   const outgoing = chosen.map(([name, image]) => outgoingAs(name, image, async () => image));
   // Here a damaged file is one clear error, and not a refusal by each node.
@@ -156,12 +160,14 @@ async function fromArchive(context: EngineContext, { staging, names, input }: Ar
   return outgoing;
 }
 
-async function* fileChunks(file: string): AsyncGenerator<Buffer> {
+async function* chunksOf(input: string | Readable, signal: AbortSignal): AsyncGenerator<Buffer> {
   try {
-    yield* streamFile(file);
+    yield* addAbortSignal(signal, typeof input === "string" ? streamFile(input) : input);
   } catch (cause) {
-    if (!isMissing(cause)) throw diskFault("read", file, cause);
-    throw new BeltError("usage.invalid", `there is no file ${file}`, {
+    signal.throwIfAborted();
+    if (typeof input !== "string") throw cause;
+    if (!isMissing(cause)) throw diskFault("read", input, cause);
+    throw new BeltError("usage.invalid", `there is no file ${input}`, {
       hint: "Write one with: docker save -o FILE IMAGE",
       cause,
     });

@@ -23,6 +23,8 @@ export interface ArchivedImage extends ImageIdentity {
 export interface Layer {
   readonly diffId: string;
   readonly isGzip: boolean;
+  /** Whether its bytes were not kept. */
+  readonly isSkipped: boolean;
   readonly storedBytes: number;
   /** Its bytes as the archive has them. */
   stored(): AsyncIterable<Buffer>;
@@ -40,6 +42,8 @@ export interface ArchiveSource {
   readonly title: string;
   readonly chunks: AsyncIterable<Buffer>;
   readonly spool: Spool;
+  /** Asked as each blob arrives. Of an uncompressed layer that nobody needs, only the size is kept. */
+  readonly skips?: (digest: string) => boolean;
 }
 
 const mostFiles = 20_000;
@@ -87,14 +91,17 @@ const ociSchema = z.object({
   layers: z.array(descriptor).max(1000).nullish(),
 });
 
-/** The OCI index comes first, because manifest.json has only one platform of each image. */
+/** manifest.json is what every engine writes correctly, but it has only one platform of each image. */
 async function listedIn(archive: Archive): Promise<readonly Listed[]> {
   if (!archive.has("index.json") && !archive.has("manifest.json"))
     throw archive.fault("it has neither manifest.json nor index.json, so it is no image, or its end is missing");
   const indexed = archive.has("index.json") ? await indexedIn(archive) : [];
-  if (indexed.length > 0 || !archive.has("manifest.json")) return indexed;
-  const { value } = await archive.json("manifest.json", savedSchema);
-  return value.map(({ Config, RepoTags, Layers }) => ({
+  // An index may list platforms whose layers were never pulled.
+  const whole = indexed.filter(({ configFile, layerFiles }) => [configFile, ...layerFiles].every(archive.has));
+  if (!archive.has("manifest.json")) return whole.length > 0 ? whole : indexed;
+  const { value: saved } = await archive.json("manifest.json", savedSchema);
+  if (new Set(whole.map(({ configFile }) => configFile)).size > saved.length) return whole;
+  return saved.map(({ Config, RepoTags, Layers }) => ({
     names: RepoTags ?? [],
     configFile: Config,
     layerFiles: Layers ?? [],
@@ -116,8 +123,7 @@ async function indexedIn(archive: Archive): Promise<readonly Listed[]> {
       queue.push({ file: fileOf(inner), names: name === undefined ? names : [name] });
     }
   }
-  const whole = listed.filter(({ configFile, layerFiles }) => [configFile, ...layerFiles].every(archive.has));
-  return whole.length > 0 ? whole : listed;
+  return listed;
 }
 
 /** The files of a tar, by their names. */
@@ -126,6 +132,7 @@ class Archive {
   readonly #signal: AbortSignal;
   readonly #files = new Map<string, Extent | { readonly link: string }>();
   readonly #layers = new Map<string, Promise<Layer>>();
+  readonly #skipped = new Set<string>();
   #jsonBytes = 0;
 
   constructor(source: ArchiveSource, signal: AbortSignal) {
@@ -141,7 +148,7 @@ class Archive {
   }
 
   async unpack(): Promise<void> {
-    const { chunks, spool } = this.#source;
+    const { chunks, spool, skips } = this.#source;
     let failure: unknown;
     let count = 0;
     const take = (entry: ReadEntry): void => {
@@ -152,7 +159,9 @@ class Archive {
       const from = entry.type === "SymbolicLink" ? path.posix.dirname(name) : ".";
       if (entry.linkpath) this.#files.set(name, { link: cleaned(path.posix.join(from, entry.linkpath)) });
       else if (entry.type !== "Directory") this.#files.set(name, { start: spool.size, size: entry.size });
-      entry.on("data", (chunk) => spool.add(chunk));
+      if (skips?.(name.replace("blobs/sha256/", "sha256:"))) this.#skipped.add(name);
+      if (this.#skipped.has(name)) entry.resume();
+      else entry.on("data", (chunk) => spool.add(chunk));
     };
     // Every entry flows, so the parser has passed a chunk on when `write` returns.
     const parser = new Parser({ strict: true, brotli: false, onReadEntry: take });
@@ -163,7 +172,7 @@ class Archive {
     parser.on("eof", () => {
       isOver = true;
     });
-    for await (const chunk of chunks) {
+    for await (const chunk of inBlocks(chunks)) {
       this.#signal.throwIfAborted();
       if (!isOver) parser.write(chunk); // it would keep whatever follows in memory
       if (failure) throw failure;
@@ -201,7 +210,9 @@ class Archive {
 
   async #openLayer(name: string, diffId: string): Promise<Layer> {
     const { spool } = this.#source;
-    const extent = this.#extentOf(name);
+    const { start, size } = this.#extentOf(name);
+    const isSkipped = this.#skipped.has(cleaned(name));
+    const extent = { start, size: isSkipped ? 0 : size };
     const magic = (await buffer(spool.read({ ...extent, size: Math.min(4, extent.size) }))).toString("hex");
     const isGzip = magic.startsWith("1f8b");
     const decoder: (() => Transform) | undefined = isGzip
@@ -214,8 +225,8 @@ class Archive {
       decoder ? pipeline(Readable.from(stored(), { objectMode: false }), decoder(), () => {}) : stored();
     let measured: Promise<number> | undefined;
     const verify = () => (measured ??= this.#measure(name, diffId, plain));
-    const plainBytes = async () => (decoder ? await verify() : extent.size);
-    return { diffId, isGzip, storedBytes: extent.size, stored, plain, plainBytes, verify };
+    const plainBytes = async () => (decoder ? await verify() : size);
+    return { diffId, isGzip, isSkipped, storedBytes: size, stored, plain, plainBytes, verify };
   }
 
   #zstd(name: string): Transform {
@@ -252,6 +263,22 @@ class Archive {
     if (!file || !("link" in file)) return file;
     return links < mostLinks ? this.#find(file.link, links + 1) : undefined;
   }
+}
+
+/** The parser copies every chunk that follows a part of a block, which is nearly each one from a socket. */
+async function* inBlocks(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  const blockBytes = 512;
+  let rest: Buffer = Buffer.alloc(0);
+  for await (const chunk of chunks) {
+    const from = Math.min(chunk.length, blockBytes - rest.length);
+    rest = Buffer.concat([rest, chunk.subarray(0, from)]);
+    if (rest.length < blockBytes) continue;
+    const to = chunk.length - ((chunk.length - from) % blockBytes);
+    yield rest;
+    if (to > from) yield chunk.subarray(from, to);
+    rest = chunk.subarray(to);
+  }
+  if (rest.length > 0) yield rest;
 }
 
 function cleaned(name: string): string {

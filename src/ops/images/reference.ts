@@ -39,7 +39,7 @@ export function parseImageName(name: string): ImageName | undefined {
 }
 
 /** A repository as the path of its references: `registry.example:5000/shop` gives `registry.example-5000/shop`. */
-export function pushedPath({ repository }: ImageName): string {
+export function pushedPath({ repository }: Pick<ImageName, "repository">): string {
   const path = repository.startsWith(noRegistry) ? repository.slice(noRegistry.length) : repository;
   return path.toLowerCase().replace(":", "-");
 }
@@ -48,7 +48,10 @@ export function pushedPath({ repository }: ImageName): string {
  * The name of an image that follows its content: `localhost:1/NAME:HASH`. Times and history do not count, so a build that changes
  * nothing keeps it.
  */
-export function referenceOf(name: ImageName, { os, architecture, diffIds, settings }: ImageIdentity): string {
+export function referenceOf(
+  name: Pick<ImageName, "repository">,
+  { os, architecture, diffIds, settings }: ImageIdentity,
+): string {
   const known = Object.fromEntries(settingKeys.map((key) => [key, withoutEmpty(settings[key])]));
   return `${noRegistry}${pushedPath(name)}:${digest({ os, architecture, diffIds, settings: known })}`;
 }

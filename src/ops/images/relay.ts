@@ -13,7 +13,7 @@ import { messageOf } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { bytesText } from "../../util/text/bytes-text.ts";
 import { pushedTo } from "./pushed-label.ts";
-import { isPushedReference, parseImageName, pushedPath, type StoredImage } from "./reference.ts";
+import { isPushedReference, parseImageName, pushedPath, referenceOf, type StoredImage } from "./reference.ts";
 import { deliver, inspectImage, type Outgoing, Staging } from "./transfer.ts";
 
 /** Finds the machines that have images, and asks their engines. */
@@ -142,11 +142,13 @@ async function search(
     name: image.name,
     reference,
     tags: stored.tags.filter((tag) => pathOf(tag) === image.path),
-    content: async () => {
+    content: async (presentLayers) => {
       let failure: unknown;
       for (const copy of copies.filter((one) => one.reference === reference))
         try {
-          return await staging.export(copy.calls, copy.stored);
+          const content = await staging.export(copy.calls, copy.stored, presentLayers);
+          if (referenceOf({ repository: image.path }, content) === reference) return content;
+          throw new Error(`on ${copy.calls.name}, ${reference} is not the image that was pushed`);
         } catch (error) {
           failure = error;
         }

@@ -27,8 +27,8 @@ export interface Outgoing extends ImageIdentity {
   readonly reference: string;
   /** Its other names on the nodes. */
   readonly tags: readonly string[];
-  /** Its files. They are fetched when the first node needs them. */
-  content(): Promise<ArchivedImage>;
+  /** Its files, but perhaps not so many of its lowest layers. They are fetched when the first node needs them. */
+  content(presentLayers: number): Promise<ArchivedImage>;
 }
 
 /** What one node got of one image. */
@@ -54,13 +54,19 @@ export async function inspectImage(
   });
 }
 
+interface Export {
+  readonly needed: Set<string>;
+  first?: Promise<ArchivedImage>;
+  whole?: Promise<ArchivedImage>;
+}
+
 /** The images that one command has fetched, in temporary files. Disposal ends what is under way, and frees the space. */
 export class Staging implements AsyncDisposable {
   readonly #clock: Clock;
   readonly #ended = new AbortController();
   readonly #signal: AbortSignal;
   readonly #spools: Promise<Spool>[] = [];
-  readonly #exports = new Map<string, Promise<ArchivedImage>>();
+  readonly #exports = new Map<string, Export>();
 
   constructor(clock: Clock, signal: AbortSignal) {
     this.#clock = clock;
@@ -75,20 +81,28 @@ export class Staging implements AsyncDisposable {
     return await readArchive({ ...source, spool: await spool }, this.#signal);
   }
 
-  /** An engine's image, fetched once. By its id, because a build may move the name meanwhile. */
-  export(calls: EngineCalls, image: StoredImage): Promise<ArchivedImage> {
+  /**
+   * An engine's image, by its id, because a build may move the name meanwhile. The engine gives all layers; those that every node so far
+   * has are dropped. No node waits for the others to say what they have: if a late one lacks more, the image is fetched once more, whole.
+   */
+  async export(calls: EngineCalls, image: StoredImage, presentLayers: number): Promise<ArchivedImage> {
     const key = `${calls.name} ${image.id}`;
-    const fetched = this.#exports.get(key) ?? this.#export(calls, image);
-    this.#exports.set(key, fetched);
-    return fetched;
+    const own = this.#exports.get(key) ?? { needed: new Set() };
+    this.#exports.set(key, own);
+    for (const diffId of image.diffIds.slice(presentLayers)) own.needed.add(diffId);
+    own.first ??= this.#export(calls, image, (digest) => image.diffIds.includes(digest) && !own.needed.has(digest));
+    const first = await own.first;
+    if (!first.layers.slice(presentLayers).some(({ isSkipped }) => isSkipped)) return first;
+    own.whole ??= this.#export(calls, image, () => false);
+    return await own.whole;
   }
 
-  async #export(calls: EngineCalls, image: StoredImage): Promise<ArchivedImage> {
+  async #export(calls: EngineCalls, image: StoredImage, skips: (digest: string) => boolean): Promise<ArchivedImage> {
     const title = `${image.tags[0] ?? image.id} from ${calls.name}`;
     const watch = { what: `${calls.name} sent nothing`, sizeBytes: image.sizeBytes, clock: this.#clock };
     const images = await whileMoving(watch, this.#signal, async (inner, moved) => {
       const { body } = await calls.open({ method: "GET", path: `/images/${encodeURI(image.id)}/get` }, inner);
-      return await this.read({ title, chunks: counted(body, moved) }).catch(orBrokenOff(calls, inner));
+      return await this.read({ title, chunks: counted(body, moved), skips }).catch(orBrokenOff(calls, inner));
     });
     const same = images.find((one) => hasSameLayers(one, image) && one.architecture === image.architecture);
     if (same) return same;
@@ -154,11 +168,8 @@ async function send(context: Pick<ClusterContext, "deps">, session: Session, ima
   const { calls, engine, machine } = session;
   const { clock } = context.deps;
   const hasContainerdStore = (await engine.info(signal)).hasSnapshotter ?? false;
-  const [content, presentLayers] = await Promise.all([
-    image.content(),
-    layersPresent(calls, image, hasContainerdStore, signal),
-  ]);
-  const shipment = await pack(content, { hasContainerdStore, presentLayers });
+  const presentLayers = await layersPresent(calls, image, hasContainerdStore, signal);
+  const shipment = await pack(await image.content(presentLayers), { hasContainerdStore, presentLayers });
   const totalBytes = shipment.layerBytes;
   let [sentBytes, reportedMs] = [0, clock.elapsed()];
   const watch = { what: `${machine.name} took nothing of ${image.name}`, sizeBytes: totalBytes, clock };

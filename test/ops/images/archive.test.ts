@@ -3,7 +3,8 @@ import { randomBytes } from "node:crypto";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { gzipSync, zstdCompressSync } from "node:zlib";
-import { afterAll, describe, expect, it } from "vitest";
+import fc from "fast-check";
+import { afterAll, describe, expect, it, vi } from "vitest";
 import { Staging } from "../../../src/ops/images/transfer.ts";
 import { pack } from "../../../src/ops/images/write-archive.ts";
 import { systemClock } from "../../../src/util/async/clock.ts";
@@ -41,6 +42,7 @@ describe("reading", () => {
     ["a link to a long name, by GNU", tarOf(moved, "--format=gnu")],
     ["a link to a long name, by pax", tarOf(moved, "--format=pax")],
     ["more after its end", Buffer.concat([whole, randomBytes(5000)])],
+    ["an index that contradicts manifest.json", tarOf({ ...ociFiles([image], () => layers[0]), ...files })],
     ["OCI with gzip layers", tarOf(ociFiles([image], gzipSync))],
     ["OCI with zstd layers", tarOf(ociFiles([image], zstdCompressSync))],
   ])("takes %s", async (_, bytes) => {
@@ -85,6 +87,36 @@ describe("reading", () => {
   ])("refuses %s", async (_, bytes, why) => {
     await expect(read(bytes)).rejects.toMatchObject({ code: "usage.invalid", message: expect.stringContaining(why) });
   });
+
+  it("gives the same layers or a clear error, wherever a tar is cut or changed", async () => {
+    const small = { ...image, layers: [Buffer.from("layer")] };
+    const tars = [tarOf(savedFiles(small), "-b1"), gzipSync(tarOf(ociFiles([small], gzipSync), "-b1"))];
+    const harms = fc.asyncProperty(fc.constantFrom(...tars), fc.nat(), fc.boolean(), async (tar, anywhere, isCut) => {
+      const at = anywhere % tar.length;
+      const harmed = isCut ? tar.subarray(0, at) : Buffer.from(tar.map((byte, index) => (index === at ? ~byte : byte)));
+      const found = await read(harmed).catch((error) => {
+        expect(error).toMatchObject({ code: "usage.invalid" });
+        return [];
+      });
+      for (const { layers } of found) expect(await buffer(layers[0].plain())).toEqual(small.layers[0]);
+    });
+    await fc.assert(harms, { numRuns: 200 });
+  });
+});
+
+it("keeps of an export only the layers that nodes lack, and fetches it again for a late node that lacks more", async () => {
+  const diffIds = layers.map((layer) => `sha256:${sha256(layer)}`);
+  const stored = { id: "sha256:1", tags: [], sizeBytes: 0, architecture: "arm64", diffIds };
+  const saved = tarOf(ociFiles([{ ...image, architecture: "arm64" }], (layer) => layer));
+  const calls = { name: "builder", open: vi.fn(async () => ({ body: Readable.from([saved]) })) };
+  const kept = async (present) =>
+    await Promise.all((await staging.export(calls, stored, present)).layers.map((layer) => buffer(layer.plain())));
+  const [first] = await Promise.all([kept(2), kept(1)]);
+  expect(first).toEqual([Buffer.alloc(0), layers[1], layers[2]]);
+  expect(await (await staging.export(calls, stored, 2)).layers[0].plainBytes()).toBe(layers[0].length);
+  expect(calls.open).toHaveBeenCalledTimes(1);
+  expect([await kept(0), await kept(0)]).toEqual([layers, layers]);
+  expect(calls.open).toHaveBeenCalledTimes(2);
 });
 
 describe("packing", () => {

@@ -1,6 +1,6 @@
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
-import { Readable } from "node:stream";
+import { PassThrough, Readable } from "node:stream";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { pushImages, referencesOf } from "../../../src/ops/images/push.ts";
 import { openCalls } from "../../../src/swarm/api/client.ts";
@@ -28,7 +28,7 @@ beforeAll(async () => {
 afterAll(() => folder[Symbol.asyncDispose]());
 
 /** Pushes to one node, whose engine answers a load in this way and never has an image. */
-function pushTo(onLoad, options, change = {}) {
+function pushTo(onLoad, { until = signal, ...options }, change = {}) {
   const daemon = new FakeDaemon();
   const replies = { "/version": { Version: "29", ApiVersion: "1.45", Os: "linux", Arch: "amd64" }, "/images/json": [] };
   daemon.handler = ({ path: full }) => {
@@ -41,7 +41,7 @@ function pushTo(onLoad, options, change = {}) {
   const session = { machine, ...openCalls({ name: "node1", dial: daemon.dial, clock: systemClock }) };
   const context = { deps: testDependencies(folder.path, change), sessions: { open: async () => session } };
   const observed = { machines: [{ name: "node1", machine }], nodes: [], leader: {} };
-  const done = pushImages(context, { images: [], observed, to: ["node1"], ...options }, signal);
+  const done = pushImages(context, { images: [], observed, to: ["node1"], ...options }, until);
   return { daemon, done: done.finally(() => session.calls[Symbol.asyncDispose]()) };
 }
 
@@ -92,6 +92,14 @@ describe("the images of a tar", () => {
     await done;
     const asked = daemon.requests.map((request) => request.path).join();
     expect(asked).toMatch(new RegExp(`localhost:1/${name.includes("api") ? "api" : "web"}:\\w{16}/json`));
+  });
+
+  it("are not waited for after an interrupt", async () => {
+    const [stalled, interrupt] = [new PassThrough(), new AbortController()];
+    const { done } = pushTo(vi.fn(), { input: stalled, until: interrupt.signal });
+    await vi.waitFor(() => expect(stalled.listenerCount("readable")).toBe(1));
+    interrupt.abort(new Error("Ctrl-C"));
+    await expect(done).rejects.toThrow("Ctrl-C");
   });
 
   it.each([
