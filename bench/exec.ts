@@ -30,7 +30,13 @@ export async function* benchExec(): AsyncIterable<Report> {
 
 /** Starts a service on node2, and waits until it runs. */
 async function create(bench: Bench, name: string, script: string): Promise<void> {
-  const options = ["--quiet", "--no-resolve-image", "--constraint=node.hostname==node2", "--log-opt=max-size=2g"];
+  const options = [
+    "--quiet",
+    "--no-resolve-image",
+    "--constraint=node.hostname==node2",
+    "--log-driver=json-file",
+    "--log-opt=max-size=2g",
+  ];
   await bench.belt("docker", "service", "create", `--name=${name}`, ...options, image, "/bin/sh", "-c", script);
 }
 

@@ -6,6 +6,7 @@ const run = (line, tasks = {}, env = {}) => belt(line.split(" "), { library: lib
 
 it.each([
   ["exec web", { argv: ["sh"], terminal: undefined }],
+  ["exec -it web bash", { argv: ["bash"], terminal: { term: "xterm" } }],
   ["exec -u app -w /srv web ls dir", { argv: ["ls", "dir"], user: "app", workdir: "/srv" }],
   ["exec web -e A=b=c -e TOKEN -- ls -l --json", { argv: ["ls", "-l", "--json"], env: { A: "b=c", TOKEN: "t" } }],
   ["run web --timeout 9s", { argv: [], startTimeoutMs: 9000 }],

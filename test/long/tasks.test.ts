@@ -97,6 +97,7 @@ describe("belt exec", () => {
     expect(await shell("belt exec shop_db cat < noise | cmp - noise")).toEqual({ code: 0, output: "" });
     expect(await shell("yes | belt exec shop_db -- sh -c 'head -1; exit 4'")).toEqual({ code: 4, output: "y\n" });
     expect(await shell("belt exec shop_db yes | head -1")).toEqual({ code: 0, output: "y\n" });
+    expect((await rig.belt("exec", "-it", "shop_db", "tty")).stdout).toMatch(/^\/dev\/pts\//);
     expect([126, 127]).toContain((await rig.belt("exec", "shop_db", "nothing")).code);
     expect((await rig.belt("exec", "shop_db", "ps")).stdout).not.toContain("yes");
   });
@@ -160,6 +161,8 @@ it("belt cp copies files and folders both ways, and no link that leads out", asy
 
   for (const [from, to, message] of [
     ["shop_db:/none", ".", "shop_db.1 has no /none"],
+    ["shop_db:/run/secrets/key", ".", "exists only in the task's memory"],
+    ["one", "shop_db:/dev/shm", "exists only in the task's memory"],
     ["shop_db:/one", "none/x", "there is no folder"],
     ["one", "shop_db:/none/x", "shop_db.1 has no folder /none"],
     ["shop_db:/data/site", "one", "is no folder"],
@@ -278,6 +281,18 @@ describe("belt logs", () => {
     expect((await rig.belt("logs", "count.node1", "--since", "1ms")).stdout).toBe("");
     await manager.script("docker service rm count beside");
     expect([await run.code, run.seen.stderr]).toEqual([0, ""]);
+  });
+
+  it("resumes after a broken connection, without a gap or a repeat", async () => {
+    await create("steady", counting(0.1), "--constraint=node.hostname==node1");
+    await running("steady", 1);
+    using run = start([...program, "logs", "steady", "-f", "--json"]);
+    await run.shows('"node":"node1"');
+    await (await rig.machine("node1")).signalSshd("SIGKILL");
+    await run.shows(/^belt: lines are missing from node1: /, "stderr");
+    await run.shows(` ${linesOf(run.seen.stdout).length + 70}"`);
+    expectComplete(linesOf(run.seen.stdout), 1);
+    await manager.script("docker service rm steady");
   });
 
   it("keeps a long line whole, and shows control characters", async () => {

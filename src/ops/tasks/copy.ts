@@ -9,6 +9,7 @@ import { text } from "../../swarm/api/values.ts";
 import { IdleDeadline } from "../../util/async/idle-deadline.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { kindOf, packArchive, unpackArchive } from "../../util/fs/archives.ts";
+import { quoteCommand } from "../../util/process/shell.ts";
 import { parseJson } from "../../util/text/json.ts";
 import { containerPath, enterTask, type NamedTask } from "./select.ts";
 
@@ -24,7 +25,7 @@ export interface TaskCopy {
   readonly task: string;
   /** Where the copy is. */
   readonly path: string;
-  /** What was left out: devices, pipes, and links that lead out of the copy. */
+  /** What was left out: devices, pipes, links that lead out of the copy, and what secrets, configs and `tmpfs` mounts hold. */
   readonly skipped: readonly string[];
 }
 
@@ -44,6 +45,7 @@ export async function copyFromTask(
   using idle = new IdleDeadline({ ms: idleMs, what: `${task.nodeName} sent nothing` }, context.deps.clock, signal);
   const wanted = posix.resolve("/", from);
   const source = await statIn(session.calls, task, wanted, idle.signal);
+  const hidden = await hiddenPaths(swarm, task, [wanted, source?.path], signal);
   if (!source) throw noSuchPath(`${task.name} has no ${wanted}`);
   if (source.path === "/") throw new BeltError("usage.invalid", "/ cannot be copied", { hint: "Name a folder in it." });
   const local = path.resolve(context.deps.cwd, to);
@@ -53,7 +55,9 @@ export async function copyFromTask(
   const target = isInto && !meansContents(from) ? path.join(local, posix.basename(wanted)) : local;
   const { body } = await session.calls.open({ method: "GET", path: archivePath(task, source.path) }, idle.signal);
   const skipped = await unpackArchive(moving(body, idle, task), { root: posix.basename(source.path), target });
-  return { task: task.name, path: target, skipped };
+  const below = hidden.filter((one) => isWithin(one, source.path));
+  const empty = below.map((one) => posix.relative(posix.dirname(source.path), one));
+  return { task: task.name, path: target, skipped: [...skipped, ...empty] };
 }
 
 /** Copies a file or folder from this host into a task, where root owns it. */
@@ -70,6 +74,7 @@ export async function copyToTask(
   using idle = new IdleDeadline({ ms: idleMs, what: `${task.nodeName} took nothing` }, context.deps.clock, signal);
   const wanted = posix.resolve("/", to);
   const there = await statIn(session.calls, task, wanted, idle.signal);
+  await hiddenPaths(swarm, task, [wanted, there?.path], signal);
   if (!there?.isFolder && kind === "file" && to.endsWith("/")) throw noSuchPath(`${task.name} has no folder ${to}`);
   const [folder, root] = there?.isFolder
     ? [there.path, meansContents(from) ? "." : path.basename(local)]
@@ -85,6 +90,45 @@ export async function copyToTask(
     body.destroy();
   }
   return { task: task.name, path: posix.join(folder, root), skipped: [] };
+}
+
+const references = z.array(z.object({ File: z.object({ Name: text }).nullish() })).nullish();
+const mountsSchema = z.object({
+  Spec: z.object({
+    ContainerSpec: z.object({
+      Secrets: references,
+      Configs: references,
+      Mounts: z.array(z.object({ Type: text, Target: text })).nullish(),
+    }),
+  }),
+});
+
+/**
+ * The paths of a task that the engine's copies do not see: they would silently read an empty file, or write below the mount.
+ *
+ * @throws BeltError `usage.invalid` if one of the `named` paths is such a one.
+ */
+async function hiddenPaths(
+  { manager }: SwarmSession,
+  task: NamedTask,
+  named: readonly (string | undefined)[],
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const { Spec } = await manager.calls.get(`/tasks/${encodeURIComponent(task.id)}`, mountsSchema, signal);
+  const { Secrets, Configs, Mounts } = Spec.ContainerSpec;
+  const files = (list: typeof Secrets, folder: string): readonly string[] =>
+    (list ?? []).flatMap(({ File }) => (File ? posix.resolve(folder, File.Name) : []));
+  const inMemory = (Mounts ?? []).flatMap(({ Type, Target }) => (Type === "tmpfs" ? posix.resolve("/", Target) : []));
+  const hidden = [...files(Secrets, "/run/secrets"), ...files(Configs, "/"), ...inMemory, "/dev", "/proc", "/sys"];
+  const refused = named.find((file) => file !== undefined && hidden.some((one) => isWithin(file, one)));
+  if (refused === undefined) return hidden;
+  throw new BeltError("usage.invalid", `the engine cannot copy ${refused}: it exists only in the task's memory`, {
+    hint: `Use a command in the task, such as: ${quoteCommand(["belt", "exec", task.name, "--", "cat", refused])}`,
+  });
+}
+
+function isWithin(file: string, folder: string): boolean {
+  return file === folder || file.startsWith(`${folder}/`);
 }
 
 function meansContents(from: string): boolean {

@@ -80,6 +80,7 @@ export async function execInTask(
     const now = terminal?.size();
     if (now) calls.post(`${at}/resize?h=${now.rows}&w=${now.columns}`, undefined, closed.signal).catch(() => {});
   };
+  const endInput = (): void => void input?.end();
   const stopResizing = terminal?.onResize(resize);
   const relayed = relay(body, terminal !== undefined, options);
   const exitCode = async (): Promise<number> => {
@@ -97,7 +98,8 @@ export async function execInTask(
     options.onStart?.();
     terminal?.setRawMode(true);
     resize(); // engines before 23 ignore ConsoleSize
-    if (input) stdin?.on("error", () => input.end()).pipe(input);
+    // With a terminal, the engine would end the output together with the input.
+    if (input) stdin?.on("error", endInput).pipe(input, { end: !terminal });
     return await untilAborted(exitCode(), signal);
   } catch (error) {
     // Interactive shells ignore TERM.
@@ -108,7 +110,7 @@ export async function execInTask(
   } finally {
     terminal?.setRawMode(false);
     stopResizing?.();
-    if (input) stdin?.unpipe(input);
+    if (input) stdin?.off("error", endInput).unpipe(input);
     closed.abort();
   }
 }

@@ -167,16 +167,23 @@ class LogReader {
       };
       const failed = (error: unknown): void => {
         if (this.#signal.aborted || isBeltError(error, "engine.missing")) return; // old containers are removed
-        if (!isBeltError(error, "engine.refused")) cursor.dueMs = clock.elapsed() + retryMs;
+        if (isBeltError(error, "engine.refused")) {
+          // A log driver that keeps nothing refuses for every task of its service.
+          const subject = `service ${task.service.name}`;
+          this.failed(task.nodeName, `${subject}: ${error.message.replace(/^.*?\/logs: /, "")}`, subject);
+          return;
+        }
+        cursor.dueMs = clock.elapsed() + retryMs;
         this.failed(task.nodeName, error);
       };
       this.#readOne(task, cursor, source).then(done, failed).finally(source.end);
     }
   }
 
-  failed(node: string, error: unknown): void {
-    if (!this.#failing.has(node)) this.#options.onFailure?.({ node, message: messageOf(error) });
-    this.#failing.add(node);
+  /** Reports a failure, unless one with the same key stands. */
+  failed(node: string, error: unknown, key = node): void {
+    if (!this.#failing.has(key)) this.#options.onFailure?.({ node, message: messageOf(error) });
+    this.#failing.add(key);
   }
 
   answered(node: string): void {
@@ -194,6 +201,7 @@ class LogReader {
     this.answered(task.nodeName);
     // The node's own time, because its clock may differ from ours.
     const present = new Date(Date.parse(headers.date ?? "") || 0).toISOString().slice(0, 19);
+    if (cursor.tail === 0) cursor.lastTime ??= `${present}.000000000Z`; // where to resume, if no line comes before a break
     using quiet = new IdleDeadline({ ms: caughtUpMs, what: "no line came" }, clock, idle.signal);
     if (follows) quiet.signal.addEventListener("abort", source.release);
     const counted = follows ? quiet : idle;

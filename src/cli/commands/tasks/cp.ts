@@ -30,7 +30,7 @@ export const cp: CliCommand = {
       const copy = from.task === undefined ? cluster.tasks.copyTo : cluster.tasks.copyFrom;
       const { skipped } = await copy(task, { from: from.path, to: to.path }, context.signal);
       for (const name of skipped)
-        say(context, `left out ${visibleLine(name)}: a device, a pipe or a link to the outside`);
+        say(context, `left out ${visibleLine(name)}: a link to the outside, a device, or only in memory`);
       return exitCodes.done;
     });
   },
