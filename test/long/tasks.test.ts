@@ -1,11 +1,14 @@
 import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { link, mkdir, readdir, readFile, readlink, stat, symlink, writeFile } from "node:fs/promises";
+import { link, mkdir, readdir, readlink, stat, symlink, writeFile } from "node:fs/promises";
 import path from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
+import { openCluster } from "../../src/index.ts";
 import { quoteCommand } from "../../src/util/process/shell.ts";
 import { busyboxTar } from "../support/busybox-image.ts";
+import { growthDuring } from "../support/memory-growth.ts";
 import type { Outside } from "../support/outside.ts";
 import { endingOf, managersAndWorkers, openRig, program, type Rig, runShell } from "../support/rig.ts";
 
@@ -302,21 +305,27 @@ describe("belt logs", () => {
     expect(stdout.replace(/^odd\.1@\w+: /gm, "")).toBe(`${"7".padStart(40_000, "0")}\n\\u001b[2Jlast`);
   });
 
-  it("needs no more memory for 300 MB than a small heap holds, also with a slow reader", async () => {
+  it("holds on to little of 300 MB, also with a slow reader", async () => {
     const script = "yes $(printf %0999d 1) | head -n 150000";
     const options = ["--replicas=2", "--restart-condition=none", "--log-driver=json-file", "--log-opt=max-size=1g"];
     await create("flood", script, ...options);
     const states = async () => (await tasks("flood")).map(({ state }) => state);
     await expect.poll(states, patiently).toEqual(["complete", "complete"]);
-    const peakMiB = async (tail, lines) => {
-      const belt = quoteCommand([...program, "logs", "flood", "-n", tail]);
-      const line = `NODE_OPTIONS=--max-old-space-size=64 /usr/bin/time -o peak -f %M ${belt} | (sleep 3; wc -l)`;
-      expect((await shell(line)).output).toBe(`${lines}\n`);
-      return Number(await readFile(path.join(folder, "peak"), "utf8")) / 1024;
-    };
-    const [part, all] = [await peakMiB("50000", 100_000), await peakMiB("all", 300_000)];
-    console.log(`peak memory: ${part.toFixed(0)} MiB for 100 MB of logs, ${all.toFixed(0)} MiB for 300 MB`);
-    expect(all - part).toBeLessThan(60);
+    const belt = quoteCommand([...program, "logs", "flood"]);
+    const piped = await shell(`NODE_OPTIONS=--max-old-space-size=64 ${belt} | (sleep 3; wc -l)`);
+    expect(piped.output).toBe("300000\n");
+
+    // Buffers lie outside of that heap.
+    await using cluster = await openCluster({ cwd: folder });
+    let count = 0;
+    const grownMiB = await growthDuring(async () => {
+      for await (const lines of cluster.tasks.logs(["flood"], {}, new AbortController().signal)) {
+        if (count === 0) await delay(3000);
+        count += lines.length;
+      }
+    });
+    expect(count).toBe(300_000);
+    expect(grownMiB).toBeLessThan(64);
     await manager.script("docker service rm flood");
   });
 
