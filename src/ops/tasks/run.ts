@@ -14,7 +14,15 @@ import { registryAuthFor } from "../images/login.ts";
 import { relay, type TaskCommand, untilAborted } from "./exec.ts";
 import { explainTask } from "./explain.ts";
 import { type RunOverrides, runLabel, runSpec } from "./run-spec.ts";
-import { containerPath, hasEnded, labelledServices, machineOfTask, nameTasks, noSuchName } from "./select.ts";
+import {
+  containerPath,
+  hasEnded,
+  labelledServices,
+  machineOfTask,
+  type NamedTask,
+  nameTasks,
+  noSuchName,
+} from "./select.ts";
 
 /** A task that runs once. With an empty `argv`, it runs the service's own command. */
 export interface TaskRunOptions extends TaskCommand, RunOverrides {
@@ -86,21 +94,58 @@ export async function runTask(
         },
       );
     stopped = () => ended(steady);
-    const late = { ms: answerMs, what: `${task.nodeName} did not send the output` };
-    const log = await withDeadline(late, context.deps.clock, signal, (inner) =>
-      node.calls.open({ method: "GET", path: `${at}/logs?stdout=1&stderr=1&follow=1` }, inner),
-    );
-    options.onStart?.();
-    const cause = await untilAborted(relay(log.body, false, options), signal).finally(() => log.body.destroy());
-    signal.throwIfAborted();
-    if (cause) throw new BeltError("task.failed", `the connection to ${task.nodeName} broke during the run`, { cause });
+    const output = new RunOutput(context, node.calls, task, options);
+    const mayLackEnd = await output.read(true, signal);
     const { ExitCode, OOMKilled } = await ended(signal);
     stopped = undefined;
+    if (mayLackEnd) await output.read(false, signal);
     if (OOMKilled) emit(context, { event: "note", message: "The task ran out of memory." });
     return ExitCode;
   } finally {
     await removeRun(context, calls, name, steady);
     await stopped?.().catch(() => {}); // its container may be gone, or its node
+  }
+}
+
+/** Passes the log of a run on as its output, each byte once however often it is read. */
+class RunOutput {
+  readonly #context: Pick<LiveCluster, "deps">;
+  readonly #calls: EngineCalls;
+  readonly #task: NamedTask;
+  readonly #command: TaskCommand;
+  readonly #passedBytes = { onStdout: 0, onStderr: 0 };
+
+  constructor(context: Pick<LiveCluster, "deps">, calls: EngineCalls, task: NamedTask, command: TaskCommand) {
+    this.#context = context;
+    this.#calls = calls;
+    this.#task = task;
+    this.#command = command;
+  }
+
+  /** Resolves with whether the end may be missing: Docker Engine 20.10 can close a followed log before its last bytes. */
+  async read(follows: boolean, signal: AbortSignal): Promise<boolean> {
+    const { nodeName } = this.#task;
+    const path = `${containerPath(this.#task)}/logs?stdout=1&stderr=1&follow=${Number(follows)}`;
+    const late = { ms: answerMs, what: `${nodeName} did not send the output` };
+    const { body, headers } = await withDeadline(late, this.#context.deps.clock, signal, (inner) =>
+      this.#calls.open({ method: "GET", path }, inner),
+    );
+    if (follows) this.#command.onStart?.();
+    const output = { argv: [], onStdout: this.#newBytes("onStdout"), onStderr: this.#newBytes("onStderr") };
+    const cause = await untilAborted(relay(body, false, output), signal).finally(() => body.destroy());
+    signal.throwIfAborted();
+    if (cause) throw new BeltError("task.failed", `the connection to ${nodeName} broke during the run`, { cause });
+    return headers["api-version"] === "1.41";
+  }
+
+  #newBytes(stream: "onStdout" | "onStderr"): (chunk: Buffer) => unknown {
+    let readBytes = 0;
+    return (chunk) => {
+      const fresh = chunk.subarray(this.#passedBytes[stream] - readBytes);
+      readBytes += chunk.length;
+      this.#passedBytes[stream] += fresh.length;
+      return fresh.length > 0 && this.#command[stream]?.(fresh);
+    };
   }
 }
 
