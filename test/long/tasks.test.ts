@@ -216,7 +216,10 @@ describe("belt run", () => {
     const ended = await rig.belt("run", "shop_db", "-e", "X=1", "--entrypoint", "sh", "--", "-c", script);
     expect(ended).toMatchObject({ code: 9, stdout: "hunter2", stderr: expect.stringContaining("PING db (10.") });
     expect((await rig.belt("exec", "shop_db", "cat", "/data/ran")).stdout).toBe("red 1");
-    expect(await shell("belt run web -- cat /bin/busybox | cmp - /bin/busybox")).toEqual({ code: 0, output: "" });
+    // Docker Engine 20.10 drops the newline after a line of more than 16 KiB.
+    const bytes = `${process.env["BELT_TEST_ENGINE"] === "20.10" ? "gzip -nc" : "cat"} /bin/busybox`;
+    const same = await shell(`belt run web -- ${bytes} | cmp - <(belt exec web.1 -- ${bytes})`);
+    expect(same).toEqual({ code: 0, output: "" });
     const missing = await rig.belt("run", "web", "nothing");
     expect([missing.code, missing.stderr]).toEqual([1, expect.stringContaining("its image has no command nothing")]);
     expect(await runs()).toEqual([]);
