@@ -218,7 +218,7 @@ describe("belt run", () => {
     expect((await rig.belt("exec", "shop_db", "cat", "/data/ran")).stdout).toBe("red 1");
     // Docker Engine 20.10 drops the newline after a line of more than 16 KiB.
     const bytes = `${process.env["BELT_TEST_ENGINE"] === "20.10" ? "gzip -nc" : "cat"} /bin/busybox`;
-    const same = await shell(`belt run web -- ${bytes} | cmp - <(belt exec web.1 -- ${bytes})`);
+    const same = await shell(`belt run web -- ${bytes} | cmp - <(belt exec web.1 -- ${bytes} </dev/null)`);
     expect(same).toEqual({ code: 0, output: "" });
     const missing = await rig.belt("run", "web", "nothing");
     expect([missing.code, missing.stderr]).toEqual([1, expect.stringContaining("its image has no command nothing")]);
