@@ -69,9 +69,8 @@ export async function findStack(
 ): Promise<Pick<Applying, "managers" | "before"> & { readonly live: LiveStack }> {
   requireStackName(name);
   const managers = await openManagers(context, signal);
-  const [live, before] = await Promise.all([
-    managers.call(signal, (manager) => readStack(manager, name, signal)),
-    sampler(context, managers, name)(signal),
-  ]);
+  const reading = managers.call(signal, (manager) => readStack(manager, name, signal));
+  const services = reading.then((own) => [...own.services.values()]);
+  const [live, before] = await Promise.all([reading, sampler(context, managers, name)(signal, services)]);
   return { managers, live, before };
 }

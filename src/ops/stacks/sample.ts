@@ -20,14 +20,14 @@ export function sampler(
   context: EngineContext,
   managers: Managers,
   stack?: string,
-): (signal: AbortSignal) => Promise<Sample> {
+): (signal: AbortSignal, known?: Promise<readonly LiveService[]>) => Promise<Sample> {
   const filters = { label: [stack === undefined ? stackLabel : `${stackLabel}=${stack}`] };
   const { observed } = managers;
   const ready = new Set(observed.nodes.filter(({ status }) => status === "ready").map(({ id }) => id));
   const wasUnhealthy = new Map<string, boolean | undefined>();
-  return async (signal) => {
+  return async (signal, known) => {
     const [services, listed] = await managers.call(signal, ({ calls }) =>
-      Promise.all([listServices(calls, filters, signal), listTasks(calls, filters, signal)]),
+      Promise.all([known ?? listServices(calls, filters, signal), listTasks(calls, filters, signal)]),
     );
     const newest = new Map(listed.map((task) => [`${task.serviceId} ${task.slot || task.nodeId}`, task]));
     const ended = [...newest.values()].filter(
