@@ -7,6 +7,7 @@ import "core-js/es/object/group-by.js";
 import "core-js/es/promise/with-resolvers.js";
 import "core-js/es/set/index.js";
 import { X509Certificate } from "node:crypto";
+import { setMaxListeners } from "node:events";
 
 for (const end of ["validFrom", "validTo"] as const)
   Object.defineProperty(X509Certificate.prototype, `${end}Date`, {
@@ -15,3 +16,12 @@ for (const end of ["validFrom", "validTo"] as const)
       return new Date(this[end]);
     },
   });
+
+// Later versions do not warn of a signal with more than ten listeners.
+AbortSignal.prototype.addEventListener = function (
+  this: AbortSignal,
+  ...words: Parameters<EventTarget["addEventListener"]>
+): void {
+  setMaxListeners(0, this);
+  EventTarget.prototype.addEventListener.apply(this, words);
+};

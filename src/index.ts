@@ -43,9 +43,9 @@ export type {
   ServiceFailure,
   StackDiff,
   StackFiles,
+  StackOptions,
   StackRevision,
   StackSummary,
-  StackWait,
 } from "./ops/stacks/types.ts";
 export type { TaskCopy, TaskCopyOptions } from "./ops/tasks/copy.ts";
 export type { TaskExecOptions } from "./ops/tasks/exec.ts";

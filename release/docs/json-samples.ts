@@ -201,6 +201,8 @@ const cluster = fakeCluster({
     diff: async () => ({
       stack: "shop",
       isTakeover: false,
+      isUnfinished: false,
+      warnings: [],
       services: [
         {
           service: "shop_web",

@@ -1,6 +1,6 @@
 import { type ClusterContext, requireFresh } from "../core/context.ts";
 import { underLock } from "../core/run/under-lock.ts";
-import type { StackDiff, StackFiles, StackSummary, StackWait } from "../ops/stacks/types.ts";
+import type { StackDiff, StackFiles, StackOptions, StackSummary } from "../ops/stacks/types.ts";
 import type { Outcome } from "../state/result.ts";
 
 /** The swarm's stacks. Compose files are read by the docker client of this host. */
@@ -10,7 +10,7 @@ export interface Stacks {
    *
    * @throws BeltError `usage.invalid` or `stack.no-client` before anything is done; `stack.failed`.
    */
-  deploy(stack: StackFiles, options: StackWait, signal: AbortSignal): Promise<Outcome>;
+  deploy(stack: StackFiles, options: StackOptions, signal: AbortSignal): Promise<Outcome>;
   /** What a deploy would do. Changes nothing. @throws BeltError `usage.invalid`, `stack.no-client` */
   diff(stack: StackFiles, signal: AbortSignal): Promise<StackDiff>;
   list(signal: AbortSignal): Promise<readonly StackSummary[]>;
@@ -21,11 +21,11 @@ export interface Stacks {
    */
   rollback(
     name: string,
-    options: StackWait & { readonly to?: number | undefined },
+    options: StackOptions & { readonly to?: number | undefined },
     signal: AbortSignal,
   ): Promise<Outcome>;
   /** Removes a stack with its networks, secrets, configs and revisions; volumes stay. @throws BeltError `stack.failed` */
-  remove(name: string, options: Pick<StackWait, "timeoutMs">, signal: AbortSignal): Promise<Outcome>;
+  remove(name: string, options: Pick<StackOptions, "timeoutMs">, signal: AbortSignal): Promise<Outcome>;
 }
 
 /** The stacks of an open cluster. Each operation is loaded at first use. */

@@ -262,6 +262,37 @@ it("understands jobs, one-shots and zero replicas, and runs none again without a
   await belt(0, "stack", "rm", "ends", "--yes");
 });
 
+it("never runs a renamed service beside the old one on its volume, and moves none away from its data unasked", async () => {
+  const script =
+    "trap 'sleep 3; echo stop >>/data/log; exit' TERM; echo start >>/data/log; while :; do sleep 0.2; done";
+  const ports = [{ target: 80, published: 9091, mode: "host" }];
+  const db = (name: string, constraint: string, more = "") => {
+    const service = {
+      ...shell(script + more),
+      ports,
+      volumes: ["data:/data"],
+      deploy: { placement: { constraints: [constraint] } },
+    };
+    return stack("kept", { [name]: service }, { volumes: { data: {} } });
+  };
+  await db("db", "node.hostname == node1");
+  await deploy(0, "kept");
+  await db("pg", "node.hostname == node1");
+  expect(await deploy(2, "kept")).toMatch(/volume kept_data.*--prune/s);
+  await deploy(0, "kept", "--prune");
+  await belt(0, "stack", "rollback", "kept");
+  expect((await rig.belt("exec", "kept_db", "--", "cat", "/data/log")).stdout).toBe("start\nstop\nstart\nstop\nstart");
+  await db("db", "node.role == worker", " # new");
+  expect(await belt(0, "stack", "diff", "-c", "kept.yml", "kept")).toContain(
+    "may start on another node, without volume kept_data on node1",
+  );
+  await db("db", "node.hostname == node2");
+  expect(await diff("kept")).toContain("its tasks are replaced");
+  expect(await deploy(4, "kept")).toContain("away from volume kept_data on node1");
+  await deploy(0, "kept", "--move-local-volumes");
+  await belt(0, "stack", "rm", "kept", "--yes");
+});
+
 it("names each cause with the end of the log, and hides secrets there", async () => {
   await write("token.txt", "plain words\n");
   await docker("run", "-d", "--rm", "--name", "squatter", "-p", "9090:80", "localhost:1/nginx:1");

@@ -7,28 +7,29 @@ import type { EngineCalls } from "../../swarm/api/calls.ts";
 import type { RawObject } from "../../swarm/engine.ts";
 import { digest } from "../../util/digest.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
+import { newClaims, sharedClaims } from "./claims.ts";
 import { converge } from "./converge.ts";
+import { dataRisks, refuseLeaving } from "./data-guard.ts";
 import { differences, fieldChanges, replacesTasks } from "./differences.ts";
 import { judge, type Verdict } from "./judge.ts";
 import { type LiveStack, listServices, objectOf, readStack, withConfigs } from "./live.ts";
 import { forAll, type Managers } from "./manager.ts";
 import { loginHash, type StackPlan } from "./plan.ts";
-import { removeObject, removeUnneeded } from "./remove.ts";
+import { push } from "./push.ts";
+import { removedHaveStopped, removeObject, removeUnneeded } from "./remove.ts";
 import { addRevision, type Content, markRevision, packed, type Revision } from "./revisions.ts";
 import type { Sample } from "./sample.ts";
-import { ingressPorts, labelOf, loginLabel, modeOf, nameOf, valueAt, withReferences, withValue } from "./spec.ts";
-import type { StackWait } from "./types.ts";
+import { labelOf, loginLabel, modeOf, nameOf, valueAt, withReferences, withValue } from "./spec.ts";
+import type { StackOptions } from "./types.ts";
 
 /** A plan to carry out. */
-export interface Applying extends StackWait {
+export interface Applying extends StackOptions {
   readonly plan: StackPlan;
   readonly managers: Managers;
   /** The stack's tasks when the plan was made. */
   readonly before: Sample;
   /** For a rollback, the revision that it returns to. */
   readonly restores?: number | undefined;
-  /** Whether images were sent to nodes for it. */
-  readonly hasPushed?: boolean;
 }
 
 /** One service to write. `isForced` starts tasks that the swarm has given up on. */
@@ -77,6 +78,10 @@ export async function applyStack(context: LiveCluster, applying: Applying, signa
     if (writes.length > 0 || !isCalm)
       await converge(context, { ...applying, stack: live.name, services, written, credentials, hint }, signal);
   };
+  const risks = applying.moveLocalVolumes ? [] : await dataRisks(context, applying, signal);
+  refuseLeaving(risks);
+  for (const { message } of risks) emit(context, { event: "note", message });
+  const hasPushed = await push(context, applying, signal);
   if (keeps.length > 0)
     emit(context, {
       event: "note",
@@ -107,7 +112,7 @@ export async function applyStack(context: LiveCluster, applying: Applying, signa
       await removeUnneeded(managers, after, signal);
     });
   await context.journal.closeOpen((intent) => intent.on === on); // of interrupted commands
-  results.changed = hasWork || applying.hasPushed === true || (newest !== undefined && !isGood(newest));
+  results.changed = hasWork || hasPushed || (newest !== undefined && !isGood(newest));
   return conclude(context, results, [], `belt ps ${live.name}`);
 }
 
@@ -202,14 +207,11 @@ async function write(
       signal,
     ),
   );
-  // A port that passes from one service to another must be free first.
-  const holders = new Map(
-    [...live.services.values()].flatMap(({ name, spec }) => ingressPorts(spec).map((port) => [port, name])),
-  );
-  const holdersFor = ({ spec }: Write) =>
-    ingressPorts(spec)
-      .flatMap((port) => holders.get(port) ?? [])
-      .filter((name) => name !== nameOf(spec));
+  // What passes from one service to another must be free first.
+  const holdersFor = ({ spec }: Write): readonly string[] =>
+    [...live.services.values()].flatMap(({ name, spec: other }) =>
+      name !== nameOf(spec) && sharedClaims(newClaims(live, spec), other).length > 0 ? [name] : [],
+    );
   const inTheWay = new Set(writes.flatMap(holdersFor));
   await removeServices(
     context,
@@ -217,6 +219,14 @@ async function write(
     plan.removes.filter((name) => inTheWay.has(name)),
     signal,
   );
+  // Also those that an interrupted command has removed.
+  if (
+    writes.some(({ spec }) => newClaims(live, spec).length > 0) &&
+    !(await removedHaveStopped(context, { ...applying, stack: live.name }, signal))
+  )
+    throw new BeltError("timeout", `the tasks of removed services of ${live.name} have not stopped`, {
+      hint: "Run the same command again.",
+    });
   for (const isLater of [false, true])
     await forAll(
       writes.filter((one) => holdersFor(one).length > 0 === isLater),

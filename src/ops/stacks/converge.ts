@@ -13,10 +13,10 @@ import type { LiveService } from "./live.ts";
 import { forAll, type Managers } from "./manager.ts";
 import { type Sample, sampler } from "./sample.ts";
 import { container, modeOf, valueAt } from "./spec.ts";
-import type { ServiceFailure, StackWait } from "./types.ts";
+import type { ServiceFailure, StackOptions } from "./types.ts";
 
 /** What to wait for. */
-export interface Awaited extends StackWait {
+export interface Awaited extends StackOptions {
   readonly stack: string;
   readonly managers: Managers;
   readonly services: readonly string[];

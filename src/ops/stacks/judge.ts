@@ -1,8 +1,8 @@
 import type { TaskDetails } from "../../swarm/api/task-details.ts";
 import type { SwarmNode } from "../../swarm/engine.ts";
-import { fits, isOpen } from "../../swarm/tasks/placement.ts";
+import { isOpen } from "../../swarm/tasks/placement.ts";
 import type { LiveService } from "./live.ts";
-import { modeOf, valueAt } from "./spec.ts";
+import { fitsOn, modeOf, valueAt } from "./spec.ts";
 
 /** How a service stands at one moment. */
 export interface Verdict {
@@ -43,10 +43,9 @@ export function judge({ service, tasks: all, nodes, replaced }: Evidence): Verdi
     state === "failed" || state === "rejected" || (state === "complete" && !mayEnd);
   const isWanted = ({ state, desiredState }: TaskDetails): boolean =>
     wantedStates.has(desiredState) && state !== "complete";
-  const constraints = valueAt(spec, "TaskTemplate", "Placement", "Constraints");
-  const fitsOn = (node: SwarmNode): boolean =>
-    !Array.isArray(constraints) || constraints.every((one) => fits(String(one), node));
-  const eligible = new Set(isGlobal ? nodes.filter((node) => isOpen(node) && fitsOn(node)).map(({ id }) => id) : []);
+  const eligible = new Set(
+    isGlobal ? nodes.filter((node) => isOpen(node) && fitsOn(spec, node)).map(({ id }) => id) : [],
+  );
   const good: TaskDetails[] = [];
   const busy: TaskDetails[] = [];
   const dead: TaskDetails[] = [];

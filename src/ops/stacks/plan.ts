@@ -1,13 +1,14 @@
-import type { RawObject } from "../../swarm/engine.ts";
+import type { RawObject, SwarmNode } from "../../swarm/engine.ts";
 import { hidingCredentials } from "../../util/credentials.ts";
 import { BeltError } from "../../util/errors.ts";
+import { claimsOf, newClaims, sharedClaims } from "./claims.ts";
 import { type Desired, saltedHash } from "./desired.ts";
 import { type Difference, differences, fieldChanges, replacesTasks } from "./differences.ts";
 import { type LiveStack, objectOf } from "./live.ts";
 import type { Content } from "./revisions.ts";
 import {
   contentLabel,
-  ingressPorts,
+  fitsOn,
   labelOf,
   loginLabel,
   modeOf,
@@ -28,9 +29,14 @@ export interface StackPlan {
   /** The services that are not desired: those that go, and those that stay. */
   readonly removes: readonly string[];
   readonly keeps: readonly string[];
+  /** The nodes that a service has tasks on now. */
+  readonly nodesOf: (service: string) => readonly SwarmNode[];
   /** The whole stack afterwards. */
   readonly content: Content;
 }
+
+/** Older engines take only half of that for a config. */
+const mostBytes = { secret: 500 * 1024, config: 1000 * 1024 };
 
 /** Networks that every node has. */
 const builtIn = /^(?:host|bridge|none|default|nat)$/;
@@ -41,7 +47,12 @@ const builtIn = /^(?:host|bridge|none|default|nat)$/;
  * @param mayRemove whether a service that is not desired goes.
  * @throws BeltError `usage.invalid` for what the swarm would refuse halfway.
  */
-export function planStack(live: LiveStack, desired: Desired, mayRemove: (service: string) => boolean): StackPlan {
+export function planStack(
+  live: LiveStack,
+  desired: Desired,
+  mayRemove: (service: string) => boolean,
+  nodesOf: StackPlan["nodesOf"] = () => [],
+): StackPlan {
   const names = new Set(desired.services.map(nameOf));
   const left = [...live.services.values()].filter(({ name }) => !names.has(name));
   const kept = left.filter(({ name }) => !mayRemove(name));
@@ -58,6 +69,7 @@ export function planStack(live: LiveStack, desired: Desired, mayRemove: (service
     live,
     desired,
     creates: [...networks, ...desired.stored].filter((one) => !objectOf(live, one)),
+    nodesOf,
     writes,
     removes: left.filter((one) => !kept.includes(one)).map(({ name }) => name),
     keeps: kept.map(({ name }) => name),
@@ -79,6 +91,13 @@ function refuse(message: string, hint: string): never {
 }
 
 function checkObject(live: LiveStack, { kind, name, spec }: StackPlan["creates"][number]): void {
+  const bytes = Buffer.byteLength(String(spec["Data"] ?? ""), "base64");
+  const own = name.replace(`_${labelOf(spec, contentLabel)}`, "");
+  if (kind !== "network" && !spec["Driver"] && (bytes === 0 || bytes >= mostBytes[kind]))
+    refuse(
+      `the file of the ${kind} ${own} has ${bytes} bytes`,
+      `The swarm takes from 1 byte to under ${mostBytes[kind] / 1024} KiB.`,
+    );
   const { labels } = objectOf(live, { kind, name }) ?? {};
   if (kind === "network" && labels && labels[stackLabel] !== live.name)
     refuse(`the network ${name} exists, and is not of this stack`, "To use it, write external: true for it.");
@@ -89,7 +108,8 @@ function checkObject(live: LiveStack, { kind, name, spec }: StackPlan["creates"]
     );
 }
 
-function checkService({ live, creates, content }: StackPlan, spec: RawObject): void {
+function checkService(plan: StackPlan, spec: RawObject): void {
+  const { live, creates } = plan;
   const name = nameOf(spec);
   const remove = `belt docker service rm ${name}`;
   if (name.length > 63)
@@ -119,22 +139,35 @@ function checkService({ live, creates, content }: StackPlan, spec: RawObject): v
       `Create it: belt docker ${create}`,
     );
   }
-  const ports = ingressPorts(spec);
-  if (ports.length === 0) return;
-  for (const other of [...content.services, ...live.otherServices.map((one) => one.spec)]) {
-    const port = other === spec ? undefined : ingressPorts(other).find((one) => ports.includes(one));
-    const isLeftOver =
-      labelOf(other, stackLabel) === live.name && live.services.get(nameOf(other))?.asDeployed === other;
-    if (port !== undefined)
-      refuse(
-        `${name} cannot publish port ${port}: ${nameOf(other)} has it`,
-        isLeftOver ? "That service has left the files. To remove it, add --prune." : "Publish another port.",
-      );
+  checkClaims(plan, spec);
+}
+
+/** What a service that goes has, it gives up first. Data is shared only by services that are both desired with it. */
+function checkClaims({ live, desired, keeps }: StackPlan, spec: RawObject): void {
+  const name = nameOf(spec);
+  const claims = newClaims(live, spec);
+  for (const other of [...desired.services, ...live.otherServices.map((one) => one.spec)]) {
+    const port = other === spec ? undefined : sharedClaims(claims, other).find(({ kind }) => kind === "port");
+    if (port) refuse(`${name} cannot publish ${port.title}: ${nameOf(other)} has it`, "Publish another port.");
+  }
+  for (const other of live.services.values()) {
+    const next = desired.services.find((one) => nameOf(one) === other.name);
+    const stays = claimsOf(next ?? {}).map(({ title }) => title);
+    for (const { kind, title } of sharedClaims(claims, other.spec)) {
+      const message = `${name} cannot take over ${title}: ${other.name} has it`;
+      if (kind !== "host port" && keeps.includes(other.name))
+        refuse(message, "That service has left the files. To remove it first, deploy with --prune.");
+      if (kind === "data" && next && !stays.includes(title))
+        refuse(message, `Both would write to it for a while. Take it from ${other.name} in a deploy of its own.`);
+    }
   }
 }
 
 /** A plan as users see it. */
-export function diffOf({ live, desired, creates, writes, removes, keeps }: StackPlan): StackDiff {
+export function diffOf(
+  { live, desired, creates, writes, removes, keeps, nodesOf }: StackPlan,
+  warnings: readonly string[] = [],
+): StackDiff {
   const hide = hidingCredentials(desired.credentials);
   const whole = (action: ServiceChange["action"]) => (service: string) => ({
     service,
@@ -144,12 +177,15 @@ export function diffOf({ live, desired, creates, writes, removes, keeps }: Stack
   });
   const written = writes.map(({ spec, changed }): ServiceChange => {
     if (changed.length === 0) return whole("create")(nameOf(spec));
-    const restarts = replacesTasks(changed) || modeOf(spec).endsWith("Job");
+    const isEvicted = nodesOf(nameOf(spec)).some((node) => !fitsOn(spec, node));
+    const restarts = isEvicted || replacesTasks(changed) || modeOf(spec).endsWith("Job");
     return { service: nameOf(spec), action: "update", restarts, fields: fieldChanges(changed, hide) };
   });
   return {
     stack: live.name,
     isTakeover: live.services.size > 0 && live.revisions.length === 0,
+    isUnfinished: live.revisions.length > 0 && live.revisions[0]?.state !== "good",
+    warnings,
     services: [...written, ...removes.map(whole("remove")), ...keeps.map(whole("keep"))],
     creates: creates.map(({ kind, name }) => ({ kind, name })),
   };

@@ -6,7 +6,7 @@ import { listTasks } from "../../swarm/api/task-details.ts";
 import { poll } from "../../util/async/wait.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { requireStackName } from "./compose/convert.ts";
-import { type LiveObject, type LiveStack, objectOf, readStack } from "./live.ts";
+import { type LiveObject, type LiveStack, listServices, objectOf, readStack } from "./live.ts";
 import { forAll, type Managers, openManagers } from "./manager.ts";
 import { contentOf } from "./revisions.ts";
 import { contentLabel, type Kind, referencesIn, stackLabel } from "./spec.ts";
@@ -24,6 +24,36 @@ export async function removeObject(
     if (isBeltError(error, "engine.missing")) return false;
     throw error;
   }
+}
+
+/** Waits until the tasks of a stack's removed services have stopped, and tells whether they have. */
+export async function removedHaveStopped(
+  { deps }: Pick<LiveCluster, "deps">,
+  {
+    managers,
+    stack,
+    timeoutMs = 120_000,
+  }: { readonly managers: Managers; readonly stack: string; readonly timeoutMs?: number | undefined },
+  signal: AbortSignal,
+): Promise<boolean> {
+  const filters = { label: [`${stackLabel}=${stack}`] };
+  // A node that is down never reports the end of its tasks.
+  const ready = new Set(managers.observed.nodes.filter(({ status }) => status === "ready").map(({ id }) => id));
+  const haveStopped = await poll(
+    deps,
+    { ms: timeoutMs, what: `the tasks of ${stack} did not stop` },
+    signal,
+    async () => {
+      const [services, tasks] = await managers.call(signal, ({ calls }) =>
+        Promise.all([listServices(calls, filters, signal), listTasks(calls, filters, signal)]),
+      );
+      const left = tasks.filter(
+        ({ serviceId, nodeId }) => ready.has(nodeId) && !services.some(({ id }) => id === serviceId),
+      );
+      return !left.some(({ state }) => state === "running" || state === "starting");
+    },
+  );
+  return haveStopped === true;
 }
 
 /** Removes the secrets and configs that beltkit named after their content, once no revision and no service needs them. */
@@ -51,7 +81,7 @@ export async function removeUnneeded(managers: Managers, live: LiveStack, signal
  */
 export async function removeStack(
   context: LiveCluster,
-  { name, timeoutMs = 120_000 }: { readonly name: string; readonly timeoutMs?: number | undefined },
+  { name, timeoutMs }: { readonly name: string; readonly timeoutMs?: number | undefined },
   signal: AbortSignal,
 ): Promise<Outcome> {
   requireStackName(name);
@@ -65,19 +95,7 @@ export async function removeStack(
     await context.journal.around("update", on, async () => {
       emit(context, { event: "work-started", work });
       await forAll([...live.services.values()], ({ id }) => removeObject(managers, { kind: "service", id }, signal));
-      // A node that is down never reports the end of its tasks.
-      const ready = new Set(managers.observed.nodes.filter(({ status }) => status === "ready").map(({ id }) => id));
-      const haveStopped = await poll(
-        context.deps,
-        { ms: timeoutMs, what: `the tasks of ${name} did not stop` },
-        signal,
-        async () => {
-          const tasks = await managers.call(signal, ({ calls }) =>
-            listTasks(calls, { label: [`${stackLabel}=${name}`] }, signal),
-          );
-          return !tasks.some(({ state, nodeId }) => ready.has(nodeId) && /running|starting/.test(state));
-        },
-      );
+      const haveStopped = await removedHaveStopped(context, { managers, stack: name, timeoutMs }, signal);
       const refusals = await forAll(objects, (one) =>
         removeObject(managers, one, signal).then(
           () => [],

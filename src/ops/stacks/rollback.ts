@@ -8,15 +8,15 @@ import { type LiveStack, withConfigs } from "./live.ts";
 import { planStack } from "./plan.ts";
 import { contentOf, type Revision } from "./revisions.ts";
 import { imageOf, nameOf } from "./spec.ts";
-import type { StackWait } from "./types.ts";
+import type { StackOptions } from "./types.ts";
 
 /** Returns a stack to an earlier revision. Services that later revisions have added are removed. */
 export async function rollBackStack(
   context: LiveCluster,
-  { name, to, ...wait }: StackWait & { readonly name: string; readonly to?: number | undefined },
+  { name, to, ...wait }: StackOptions & { readonly name: string; readonly to?: number | undefined },
   signal: AbortSignal,
 ): Promise<Outcome> {
-  const { managers, before, live: own } = await findStack(context, name, signal);
+  const { managers, before, nodesOf, live: own } = await findStack(context, name, signal);
   const target = targetOf(own, to);
   const { services, networks, salt } = contentOf(target);
   const logins = new Map(
@@ -30,7 +30,7 @@ export async function rollBackStack(
     live.revisions.filter(({ by }) => by !== "").flatMap((one) => contentOf(one).services.map(nameOf)),
   );
   const desired = { salt, services, networks, logins, stored: [], pushes: [], credentials: [] };
-  const plan = planStack(live, desired, (service) => added.has(service));
+  const plan = planStack(live, desired, (service) => added.has(service), nodesOf);
   emit(context, { event: "note", message: `returning to revision ${target.number} of ${target.at.slice(0, 19)}Z` });
   return await applyStack(context, { ...wait, managers, before, plan, restores: target.number }, signal);
 }

@@ -1,4 +1,5 @@
 import type { RawObject } from "../../swarm/engine.ts";
+import { fits, type PlacementNode } from "../../swarm/tasks/placement.ts";
 import { isObject, objectAt, present } from "../../swarm/tasks/previous-spec.ts";
 
 /** Docker's labels: the stack of an object, and a service's image as its file names it. */
@@ -54,11 +55,10 @@ export function modeOf(spec: RawObject): string {
   return Object.entries(objectAt(spec, "Mode")).find(([, value]) => value)?.[0] ?? "Replicated";
 }
 
-/** The ports that a service takes in the routing mesh, each `80/tcp`. */
-export function ingressPorts(spec: RawObject): readonly string[] {
-  return listAt(spec, "EndpointSpec", "Ports").flatMap(({ PublishMode, PublishedPort, Protocol }) =>
-    PublishMode !== "host" && PublishedPort ? [`${PublishedPort}/${Protocol || "tcp"}`] : [],
-  );
+/** Whether a node meets a service's constraints. */
+export function fitsOn(spec: RawObject, node: PlacementNode): boolean {
+  const constraints = valueAt(spec, "TaskTemplate", "Placement", "Constraints");
+  return !Array.isArray(constraints) || constraints.every((one) => fits(String(one), node));
 }
 
 /** A copy in which each network, secret and config has the name and the id that `to` gives. The engine takes networks by name. */

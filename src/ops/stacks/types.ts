@@ -16,9 +16,11 @@ export interface StackFiles {
   readonly withRegistryAuth?: boolean | undefined;
 }
 
-/** How to wait for a stack's services. */
-export interface StackWait {
-  /** The limit for all of them, in milliseconds; 10 minutes by default. The swarm goes on after that. */
+/** How to deploy or roll back. */
+export interface StackOptions {
+  /** Whether to go on if constraints move a service away from its data. */
+  readonly moveLocalVolumes?: boolean | undefined;
+  /** How long to wait for all services, in milliseconds; 10 minutes by default. The swarm goes on after that. */
   readonly timeoutMs?: number | undefined;
   /** How long tasks may fail or lack a node once no other service is starting, in milliseconds; 30 seconds by default. */
   readonly graceMs?: number | undefined;
@@ -59,6 +61,10 @@ export interface StackDiff {
   readonly stack: string;
   /** Whether the stack exists, and beltkit has not deployed it yet. */
   readonly isTakeover: boolean;
+  /** Whether its last deploy or rollback has failed, was interrupted or still runs. */
+  readonly isUnfinished: boolean;
+  /** A sentence for each service that may leave its data behind. */
+  readonly warnings: readonly string[];
   readonly services: readonly ServiceChange[];
   /** The networks, secrets and configs to create. */
   readonly creates: readonly { readonly kind: "network" | "secret" | "config"; readonly name: string }[];

@@ -75,8 +75,9 @@ export async function* taskLogs(
   }
 }
 
-function hasLog({ containerId }: NamedTask): boolean {
-  return containerId !== "";
+/** The logs of a node that has left the swarm went with it. */
+function hasLog({ containerId, node, desiredState }: NamedTask): boolean {
+  return containerId !== "" && (node !== undefined || desiredState === "running");
 }
 
 /** Hands new tasks to the reader until nothing that was named exists. The open logs go on while no manager answers. */

@@ -67,6 +67,7 @@ describe("a plan", () => {
     credentials: [],
     ...rest,
   });
+  const data = { Mounts: [{ Type: "volume", Source: "data", Target: "/data" }] };
   const port = { EndpointSpec: { Ports: [{ PublishedPort: 80, TargetPort: 80 }] } };
 
   it.each([
@@ -74,8 +75,19 @@ describe("a plan", () => {
     [aStack([], { otherServices: [aService(aSpec("web"))] }), aSpec("web"), "not of this stack"],
     [aStack([]), aSpec("web", { Secrets: [{ SecretName: "key" }] }), "needs the secret key"],
     [aStack([aSpec("old", {}, port)]), aSpec("web", {}, port), "port 80/tcp: old has it"],
+    [aStack([aSpec("db", data)]), aSpec("pg", data), "volume data: db has it"],
   ])("refuses what would fail halfway (%#)", (live, spec, message) => {
     expect(() => planStack(live, desired([spec]), () => false)).toThrow(message);
+  });
+
+  it("lets a new service share Docker's socket with one that is left over", () => {
+    const socket = { Mounts: [{ Type: "bind", Source: "/var/run/docker.sock", Target: "/s" }] };
+    expect(planStack(aStack([aSpec("a", socket)]), desired([aSpec("b", socket)]), () => false).keeps).toEqual(["a"]);
+  });
+
+  it("refuses an empty secret by its own name", () => {
+    const stored = [{ kind: "secret", name: "key_12", spec: { Labels: { "belt.content": "12" } } }];
+    expect(() => planStack(aStack([]), desired([], { stored }), () => false)).toThrow("secret key has 0 bytes");
   });
 
   it("passes a port on from a pruned service", () => {

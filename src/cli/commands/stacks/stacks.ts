@@ -1,9 +1,10 @@
 import type { Cluster } from "../../../api/types.ts";
-import type { ServiceChange, ServiceFailure, StackDiff, StackFiles, StackWait } from "../../../ops/stacks/types.ts";
+import type { ServiceChange, ServiceFailure, StackDiff, StackFiles, StackOptions } from "../../../ops/stacks/types.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { BoundedBytes } from "../../../util/text/bounded-bytes.ts";
 import { decodeText } from "../../../util/text/decode.ts";
 import { visibleLine } from "../../../util/text/visible.ts";
+import { moveLocalVolumes } from "../../arguments/options.ts";
 import { count, parseDuration } from "../../arguments/units.ts";
 import { firstArgument } from "../../arguments/values.ts";
 import type { Call, CliCommand, OptionSpec } from "../../command.ts";
@@ -38,6 +39,7 @@ const fileOptions: readonly OptionSpec[] = [
 ];
 
 const waitOptions: readonly OptionSpec[] = [
+  { ...moveLocalVolumes, summary: "Go on even if constraints move a service away from its data" },
   {
     flags: "--grace <duration>",
     summary: "How long tasks may fail or lack a node before that is a failure (default: 30s)",
@@ -78,11 +80,16 @@ function durationOf(call: Call, option: `--${string}`): number | undefined {
 async function waiting(
   call: Call,
   context: CliContext,
-  work: (cluster: Cluster, wait: StackWait) => Promise<Performed>,
+  work: (cluster: Cluster, wait: StackOptions) => Promise<Performed>,
 ): Promise<number> {
   const failures: ServiceFailure[] = [];
   const onFailure = (failure: ServiceFailure): void => void failures.push(failure);
-  const wait = { timeoutMs: durationOf(call, "--timeout"), graceMs: durationOf(call, "--grace"), onFailure };
+  const wait = {
+    timeoutMs: durationOf(call, "--timeout"),
+    graceMs: durationOf(call, "--grace"),
+    moveLocalVolumes: call.flag("--move-local-volumes"),
+    onFailure,
+  };
   try {
     return await perform(context, (cluster) => work(cluster, wait));
   } finally {
@@ -140,8 +147,11 @@ export const stackDiff: CliCommand = {
       );
     for (const { service, action } of diff.services)
       if (action === "keep") say(context, `${service} has left the files, and stays unless you add --prune.`);
-    if (!hasChanges) say(context, `${stack.name} matches its files.`);
-    return hasChanges && call.flag("--detailed-exit-code") ? exitCodes.changes : exitCodes.done;
+    for (const warning of diff.warnings) say(context, `Warning: ${warning}`);
+    if (diff.isUnfinished)
+      say(context, `The last deploy of ${stack.name} has not ended well. To see its tasks: belt ps ${stack.name}`);
+    else if (!hasChanges) say(context, `${stack.name} matches its files.`);
+    return (hasChanges || diff.isUnfinished) && call.flag("--detailed-exit-code") ? exitCodes.changes : exitCodes.done;
   },
 };
 

@@ -65,13 +65,15 @@ export async function convertStack(host: Host, stack: StackFiles, signal: AbortS
   const credentials = credentialsIn(env);
   const said = hidingCredentials(credentials)(stderr).split("\n").filter(Boolean);
   const place = stack.files.join(", ");
+  const isEnvUnread = !stack.envFiles?.length && (await pathExists(path.join(host.cwd, ".env")));
+  const unread = isEnvUnread ? ["A stack does not read .env by itself: to use it, add --env-file .env."] : [];
   if (code !== 0) {
     const refusal = said
       .filter((line) => !line.startsWith("Ignoring "))
       .slice(0, 12)
       .join("\n");
     throw new BeltError("usage.invalid", `${place}: ${refusal || "the docker client failed"}`, {
-      hint: hintFor(refusal),
+      hint: [hintFor(refusal), ...unread].join(" "),
     });
   }
   const objects = recorder.recorded.toSorted((a, b) => naturalCompare(nameOf(a.spec), nameOf(b.spec)));
@@ -79,8 +81,6 @@ export async function convertStack(host: Host, stack: StackFiles, signal: AbortS
     throw new BeltError("usage.invalid", `${place}: there are no services`, {
       hint: `To remove the stack: belt stack rm ${stack.name}`,
     });
-  const isEnvUnread = !stack.envFiles?.length && (await pathExists(path.join(host.cwd, ".env")));
-  const unread = isEnvUnread ? ["a stack does not read .env by itself; to use it, add --env-file .env"] : [];
   return { objects, warnings: [...said.map(visibleLine), ...unread], credentials };
 }
 
