@@ -1,21 +1,6 @@
-import type { BeltEvent, NodeState, Phase } from "./events.ts";
+import { type BeltEvent, type NodeState, type Phase, phases } from "./events.ts";
 
 type Event<Name extends BeltEvent["event"]> = Extract<BeltEvent, { event: Name }>;
-
-/** A command's progress so far: all that a viewer who arrives late needs. Plain data that can be sent as JSON. Times are the events'. */
-export interface Progress {
-  readonly started?: Event<"started">;
-  /** In the order of their first events. */
-  readonly machines: readonly MachineProgress[];
-  /** How many machines started, finished and failed each phase. One that goes through a phase again counts once. */
-  readonly phases: Readonly<Partial<Record<Phase, PhaseCount>>>;
-  /** The work on the whole cluster that is under way. */
-  readonly works: readonly { readonly work: string; readonly since: number }[];
-  /** Each distinct note once, with the machines that reported it. */
-  readonly notes: readonly Note[];
-  readonly verified?: Event<"verified">["nodes"];
-  readonly finished?: Event<"finished">;
-}
 
 /** One machine. What has not happened is absent. */
 export interface MachineProgress {
@@ -46,96 +31,132 @@ export interface PhaseCount {
 export interface Note {
   readonly message: string;
   readonly about?: "host";
-  readonly machines: readonly string[];
+  readonly machines: ReadonlySet<string>;
 }
 
-/** The progress before the first event. */
-export const nothingYet: Progress = { machines: [], phases: {}, works: [], notes: [] };
+/** A command's progress so far. An event costs the same however many machines there are. Times are the events'. */
+export class Progress {
+  readonly #machines = new Map<string, MachineProgress>();
+  readonly #phases = new Map<Phase, PhaseCount>();
+  readonly #works = new Map<string, number>();
+  readonly #notes = new Map<string, Note & { readonly machines: Set<string> }>();
+  #announced: ReadonlySet<string> = new Set();
+  /** How many of the announced machines have each value of {@link stepsOf}. */
+  #bySteps: number[] = [];
+  /** By name, in the order of their first events. */
+  readonly machines: ReadonlyMap<string, MachineProgress> = this.#machines;
+  /** How many machines started, finished and failed each phase. One that goes through a phase again counts once. */
+  readonly phases: ReadonlyMap<Phase, PhaseCount> = this.#phases;
+  /** The work on the whole cluster that is under way, and since when. */
+  readonly works: ReadonlyMap<string, number> = this.#works;
+  /** Each distinct note by its message, with the machines that reported it. */
+  readonly notes: ReadonlyMap<string, Note> = this.#notes;
+  verified: Event<"verified">["nodes"] | undefined;
 
-/** The progress after one more event. Pure. */
-export function progressAfter(before: Progress, event: BeltEvent): Progress {
-  switch (event.event) {
-    case "started":
-      return { ...before, started: event };
-    case "phase-started": {
-      const { machine: name, phase, at } = event;
-      const since = machineIn(before, name)?.since ?? at;
-      const machine = { name, since, atWork: { phase, since: at }, waiting: undefined };
-      return counted(changed(before, machine), name, phase, "begun");
+  /** How many machines the command named when it started. */
+  get announced(): number {
+    return this.#announced.size;
+  }
+
+  /** How many of these may still come to a phase. */
+  comingTo(phase: Phase): number {
+    return this.#bySteps.slice(0, phases.indexOf(phase) + 1).reduce((sum, count) => sum + count, 0);
+  }
+
+  apply(event: BeltEvent): void {
+    switch (event.event) {
+      case "started":
+        this.#announced = new Set(event.machines);
+        this.#bySteps = [];
+        for (const name of this.#announced) this.#tally(this.#machines.get(name) ?? { name }, 1);
+        break;
+      case "phase-started": {
+        const { machine: name, phase, at } = event;
+        const since = this.#machines.get(name)?.since ?? at;
+        this.#count({ name, since, atWork: { phase, since: at }, waiting: undefined }, phase, "begun");
+        break;
+      }
+      case "phase-finished": {
+        const effect = event.effect === "changed" ? { changed: true } : {};
+        this.#count({ name: event.machine, atWork: undefined, ...effect }, event.phase, "done");
+        break;
+      }
+      case "phase-failed": {
+        const { machine: name, phase, code, message, hint } = event;
+        const failure = { phase, code, message, ...(hint === undefined ? {} : { hint }) };
+        this.#count({ name, atWork: undefined, failure }, phase, "failed");
+        break;
+      }
+      case "machine-state":
+        this.#change({ name: event.machine, state: event.state });
+        break;
+      case "waiting":
+        this.#change({ name: event.machine, waiting: { owes: event.owes, until: event.until } });
+        break;
+      case "sending": {
+        const { machine: name, image, sentBytes, totalBytes } = event;
+        this.#change({ name, sending: { image, sentBytes, totalBytes } });
+        break;
+      }
+      case "machine-ready":
+        this.#change({ name: event.machine, readyAt: event.at });
+        break;
+      case "machine-removed":
+        this.#change({ name: event.machine, removedAt: event.at, released: event.released === true });
+        break;
+      case "work-started":
+        this.#works.set(event.work, event.at);
+        break;
+      case "work-finished":
+        this.#works.delete(event.work);
+        break;
+      case "note":
+        this.#note(event);
+        break;
+      case "verified":
+        this.verified = event.nodes;
+        break;
+      case "finished":
+      case "file-changed":
+        break;
     }
-    case "phase-finished": {
-      const effect = event.effect === "changed" ? { changed: true } : {};
-      return counted(
-        changed(before, { name: event.machine, atWork: undefined, ...effect }),
-        event.machine,
-        event.phase,
-        "done",
-      );
-    }
-    case "phase-failed": {
-      const { machine: name, phase, code, message, hint } = event;
-      const failure = { phase, code, message, ...(hint === undefined ? {} : { hint }) };
-      return counted(changed(before, { name, atWork: undefined, failure }), name, phase, "failed");
-    }
-    case "machine-state":
-      return changed(before, { name: event.machine, state: event.state });
-    case "waiting":
-      return changed(before, { name: event.machine, waiting: { owes: event.owes, until: event.until } });
-    case "sending": {
-      const { machine: name, image, sentBytes, totalBytes } = event;
-      return changed(before, { name, sending: { image, sentBytes, totalBytes } });
-    }
-    case "machine-ready":
-      return changed(before, { name: event.machine, readyAt: event.at });
-    case "machine-removed":
-      return changed(before, { name: event.machine, removedAt: event.at, released: event.released === true });
-    case "work-started":
-      return { ...before, works: [...without(before.works, event.work), { work: event.work, since: event.at }] };
-    case "work-finished":
-      return { ...before, works: without(before.works, event.work) };
-    case "note":
-      return { ...before, notes: noted(before.notes, event) };
-    case "verified":
-      return { ...before, verified: event.nodes };
-    case "finished":
-      return { ...before, finished: event };
-    case "file-changed":
-      return before;
+  }
+
+  #change(change: MachineProgress): void {
+    const { name } = change;
+    const before = this.#machines.get(name) ?? { name };
+    const after = { ...before, ...change };
+    this.#machines.set(name, after);
+    if (!this.#announced.has(name)) return;
+    this.#tally(before, -1);
+    this.#tally(after, 1);
+  }
+
+  #tally(machine: MachineProgress, by: number): void {
+    const steps = stepsOf(machine);
+    this.#bySteps[steps] = (this.#bySteps[steps] ?? 0) + by;
+  }
+
+  #count(change: MachineProgress, phase: Phase, now: keyof PhaseCount): void {
+    const own = this.#machines.get(change.name)?.phases;
+    const earlier = own?.[phase];
+    const count = { begun: 0, done: 0, failed: 0, ...this.#phases.get(phase) };
+    if (earlier === undefined) count.begun += 1;
+    else if (earlier !== "begun") count[earlier] -= 1;
+    if (now !== "begun") count[now] += 1;
+    this.#phases.set(phase, count);
+    this.#change({ ...change, phases: { ...own, [phase]: now } });
+  }
+
+  #note({ message, machine, about }: Event<"note">): void {
+    const machines = this.#notes.get(message)?.machines ?? new Set<string>();
+    if (machine !== undefined) machines.add(machine);
+    this.#notes.set(message, { message, machines, ...(about === undefined ? {} : { about }) });
   }
 }
 
-/** A machine's progress; `undefined` before its first event. */
-export function machineIn({ machines }: Progress, name: string): MachineProgress | undefined {
-  return machines.find((one) => one.name === name);
-}
-
-function changed(before: Progress, change: MachineProgress): Progress {
-  const { machines } = before;
-  const index = machines.findIndex(({ name }) => name === change.name);
-  // An array, because copying one costs next to nothing, even with thousands of machines.
-  const after = index < 0 ? [...machines, change] : machines.with(index, { ...machines[index], ...change });
-  return { ...before, machines: after };
-}
-
-function counted(before: Progress, name: string, phase: Phase, now: keyof PhaseCount): Progress {
-  const own = machineIn(before, name)?.phases;
-  const earlier = own?.[phase];
-  const count = { begun: 0, done: 0, failed: 0, ...before.phases[phase] };
-  if (earlier === undefined) count.begun += 1;
-  else if (earlier !== "begun") count[earlier] -= 1;
-  if (now !== "begun") count[now] += 1;
-  const after = changed(before, { name, phases: { ...own, [phase]: now } });
-  return { ...after, phases: { ...before.phases, [phase]: count } };
-}
-
-function without(works: Progress["works"], work: string): Progress["works"] {
-  return works.filter((one) => one.work !== work);
-}
-
-function noted(notes: readonly Note[], { message, machine, about }: Event<"note">): readonly Note[] {
-  const index = notes.findIndex((one) => one.message === message);
-  const machines = notes[index]?.machines ?? [];
-  const all = machine === undefined || machines.includes(machine) ? machines : [...machines, machine];
-  const note = { message, machines: all, ...(about === undefined ? {} : { about }) };
-  return index < 0 ? [...notes, note] : notes.with(index, note);
+/** How many phases a machine has begun or passed by; all of them once it has ended. */
+function stepsOf({ phases: own = {}, readyAt, removedAt, failure }: MachineProgress): number {
+  if ((readyAt ?? removedAt ?? failure) !== undefined) return phases.length;
+  return phases.findLastIndex((phase) => own[phase]) + 1;
 }

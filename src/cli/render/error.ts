@@ -1,6 +1,7 @@
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { visible, visibleLines } from "../../util/text/visible.ts";
 import { forCluster } from "../for-cluster.ts";
+import { withBriefNames } from "./many.ts";
 import type { Paint } from "./paint.ts";
 import { wrapAdvice, wrapText } from "./wrap.ts";
 
@@ -28,7 +29,7 @@ export function renderError(error: unknown, style: ErrorStyle, message = message
   const show = error instanceof BeltError && error.code === "spec.invalid" ? visible : visibleLines;
   const titled = (title: string, color: "red" | "cyan", text: string): string =>
     `${style.paint(color, title)}${text.slice(title.length)}`;
-  const lines = [titled("belt:", "red", wrapText(`belt: ${show(message)}`, style.width))];
+  const lines = [titled("belt:", "red", wrapText(`belt: ${show(withBriefNames(message))}`, style.width))];
   const hint = hintOf(error, style.debug);
   if (hint !== undefined) {
     const isMissing = isBeltError(error, "usage.no-cluster"); // to name it again would fail again

@@ -6,9 +6,9 @@ import type { Emit } from "../../state/events.ts";
 import type { JournalRecord } from "../../state/journal/records.ts";
 import type { Move, Shortage } from "../../swarm/tasks/moves.ts";
 import { jobReason } from "../../swarm/tasks/moving.ts";
-import { compressNames } from "../../util/ranges/ranges.ts";
 import { count, durationText } from "../arguments/units.ts";
 import type { CliContext } from "../context.ts";
+import { briefNames, fewMachines, gather } from "./many.ts";
 import { table } from "./table.ts";
 
 /** The guard's reasons, one line for each manager; the library reports refusals itself. */
@@ -22,15 +22,23 @@ export function scaleLines(plan: ScalePlan): readonly string[] {
   const { coming, unfinished, going, replaced, guard, shortages } = plan;
   const made = coming.filter((name) => !unfinished.includes(name));
   return [
-    ...(made.length > 0 ? [`New: ${count(made.length, "machine")} (${compressNames(made)})`] : []),
+    ...(made.length > 0 ? [`New: ${count(made.length, "machine")} (${briefNames(made)})`] : []),
     ...(unfinished.length > 0
-      ? [`Set up: ${count(unfinished.length, "existing machine")} (${compressNames(unfinished)})`]
+      ? [`Set up: ${count(unfinished.length, "existing machine")} (${briefNames(unfinished)})`]
       : []),
-    ...going.map(({ name, why }) => `Remove: ${name} (${why})`),
+    ...removalLines(going),
     ...replaced.map((group) => `All machines of ${group} would be replaced by new ones.`),
     ...shortages.map(shortageLine),
     ...guardLines(guard),
   ];
+}
+
+function removalLines(going: ScalePlan["going"]): readonly string[] {
+  if (going.length <= fewMachines) return going.map(({ name, why }) => `Remove: ${name} (${why})`);
+  return gather(going, ({ name, why }) => ({ name, text: why })).map(
+    ({ first, names, equal }) =>
+      `Remove: ${briefNames(names)} (${equal ? "" : `${first.name}, for one: `}${first.why})`,
+  );
 }
 
 /** What happens to a service when nodes are removed. */

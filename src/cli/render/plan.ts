@@ -10,8 +10,8 @@ import type {
   Price,
 } from "../../core/plan/planned.ts";
 import { healthLine, isHealthy } from "../../core/plan/swarm-health.ts";
-import { compressNames } from "../../util/ranges/ranges.ts";
 import { count } from "../arguments/units.ts";
+import { briefNames, gather, withBriefNames } from "./many.ts";
 import { table } from "./table.ts";
 
 /**
@@ -34,7 +34,7 @@ export function planText(
         ? "No changes: everything matches the file.\n"
         : "No changes in the file. Engines that do not answer are repaired by `belt up`.\n";
   const parts = [
-    line === undefined ? undefined : `${line}\n`,
+    line === undefined ? undefined : `${withBriefNames(line)}\n`,
     changes.length === 0 ? nothing : changesText(changes, width),
     isRefused ? "belt up will not run until this is fixed:\n" : undefined,
     findings.length === 0 ? undefined : findingsText(findings, width),
@@ -49,7 +49,7 @@ export function planText(
 
 /** A refusal that has not happened yet. */
 export function refusalText({ message }: Blocker): string {
-  return `belt up would refuse: ${message.replace(/; nothing was \w+$/, "")}`;
+  return `belt up would refuse: ${withBriefNames(message).replace(/; nothing was \w+$/, "")}`;
 }
 
 /** {@link refusalText} with its way out. */
@@ -86,12 +86,12 @@ function fallbackText({ machines, size, otherSizes, overLimit, currency }: Plann
     hourly === undefined ? other : `${other} (${amount(hourly)} ${currency} an hour each)`,
   );
   const over = overLimit.length === 0 ? "" : `; limits.maxHourlyPrice rules out ${overLimit.join(", ")}`;
-  return `If ${size} is sold out, for ${compressNames(machines)}: ${tried.join(", then ") || "no other size"}${over}.\n`;
+  return `If ${size} is sold out, for ${briefNames(machines)}: ${tried.join(", then ") || "no other size"}${over}.\n`;
 }
 
 /** Providers count a month as 730 hours. */
 function priceText({ currency, hourly, unknown }: Price): string {
-  const more = unknown.length === 0 ? "" : `, plus the unknown price of ${compressNames(unknown)}`;
+  const more = unknown.length === 0 ? "" : `, plus the unknown price of ${briefNames(unknown)}`;
   return `All machines in the file: ${amount(hourly)} ${currency} an hour, about ${Math.round(hourly * 730)} ${currency} a month${more}.\n`;
 }
 
@@ -108,14 +108,15 @@ const pressing: ReadonlySet<Finding["kind"]> = new Set(["requirement", "problem"
  * ones are one row.
  */
 export function findingsText(findings: readonly Finding[], width?: number): string {
-  const equal = Map.groupBy(findings, ({ kind, what, fix }) => JSON.stringify([kind, what, fix]));
-  const isLater = ([first]: readonly Finding[]): number => (first && pressing.has(first.kind) ? 0 : 1);
-  const ordered = [...equal.values()].sort((left, right) => isLater(left) - isLater(right));
-  const rows = ordered.flatMap((some) => {
-    const [first] = some;
-    const names = compressNames(some.map(({ name }) => name));
-    return first ? [[first.kind.toUpperCase(), names, first.what, first.fix ?? ""]] : [];
-  });
+  const groups = gather(findings, ({ name, kind, what, fix = "" }) => ({ name, kind, text: `${what}\n${fix}` }));
+  const rows = groups
+    .toSorted((left, right) => Number(pressing.has(right.first.kind)) - Number(pressing.has(left.first.kind)))
+    .map(({ first: { kind, name, what, fix = "" }, names, equal }) => [
+      kind.toUpperCase(),
+      briefNames(names),
+      withBriefNames(equal ? what : `${name}, for one: ${what}`),
+      fix,
+    ]);
   return table(["CLASS", "NAME", "WHAT", "FIX"], rows, width);
 }
 
@@ -127,11 +128,14 @@ function actionText({ action, adopts, releases }: Change): string {
 
 /** One row for each kind of change with its machines, then the counts. */
 export function changesText(changes: readonly Change[], width?: number): string {
-  const groups = Map.groupBy(changes, (one) => JSON.stringify([actionText(one), one.group, one.reason, one.risk]));
-  const rows = [...groups.values()].flatMap((same) => {
-    const [first] = same;
-    const machines = compressNames(same.map(({ machine }) => machine));
-    return first ? [[actionText(first), machines, String(same.length), first.group, first.risk, first.reason]] : [];
+  const groups = gather(changes, (one) => ({
+    name: one.machine,
+    kind: JSON.stringify([actionText(one), one.group, one.risk]),
+    text: one.reason,
+  }));
+  const rows = groups.map(({ first, names, equal }) => {
+    const reason = equal ? first.reason : `${first.machine}, for one: ${first.reason}`;
+    return [actionText(first), briefNames(names), String(names.length), first.group, first.risk, reason];
   });
   return `${table(["ACTION", "MACHINES", "#", "GROUP", "RISK", "REASON"], rows, width)}${countsText(changes)}\n`;
 }

@@ -3,10 +3,10 @@ import { phases } from "../../state/events.ts";
 import type { Outcome } from "../../state/result.ts";
 import { messageOf } from "../../util/errors.ts";
 import { naturalCompare } from "../../util/ranges/natural-compare.ts";
-import { compressNames } from "../../util/ranges/ranges.ts";
 import { durationText } from "../arguments/units.ts";
 import { forCluster } from "../for-cluster.ts";
 import { type ErrorStyle, renderError } from "./error.ts";
+import { briefNames, fewMachines, gather } from "./many.ts";
 import type { Paint } from "./paint.ts";
 import { table } from "./table.ts";
 import { wrapText } from "./wrap.ts";
@@ -53,11 +53,19 @@ export function renderSummary(outcome: Outcome, texts: Summary, paint: Paint, cl
 /** Each distinct failure with its machines, and the command to continue with. Empty if nothing failed. */
 export function renderFailures(outcome: Outcome, style: ErrorStyle): string {
   if (outcome.failures.length === 0) return "";
-  const groups = Map.groupBy(
+  const isLarge = outcome.machines.length + outcome.failures.length > fewMachines;
+  const groups = gather(
     outcome.failures,
-    ({ machine, error }) => `${error.code} ${error.message.replaceAll(machine, "")}`,
+    ({ machine, error }) => ({ name: machine, kind: error.code, text: error.message.replaceAll(machine, "") }),
+    isLarge,
   );
-  const shown = [...groups.values()].map((same) => failureText(same, style));
+  const shown = groups.map(({ first: { machine, error }, names, equal }) => {
+    const message = messageOf(error);
+    if (names.length === 1 && message.includes(machine)) return renderError(error, style);
+    const own = [`${machine}: `, `${machine} `].find((name) => message.startsWith(name)) ?? "";
+    const example = equal ? "" : ` (on ${machine}; the others alike)`;
+    return renderError(error, style, `${briefNames(names, isLarge)}: ${message.slice(own.length)}${example}`);
+  });
   const next = outcome.next ? `${style.paint("cyan", "then:")} ${forCluster(outcome.next, style.cluster)}\n` : "";
   const back = outcome.back
     ? `${style.paint("cyan", "or:")} ${forCluster(outcome.back, style.cluster)}, which returns engines to what they were\n`
@@ -65,19 +73,11 @@ export function renderFailures(outcome: Outcome, style: ErrorStyle): string {
   return `${shown.join("")}${next}${back}`;
 }
 
-function failureText(same: Outcome["failures"], style: ErrorStyle): string {
-  const [machines, error] = [same.map(({ machine }) => machine), same[0]?.error];
-  const [first = "", message] = [machines[0], messageOf(error)];
-  if (machines.length === 1 && message.includes(first)) return renderError(error, style);
-  const own = [`${first}: `, `${first} `].find((name) => message.startsWith(name)) ?? "";
-  return renderError(error, style, `${compressNames(machines)}: ${message.slice(own.length)}`);
-}
-
 function headline(outcome: Outcome, texts: Summary, paint: Paint): string {
   const time = durationText(texts.waitedMs);
   if (outcome.kind === "unchanged") return `${texts.unchanged} (${time}).`;
   if (outcome.kind === "done") return `${paint("green", texts.done)} (${time}).`;
-  const left = compressNames(outcome.failures.map((failure) => failure.machine));
+  const left = briefNames(outcome.failures.map((failure) => failure.machine));
   return `${paint("yellow", "Partly done")} (${time}). Still to do: ${left}`;
 }
 

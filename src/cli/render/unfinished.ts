@@ -1,8 +1,8 @@
 import { type Interrupted, isEnding } from "../../core/run/interrupted.ts";
 import type { Leftovers } from "../../ops/apply/leftovers.ts";
 import type { UnfinishedRollout } from "../../state/journal/rollouts.ts";
-import { compressNames } from "../../util/ranges/ranges.ts";
 import { forCluster } from "../for-cluster.ts";
+import { briefNames } from "./many.ts";
 
 /** What commands have not finished. */
 export interface Unfinished {
@@ -40,19 +40,19 @@ function rolloutText(
 ): string {
   const how = {
     paused: "is paused",
-    failed: `has failed on ${compressNames(failed)}`,
+    failed: `has failed on ${briefNames(failed)}`,
     interrupted: "is not finished",
     "under way": "is under way",
   };
   const resuming = state === "failed" ? "See why, and the way back: belt rollout status. To try again" : "To resume it";
   const then = state === "under way" ? "See how far it is" : resuming;
-  return `\`${command}\` of ${user} on ${host} ${how[state]}; still to do: ${compressNames(machines)}. ${forCluster(`${then}: ${next}`, cluster)}`;
+  return `\`${command}\` of ${user} on ${host} ${how[state]}; still to do: ${briefNames(machines)}. ${forCluster(`${then}: ${next}`, cluster)}`;
 }
 
 /** `repair` is the command that undoes them; `undefined` if the advice before does that, too. */
 function leftoversText({ nodes, services }: Leftovers, repair: string | undefined): string {
   const parts = [
-    ...(nodes.length > 0 ? [`left ${compressNames(nodes)} closed to new tasks`] : []),
+    ...(nodes.length > 0 ? [`left ${briefNames(nodes)} closed to new tasks`] : []),
     ...(services.length > 0 ? [`restricted where ${services.join(", ")} may run`] : []),
   ];
   const what = parts.join(" and ");

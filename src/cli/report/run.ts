@@ -73,6 +73,7 @@ export interface Span {
 export function spansOf(events: readonly BeltEvent[], endMs: number): readonly Span[] {
   const spans: Span[] = [];
   const open = new Map<string, number>();
+  const lanes = new Map<string, string>(); // of the work under way
   const begin = (key: string, span: Omit<Span, "end" | "args">): void => {
     open.set(key, spans.length);
     spans.push({ ...span, end: Math.max(endMs, span.start), args: { unfinished: true } });
@@ -101,11 +102,13 @@ export function spansOf(events: readonly BeltEvent[], endMs: number): readonly S
         break;
       }
       case "work-started": {
-        const thread = freeLane([...open.values()].flatMap((index) => spans[index] ?? []));
+        const thread = freeLane(new Set(lanes.values()));
+        lanes.set(event.work, thread);
         begin(`work ${event.work}`, { thread, name: event.work, category: "work", start: event.at });
         break;
       }
       case "work-finished":
+        lanes.delete(event.work);
         finish(`work ${event.work}`, event.at, { effect: event.effect });
         break;
       default:
@@ -122,8 +125,7 @@ export function boundsOf(events: readonly BeltEvent[], endMs: number): { readonl
 }
 
 /** Work may overlap, but spans on one thread must nest: each piece of work uses the first free thread. */
-function freeLane(open: readonly Span[]): string {
-  const taken = new Set(open.filter((span) => span.category === "work").map((span) => span.thread));
+function freeLane(taken: ReadonlySet<string>): string {
   for (let lane = 1; ; lane += 1) {
     const name = lane === 1 ? "cluster" : `cluster (${lane})`;
     if (!taken.has(name)) return name;

@@ -30,6 +30,7 @@ export class RunResults {
   readonly #startedAt: number;
   readonly #phasesMs = new Map<Phase, number>();
   readonly #states = new Map<string, NodeState>();
+  readonly #failed = new Set<string>();
   readonly failures: MachineFailure[] = [];
   changed = false;
 
@@ -43,9 +44,9 @@ export class RunResults {
     return this.#context.deps.clock.elapsed() - this.#startedAt;
   }
 
-  /** The names of the machines that have failed so far. */
+  /** The names of the machines that have failed so far. The set grows with later failures. */
   get failed(): ReadonlySet<string> {
-    return new Set(this.failures.map(({ machine }) => machine));
+    return this.#failed;
   }
 
   get phasesMs(): Readonly<Record<string, number>> {
@@ -104,6 +105,7 @@ export class RunResults {
     // An interrupt by the user is not a failure of the machine.
     if (error.code !== "interrupted") {
       this.failures.push({ machine, phase, error });
+      this.#failed.add(machine);
       const hint = error.hint === undefined ? {} : { hint: error.hint };
       emit(this.#context, { event: "phase-failed", machine, phase, code: error.code, message: error.message, ...hint });
       const record = { kind: "failure", machine, phase, code: error.code } as const;

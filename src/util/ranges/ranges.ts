@@ -147,7 +147,7 @@ function bracket(numbers: readonly string[]): string {
   for (const width of new Set(numbers.map(widthOf))) {
     const from = runs.length;
     for (const number of numbers.filter((candidate) => widthOf(candidate) === width)) {
-      const run = runs.slice(from).at(-1);
+      const run = runs.length > from ? runs.at(-1) : undefined;
       if (run !== undefined && Number(run.last) + 1 === Number(number)) run.last = number;
       else runs.push({ first: number, last: number });
     }

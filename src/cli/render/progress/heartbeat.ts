@@ -1,9 +1,10 @@
-import { nothingYet, type Progress, progressAfter } from "../../../state/progress.ts";
-import { compressNames } from "../../../util/ranges/ranges.ts";
+import { Progress } from "../../../state/progress.ts";
 import { durationText } from "../../arguments/units.ts";
 import type { CliContext, Io } from "../../context.ts";
 import { listening } from "../../log/listening.ts";
 import { say } from "../../output.ts";
+import { briefNames, firstLines, withBriefNames } from "../many.ts";
+import { isLarge } from "./texts.ts";
 
 /** How long a command may print nothing, in milliseconds. A wait that reports by itself does so a little sooner. */
 const silenceMs = 9000;
@@ -17,7 +18,8 @@ export async function withHeartbeat(outer: CliContext, run: (context: CliContext
   const { clock } = io;
   const ended = new AbortController();
   const began = clock.elapsed();
-  let [lastOutput, questions, progress] = [began, 0, nothingYet];
+  const progress = new Progress();
+  let [lastOutput, questions] = [began, 0];
   let lastWait: string | undefined;
   const watched = (stream: Io["stdout"]): Io["stdout"] =>
     new Proxy(stream, {
@@ -46,7 +48,7 @@ export async function withHeartbeat(outer: CliContext, run: (context: CliContext
     ...outer,
     io: Object.assign(Object.create(io), own), // not a copy: reading `stdin` opens it
     library: listening(outer.library, (event) => {
-      progress = progressAfter(progress, event);
+      progress.apply(event);
       lastWait = event.event === "note" && isWaitNote(event) ? event.message : undefined;
     }),
     endHeartbeat: () => ended.abort(),
@@ -56,7 +58,8 @@ export async function withHeartbeat(outer: CliContext, run: (context: CliContext
       await io.sleepInBackground(Math.max(0, lastOutput + silenceMs - clock.elapsed()), ended.signal);
       if (clock.elapsed() - lastOutput < silenceMs) continue;
       const since = durationText(clock.elapsed() - began);
-      if (questions === 0) say(outer, lastWait ?? `still waiting (${since}): ${awaited(progress, clock.now())}`);
+      if (questions === 0)
+        say(outer, withBriefNames(lastWait ?? `still waiting (${since}): ${awaited(progress, clock.now())}`));
       [lastOutput, lastWait] = [clock.elapsed(), undefined];
     }
   };
@@ -74,12 +77,17 @@ export function isWaitNote({ message }: { readonly message: string }): boolean {
 }
 
 /** What is under way: `for mg[1:2] at join; for node3 to let root in`. */
-function awaited({ works, machines }: Progress, nowMs: number): string {
-  const doing = machines.flatMap(({ name, atWork, waiting }) => {
+function awaited(progress: Progress, nowMs: number): string {
+  const doing = [...progress.machines.values()].flatMap(({ name, atWork, waiting }) => {
     const what = waiting && waiting.until > nowMs ? `to ${waiting.owes}` : atWork && `at ${atWork.phase}`;
     return what ? [{ name, what }] : [];
   });
   const byWhat = [...Map.groupBy(doing, ({ what }) => what)];
-  const parts = byWhat.map(([what, some]) => `for ${compressNames(some.map(({ name }) => name))} ${what}`);
-  return [...parts, ...works.map(({ work }) => work)].join("; ") || "for the provider, a machine or the swarm";
+  const large = isLarge(progress);
+  const parts = byWhat.map(([what, some]) => {
+    const names = some.map(({ name }) => name);
+    return `for ${briefNames(names, large)} ${what}`;
+  });
+  const all = [...parts, ...progress.works.keys()];
+  return (large ? firstLines(all) : all).join("; ") || "for the provider, a machine or the swarm";
 }

@@ -107,9 +107,10 @@ export function terminalRows(options: TerminalOptions, onDrawing?: () => void): 
   };
 }
 
-function closingLines({ notes, verified }: Progress, ending: Ending): readonly string[] {
+function closingLines(progress: Progress, ending: Ending): readonly string[] {
+  const { verified } = progress;
   return [
-    ...noteLines(notes).map((note) => `note: ${note}`),
+    ...noteLines(progress).map((note) => `note: ${note}`),
     ...(verified !== undefined && ending.kind === "ended" ? [verifiedLine(verified)] : []),
   ];
 }
