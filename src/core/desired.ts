@@ -32,6 +32,7 @@ export function providerSpec(
     clusterId: context.id,
     clusterName: spec.name,
     requests: desired.map((machine) => plannedMachine(context, machine)),
+    machineCount: new Set([...ours, ...desired].map(({ name }) => name)).size,
     groups: [...new Set([...ours, ...desired].map(({ group }) => group))],
     authorizedKeys: context.authorizedKeys,
     firewall: spec.firewall,

@@ -119,6 +119,8 @@ export interface ProviderSpec {
   readonly clusterName: string;
   /** The machines to be created now. */
   readonly requests: readonly PlannedMachine[];
+  /** How many machines the cluster is to have at this provider, with these: what its network must hold. */
+  readonly machineCount?: number;
   /** The names of all groups whose machines come from this provider. */
   readonly groups: readonly string[];
   /** Public keys that may log in, for a provider that stores keys. Created at first use, so call it only to change something. */

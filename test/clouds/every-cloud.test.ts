@@ -262,9 +262,9 @@ describe.each(Object.entries(clouds))("%s", (_name, cloud) => {
 
   // A network at Hetzner has room for a hundred servers, whatever its range: the file is refused before.
   if (!plugin.fileFaults)
-    test("tells before anything is made that machines do not fit the usual network", async () => {
+    test("tells before anything is made that machines do not fit their network", async () => {
       await using rig = await open();
-      const options = plugin.name === "aws" ? { zones: ["a"] } : {};
+      const options = plugin.name === "aws" ? { zones: ["a"] } : { ipRange: "10.64.0.0/20" };
       const problemsOf = async (count: number) =>
         (await rig.run(rig.provider.check(specOf(someRequests(count, { options })), signal))).map((one) => one.message);
       const told = expect.stringMatching(

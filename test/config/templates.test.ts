@@ -20,7 +20,7 @@ async function specOf(text: string): Promise<ClusterSpec> {
 
 test("there are templates", () => {
   expect(templates.map(({ name }) => name)).toEqual([
-    ...["aws-ha", "azure-ha", "do-small", "ha", "hetzner-ha", "quickstart", "swarm2k"],
+    ...["aws-ha", "azure-ha", "do-small", "ha", "hetzner-ha", "quickstart", "swarm2k", "swarm3k"],
   ]);
 });
 
@@ -106,7 +106,7 @@ test("swarm2k is three drained managers of eight processors and 2,300 small node
   expect(Number(host?.sysctl["net.ipv4.neigh.default.gc_thresh3"])).toBeGreaterThan(machines.length);
 });
 
-test.each(["aws-ha", "azure-ha", "do-small", "hetzner-ha", "swarm2k"])(
+test.each(["aws-ha", "azure-ha", "do-small", "hetzner-ha", "swarm2k", "swarm3k"])(
   "%s asks who the operators are",
   async (name) => {
     const { text } = readTemplate(name);
@@ -120,7 +120,7 @@ test.each(["aws-ha", "azure-ha", "do-small", "hetzner-ha", "swarm2k"])(
 
 test.each([
   ["quikstart", "did you mean quickstart?"],
-  ["../package", "existing templates: aws-ha, azure-ha, do-small, ha, hetzner-ha, quickstart, swarm2k"],
+  ["../package", "existing templates: aws-ha, azure-ha, do-small, ha, hetzner-ha, quickstart, swarm2k, swarm3k"],
 ])("there is no template %s", (name, hint) => {
   expect(() => readTemplate(name)).toThrow(expect.objectContaining({ code: "usage.invalid", hint }));
 });

@@ -39,6 +39,14 @@ describe("the host's kernel settings", () => {
     expect(await pathExists(state)).toBe(false);
   });
 
+  it("are skipped if they are optional and the host has none", async () => {
+    const hidden = { file: path.join(folder.path, "neigh/gc_thresh3"), least: 65_536, isOptional: true };
+    await raiseSysctls("a", state, [hidden, { file: watches, least: 8192, isOptional: true }]);
+    expect(await values()).toEqual(["0", "8192"]);
+    await releaseSysctls("a", state);
+    expect(await values()).toEqual(["0", "128"]);
+  });
+
   it("stay as they are where they are high enough", async () => {
     await writeFile(forward, "1\n");
     await writeFile(watches, "65536\n");

@@ -58,7 +58,7 @@ const swarm = z.strictObject({
     .array(addressPool)
     .default([])
     .describe(
-      "Where overlay networks get their subnets from. Default: the engine's own, 10.0.0.0/8 in subnets of /24.",
+      "Where overlay networks get their subnets from. Default: the engine's own, 10.0.0.0/8 in subnets of /24; larger subnets for more than 126 nodes.",
     ),
   autolock: z
     .boolean()

@@ -1,7 +1,8 @@
-import type { ClusterSpec, SwarmSpec } from "../../config/types.ts";
+import { type ClusterSpec, isNodeSpec, type SwarmSpec } from "../../config/types.ts";
 import { BeltError } from "../../util/errors.ts";
 import { type Ipv4Network, networksOverlap, parseIpv4Network } from "../../util/net/ipv4-network.ts";
 import { bridgePoolsIn, usualBridgePools } from "./bridge-pools.ts";
+import type { Finding } from "./planned.ts";
 
 type Pools = SwarmSpec["addressPools"];
 
@@ -20,13 +21,54 @@ const candidates = [
   ...["172.16.0.0/16", "198.18.0.0/15", "100.64.0.0/10"],
 ];
 
+/** The prefix length of the engine's own subnets. */
+const usualSize = 24;
+
+type Machines = Pick<ClusterSpec, "machines" | "extras">;
+
+/** The most nodes that a file asks for. */
+export function nodeCount({ machines, extras = [] }: Machines): number {
+  return machines.filter(isNodeSpec).length + extras.length;
+}
+
+/** The addresses of an overlay network, without its first, its last and its gateway. */
+function roomIn(size: number): number {
+  return 2 ** (32 - size) - 3;
+}
+
+/** The prefix length at which the ingress network holds each node, and a task with a published port on each. */
+function sizeFor(nodes: number): number {
+  let size = usualSize;
+  while (roomIn(size) <= 2 * nodes) size -= 1;
+  return size;
+}
+
 /**
- * The address pools for a new swarm: those of the file, or free ones if the engine's default overlaps a network of a machine. Empty
- * for the default. Pure.
+ * Warns of more nodes than the ingress network has addresses. It stops nothing: a swarm without published ports does not use that
+ * network, and its owner may have made a larger one. Pure.
+ *
+ * @param actual the prefix length of the swarm's subnets; `undefined` for a new swarm.
+ */
+export function ingressFindings(spec: Machines & Pick<ClusterSpec, "swarm">, actual?: number): readonly Finding[] {
+  const [nodes, size] = [nodeCount(spec), actual ?? spec.swarm.addressPools[0]?.size];
+  if (size === undefined || nodes < roomIn(size)) return [];
+  const what = `each of ${nodes} nodes needs an address in the ingress network, as does each published service, and a /${size} has ${roomIn(size)}`;
+  const fix =
+    actual === undefined
+      ? `set the size in swarm.addressPools to ${sizeFor(nodes)}, or remove them`
+      : `unless that is done, remove the network ingress and create it again with --ingress and a --subnet of /${sizeFor(nodes)}`;
+  return [{ kind: "warning", name: "swarm", what, fix }];
+}
+
+/**
+ * The address pools for a new swarm: those of the file, or free ones if the engine's default overlaps a network of a machine or has
+ * subnets too small for the nodes. Empty for the default. Pure.
  *
  * @throws BeltError `spec.invalid` if a pool of the file overlaps a network, with a free one.
  */
-export function poolsForNew({ swarm, engine }: Pick<ClusterSpec, "swarm" | "engine">, found: NetworksByMachine): Pools {
+export function poolsForNew(spec: Machines & Pick<ClusterSpec, "swarm" | "engine">, found: NetworksByMachine): Pools {
+  const { swarm, engine } = spec;
+  const size = sizeFor(nodeCount(spec));
   const own = ownBridges(engine.daemon);
   const taken = [...new Set([...found.values()].flat()), ...own];
   const isFree = (base: string): boolean => overlapping(base, [...taken, ...usualBridgePools]) === undefined;
@@ -38,11 +80,11 @@ export function poolsForNew({ swarm, engine }: Pick<ClusterSpec, "swarm" | "engi
     );
     if (clash === undefined) return swarm.addressPools;
     throw new BeltError("spec.invalid", `swarm.addressPools: ${clash}`, {
-      hint: free === undefined ? "Choose a free network." : `This one is free: { base: ${free}, size: 24 }`,
+      hint: free === undefined ? "Choose a free network." : `This one is free: { base: ${free}, size: ${size} }`,
     });
   }
-  if (overlapping(usual, taken) === undefined) return [];
-  if (free !== undefined) return [{ base: free, size: 24 }];
+  if (overlapping(usual, taken) === undefined) return size === usualSize ? [] : [{ base: usual, size }];
+  if (free !== undefined) return [{ base: free, size }];
   throw new BeltError("spec.invalid", "no usual network is free for the swarm's overlay networks", {
     hint: "Set swarm.addressPools to networks that no machine uses.",
   });

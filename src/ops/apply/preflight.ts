@@ -1,13 +1,16 @@
 import { rolloutOf } from "../../config/types.ts";
-import { type ClusterContext, requireFresh } from "../../core/context.ts";
+import { type ClusterContext, emit, requireFresh } from "../../core/context.ts";
+import { optionsOf } from "../../core/desired.ts";
 import { namesakes, secondOfName } from "../../core/machines/name-conflicts.ts";
 import { guardPrice } from "../../core/machines/price.ts";
 import { refuseProblems, requirementsOf } from "../../core/machines/provider-check.ts";
 import { type MachineView, machinesIn } from "../../core/observe/observed.ts";
+import { ingressFindings, nodeCount } from "../../core/plan/address-pools.ts";
 import { surroundingsOf, takenBridgePools } from "../../core/plan/bridge-pools.ts";
 import { isOfSize } from "../../core/plan/drift.ts";
 import { enforce, guardCount, judgeChange } from "../../core/plan/guards.ts";
 import { refuseBadPin } from "../../core/plan/known-bad.ts";
+import { managerCpusFor, sizeFindings } from "../../core/plan/manager-risks.ts";
 import { refuseUnseen } from "../../core/plan/missing-machines.ts";
 import { strandedManagers } from "../../core/plan/moved-managers.ts";
 import { isPresent, type PresentView } from "../../core/plan/pick.ts";
@@ -55,6 +58,7 @@ const preflight: readonly Check[] = [
   machinesAreSeen,
   providersAccept,
   withinLimits,
+  warnOfScale,
   quorumBearsRemovals,
   quorumBearsRestarts,
   removalsKeepData,
@@ -172,6 +176,31 @@ async function withinLimits(subject: Subject, signal: AbortSignal): Promise<void
   if (names.length > 0) guardCount(context.spec, existing, names);
   // Its notes come when the machines are requested.
   if (creates(subject)) await guardPrice({ ...context, deps: { ...context.deps, emit: () => {} } }, existing, signal);
+}
+
+/** Says where the swarm outgrows its ingress network or its managers. That refuses nothing. */
+async function warnOfScale(subject: Subject): Promise<void> {
+  for (const { name, what, fix } of await scaleFindings(subject))
+    emit(subject.context, { event: "note", message: `${name}: ${what}; ${fix}` });
+}
+
+async function scaleFindings({
+  context,
+  observed,
+}: Pick<Subject, "context" | "observed">): Promise<readonly Finding[]> {
+  const { spec, fleet, journal } = context;
+  const nodes = nodeCount(spec);
+  const isUnknown = !observed.swarm && journal.state.swarmId !== undefined;
+  const ingress = isUnknown ? [] : ingressFindings(spec, observed.swarm?.subnetSize);
+  if (managerCpusFor(nodes) === 0) return ingress;
+  const managers = spec.machines
+    .filter(({ role }) => role === "manager")
+    .map(async (machine) => {
+      const { plugin } = await fleet.open(machine.provider);
+      const size = machine.size ?? plugin.describe(optionsOf(context, machine)).defaultSize;
+      return { ...machine, size: plugin.sizeOf?.(size) ?? size };
+    });
+  return [...ingress, ...sizeFindings(await Promise.all(managers), nodes)];
 }
 
 /** A run for the whole cluster repairs managers first, and is judged again at each removal. A part of it cannot count on that. */

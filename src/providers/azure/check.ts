@@ -2,6 +2,7 @@ import { hasSeveralManagers, isKeptApart } from "../cloud/catalog.ts";
 import {
   asProblem,
   checkWith,
+  machineCountOf,
   newMachines,
   ofNewMachines,
   optionBlocks,
@@ -17,7 +18,15 @@ import { imageFor, noSize, type Quota, type Size, sizeNamed, sizesHint } from ".
 import type { Cloud } from "./cloud.ts";
 import { existingGroupRef, findSubnet, noSubnet } from "./network/networks.ts";
 import { hasSecurityGroup } from "./network/security-groups.ts";
-import { type AzureOptions, defaultFallbacks, defaultSize, optionsOf, rangeOf, userDataLimit } from "./options.ts";
+import {
+  type AzureOptions,
+  defaultFallbacks,
+  defaultSize,
+  optionsOf,
+  rangeOf,
+  userDataLimit,
+  usualRoom,
+} from "./options.ts";
 import { findGroup, noGroup } from "./resource-groups.ts";
 
 /** Finds everything that would make a creation fail: credentials, location, sizes, zones, quotas, images, existing resources. */
@@ -54,7 +63,7 @@ function noLocation(location: string): Problem {
 /** Reports the user's own resources that the file names but that do not exist, and a network that overlaps the swarm's pools. */
 async function resourceProblems(
   { client, resourceGroups }: Cloud,
-  tenant: Tenant & Pick<ProviderSpec, "pools" | "requests">,
+  tenant: Tenant & Pick<ProviderSpec, "pools" | "requests" | "machineCount">,
   options: AzureOptions,
   signal: AbortSignal,
 ): Promise<readonly Problem[]> {
@@ -68,15 +77,17 @@ async function resourceProblems(
       message: `there is no security group ${existing.resourceGroup}/${existing.name}`,
       hint: "Correct azure.securityGroup.",
     });
-  const found =
-    subnet === undefined ? undefined : await findSubnet(client, tenant, resourceGroups.groupFor(tenant), signal);
+  const count = machineCountOf(tenant);
+  // A network that exists keeps its range, however large a new one would be.
+  const isAsked = subnet !== undefined || count > usualRoom;
+  const found = isAsked ? await findSubnet(client, tenant, resourceGroups.groupFor(tenant), signal) : undefined;
   if (subnet !== undefined && !found) return [...problems, asProblem(noSubnet(subnet))];
   const closed = tenant.requests.some((request) => !optionsOf(request.options).publicAddress);
   if (found && !found.hasWayOut && closed) problems.push(noWayOut(subnet ?? ""));
-  const range = found?.range ?? rangeOf(options);
+  const range = found?.range ?? rangeOf(options, count);
   // Source: Azure's documentation, Virtual Network FAQ: the first four addresses of a subnet and the last one.
   const hint = "Set a larger azure.ipRange for a new cluster, or azure.subnet to a larger subnet.";
-  const full = subnetProblems(tenant.requests.length, { range, reserved: 5, hint });
+  const full = subnetProblems(count, { range, reserved: 5, hint });
   return [...problems, ...full, ...poolProblems(tenant, [range])];
 }
 

@@ -77,7 +77,9 @@ export const azureOptions = z
       ),
     ipRange: privateRange(26)
       .optional()
-      .describe("The address range of the cluster's own network. Default: 10.10.0.0/20."),
+      .describe(
+        "The address range of the cluster's own network. Default: 10.10.0.0/20, or /16 for more than 4,091 machines.",
+      ),
     publicAddress: commonOptions.publicAddress,
     addresses: addressesOption,
     interfaces: z
@@ -117,9 +119,12 @@ export function optionsOf(options: unknown): AzureOptions {
   return parseOptions("azure", azureOptions, options);
 }
 
-/** The address range of the cluster's own network. */
-export function rangeOf({ ipRange }: AzureOptions): string {
-  return ipRange ?? "10.10.0.0/20";
+/** How many machines fit the usual range. */
+export const usualRoom = 4091;
+
+/** The address range for a new network of the cluster's own, with this many machines. */
+export function rangeOf({ ipRange }: AzureOptions, machineCount: number): string {
+  return ipRange ?? (machineCount > usualRoom ? "10.10.0.0/16" : "10.10.0.0/20");
 }
 
 /** Some of the user names that Azure rejects. Source: its documentation of osProfile.adminUsername. */

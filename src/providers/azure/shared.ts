@@ -1,4 +1,5 @@
 import { BeltError } from "../../util/errors.ts";
+import { machineCountOf } from "../cloud/check.ts";
 import { type Tenant, tenantOf } from "../cloud/names.ts";
 import type { ProviderSpec, SharedResources } from "../provider.ts";
 import type { Cloud } from "./cloud.ts";
@@ -33,10 +34,11 @@ async function inspect(cloud: Cloud, spec: ProviderSpec, signal: AbortSignal): P
   const resourceGroup = resourceGroups.groupFor(tenant);
   const group = await findGroup(client, resourceGroup, signal);
   const found = group && (await findSubnet(client, tenant, resourceGroup, signal));
-  const scope = group && { resourceGroup, subnetRange: found?.range ?? rangeOf(optionsOf(tenant.options)) };
+  const range = found?.range ?? rangeOf(optionsOf(tenant.options), machineCountOf(spec));
+  const scope = group && { resourceGroup, subnetRange: range };
   return [
     ...(group || theirs ? [] : [`create the resource group ${resourceGroup} in ${location}`]),
-    ...(found || subnet ? [] : [`create a private network with ${rangeOf(optionsOf(tenant.options))}`]),
+    ...(found || subnet ? [] : [`create a private network with ${range}`]),
     ...(securityGroup === undefined || isGuarded(client, tenant, found)
       ? []
       : [`put the security group ${securityGroup} around the private network`]),
@@ -54,10 +56,10 @@ async function ensure(cloud: Cloud, spec: ProviderSpec, signal: AbortSignal): Pr
   const isElsewhere = options.subnet !== undefined;
   const found = group || isElsewhere ? await findSubnet(client, tenant, resourceGroup, signal) : undefined;
   if (found === undefined && isElsewhere) throw noSubnet(options.subnet ?? "");
-  const scope = { resourceGroup, subnetRange: found?.range ?? rangeOf(options) };
+  const scope = { resourceGroup, subnetRange: found?.range ?? rangeOf(options, machineCountOf(spec)) };
   // These two are independent; machines need both.
   await Promise.all([
-    found && isGuarded(client, tenant, found) ? undefined : makeNetwork(client, tenant, resourceGroup, signal),
+    found && isGuarded(client, tenant, found) ? undefined : makeNetwork(client, tenant, scope, signal),
     ensureSecurityGroups(client, { ...spec, ...tenant }, scope, signal),
   ]);
 }

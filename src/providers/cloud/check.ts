@@ -133,6 +133,11 @@ function isFree(text: string, networks: readonly Ipv4Network[]): boolean {
   return network !== undefined && !networks.some((one) => networksOverlap(network, one));
 }
 
+/** How many machines the cluster's network must hold. */
+export function machineCountOf({ machineCount, requests }: Pick<ProviderSpec, "machineCount" | "requests">): number {
+  return machineCount ?? requests.length;
+}
+
 /** The subnets that machines can be in. */
 export interface Room {
   /** The network of one subnet: only its size matters. */

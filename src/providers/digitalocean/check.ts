@@ -3,6 +3,7 @@ import { reservesAddress } from "../cloud/addresses.ts";
 import {
   checkWith,
   didYouMean,
+  machineCountOf,
   newMachines,
   ofNewMachines,
   optionBlocks,
@@ -46,7 +47,7 @@ export async function findProblems(cloud: Cloud, spec: ProviderSpec, signal: Abo
       ...blocks.flatMap(({ region }) => regionProblems(offered, region)),
       ...(await ofNewMachines(cloud.inventory, spec, signal, (request) => sizeProblems(offered, request))),
       ...spec.requests.flatMap((request) => imageProblems(offered, request)),
-      ...roomProblems(spec, blocks),
+      ...(await roomProblems(cloud.vpcs, spec, blocks, signal)),
       ...(await networkProblems(cloud.vpcs, spec, blocks, signal)),
       ...firewallProblems((await findExisting(cloud.client, spec, signal)).missing, "digitalocean.firewalls"),
     ];
@@ -56,11 +57,17 @@ export async function findProblems(cloud: Cloud, spec: ProviderSpec, signal: Abo
 /** What DigitalOcean chooses for a VPC without a range is this large. Source: its API reference, VPCs. */
 const usualRange = "10.0.0.0/20";
 
-/** Reports droplets that the cluster's own VPC has no addresses for. */
-function roomProblems({ requests }: ProviderSpec, [options]: readonly DigitaloceanOptions[]): readonly Problem[] {
-  if (options === undefined || options.vpc !== undefined) return [];
-  const hint = "Set a larger digitalocean.ipRange for a new cluster, such as 10.10.0.0/16.";
-  return subnetProblems(requests.length, { range: options.ipRange ?? usualRange, reserved: 2, hint });
+/** Reports droplets that their VPC has no addresses for. It is asked only if the smallest possible one would be too small. */
+async function roomProblems(
+  vpcs: Vpcs,
+  spec: ProviderSpec,
+  [options]: readonly DigitaloceanOptions[],
+  signal: AbortSignal,
+): Promise<readonly Problem[]> {
+  const hint = "Set a larger digitalocean.ipRange for a new cluster, such as 10.64.0.0/16: a VPC keeps its range.";
+  const problemsIn = (range: string) => subnetProblems(machineCountOf(spec), { range, reserved: 2, hint });
+  if (!options || problemsIn(options.vpc === undefined ? "10.0.0.0/24" : "10.0.0.0/28").length === 0) return [];
+  return problemsIn((await vpcs.rangeFor({ ...spec, options }, signal)) ?? usualRange);
 }
 
 /** Reports networks that overlap the swarm's pools; without pools in the file, nothing is asked. */
@@ -71,8 +78,7 @@ async function networkProblems(
   signal: AbortSignal,
 ): Promise<readonly Problem[]> {
   if (spec.pools.length === 0) return [];
-  const { clusterId, clusterName } = spec;
-  const ranges = await Promise.all(blocks.map((options) => vpcs.rangeFor({ clusterId, clusterName, options }, signal)));
+  const ranges = await Promise.all(blocks.map((options) => vpcs.rangeFor({ ...spec, options }, signal)));
   return poolProblems(
     spec,
     ranges.filter((range) => range !== undefined),

@@ -41,7 +41,9 @@ export const digitaloceanOptions = z
     // Source: DigitalOcean's API reference, VPCs.
     ipRange: privateRange(24)
       .optional()
-      .describe("The address range of the cluster's own VPC. Default: chosen by DigitalOcean."),
+      .describe(
+        "The address range of the cluster's own VPC. Default: chosen by DigitalOcean, or a free /16 for more than 4,094 machines.",
+      ),
     publicAddress: commonOptions.publicAddress,
     addresses: addressesOption,
     firewalls: firewallsOption,

@@ -2,7 +2,7 @@ import { z } from "zod";
 import { unless, unlessGone } from "../cloud/api/fault.ts";
 import { distinct, optionBlocks } from "../cloud/check.ts";
 import { storedKeys } from "../cloud/keys.ts";
-import { isNameOf, nameFor, type Tenant, tenantOf } from "../cloud/names.ts";
+import { isNameOf, nameFor } from "../cloud/names.ts";
 import { repeatIfLost } from "../cloud/waits.ts";
 import type { ProviderSpec, SharedResources } from "../provider.ts";
 import type { Client } from "./api/client.ts";
@@ -17,6 +17,7 @@ import {
   releaseExisting,
   removeFirewalls,
 } from "./network/firewalls.ts";
+import type { SizedTenant } from "./network/vpcs.ts";
 import { optionsOf } from "./options.ts";
 import { removeTags } from "./tags.ts";
 
@@ -54,9 +55,9 @@ export function openShared(cloud: Cloud): SharedResources {
 }
 
 /** One tenant for each region that the cluster's machines are created in. */
-function tenantsOf(spec: ProviderSpec): readonly Tenant[] {
+function tenantsOf(spec: ProviderSpec): readonly SizedTenant[] {
   const blocks = optionBlocks(spec).map((options) => ({ ...optionsOf(options), image: undefined }));
-  return distinct(blocks).map((options) => ({ ...tenantOf(spec), options }));
+  return distinct(blocks).map((options) => ({ ...spec, options }));
 }
 
 /**

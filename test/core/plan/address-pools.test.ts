@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { clashOf, poolsForNew } from "../../../src/core/plan/address-pools.ts";
+import { clashOf, ingressFindings, poolsForNew } from "../../../src/core/plan/address-pools.ts";
 import { aSpec } from "../../support/world.ts";
 
 const pools = (
@@ -9,7 +9,7 @@ const pools = (
 ): string => {
   const { swarm, engine } = aSpec([]);
   const addressPools = given.map((base) => ({ base, size: 24 }));
-  const spec = { swarm: { ...swarm, addressPools }, engine: { ...engine, daemon } };
+  const spec = { machines: [], swarm: { ...swarm, addressPools }, engine: { ...engine, daemon } };
   const chosen = poolsForNew(spec, new Map([["mg1", networks]]));
   return chosen.map(({ base, size }) => `${base} /${size}`).join();
 };
@@ -53,5 +53,23 @@ describe("a new swarm", () => {
       "10.0.0.0/8 overlaps 10.1.0.0/16, a network of node2",
     );
     expect(clashOf(["10.0.0.0/8"], new Map([["node2", ["192.0.2.0/24"]]]))).toBeUndefined();
+  });
+});
+
+describe("the ingress network", () => {
+  const specOf = (nodes: number) => ({ ...aSpec([]), machines: new Array(nodes).fill({ role: "worker" }) });
+
+  it.each([
+    [126, [], []],
+    [127, [], [{ base: "10.0.0.0/8", size: 23 }]],
+    [4700, ["10.64.0.0/16"], [{ base: "10.240.0.0/12", size: 18 }]],
+  ])("of a new swarm has room for %i nodes and a task on each", (nodes, networks, expected) => {
+    expect(poolsForNew(specOf(nodes), new Map([["mg1", networks]]))).toEqual(expected);
+    expect(ingressFindings(specOf(nodes))).toEqual([]);
+  });
+
+  it("of a swarm that exists is a warning once its nodes leave no address for a service", () => {
+    expect(ingressFindings(specOf(252), 24)).toEqual([]);
+    expect(ingressFindings(specOf(253), 24)).toMatchObject([{ kind: "warning", fix: expect.stringContaining("/23") }]);
   });
 });

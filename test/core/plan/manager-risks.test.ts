@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { managerRisks } from "../../../src/core/plan/manager-risks.ts";
+import { managerRisks, sizeFindings } from "../../../src/core/plan/manager-risks.ts";
 import { groupsOf, openInWorld } from "../../support/in-world.ts";
 import { aMachine, aManagerNode, aNode } from "../../support/world.ts";
 
@@ -34,4 +34,21 @@ it("is in a plan that leads to an even number, and not in one of a cluster that 
   expect(await warnings()).toEqual([]);
   await all.describe(groupsOf("mg[1:3]", "node1"));
   expect(await warnings()).toEqual([]);
+});
+
+it.each([
+  ["digitalocean", "s-1vcpu-1gb", 499, undefined],
+  ["digitalocean", "s-4vcpu-8gb-amd", 500, "c-8"],
+  ["digitalocean", "s-8vcpu-16gb", 2000, undefined],
+  ["digitalocean", "c-8", 2001, "c-16"],
+  ["aws", "t3.small", 500, "c7i.2xlarge"],
+  ["aws", "m7i.xlarge", 500, "c7i.2xlarge"],
+  ["aws", "m7i.12xlarge", 4700, undefined],
+  ["aws", "c7i.metal", 4700, undefined],
+  ["azure", "Standard_B2s_v2", 4700, "Standard_D16s_v5"],
+  ["azure", "Standard_DS5_v2", 4700, undefined],
+  ["ssh", "", 4700, undefined],
+])("at %s, a manager of size %s for %i nodes should be %s", (provider, size, nodes, better) => {
+  const fixes = sizeFindings([{ name: "mg1", provider, size }], nodes).map(({ fix }) => fix);
+  expect(fixes).toEqual(better ? [`choose the size ${better}`] : []);
 });

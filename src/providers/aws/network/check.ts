@@ -1,4 +1,5 @@
-import { optionBlocks, poolProblems, refusalAsProblem, subnetProblems } from "../../cloud/check.ts";
+import { parseIpv4Network } from "../../../util/net/ipv4-network.ts";
+import { machineCountOf, optionBlocks, poolProblems, refusalAsProblem, subnetProblems } from "../../cloud/check.ts";
 import type { Tenant } from "../../cloud/names.ts";
 import type { Problem, ProviderSpec } from "../../provider.ts";
 import type { Client } from "../api/client.ts";
@@ -69,7 +70,17 @@ async function problemsOfExisting(
     ...(await groupProblems(client, network, optionsOf(tenant.options).securityGroups, signal)),
     ...(await closedSubnets(client, network, { zones, isPublic: optionsOf(tenant.options).publicAddress }, signal)),
     ...poolProblems(spec, network.ranges),
+    ...fullSubnets(machineCountOf(spec), network),
   ];
+}
+
+/** Reports more machines than all subnets of an existing network could hold, even if nobody else used them. */
+function fullSubnets(machines: number, { ranges }: Network): readonly Problem[] {
+  const subnets = ranges.flatMap((range) => parseIpv4Network(range) ?? []);
+  const most = subnets.reduce((sum, { first, last }) => sum + last - first + 1 - 5, 0);
+  if (subnets.length === 0 || machines <= most) return [];
+  const message = `${machines} machines do not fit their network, which has ${most} addresses for them`;
+  return [{ message, hint: "Name larger subnets in aws.subnets." }];
 }
 
 async function groupProblems(

@@ -3,7 +3,7 @@ import { BeltError } from "../../../util/errors.ts";
 import { unlessGone } from "../../cloud/api/fault.ts";
 import { nameFor, type Tenant } from "../../cloud/names.ts";
 import type { Client } from "../api/client.ts";
-import { optionsOf, rangeOf } from "../options.ts";
+import { optionsOf } from "../options.ts";
 import { sharedTags } from "../tags.ts";
 
 const subnetSchema = z.object({
@@ -62,14 +62,13 @@ export async function findSubnet(
 export async function makeNetwork(
   client: Client,
   tenant: Tenant,
-  resourceGroup: string,
+  { resourceGroup, subnetRange: range }: { readonly resourceGroup: string; readonly subnetRange: string },
   signal: AbortSignal,
 ): Promise<void> {
   const options = optionsOf(tenant.options);
   if (options.subnet !== undefined) throw noSubnet(options.subnet);
   const name = networkName(tenant);
   const about = { doing: `create the network ${name}`, action: "Microsoft.Network/virtualNetworks/write" };
-  const range = rangeOf(options);
   const existing = existingGroupId(client, tenant);
   const body = {
     location: options.location,

@@ -1,10 +1,13 @@
 import { z } from "zod";
 import type { Waiter } from "../../../util/async/wait.ts";
 import { BeltError } from "../../../util/errors.ts";
+import { networksOverlap, parseIpv4Network } from "../../../util/net/ipv4-network.ts";
 import { removedMeanwhile } from "../../cloud/api/explain.ts";
 import { faultOf, unlessGone } from "../../cloud/api/fault.ts";
+import { machineCountOf } from "../../cloud/check.ts";
 import { isNameOf, nameFor, type Tenant } from "../../cloud/names.ts";
 import { removeWhenUnused } from "../../cloud/waits.ts";
+import type { ProviderSpec } from "../../provider.ts";
 import type { Client } from "../api/client.ts";
 import { says } from "../api/errors.ts";
 import { optionsOf } from "../options.ts";
@@ -19,6 +22,15 @@ const vpcSchema = z.object({
 
 /** A private network in the account. */
 type Vpc = z.infer<typeof vpcSchema>;
+
+/** A tenant, with what decides on the range of a new VPC. */
+export type SizedTenant = Tenant & Pick<ProviderSpec, "machineCount" | "requests" | "pools">;
+
+/** How many droplets fit the /20 that DigitalOcean chooses for a VPC without a range. Source: its API reference, VPCs. */
+const usualRoom = 4094;
+
+/** Ranges for more droplets than that: as large as a VPC can be. */
+const largeRanges = Array.from({ length: 32 }, (_, index) => `10.${64 + index}.0.0/16`);
 
 /** How long a VPC may still have members after its droplets left the list. */
 const emptyingMs = 3 * 60_000;
@@ -44,14 +56,16 @@ export class Vpcs {
   }
 
   /** The address range of a tenant's VPC; `undefined` if DigitalOcean will choose one. */
-  async rangeFor(tenant: Tenant, signal: AbortSignal): Promise<string | undefined> {
-    return findIn(await this.#list(signal), tenant)?.ip_range ?? optionsOf(tenant.options).ipRange;
+  async rangeFor(tenant: SizedTenant, signal: AbortSignal): Promise<string | undefined> {
+    const all = await this.#list(signal);
+    return findIn(all, tenant)?.ip_range ?? newRange(all, tenant);
   }
 
   /** What `ensure` would do, for the user. */
-  async inspect(tenant: Tenant, signal: AbortSignal): Promise<readonly string[]> {
-    if (findIn(await this.#list(signal), tenant)) return [];
-    const { vpc, region, ipRange } = optionsOf(tenant.options);
+  async inspect(tenant: SizedTenant, signal: AbortSignal): Promise<readonly string[]> {
+    const all = await this.#list(signal);
+    if (findIn(all, tenant)) return [];
+    const [{ vpc, region }, ipRange] = [optionsOf(tenant.options), newRange(all, tenant)];
     if (vpc !== undefined) return [];
     return [`create a private network in ${region}${ipRange === undefined ? "" : ` with ${ipRange}`}`];
   }
@@ -60,10 +74,11 @@ export class Vpcs {
    * Creates a tenant's own VPC unless it exists. @throws BeltError `provider.refused` if the file names a VPC that does not
    * exist.
    */
-  async ensure(tenant: Tenant, signal: AbortSignal): Promise<void> {
-    const found = findIn(await this.#list(signal), tenant);
+  async ensure(tenant: SizedTenant, signal: AbortSignal): Promise<void> {
+    const all = await this.#list(signal);
+    const found = findIn(all, tenant);
     if (found === undefined && optionsOf(tenant.options).vpc !== undefined) throw notThere(tenant);
-    const { id } = found ?? (await this.#make(tenant, signal));
+    const { id } = found ?? (await this.#make(tenant, newRange(all, tenant), signal));
     this.#ids.set(keyOf(tenant), id);
   }
 
@@ -81,20 +96,20 @@ export class Vpcs {
   }
 
   /** Names are unique: after a lost reply the VPC either exists or is created now. */
-  async #make(tenant: Tenant, signal: AbortSignal): Promise<Vpc> {
+  async #make(tenant: Tenant, ipRange: string | undefined, signal: AbortSignal): Promise<Vpc> {
     try {
-      return await this.#post(tenant, signal);
+      return await this.#post(tenant, ipRange, signal);
     } catch (error) {
       signal.throwIfAborted();
       const found = findIn(await this.#list(signal), tenant);
       if (found) return found;
       if (faultOf(error)?.kind === "answer") throw error;
-      return await this.#post(tenant, signal);
+      return await this.#post(tenant, ipRange, signal);
     }
   }
 
-  async #post(tenant: Tenant, signal: AbortSignal): Promise<Vpc> {
-    const { region, ipRange } = optionsOf(tenant.options);
+  async #post(tenant: Tenant, ipRange: string | undefined, signal: AbortSignal): Promise<Vpc> {
+    const { region } = optionsOf(tenant.options);
     const about = { doing: "create the cluster's VPC", scope: "vpc:create" };
     const description = `The machines of the beltkit cluster ${tenant.clusterName}`;
     const range = ipRange === undefined ? {} : { ip_range: ipRange };
@@ -111,6 +126,19 @@ export class Vpcs {
     const wait = { what: `the VPC ${name}`, ms: emptyingMs, isInUse };
     if (!(await removeWhenUnused(this.#waiter, wait, signal, remove))) throw inUse(name);
   }
+}
+
+/** The range for a VPC that does not exist yet: the file's, or a free one if DigitalOcean's own choice would be too small. */
+function newRange(all: readonly Vpc[], tenant: SizedTenant): string | undefined {
+  const { ipRange } = optionsOf(tenant.options);
+  if (ipRange !== undefined || machineCountOf(tenant) <= usualRoom) return ipRange;
+  const taken = [...all.map((vpc) => vpc.ip_range), ...tenant.pools].flatMap(
+    (one) => parseIpv4Network(one ?? "") ?? [],
+  );
+  return largeRanges.find((text) => {
+    const range = parseIpv4Network(text);
+    return range && !taken.some((other) => networksOverlap(range, other));
+  });
 }
 
 function keyOf(tenant: Tenant): string {

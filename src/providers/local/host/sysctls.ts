@@ -9,12 +9,17 @@ import { hostStateFile } from "../layout.ts";
 interface Sysctl {
   readonly file: string;
   readonly least: number;
+  /** Whether a small cluster does without it, on a host that hides or protects it, as a container does. */
+  readonly isOptional?: true;
 }
 
 const sysctls: readonly Sysctl[] = [
   { file: "/proc/sys/net/ipv4/ip_forward", least: 1 },
   // Each systemd and each dockerd uses some: the kernel's default of 128 is used up by about ten machines.
   { file: "/proc/sys/fs/inotify/max_user_instances", least: 8192 },
+  // All machines share the host's neighbor table, and each has an entry for every other: the default of 1,024 is full at 33.
+  { file: "/proc/sys/net/ipv4/neigh/default/gc_thresh2", least: 32_768, isOptional: true },
+  { file: "/proc/sys/net/ipv4/neigh/default/gc_thresh3", least: 65_536, isOptional: true },
 ];
 
 const hostSchema = z.object({
@@ -34,17 +39,20 @@ export async function raiseSysctls(
 ): Promise<void> {
   const before = await readState(file);
   const changed = { ...before.changed };
-  const pending: { readonly file: string; readonly value: string }[] = [];
+  const pending: Sysctl[] = [];
   for (const sysctl of all) {
     const now = ((await readTextIfThere(sysctl.file)) ?? "").trim();
-    if (Number(now) >= sysctl.least) continue;
+    if (Number(now) >= sysctl.least || (now === "" && sysctl.isOptional)) continue;
     changed[sysctl.file] = { was: now, set: String(sysctl.least) };
-    pending.push({ file: sysctl.file, value: String(sysctl.least) });
+    pending.push(sysctl);
   }
   if (pending.length === 0 && before.clusters.includes(clusterId)) return;
   const clusters = [...new Set([...before.clusters, clusterId])];
   await writeFileAtomic(file, JSON.stringify({ ...before, clusters, changed }), 0o600);
-  for (const one of pending) await writeValue(one.file, one.value);
+  for (const one of pending)
+    await writeValue(one.file, String(one.least)).catch((error: unknown) => {
+      if (!one.isOptional) throw error;
+    });
 }
 
 /**
@@ -81,7 +89,7 @@ function parse(file: string, text: string): HostState {
     return hostSchema.parse(JSON.parse(text));
   } catch (cause) {
     throw new BeltError("state.damaged", `${file} cannot be read`, {
-      hint: "Remove the file. It only stores the previous values of two kernel settings of this host.",
+      hint: "Remove the file. It only stores the previous values of a few kernel settings of this host.",
       cause,
     });
   }
