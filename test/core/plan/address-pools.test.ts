@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { clashOf, ingressFindings, poolsForNew } from "../../../src/core/plan/address-pools.ts";
+import { groupsOf, openInWorld } from "../../support/in-world.ts";
 import { aSpec } from "../../support/world.ts";
 
 const pools = (
@@ -72,4 +73,16 @@ describe("the ingress network", () => {
     expect(ingressFindings(specOf(252), 24)).toEqual([]);
     expect(ingressFindings(specOf(253), 24)).toMatchObject([{ kind: "warning", fix: expect.stringContaining("/23") }]);
   });
+});
+
+it("says that a swarm has outgrown its ingress network, and neither refuses nor plans a change", async () => {
+  const pools = "swarm: { addressPools: [{ base: 10.208.0.0/16, size: 29 }] }\n";
+  await using all = await openInWorld(`${pools}${groupsOf("mg1", "node[1:4]")}`);
+  await all.up();
+  const before = all.events.length;
+  const plan = await all.with((cluster) => cluster.plan({}, new AbortController().signal));
+  expect([plan.changes, plan.blockers]).toEqual([[], undefined]);
+  expect(all.events.slice(before)).toMatchObject([
+    { event: "note", message: expect.stringMatching(/a \/29 has 5; .*--ingress/) },
+  ]);
 });
