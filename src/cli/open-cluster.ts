@@ -4,6 +4,7 @@ import type { Emit } from "../state/events.ts";
 import type { Call } from "./command.ts";
 import type { CliContext } from "./context.ts";
 import { say } from "./output.ts";
+import { fewMachines } from "./render/many.ts";
 import { waitingText } from "./render/progress/texts.ts";
 
 /**
@@ -29,8 +30,13 @@ export const quiet: Emit = () => {};
 /** Prints which machines belt waits for: for read-only commands. */
 function waitsTo(context: CliContext): Emit {
   if (context.globals.log !== undefined) return quiet; // the lines of the log say it
+  const late = new Set<string>();
   return (event) => {
-    if (event.event === "waiting") say(context, `${event.machine} ${waitingText(event)}`);
+    if (event.event !== "waiting") return;
+    const isNew = !late.has(event.machine);
+    late.add(event.machine);
+    if (late.size <= fewMachines) say(context, `${event.machine} ${waitingText(event)}`);
+    else if (isNew && late.size % (2 * fewMachines) === 0) say(context, `${late.size} machines have been slow so far`);
   };
 }
 

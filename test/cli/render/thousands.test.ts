@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { entryOf, lineFormat } from "../../../src/cli/log/logged.ts";
+import { notesTo } from "../../../src/cli/open-cluster.ts";
 import { renderError } from "../../../src/cli/render/error.ts";
 import { scaleLines } from "../../../src/cli/render/forecast.ts";
 import { painter } from "../../../src/cli/render/paint.ts";
@@ -99,6 +100,13 @@ describe("4,700 machines", () => {
     for (const machine of scattered) emit({ event: "phase-started", at: 0, machine, phase: "join" });
     await clock.advance(9000);
     expect(lines).toEqual(["still waiting (9.0 s): for node[1,3,5,7,9] and 2345 more at join\n"]);
+  });
+
+  test("that are slow are counted after the first hundred, in a command without progress", () => {
+    const lines = [];
+    const emit = notesTo({ globals: {}, io: { stderr: { write: (line) => lines.push(line) } } });
+    for (const machine of namesOf(4700)) emit({ event: "waiting", at: 0, machine, owes: "answer", until: 0 });
+    expect([lines.length, lines.at(-1)]).toEqual([123, "4600 machines have been slow so far\n"]);
   });
 
   test("are a row for each kind of change, finding, removal and failure", () => {
