@@ -28,11 +28,25 @@ async function start(): Promise<void> {
   } catch {} // then each start compiles
   // Each schema is used a few times: to compile it first, as zod does by default, takes longer. Schemas ask when they are made.
   Object.assign(globalThis, { __zod_globalConfig: { jitless: true } });
+  limitGarbage();
   const { realIo } = await import("./cli/host/dependencies.ts");
   const { main } = await import("./cli/main.ts");
   const io = realIo(umask);
   process.exitCode = await main(process.argv.slice(2), io);
   io.close();
+}
+
+/** Whether V8 runs with other options than it started with: what it compiles is then of no use to the next start. */
+let hasOtherOptions = false;
+
+/** V8 lets garbage grow to several times what is in use, which is a gigabyte with thousands of machines. Small commands stay as they are. */
+function limitGarbage(): void {
+  const timer = setInterval(() => {
+    if (process.memoryUsage.rss() < 160 * 1024 * 1024) return;
+    clearInterval(timer);
+    hasOtherOptions = true;
+    process.getBuiltinModule("node:v8").setFlagsFromString("--heap-growing-percent=25 --semi-space-growth-factor=1");
+  }, 250).unref();
 }
 
 /**
@@ -80,7 +94,7 @@ function keepCompiled(folder: string): void {
   hideLoaderWarning();
   const write = (): void => {
     const [first] = loaded;
-    if (!first) return; // the sources, or a single executable, which has its own
+    if (!first || hasOtherOptions) return; // without one, these are the sources, or a single executable, which has its own
     const [word = ""] = /^[a-z]+$/.exec(String(process.argv[2])) || [];
     const ran = `${first.kept}.${word}`; // each command runs other functions
     if (fs.existsSync(ran) && loaded.every(({ size }) => size > 0)) return;

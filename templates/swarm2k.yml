@@ -27,7 +27,7 @@ swarm:
 
 limits:
   maxMachines: 2303
-  maxFailures: 100 # at this size some always fail; run the same command again to recreate them
+  maxFailures: 100 # at this size some always fail, which must not stop the others
   maxHourlyPrice: 25 # US dollars, for all machines
 
 groups:

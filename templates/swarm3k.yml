@@ -27,7 +27,7 @@ swarm:
 
 limits:
   maxMachines: 4700
-  maxFailures: 200 # at this size some always fail; run the same command again to recreate them
+  maxFailures: 200 # at this size some always fail, which must not stop the others
   maxHourlyPrice: 40 # US dollars, for all machines
 
 groups:

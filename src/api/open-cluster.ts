@@ -222,7 +222,7 @@ async function contextFor(home: Home, described: Described, outside: Dependencie
   const ofOperators = once(() =>
     readPublicKeys(spec.ssh.authorizedKeys, { homeFolder: deps.homeFolder, folder: keysFolder }),
   );
-  const knownHosts = openKnownHosts(folder.knownHosts);
+  const knownHosts = openKnownHosts(folder.knownHosts, deps.clock);
   const sessions = new Sessions({
     reach: reachWith(deps),
     privateKey: async () => (await sshKey()).privateKey,

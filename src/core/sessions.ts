@@ -2,6 +2,7 @@ import type { ClusterSpec } from "../config/types.ts";
 import type { Machine } from "../providers/provider.ts";
 import { connectWithin } from "../ssh/connect-within.ts";
 import type { Connection, Target } from "../ssh/connection.ts";
+import { ConnectionPool } from "../ssh/connection-pool.ts";
 import type { OwnHost } from "../ssh/openssh/own-host.ts";
 import type { OnWaiting } from "../ssh/waiting.ts";
 import type { Dependencies } from "../state/dependencies.ts";
@@ -72,12 +73,15 @@ interface Line {
 
 /** How long to dial for an engine whose connection has died. */
 const redialMs = 2500;
+/** How long to dial a machine whose connection was closed to make room. */
+const wakeMs = 20_000;
 
 /** One shared connection per machine, opened at first use. One that fails or dies is forgotten, so the next use dials again. */
 export class Sessions implements AsyncDisposable {
   readonly #options: SessionsOptions;
   /** By machine id: after a replacement, another machine has the name. */
   readonly #lines = new Map<string, Line>();
+  readonly #pool = new ConnectionPool();
   /** Aborts pending connections when the cluster is closed. */
   readonly #closing = new AbortController();
 
@@ -149,7 +153,11 @@ export class Sessions implements AsyncDisposable {
   }
 
   #dial(machine: Machine, deadlineMs: number, signal: AbortSignal): Line {
-    const line: Line = { deadlineMs, signal, dialed: this.#reach(machine, deadlineMs, signal) };
+    const again = (): Promise<Connection> => this.#reach(machine, wakeMs, this.#closing.signal);
+    // The operator's own login may ask for a passphrase each time.
+    const isKept = machine.given && !machine.given.taken;
+    const dialed = this.#reach(machine, deadlineMs, signal).then((one) => (isKept ? one : this.#pool.add(one, again)));
+    const line: Line = { deadlineMs, signal, dialed };
     this.#lines.set(machine.id, line);
     const forget = (): void => {
       if (this.#lines.get(machine.id) !== line) return;

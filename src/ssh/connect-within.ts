@@ -1,4 +1,4 @@
-import type { Clock } from "../util/async/clock.ts";
+import { type Clock, noLongerNeeded } from "../util/async/clock.ts";
 import { BeltError, isBeltError } from "../util/errors.ts";
 import type { Connect, Connection, Target } from "./connection.ts";
 import { handshakeLate } from "./failures.ts";
@@ -65,7 +65,7 @@ export async function connectWithin(
       await wait.clock.sleep(Math.min(rest, nextMs * (0.75 + wait.random() / 2)), signal);
     }
   } finally {
-    done.abort();
+    done.abort(noLongerNeeded);
   }
 }
 

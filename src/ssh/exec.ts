@@ -1,6 +1,7 @@
 import { constants } from "node:os";
 import { Readable } from "node:stream";
 import type { ClientChannel } from "ssh2";
+import { noLongerNeeded } from "../util/async/clock.ts";
 import { BeltError } from "../util/errors.ts";
 import { quoteCommand } from "../util/process/shell.ts";
 import { BoundedBytes } from "../util/text/bounded-bytes.ts";
@@ -60,7 +61,7 @@ export async function endOfCommand(channel: ClientChannel, link: Link): Promise<
   const over = new AbortController();
   const closed = Promise.all([endOf(channel), endOf(channel.stderr)]).then(([how]) => how);
   const silent = silenceAfterExit(channel, link, over.signal);
-  const [code, signalName] = await Promise.race([closed, silent]).finally(() => over.abort());
+  const [code, signalName] = await Promise.race([closed, silent]).finally(() => over.abort(noLongerNeeded));
   if (typeof code === "number") return code;
   if (typeof signalName !== "string") throw connectionClosed(link.target, new Error("no exit code received"));
   const number = Object.entries(constants.signals).find(([name]) => name === signalName)?.[1];

@@ -1,6 +1,7 @@
+import { type Clock, systemClock } from "../util/async/clock.ts";
 import { Gathering } from "../util/async/concurrency.ts";
 import { BeltError } from "../util/errors.ts";
-import { readTextIfThere, writeFileAtomic } from "../util/fs/files.ts";
+import { fileVersion, readTextIfThere, writeFileAtomic } from "../util/fs/files.ts";
 import { parsePublicKey, publicKeyLine } from "./public-key.ts";
 
 /**
@@ -22,31 +23,66 @@ export interface KnownHosts {
   forget(alias: string): Promise<void>;
 }
 
+/** A long file is written less often, so that the bytes written per second do not grow with it. */
+const [linesPerMs, leastWaitMs] = [20, 15];
+
+/** The file as it was read. */
+interface Known {
+  readonly version: string | undefined;
+  readonly lines: readonly Line[];
+  readonly byAlias: Map<string, readonly Entry[]>;
+}
+
+function knownFrom(lines: readonly Line[], version: string | undefined): Known {
+  const byAlias: Known["byAlias"] = new Map();
+  for (const line of lines)
+    if (line.kind === "entry") for (const host of line.hosts) byAlias.set(host, [...(byAlias.get(host) ?? []), line]);
+  return { version, lines, byAlias };
+}
+
 /** Opens a known_hosts file, which is created at the first pin. Changes run one after another, and each is atomic. */
-export function openKnownHosts(file: string): KnownHosts {
-  const read = async (): Promise<readonly Line[]> => parseLines((await readTextIfThere(file)) ?? "");
-  let reading: Promise<readonly Line[]> | undefined;
-  /** Parallel requests share one reading of the file: a command may ask for many machines at once. */
-  const readTogether = (): Promise<readonly Line[]> => {
+export function openKnownHosts(file: string, clock: Clock = systemClock): KnownHosts {
+  let known: Known | undefined;
+  /** The file is parsed again only if somebody else has changed it. */
+  const read = async (): Promise<Known> => {
+    const version = await fileVersion(file);
+    if (!known || known.version !== version)
+      known = knownFrom(parseLines((await readTextIfThere(file)) ?? ""), version);
+    return known;
+  };
+  let reading: Promise<Known> | undefined;
+  /** Parallel requests share one look at the file: a command may ask for many machines at once. */
+  const readTogether = (): Promise<Known> => {
     reading ??= read().finally(() => {
       reading = undefined;
     });
     return reading;
   };
-  /** Changes made while the file is being written are saved together; the last one for an alias wins. */
-  const changes = new Gathering<readonly [alias: string, entries: readonly Line[]]>(async (all) => {
-    const entries = new Map(all);
-    const before = await read();
-    const after = [...without(before, entries), ...[...entries.values()].flat()];
-    if (textOf(after) !== textOf(before)) await writeFileAtomic(file, textOf(after), 0o600);
+  /** Changes that come while the file is being written, or waits to be, are saved together; the last one for an alias wins. */
+  const save = async (all: readonly (readonly [alias: string, entries: readonly Entry[]])[]): Promise<void> => {
+    const { lines, byAlias } = await read();
+    const entries = new Map(
+      [...new Map(all)].filter(([alias, own]) => textOf(own) !== textOf(byAlias.get(alias) ?? [])),
+    );
+    if (entries.size === 0) return;
+    const after = [...without(lines, entries), ...[...entries.values()].flat()];
+    const text = textOf(after);
+    await writeFileAtomic(file, text, 0o600);
+    const version = await fileVersion(file);
+    for (const [alias, own] of entries) byAlias.set(alias, own);
+    // Another process may have replaced it since.
+    known = (await readTextIfThere(file)) === text ? { lines: after, byAlias, version } : undefined;
     reading = undefined; // it may have started before the change
+  };
+  const changes = new Gathering(save, async () => {
+    const waitMs = (known?.lines.length ?? 0) / linesPerMs;
+    if (waitMs >= leastWaitMs) await clock.sleep(waitMs, new AbortController().signal);
   });
   const change: KnownHosts["pin"] = async (alias, keys, bootstrapKeys = []) => {
     const own = keys.map((key) => entryOf(alias, key, false));
     await changes.add([[alias, [...own, ...bootstrapKeys.map((key) => entryOf(alias, key, true))]]]);
   };
-  const entriesOf = async (alias: string): Promise<readonly Entry[]> =>
-    (await readTogether()).flatMap((line) => (line.kind === "entry" && line.hosts.includes(alias) ? [line] : []));
+  const entriesOf = async (alias: string): Promise<readonly Entry[]> => (await readTogether()).byAlias.get(alias) ?? [];
   return {
     keysOf: async (alias) => (await entriesOf(alias)).map(({ key }) => key),
     bootstrapKeysOf: async (alias) =>

@@ -26,12 +26,9 @@ export function markedLine(argv: readonly string[]): string {
 
 /** printf(1) decodes the text, in which everything that a shell might change is an octal escape. */
 function lineFor(script: string): string {
-  const encoded = [...Buffer.from(script)].map((byte) => (isPlain(byte) ? String.fromCharCode(byte) : octal(byte)));
-  return `exec /bin/sh -c 'eval "$(printf "$1")"' sh '${encoded.join("")}'`;
-}
-
-function isPlain(byte: number): boolean {
-  return byte >= 0x20 && byte < 0x7f && !"'\\!%".includes(String.fromCharCode(byte));
+  const bytes = Buffer.from(script).toString("latin1");
+  const encoded = bytes.replace(/[^ -~]|['\\!%]/g, (byte) => octal(byte.charCodeAt(0)));
+  return `exec /bin/sh -c 'eval "$(printf "$1")"' sh '${encoded}'`;
 }
 
 function octal(byte: number): string {

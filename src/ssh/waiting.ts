@@ -1,4 +1,4 @@
-import type { Clock } from "../util/async/clock.ts";
+import { type Clock, noLongerNeeded } from "../util/async/clock.ts";
 
 /** A machine that belt is waiting for, what for, and how long at most. */
 export interface Waiting {
@@ -19,5 +19,5 @@ const QUIET_MS = 3000;
 export function afterQuiet(clock: Clock, report: () => void): () => void {
   const over = new AbortController();
   clock.sleep(QUIET_MS, over.signal).then(report, () => {}); // done in time
-  return () => over.abort();
+  return () => over.abort(noLongerNeeded);
 }

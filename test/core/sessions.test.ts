@@ -99,7 +99,7 @@ describe("a connection that several wait for", () => {
     const second = sessions.connect(aMachine("a"), 5000, new AbortController().signal);
     if (how === "gives up") hasty.abort(new Error("in a hurry"));
     await expect(first).rejects.toThrow();
-    expect(await second).toBeInstanceOf(ScriptedConnection);
+    expect((await second).lost?.aborted).toBe(false);
     expect(tries).toHaveLength(2);
   });
 

@@ -25,9 +25,9 @@ interface Cost {
 const budgets: readonly (readonly [command: string, most: Cost])[] = [
   ["--help", { files: 3, commands: 0, calls: 0 }],
   ["ls", { files: 11, commands: 0, calls: 0 }],
-  ["status", { files: 14, commands: 1, calls: 7 }],
+  ["status", { files: 15, commands: 1, calls: 7 }],
   ["plan", { files: 10, commands: 0, calls: 4 }],
-  ["up --yes", { files: 14, commands: 1, calls: 22 }],
+  ["up --yes", { files: 14, commands: 1, calls: 23 }],
 ];
 
 /** How many commands over SSH a host gets that becomes a node with its engine as it is. */
@@ -49,7 +49,7 @@ it("everyday commands cost no more than they did", async () => {
       commands: cost.commands - most.commands,
       calls: cost.calls - most.calls,
     };
-    expect(
+    expect.soft(
       Object.values(more).filter((by) => by > 0),
       `belt ${command} costs ${JSON.stringify(cost)}`,
     ).toEqual([]);

@@ -199,7 +199,7 @@ async function trialOfUp() {
       await beforeInput();
       return { code: 0, stdout: await machine.run("sh", "-c", stdin, "sh", ...argv.slice(3)), stderr: "" };
     };
-    return { name, address, connection: { name, exec } };
+    return { name, address, connect: async () => ({ name, exec }) };
   });
   const { deaf, narrow, unable } = await tryOverlay(await Promise.all(peers), 4789, new AbortController().signal);
   return { deaf: [...deaf.keys()], narrow: [...narrow.keys()], unable: [...unable.keys()] };

@@ -32,7 +32,8 @@ describe("what cannot be made", () => {
     expect(requestProblems(spec(undefined, 13, { subnet: "10.80.0.0/28" }))).toEqual([]);
     expect(requestProblems(spec(undefined, 14, { subnet: "10.80.0.0/28" }))).toMatchObject([
       {
-        message: "14 machines do not fit into 10.80.0.0/28: it has room for 13; set a larger one, such as 10.80.0.0/27",
+        message:
+          "14 machines do not fit into 10.80.0.0/28: it has room for 13; a new cluster can have a larger one, such as 10.80.0.0/27",
         hint: expect.stringContaining("subnet"),
       },
     ]);

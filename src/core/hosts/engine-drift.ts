@@ -1,5 +1,6 @@
 import type { Authority } from "../../pki/authority.ts";
 import type { Machine } from "../../providers/provider.ts";
+import { mostKeptConnections } from "../../ssh/connection-pool.ts";
 import { authorityFile } from "../../state/keys/keys.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { isBeltError } from "../../util/errors.ts";
@@ -34,7 +35,7 @@ export interface EngineDrift {
   readonly restarts: ReadonlyMap<string, SettingsPart>;
   /** The machines whose settings it would refuse, and engines that do not fit their hosts. */
   readonly problems: readonly Finding[];
-  /** What was read from the machines that need no restart, by id: all that an unchanged bootstrap reads. */
+  /** What was read from the machines that need no restart, by id: all that an unchanged bootstrap reads. Of thousands, only the first. */
   readonly readings: ReadonlyMap<string, HostReading>;
 }
 
@@ -81,7 +82,7 @@ export async function engineDrift(
     const { part, reading, ...found } = await driftOn(context, { machine, authority, hasFirewall }, signal);
     fitness.set(machine.name, found.fitness);
     if (part) restarts.set(machine.name, part);
-    else readings.set(machine.id, reading);
+    else if (readings.size < mostKeptConnections) readings.set(machine.id, reading);
   });
   signal.throwIfAborted();
   const problems = results.flatMap((result, index) => {

@@ -1,7 +1,7 @@
 import { hostSpecFor } from "../../config/schema/host-settings.ts";
 import type { ClusterSpec } from "../../config/types.ts";
 import type { ClusterContext } from "../context.ts";
-import { surroundingsOf } from "../plan/bridge-pools.ts";
+import { surroundingsOf, withHosts } from "../plan/bridge-pools.ts";
 import type { Session } from "../sessions.ts";
 import { type BootstrapOptions, bootstrapContext } from "./bootstrap-context.ts";
 import type { HostFacts } from "./inspect/facts.ts";
@@ -80,7 +80,7 @@ export function dataPathPortOf({ journal, spec }: Pick<ClusterContext, "journal"
 
 /** The existing hosts that the file has beside one, as the others reach them. */
 export function otherHostsIn({ machines }: Pick<ClusterSpec, "machines">, name: string): readonly string[] {
-  return machines.flatMap((one) =>
+  return withHosts(machines).flatMap((one) =>
     one.host && one.name !== name ? [one.host.privateAddress ?? one.host.address] : [],
   );
 }

@@ -2,7 +2,7 @@ import { isNodeSpec } from "../../config/types.ts";
 import type { Machine } from "../../providers/provider.ts";
 import { recordAttached, sawMade } from "../../state/attach-machine.ts";
 import { requireAuthority } from "../../state/keys/keys.ts";
-import { BeltError } from "../../util/errors.ts";
+import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { type ClusterContext, emit, type ProviderScope, type SwarmContext } from "../context.ts";
 import { type DesiredMachine, optionsOf, providerSpec } from "../desired.ts";
 import type { OpenProvider } from "../fleet.ts";
@@ -19,6 +19,9 @@ import { keepImage } from "./kept-image.ts";
 import { Poller } from "./poller.ts";
 import { withReservedAddress } from "./provider-resources.ts";
 import type { ObtainedMachine } from "./task.ts";
+
+/** Among many machines, some always fail at their provider. Up to this share is requested again; more would be a fault to look into. */
+const repeatedShare = 0.05;
 
 /** One requested machine. */
 export interface Obtained {
@@ -93,6 +96,21 @@ async function obtainFrom(
   const poller = new Poller(open, context.id, context.deps);
   const atItsAddress = (one: DesiredMachine, machine: Machine): Promise<Machine> =>
     withReservedAddress(context, open, { desired: one, machine }, signal);
+  let repeatsLeft = Math.floor(missing.length * repeatedShare);
+  const untilAddressed = (one: DesiredMachine, machine: Machine): Promise<Machine> =>
+    poller.untilAddressed(machine, signal).catch(async (error: unknown) => {
+      const failed = { ...machine, state: { kind: "failed", reason: messageOf(error) } } as const;
+      const isLost = isBeltError(error, "machine.missing", "machine.failed") && neverAnswered(context, failed);
+      if (!isLost || repeatsLeft === 0) throw error;
+      repeatsLeft -= 1;
+      emit(context, {
+        event: "note",
+        machine: one.name,
+        message: "its creation failed at the provider; requested again",
+      });
+      const again = { ...making, taken: [machine], expendable: new Set([machine.id]) };
+      return await untilAddressed(one, (await createMachines(context, again, [one], signal).get(one.name)) ?? machine);
+    });
   const obtain = async (one: DesiredMachine): ReturnType<Obtained["machine"]> => {
     const { name } = one;
     const there = existing.get(name);
@@ -101,7 +119,7 @@ async function obtainFrom(
     const machine = isMissing(there) ? await made.get(name) : there;
     if (!machine) throw new BeltError("internal", `${name} was never asked for`);
     await noteImage(one, machine);
-    const addressed = await atItsAddress(one, await poller.untilAddressed(machine, signal));
+    const addressed = await atItsAddress(one, await untilAddressed(one, machine));
     return { effect: "changed", machine: addressed, reading: readings.get(name) };
   };
   return new Map(

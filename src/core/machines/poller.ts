@@ -28,6 +28,8 @@ export class Poller {
   readonly #clusterId: string;
   readonly #deps: Pick<Dependencies, "clock" | "random">;
   readonly #waiting = new Map<string, Waiter>();
+  /** The last list, by name: with thousands of machines, most have their address before anybody waits for it. */
+  #listed: ReadonlyMap<string, Machine> = new Map();
   #running = false;
   /** Why the poller gave up: this command does not wait for this provider again. */
   #givenUp: { readonly why: unknown } | undefined;
@@ -43,6 +45,8 @@ export class Poller {
    */
   async untilAddressed(machine: Machine, signal: AbortSignal): Promise<Machine> {
     if (hasAddress(machine)) return machine;
+    const listed = this.#listed.get(machine.name);
+    if (listed?.id === machine.id && hasAddress(listed)) return listed;
     if (this.#givenUp) throw this.#givenUp.why;
     const now = this.#deps.clock.elapsed();
     const waiter = { ...Promise.withResolvers<Machine>(), until: now + addressDeadlineMs, seenAt: now };
@@ -89,6 +93,7 @@ export class Poller {
     const now = this.#deps.clock.elapsed();
     const graceMs = Math.max(leastGraceMs, this.#from.plugin.pace.settleMs ?? 0);
     const listed = new Map(machines.map((machine) => [machine.name, machine]));
+    this.#listed = listed;
     for (const [name, waiter] of this.#waiting) {
       const machine = listed.get(name);
       if (machine) waiter.seenAt = now;

@@ -52,7 +52,7 @@ export async function queryDoubtful(
   signal: AbortSignal,
   timeoutMs?: number,
 ): Promise<ReadonlyMap<string, OwnWord>> {
-  const doubtful = machines.filter((machine) => isDoubtful(machine, machines, nodes));
+  const doubtful = doubtfulAmong(machines, nodes);
   const reports = await mapBounded(doubtful, maxAtOnce, (machine) => queryOwnNode(context, machine, signal, timeoutMs));
   signal.throwIfAborted();
   return new Map(
@@ -64,17 +64,26 @@ export async function queryDoubtful(
 }
 
 /**
- * Whether a running machine must be asked for its node: if the hints name several nodes, or one that is down or has the address
+ * The running machines that must be asked for their nodes: if the hints name several nodes, or one that is down or has the address
  * of another machine, or if another node has the machine's address. Nodes that are `unknown` for a while after a change of leader
  * are not a reason to ask. Pure.
  */
-export function isDoubtful(machine: Machine, machines: readonly Machine[], nodes: readonly SwarmNode[]): boolean {
-  if (machine.state.kind !== "running") return false;
-  const [hint, ...more] = hintsFor(machine, nodes);
-  if (nodes.some((node) => node !== hint && isAt(node, machine)) || more.length > 0) return true;
-  if (!hint) return false;
-  if (hint.status === "down" || hint.status === "disconnected") return true;
-  return !isAt(hint, machine) && machines.some((other) => isAt(hint, other));
+export function doubtfulAmong(machines: readonly Machine[], nodes: readonly SwarmNode[]): readonly Machine[] {
+  const hintsFor = hintsIn(nodes);
+  const nodesAt = Map.groupBy(
+    nodes.flatMap((node) => addressesOf(node).map((address) => ({ address, node }))),
+    ({ address }) => address,
+  );
+  const taken = new Set(machines.flatMap(({ privateAddress, publicAddress }) => [privateAddress, publicAddress]));
+  return machines.filter((machine) => {
+    if (machine.state.kind !== "running") return false;
+    const [hint, ...more] = hintsFor(machine);
+    const here = [machine.privateAddress, machine.publicAddress].flatMap((address) => nodesAt.get(address ?? "") ?? []);
+    if (here.some(({ node }) => node !== hint) || more.length > 0) return true;
+    if (!hint) return false;
+    if (hint.status === "down" || hint.status === "disconnected") return true;
+    return here.length === 0 && addressesOf(hint).some((address) => taken.has(address));
+  });
 }
 
 /** The node of each machine, by machine id: the engines' own answers first, then the hints, each node once. Pure. */
@@ -90,9 +99,11 @@ export function nodesByMachine(
     taken.add(node.id);
     found.set(machine.id, node);
   };
+  const hintsFor = hintsIn(nodes);
+  const byId = new Map(nodes.map((node) => [node.id, node]));
   const claims = machines.flatMap((machine) => {
     const report = reports.get(machine.id);
-    return report?.kind === "node" ? [{ machine, node: nodes.find(({ id }) => id === report.nodeId) }] : [];
+    return report?.kind === "node" ? [{ machine, node: byId.get(report.nodeId) }] : [];
   });
   // If two machines report the same node, one is a copy: the original has the label's machine id, else the node's address.
   const rank = ({ machine, node }: (typeof claims)[number]): number =>
@@ -101,7 +112,7 @@ export function nodesByMachine(
   for (const machine of machines) {
     const report = reports.get(machine.id);
     if (report && report.kind !== "silent") continue;
-    const hints = hintsFor(machine, nodes).filter(({ id }) => !taken.has(id));
+    const hints = hintsFor(machine).filter(({ id }) => !taken.has(id));
     take(machine, hints.find(({ status }) => status === "ready") ?? hints[0]);
   }
   return found;
@@ -140,15 +151,17 @@ export function isLeftBehind(
 }
 
 /** The nodes that may belong to a machine: by the machine label, else by the cluster file, else unlabeled ones by host name. */
-function hintsFor(machine: Machine, nodes: readonly SwarmNode[]): readonly SwarmNode[] {
-  const linked = nodes.filter((node) => machineOf(node) === machine.id);
-  if (linked.length > 0) return linked;
-  const written = nodes.filter(({ id }) => id === machine.given?.node);
-  if (written.length > 0) return written;
-  return nodes.filter((node) => machineOf(node) === undefined && node.hostname === machine.name);
+function hintsIn(nodes: readonly SwarmNode[]): (machine: Machine) => readonly SwarmNode[] {
+  const linked = Map.groupBy(nodes, machineOf);
+  const written = Map.groupBy(nodes, ({ id }): string | undefined => id);
+  const named = Map.groupBy(linked.get(undefined) ?? [], ({ hostname }) => hostname);
+  return ({ id, given, name }) => linked.get(id) ?? written.get(given?.node) ?? named.get(name) ?? [];
+}
+
+function addressesOf(node: SwarmNode): readonly string[] {
+  return [node.address, ...(isMember(node) ? [node.manager.address.replace(/:\d+$/, "")] : [])].filter(Boolean);
 }
 
 function isAt(node: SwarmNode, { privateAddress, publicAddress }: Machine): boolean {
-  const addresses = [node.address, ...(isMember(node) ? [node.manager.address.replace(/:\d+$/, "")] : [])];
-  return addresses.some((one) => one !== "" && (one === privateAddress || one === publicAddress));
+  return addressesOf(node).some((one) => one === privateAddress || one === publicAddress);
 }

@@ -97,9 +97,9 @@ export async function observedFrom(
   const nodes = listed && withoutPower(machines, listed, words);
   const own = nodesByMachine([...machines.values()], nodes ?? [], words);
   const copies = copiesAmong(words, own);
-  const views = viewsOf(context, machines, own).map((view) =>
-    withFormer(view, { machines, nodes: nodes ?? [], own, words }),
-  );
+  const taken = new Set([...own.values()].map(({ id }) => id));
+  const untaken = Map.groupBy(nodes?.filter(({ id }) => !taken.has(id)) ?? [], machineOf);
+  const views = viewsOf(context, machines, own).map((view) => withFormer(view, { machines, untaken, words }));
   return { machines: views, nodes, swarmError: undefined, words, copies, wanted: desired, walled };
 }
 
@@ -130,22 +130,17 @@ async function desiredMakes(
 
 interface Joined {
   readonly machines: ReadonlyMap<string, Machine>;
-  readonly nodes: readonly SwarmNode[];
-  readonly own: ReadonlyMap<string, SwarmNode>;
+  /** The nodes that no machine runs as, by the id of the machine that they are linked to. */
+  readonly untaken: ReadonlyMap<string | undefined, readonly SwarmNode[]>;
   readonly words: ReadonlyMap<string, OwnWord>;
 }
 
 /** Adds a machine's old nodes that are still listed and that no engine runs as. */
-function withFormer(view: MachineView, { machines, nodes, own, words }: Joined): MachineView {
+function withFormer(view: MachineView, { machines, untaken, words }: Joined): MachineView {
   const report = view.machine && words.get(view.machine.id);
   if (!report || report.kind === "silent") return view;
-  const taken = new Set([...own.values()].map(({ id }) => id));
-  const all = [...machines.values()];
-  const former = nodes.filter(
-    (node) =>
-      !taken.has(node.id) &&
-      machineOf(node) === view.machine?.id &&
-      (node.status === "down" || isLeftBehind(node, all, words)),
+  const former = (untaken.get(view.machine?.id) ?? []).filter(
+    (node) => node.status === "down" || isLeftBehind(node, [...machines.values()], words),
   );
   return former.length > 0 ? { ...view, former } : view;
 }

@@ -56,7 +56,7 @@ export function ingressFindings(spec: Machines & Pick<ClusterSpec, "swarm">, act
   const fix =
     actual === undefined
       ? `set the size in swarm.addressPools to ${sizeFor(nodes)}, or remove them`
-      : `unless that is done, remove the network ingress and create it again with --ingress and a --subnet of /${sizeFor(nodes)}`;
+      : `if it still has that size, create the network ingress anew with --ingress and a --subnet of /${sizeFor(nodes)}; no service can publish ports meanwhile`;
   return [{ kind: "warning", name: "swarm", what, fix }];
 }
 

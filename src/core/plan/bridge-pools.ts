@@ -32,6 +32,15 @@ const lastResorts = ["198.19.0.0/16", "100.127.0.0/16"];
 /** The prefix length of a bridge: a /16 has 16 of them, each for 4,093 containers. */
 const bridgeSize = 20;
 
+const hostsAmong = new WeakMap<ClusterSpec["machines"], ClusterSpec["machines"]>();
+
+/** The machines of a file that are existing hosts. Every machine's bootstrap asks, so they are searched once. */
+export function withHosts(machines: ClusterSpec["machines"]): ClusterSpec["machines"] {
+  const found = hostsAmong.get(machines) ?? machines.filter(({ host }) => host);
+  hostsAmong.set(machines, found);
+  return found;
+}
+
 /** The surroundings of a cluster's hosts. Pure. */
 export function surroundingsOf(spec: Pick<ClusterSpec, "engine" | "firewall" | "machines" | "swarm">): Surroundings {
   const { engine, firewall, machines, swarm } = spec;
@@ -40,7 +49,7 @@ export function surroundingsOf(spec: Pick<ClusterSpec, "engine" | "firewall" | "
     dataPath: swarm.dataPathAddr ?? swarm.advertise,
     destinations: [
       ...(firewall?.operators ?? []).map((network) => ({ network, what: "in firewall.operators", isRange: true })),
-      ...machines.flatMap(({ name, host }) =>
+      ...withHosts(machines).flatMap(({ name, host }) =>
         addressesAs(`an address of ${name}`, [host?.address, host?.privateAddress]),
       ),
       ...addressesAs("engine.proxy", proxies),

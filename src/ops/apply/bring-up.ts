@@ -21,6 +21,7 @@ import type { ExpectedNode } from "../../swarm/join/verify.ts";
 import { Mutex, mapBounded } from "../../util/async/concurrency.ts";
 import { letOperatorsIn } from "../access/authorized-keys.ts";
 import { LateImages } from "../images/late-images.ts";
+import { EarlierNodes } from "../membership/earlier-nodes.ts";
 import { guardNewManagers } from "../membership/engine-guard.ts";
 import { type Entry, enterSwarm } from "../membership/enter-swarm.ts";
 import { Formation, type Why } from "../membership/formation.ts";
@@ -50,8 +51,11 @@ export interface BroughtUp {
   readonly paused: Paused | undefined;
 }
 
-/** How many machines are brought up at a time: limits memory and sockets, and is far above the size of usual clusters. */
-const maxPipelines = 64;
+/**
+ * How many machines are brought up at a time, which limits memory and sockets. Existing hosts and jump hosts are reached with OpenSSH,
+ * a process for each.
+ */
+const maxPipelines = { direct: 256, withOpenSsh: 64 };
 
 /**
  * Brings machines up, each in its own pipeline without barriers: machines only wait for a manager to join, and managers for one
@@ -92,6 +96,7 @@ export async function bringUp(
     context,
     results,
     formation,
+    earlier: new EarlierNodes(),
     managerJoins: new Mutex(),
     copies: new CopiedHosts(),
     networks: new Map(),
@@ -107,7 +112,10 @@ export async function bringUp(
   };
   // Managers first: all other machines wait for one of them.
   const ordered = [...managers, ...tasks.filter((task) => task.node?.role !== "manager")];
-  const settled = await mapBounded(ordered, maxPipelines, (task) => runPipeline(shared, task, signal));
+  const isDirect = !context.spec.ssh.jump && !context.spec.machines.some(({ host }) => host);
+  const settled = await mapBounded(ordered, isDirect ? maxPipelines.direct : maxPipelines.withOpenSsh, (task) =>
+    runPipeline(shared, task, signal),
+  );
   signal.throwIfAborted();
   const done = settled.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
   return {
@@ -129,6 +137,7 @@ interface Shared {
   readonly guardManager: Entry["guardManager"];
   readonly images: Entry["images"];
   readonly formation: Formation;
+  readonly earlier: EarlierNodes;
   readonly managerJoins: Mutex;
   readonly copies: CopiedHosts;
   readonly networks: Map<string, readonly string[]>;

@@ -37,13 +37,13 @@ export async function proveOverlay(
   const work = async () => {
     const listed = await throughElection(context.deps.clock, signal, () => leader.engine.nodes.list(signal));
     const nodes = new Map(listed.map((node) => [node.id, node]));
-    const peers = members.map(async ({ name, nodeId }): Promise<readonly OverlayPeer[]> => {
+    const peers = members.flatMap(({ name, nodeId }): readonly OverlayPeer[] => {
       const machine = machines.get(name);
       const address = machine && dataPathOf(context, machine, nodes.get(nodeId));
       if (!machine || !address) return [];
-      return [{ name, address, connection: await context.sessions.connect(machine, answerDeadlineMs, signal) }];
+      return [{ name, address, connect: () => context.sessions.connect(machine, answerDeadlineMs, signal) }];
     });
-    const { deaf, narrow, unable } = await tryOverlay((await Promise.all(peers)).flat(), port, signal);
+    const { deaf, narrow, unable } = await tryOverlay(peers, port, signal);
     const [first] = unable.values();
     if (first !== undefined) {
       const message = `overlay networks were not tried on ${compressNames([...unable.keys()])}, which lack ${first}`;
@@ -78,7 +78,8 @@ function cut(deaf: ReadonlyMap<string, readonly string[]>, port: number): BeltEr
 export interface OverlayPeer {
   readonly name: string;
   readonly address: string;
-  readonly connection: Connection;
+  /** Called when its round begins. */
+  readonly connect: () => Promise<Connection>;
 }
 
 /** What did not arrive, by the name of the receiver; and the machines that could not take part, with the reason. */
@@ -91,7 +92,7 @@ export interface OverlayTrial {
 
 /** How many machines send to each other at once. Larger clusters are tried in several rounds, each with machines from everywhere. */
 const together = 24;
-const roundsAtOnce = 4;
+const roundsAtOnce = 8;
 
 /**
  * Sends small and full-size packets between machines as their overlay networks do: through VXLAN links of ours, on the swarm's own port. Every machine
@@ -114,9 +115,10 @@ async function tryOnce(peers: readonly OverlayPeer[], port: number, signal: Abor
   const unable = new Map<string, string>();
   const tried = await mapBounded(inGroups(peers, together), roundsAtOnce, async (round) => {
     const all = whenAll(round.length);
-    const results = await Promise.all(
-      round.map(({ connection, ...peer }) => listen(round, { ...peer, connection: all(connection) }, port, signal)),
+    const connected = await Promise.all(
+      round.map(async ({ name, connect }) => ({ name, connection: all(await connect()) })),
     );
+    const results = await Promise.all(connected.map((peer) => listen(round, peer, port, signal)));
     const able = results.filter(({ lacks }) => lacks === undefined);
     for (const { name, lacks } of results) if (lacks !== undefined) unable.set(name, lacks);
     for (const { name, missed, small } of able) {
@@ -139,7 +141,7 @@ interface Heard {
 
 async function listen(
   round: readonly OverlayPeer[],
-  { name, connection }: OverlayPeer,
+  { name, connection }: { readonly name: string; readonly connection: Connection },
   port: number,
   signal: AbortSignal,
 ): Promise<Heard> {

@@ -20,10 +20,12 @@ import { disruptionsIn, namesWith, type Proposal } from "../../core/plan/proposa
 import { renamedHost } from "../../core/plan/renamed-hosts.ts";
 import type { Approval } from "../../core/run/approval.ts";
 import { refuseHalfRestored } from "../../core/run/interrupted.ts";
+import { mostKeptConnections } from "../../ssh/connection-pool.ts";
 import { authorityFile, requireAuthority } from "../../state/keys/keys.ts";
 import { isAlive, isMember } from "../../swarm/members.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { readTextIfThere } from "../../util/fs/files.ts";
+import { mostOpenFiles } from "../../util/process/liveness.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { guardVolumes } from "../drain/data-guard.ts";
 import { guardNewManagers } from "../membership/engine-guard.ts";
@@ -58,6 +60,7 @@ const preflight: readonly Check[] = [
   machinesAreSeen,
   providersAccept,
   withinLimits,
+  filesAreEnough,
   warnOfScale,
   quorumBearsRemovals,
   quorumBearsRestarts,
@@ -177,6 +180,24 @@ async function withinLimits(subject: Subject, signal: AbortSignal): Promise<void
   // Its notes come when the machines are requested.
   if (creates(subject)) await guardPrice({ ...context, deps: { ...context.deps, emit: () => {} } }, existing, signal);
 }
+
+/** Node.js has raised its limit as far as it may. A connection through OpenSSH takes several files. */
+async function filesAreEnough({ context: { spec } }: Subject): Promise<void> {
+  const each = spec.ssh.jump ? 3 : 1;
+  const needed = each * Math.min(spec.machines.length, mostKeptConnections) + ownFiles;
+  const most = needed > 2 * ownFiles ? await mostOpenFiles() : undefined;
+  if (most === undefined || most >= needed) return;
+  throw new BeltError(
+    "host.unfit",
+    `${spec.machines.length} machines need ${needed} open files on this host, and belt may open ${most}`,
+    {
+      hint: `Raise the hard limit: as root, ulimit -n ${needed}; in a systemd unit, LimitNOFILE=${needed}.`,
+    },
+  );
+}
+
+/** What belt opens beside its connections to machines. */
+const ownFiles = 100;
 
 /** Says where the swarm outgrows its ingress network or its managers. That refuses nothing. */
 async function warnOfScale(subject: Subject): Promise<void> {

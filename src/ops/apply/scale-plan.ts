@@ -285,9 +285,15 @@ export function chooseLeaving(candidates: readonly Candidate[], count: number): 
         naturalCompare(right.candidate.view.name, left.candidate.view.name),
     );
   const staying = ordered.slice(count).map(({ candidate }) => candidate);
-  return ordered
-    .slice(0, count)
-    .map(({ candidate, fault }) => ({ name: candidate.view.name, why: fault?.why ?? reason(candidate, staying) }));
+  const highest =
+    staying
+      .map(({ view }) => view.name)
+      .sort(naturalCompare)
+      .at(-1) ?? "";
+  return ordered.slice(0, count).map(({ candidate, fault }) => ({
+    name: candidate.view.name,
+    why: fault?.why ?? reason(candidate, staying[0], highest),
+  }));
 }
 
 /**
@@ -337,13 +343,12 @@ function leadership({ node }: MachineView): number {
   return node?.manager?.leader ? 1 : 0;
 }
 
-/** What sets a healthy machine apart from those that stay. They are in the order in which they would be removed. */
-function reason({ view, tasks, isNamed }: Candidate, staying: readonly Candidate[]): string {
+/** What sets a healthy machine apart from those that stay. `next` of those would be removed first. */
+function reason({ view, tasks, isNamed }: Candidate, next: Candidate | undefined, highest: string): string {
   if (!isNamed) return "not in the file";
-  const [next] = staying;
   if (!next) return view.node?.manager?.leader ? "the leader, always last" : "none of the group stays";
   if (leadership(next.view) > leadership(view)) return "not the leader";
-  const isHighest = staying.every((one) => naturalCompare(one.view.name, view.name) < 0);
+  const isHighest = naturalCompare(highest, view.name) < 0;
   const byNumber = isHighest ? "highest number" : `higher number than ${next.view.name}`;
   if (tasks === undefined) return byNumber;
   const running = `${tasks} ${tasks === 1 ? "task" : "tasks"}`;

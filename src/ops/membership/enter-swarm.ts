@@ -19,7 +19,7 @@ import {
 import { canLead, until } from "../../core/run/node-wait.ts";
 import type { PhaseResult, RunResults } from "../../core/run/results.ts";
 import type { Session } from "../../core/sessions.ts";
-import type { LocalSwarm, ManagerAddresses, SwarmNode } from "../../swarm/engine.ts";
+import type { LocalSwarm, ManagerAddresses } from "../../swarm/engine.ts";
 import { clusterLabel, formerNodes } from "../../swarm/identity.ts";
 import { initSwarm } from "../../swarm/join/init.ts";
 import { joinSwarm } from "../../swarm/join/join.ts";
@@ -32,6 +32,7 @@ import { retry } from "../../util/async/retry.ts";
 import { poll } from "../../util/async/wait.ts";
 import { restoreSpecsFor } from "../drain/service-specs.ts";
 import type { LateImages } from "../images/late-images.ts";
+import type { EarlierNodes } from "./earlier-nodes.ts";
 import { expiredAs } from "./expired.ts";
 import type { Formation } from "./formation.ts";
 import { choosePools } from "./swarm-pools.ts";
@@ -45,6 +46,7 @@ export interface Entry {
   readonly context: SwarmChanger & Pick<ClusterContext, "id">;
   readonly results: RunResults;
   readonly formation: Formation;
+  readonly earlier: EarlierNodes;
   /** Managers join one at a time. */
   readonly managerJoins: Mutex;
   /** The networks of the machines that were inspected so far. */
@@ -231,7 +233,8 @@ async function join(entry: Entry, leader: Leader, signal: AbortSignal, before?: 
   if (node.role === "manager" && local.state === "inactive") requireRoom(node.name, entry.facts.freeDiskMiB);
   if (node.role === "manager" && local.state !== "active") await entry.guardManager(node.name, leader.engine);
   // Otherwise tasks would start on it before it takes over the availability of the node that was lost.
-  const nodes = context.spec.watch && local.state === "inactive" ? await leader.engine.nodes.list(signal) : [];
+  const nodes =
+    context.spec.watch && local.state === "inactive" ? await entry.earlier.of(leader.engine, session, signal) : [];
   const isAfterLoss = nodes.some(
     ({ hostname, labels, availability }) => hostname === node.name && lostLabel in labels && availability === "drain",
   );
@@ -263,7 +266,12 @@ async function join(entry: Entry, leader: Leader, signal: AbortSignal, before?: 
 
 async function label(entry: Entry, leader: Leader, nodeId: string, signal: AbortSignal): Promise<PhaseResult> {
   const { node, session, context } = entry;
-  const { nodes, present } = await untilListed(entry, leader, nodeId, signal);
+  const wait = { ms: reportDeadlineMs, what: `the managers did not list the node ${nodeId}` };
+  const [present, nodes] = await Promise.all([
+    // An engine that has just joined may not have reported to the managers yet.
+    poll(context.deps, wait, signal, () => leader.engine.nodes.get(nodeId, signal)),
+    entry.earlier.of(leader.engine, { machine: session.machine, except: nodeId }, signal),
+  ]);
   const { id: machineId, privateAddress, publicAddress } = session.machine;
   const former = formerNodes(nodes, { machineId, nodeId, addresses: [privateAddress, publicAddress] });
   const before = present && predecessorOf(context, { node: present, machine: session.machine }, nodes);
@@ -292,17 +300,6 @@ async function label(entry: Entry, leader: Leader, nodeId: string, signal: Abort
   for (const { id } of former)
     await context.journal.around("update", node.name, () => leader.engine.nodes.remove(id, true, signal));
   return { effect: former.length > 0 ? "changed" : effect, detail: node.availability };
-}
-
-/** The swarm's nodes, once this one is among them: an engine that has just joined may not have reported to the managers yet. */
-async function untilListed({ context }: Entry, { engine }: Leader, nodeId: string, signal: AbortSignal) {
-  const wait = { ms: reportDeadlineMs, what: `the managers did not list the node ${nodeId}` };
-  let nodes: readonly SwarmNode[] = [];
-  const present = await poll(context.deps, wait, signal, async () => {
-    nodes = await engine.nodes.list(signal);
-    return nodes.find(({ id }) => id === nodeId);
-  });
-  return { nodes, present };
 }
 
 function addressOf({ context, session, facts }: Entry): string {

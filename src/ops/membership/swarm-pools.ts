@@ -77,7 +77,11 @@ export function choosePools(
   const pools = poolsForNew(context.spec, networks);
   if (pools.length > 0 && context.spec.swarm.addressPools.length === 0) {
     const chosen = pools.map(({ base, size }) => `${base} in subnets of /${size}`).join(", ");
-    const message = `overlay networks get their addresses from ${chosen}: the usual 10.0.0.0/8 overlaps the machines' networks`;
+    const isUsual = pools[0]?.base === "10.0.0.0/8";
+    const why = isUsual
+      ? "the usual /24 is too small for the nodes"
+      : "the usual 10.0.0.0/8 overlaps the machines' networks";
+    const message = `overlay networks get their addresses from ${chosen}: ${why}`;
     emit(context, { event: "note", message });
   }
   return pools;

@@ -138,7 +138,7 @@ export function roomFault(machineCount: number, text: string | undefined): strin
   const subnet = text === undefined ? { base: exampleBase, prefix: usualPrefix } : parseSubnet(text);
   if (!subnet || capacityOf(subnet) >= machineCount) return undefined;
   const network = text ?? `the default network (/${usualPrefix})`;
-  return `${machineCount} machines do not fit into ${network}: it has room for ${capacityOf(subnet)}; set a larger one, such as ${formatSubnet(largeEnough(subnet, machineCount))}`;
+  return `${machineCount} machines do not fit into ${network}: it has room for ${capacityOf(subnet)}; a new cluster can have a larger one, such as ${formatSubnet(largeEnough(subnet, machineCount))}`;
 }
 
 /** 10.80.0.0, for examples. */

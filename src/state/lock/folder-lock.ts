@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { sharedRead } from "../../util/async/concurrency.ts";
 import { poll } from "../../util/async/wait.ts";
 import { BeltError } from "../../util/errors.ts";
 import {
@@ -95,8 +96,10 @@ function keep(file: string, held: HeldFile, { own, requester }: { own: Holder; r
   const { clock } = requester;
   const ended = new AbortController();
   const loss = new AbortController();
+  const isInPlace = sharedRead(held.isInPlace); // every record of every machine asks
+  const never = new AbortController().signal;
   const assertHeld = async (): Promise<void> => {
-    if (!loss.signal.aborted && !(await held.isInPlace())) loss.abort(await lossOf(file, own, requester));
+    if (!loss.signal.aborted && !(await isInPlace(never))) loss.abort(await lossOf(file, own, requester));
     loss.signal.throwIfAborted();
   };
   const beating = (async () => {

@@ -62,7 +62,7 @@ export class HttpClient implements AsyncDisposable {
   readonly #places: Semaphore;
   readonly #closed = new AbortController();
   readonly #open = new Set<Channel>();
-  readonly #idle: Channel[] = [];
+  #idle: Channel[] = [];
 
   constructor(dial: Dial, parallel: number) {
     this.#dial = dial;
@@ -145,7 +145,10 @@ export class HttpClient implements AsyncDisposable {
   async #connect(signal: AbortSignal): Promise<Channel> {
     const channel = new Channel(await dialOrAbort(this.#dial, signal));
     this.#open.add(channel);
-    channel.stream.once("close", () => this.#open.delete(channel));
+    channel.stream.once("close", () => {
+      this.#open.delete(channel);
+      this.#idle = this.#idle.filter((one) => one !== channel); // it would keep its whole connection in memory
+    });
     return channel;
   }
 

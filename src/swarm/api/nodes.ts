@@ -9,9 +9,10 @@ import { labels, resources, text } from "./values.ts";
 export function nodesOf(calls: EngineCalls): EngineNodes {
   const at = (nodeId: string) => `/nodes/${encodeURIComponent(nodeId)}`;
   return {
-    // The pipeline of every machine asks, and the list grows with the machines.
+    // Several machines may ask at once, and the list grows with the machines.
     list: sharedRead(async (signal) => (await calls.list("/nodes", nodeSchema, signal)).filter(hasCome)),
-    get: (nodeId, signal) => calls.get(at(nodeId), nodeSchema, signal).catch(unlessMissing),
+    get: (nodeId, signal) =>
+      calls.get(at(nodeId), nodeSchema, signal).then((node) => (hasCome(node) ? node : undefined), unlessMissing),
     update: (node, change, signal) =>
       calls.post(`${at(node.id)}/update?version=${node.version}`, updateBody(node, change), signal),
     remove: (nodeId, force, signal) => calls.delete(`${at(nodeId)}?force=${force}`, signal).catch(unlessMissing),

@@ -1,7 +1,7 @@
 import { poll, type Waiter } from "../../util/async/wait.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import type { Secret } from "../../util/secret.ts";
-import type { Engine, JoinRequest, LocalSwarm } from "../engine.ts";
+import type { Engine, JoinRequest, LocalSwarm, SwarmNode } from "../engine.ts";
 import { mayPass, queryManagers, throughElection } from "../managers.ts";
 import { type Membership, membershipOf } from "./membership.ts";
 import { foreign, halfJoined } from "./trouble.ts";
@@ -70,10 +70,10 @@ async function currentMembership(
 ): Promise<{ readonly found: Membership; readonly isHeard: boolean }> {
   const swarm = join.local ?? (await join.engine.info(signal)).swarm;
   if (swarm.state === "inactive") return { found: { kind: "none" }, isHeard: false }; // the usual case; no need to ask the managers
-  const ask = () => queryManagers(join.managers, signal, (manager) => manager.nodes.list(signal));
-  const nodes = await throughElection(join.clock, signal, ask);
+  const node = await throughElection(join.clock, signal, () => nodeOf(join, swarm.nodeId, signal));
+  const nodes = node ? [node] : [];
   const found = membershipOf(swarm, { swarmId: join.swarmId, nodes, managers: join.request.managers });
-  return { found, isHeard: nodes.some(({ id, status }) => id === swarm.nodeId && status === "ready") };
+  return { found, isHeard: node?.status === "ready" };
 }
 
 /** Completes the join of a machine that is half in the swarm. */
@@ -144,7 +144,7 @@ export async function watchJoin(join: WatchedJoin, signal: AbortSignal): Promise
     try {
       last = (await engine.info(signal)).swarm;
       if (last.state === "error" || last.state === "inactive") throw gaveUp(join, last);
-      return last.state === "active" ? await listed(join, last.nodeId, signal) : undefined;
+      return last.state === "active" ? (await nodeOf(join, last.nodeId, signal))?.id : undefined;
     } catch (error) {
       if (signal.aborted || !mayPass(error)) throw error;
       cause = error;
@@ -159,9 +159,9 @@ export async function watchJoin(join: WatchedJoin, signal: AbortSignal): Promise
   });
 }
 
-async function listed(join: WatchedJoin, nodeId: string, signal: AbortSignal): Promise<string | undefined> {
-  const nodes = await queryManagers(join.managers, signal, (manager) => manager.nodes.list(signal));
-  return nodes.some((node) => node.id === nodeId) ? nodeId : undefined;
+/** An engine that is still joining has no id. */
+async function nodeOf({ managers }: WatchedJoin, nodeId: string, signal: AbortSignal): Promise<SwarmNode | undefined> {
+  return nodeId === "" ? undefined : await queryManagers(managers, signal, ({ nodes }) => nodes.get(nodeId, signal));
 }
 
 function gaveUp(join: WatchedJoin, local: LocalSwarm): BeltError {

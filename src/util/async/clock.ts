@@ -1,4 +1,4 @@
-import { setTimeout as delay } from "node:timers/promises";
+import { clearTimeout, setTimeout } from "node:timers";
 
 /** Time as a dependency, so that tests can control it. All values are in milliseconds. */
 export interface Clock {
@@ -10,6 +10,9 @@ export interface Clock {
   sleep(ms: number, signal: AbortSignal): Promise<void>;
 }
 
+/** A reason for an abort that nobody reads: without one, an exception with a stack is made. */
+export const noLongerNeeded: unknown = new Error("no longer needed");
+
 /** The longest delay of a Node timer, about 24.8 days; a longer one would end at once. */
 const LONGEST_MS = 2 ** 31 - 1;
 
@@ -17,13 +20,15 @@ const LONGEST_MS = 2 ** 31 - 1;
 export const systemClock: Clock = {
   now: () => Date.now(),
   elapsed: () => process.uptime() * 1000, // `performance` would load ten more modules at each start
-  sleep: async (ms, signal) => {
-    signal.throwIfAborted();
-    try {
-      await delay(Math.min(ms, LONGEST_MS), undefined, { signal });
-    } catch (error) {
+  // Most sleeps are deadlines that end early. Node's own promise would make an error with a stack for each.
+  sleep: (ms, signal) =>
+    new Promise((resolve, reject) => {
       signal.throwIfAborted();
-      throw error;
-    }
-  },
+      const abort = (): void => {
+        clearTimeout(timer);
+        reject(signal.reason);
+      };
+      const timer = setTimeout(() => resolve(signal.removeEventListener("abort", abort)), Math.min(ms, LONGEST_MS));
+      signal.addEventListener("abort", abort, { once: true });
+    }),
 };

@@ -26,17 +26,21 @@ export async function withDeadline<T>(
   const over = Symbol("over");
   const expiry = new AbortController();
   const done = new AbortController();
-  const alarm = clock.sleep(deadline.ms, AbortSignal.any([signal, done.signal])).then(() => {
+  const stop = (): void => done.abort(signal.reason);
+  const inner = AbortSignal.any([signal, expiry.signal]);
+  inner.addEventListener("abort", stop);
+  const alarm = clock.sleep(deadline.ms, done.signal).then(() => {
     throw over;
   });
   try {
-    return await Promise.race([work(AbortSignal.any([signal, expiry.signal])), alarm]);
+    return await Promise.race([work(inner), alarm]);
   } catch (error) {
     if (error !== over) throw error;
     const late = tooLate(deadline);
     expiry.abort(late); // only now, so that this error comes before any from the work
     throw late;
   } finally {
+    inner.removeEventListener("abort", stop);
     done.abort(over);
     alarm.catch(() => {});
   }

@@ -1,4 +1,4 @@
-import type { Clock } from "./clock.ts";
+import { type Clock, noLongerNeeded } from "./clock.ts";
 import { type Deadline, withDeadline } from "./deadline.ts";
 
 /** The clock of a wait, and where it reports its progress. The library's `Dependencies` fit. */
@@ -83,6 +83,6 @@ export async function withProgress<T>(
   try {
     return await work();
   } finally {
-    done.abort();
+    done.abort(noLongerNeeded);
   }
 }

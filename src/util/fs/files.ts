@@ -66,6 +66,12 @@ export async function untouchedFor(file: string): Promise<number | undefined> {
   });
 }
 
+/** Changes whenever a file is written or replaced. `undefined` if it does not exist. */
+export async function fileVersion(file: string): Promise<string | undefined> {
+  const found = await unlessMissing(stat(file, { bigint: true }));
+  return found && [found.ino, found.size, found.ctimeNs].join("-");
+}
+
 /** Identifies a file regardless of its name: a new file with its name differs. `undefined` if it does not exist. */
 export async function fileIdentity(file: string): Promise<string | undefined> {
   const found = await unlessMissing(stat(file, { bigint: true }));
@@ -286,10 +292,11 @@ export async function holdNewFile(file: string, content: string, atMs: number): 
   } finally {
     await rm(temporary, { force: true });
   }
+  const own = await handle.stat();
   return {
     touch: (ms) => handle.utimes(ms / 1000, ms / 1000),
     isInPlace: async () => {
-      const [own, there] = await Promise.all([handle.stat(), unlessMissing(stat(file))]);
+      const there = await unlessMissing(stat(file));
       return there !== undefined && own.ino === there.ino && own.dev === there.dev;
     },
     close: () => handle.close(),

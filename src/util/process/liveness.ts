@@ -15,3 +15,9 @@ export async function processStartTime(pid: number): Promise<string | undefined>
 export async function bootId(): Promise<string> {
   return ((await readTextIfThere("/proc/sys/kernel/random/boot_id")) ?? "").trim();
 }
+
+/** How many files this process may have open; `undefined` if there is no limit, or the system does not tell. */
+export async function mostOpenFiles(): Promise<number | undefined> {
+  const limits = await readTextIfThere("/proc/self/limits").catch(() => undefined);
+  return Number(/^Max open files +(\d+)/m.exec(limits ?? "")?.[1]) || undefined;
+}

@@ -12,7 +12,7 @@ const never = new AbortController().signal;
 
 describe("the candidates", () => {
   test.each([
-    [["st"], ["status", "start", "stats", "stop"]],
+    [["st"], ["stack", "status", "start", "stats", "stop"]],
     [
       ["cluster", ""],
       ["new", "ls", "update", "config"],

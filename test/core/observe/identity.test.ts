@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   copiesAmong,
-  isDoubtful,
+  doubtfulAmong,
   isLeftBehind,
   nodesByMachine,
   selfReportOf,
@@ -59,7 +59,7 @@ describe("a machine has to be asked which node it is", () => {
     ["where its node is at the address of another machine", a, [node("a", { address: addressOf("b") })], true],
     ["where two nodes of its name are linked to nothing", a, [aNode("a"), aNode("a", { id: "twin" })], true],
   ])("%s", (_, one, nodes, doubtful) => {
-    expect(isDoubtful(one, [one.name === "a" ? one : a, b], nodes)).toBe(doubtful);
+    expect(doubtfulAmong([one.name === "a" ? one : a, b], nodes).includes(one)).toBe(doubtful);
   });
 });
 

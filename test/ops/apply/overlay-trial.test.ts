@@ -27,7 +27,7 @@ function hosts(
         return { code: 0, stdout: missed.map(([mac]) => `belt.missed=${mac}\n`).join(""), stderr: "" };
       },
     });
-  const peers = names.map((name) => ({ name, address: addressOf(name), connection: connection(name) }));
+  const peers = names.map((name) => ({ name, address: addressOf(name), connect: async () => connection(name) }));
   return { peers, asked };
 }
 
@@ -56,7 +56,11 @@ it("lets nobody begin before all can, or have failed", async () => {
       order.push(`${name} begins`);
       return { code: 0, stdout: "", stderr: "" };
     };
-    return { name, address: `10.0.0.${index}`, connection: Object.assign(new ScriptedConnection([]), { name, exec }) };
+    return {
+      name,
+      address: `10.0.0.${index}`,
+      connect: async () => Object.assign(new ScriptedConnection([]), { name, exec }),
+    };
   });
   await expect(tryOverlay(peers, 4789, signal)).rejects.toThrow("gone");
   expect(order).toEqual(["mg1 starts", "node1 starts", "node2 starts", "mg1 begins", "node1 begins"]);
@@ -78,7 +82,7 @@ it("fails if a machine stops answering", async () => {
   if (!first || !second) throw gone;
   const broken = {
     ...second,
-    connection: Object.assign(new ScriptedConnection([]), { exec: () => Promise.reject(gone) }),
+    connect: async () => Object.assign(new ScriptedConnection([]), { exec: () => Promise.reject(gone) }),
   };
   await expect(tryOverlay([first, broken], 4789, signal)).rejects.toBe(gone);
 });

@@ -20,7 +20,7 @@ it("waits for the report of an engine that has just joined: until then, the mana
       changeNode(world, "node1", { hostname: "" });
       looks = 0;
     }
-    if (call.startsWith("GET /nodes on ")) looks += 1;
+    if (call.startsWith("GET /nodes/")) looks += 1;
     if (looks === 5) changeNode(world, "node1", { hostname: "node1" });
   });
   const { kind, failures } = await world.up();
