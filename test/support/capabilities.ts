@@ -19,6 +19,7 @@ export const capabilities: Readonly<Record<string, readonly string[]>> = {
   tasks: ["test/long/tasks.test.ts"],
   watch: ["test/long/watch*.test.ts"],
   stacks: ["test/long/stacks.test.ts"],
+  scale: ["test/long/{large-swarm,sixty}.test.ts"],
   drain: ["test/long/{data,evacuate,owners-services,requests}.test.ts"],
   hosts: ["test/integration/{given-half-way,host-firewall,moved-hosts,odd-hosts,ssh-provider}.test.ts"],
   images: ["test/long/push.test.ts"],

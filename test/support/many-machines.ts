@@ -94,13 +94,17 @@ export async function passing<T>(clock: FakeClock, work: Promise<T>): Promise<T>
   done.catch(() => {});
   while (!settled) {
     await new Promise((resolve) => setImmediate(resolve));
-    if (process.getActiveResourcesInfo().some((resource) => /^(FS|FileHandle|CloseReq)/.test(resource))) {
+    if (isDiskAtWork()) {
       await delay(1); // asking again and again would cost more than the work itself
       continue;
     }
     await clock.advance(Math.min(clock.untilNext ?? longestStepMs, longestStepMs));
   }
   return await done;
+}
+
+export function isDiskAtWork(): boolean {
+  return process.getActiveResourcesInfo().some((resource) => /^(FS|FileHandle|CloseReq)/.test(resource));
 }
 
 /** A connection that leads nowhere: nothing can be run over it. */

@@ -46,14 +46,14 @@ export const projects = [
   {
     name: "long:sweeps",
     need: "strace",
-    include: ["test/sweeps/*.test.ts", "test/long/{thousands,watch-month}.test.ts"],
+    include: ["test/sweeps/*.test.ts", "test/long/{large-swarm,thousands,watch-month}.test.ts"],
   },
   // More than four machines at once.
   {
     name: "long:large",
     need: "machines",
     include: [
-      "test/long/{backup,evacuate,identity,membership,recover,rolls,upgrade,watch}.test.ts",
+      "test/long/{backup,evacuate,identity,membership,recover,rolls,sixty,upgrade,watch}.test.ts",
       "test/long/{aws,azure,digitalocean,hetzner}.test.ts",
     ],
   },

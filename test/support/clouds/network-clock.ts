@@ -14,9 +14,9 @@ const patienceMs = 120_000;
 
 /**
  * Virtual time over a real network: before the clock moves, every call of `node:http` and of `fetch` has its answer, read to
- * the end. Source: the diagnostics channels of Node's HTTP client and of undici.
+ * the end, and `isBusy` says no. Source: the diagnostics channels of Node's HTTP client and of undici.
  */
-export function openNetworkClock(startMs?: number): NetworkClock {
+export function openNetworkClock(startMs?: number, isBusy = (): boolean => false): NetworkClock {
   const open = new Set<unknown>();
   const fakes: { readonly waiting: () => number }[] = [];
   const waiting = (): number => fakes.reduce((sum, fake) => sum + fake.waiting(), 0);
@@ -26,7 +26,7 @@ export function openNetworkClock(startMs?: number): NetworkClock {
     // Several turns in a row: whoever got an answer may ask the next thing.
     while (quiet < 5) {
       await new Promise((resolve) => setImmediate(resolve));
-      quiet = open.size <= waiting() ? quiet + 1 : 0;
+      quiet = open.size <= waiting() && !isBusy() ? quiet + 1 : 0;
       if (performance.now() > end) throw new Error(`${open.size} HTTP calls are without an answer`);
     }
   };

@@ -43,8 +43,9 @@ interface Beside<Cloud> {
 /** Opens a folder with a cluster `shop`; `open` starts the cloud on the clock that it is given. */
 export async function openProgramBeside<Cloud extends Waiting>(
   open: (clock: Clock) => Promise<Beside<Cloud>>,
+  isBusy?: () => boolean,
 ): Promise<ProgramBeside<Cloud>> {
-  const network = openNetworkClock();
+  const network = openNetworkClock(undefined, isBusy);
   const { provider, text, connect, cloud, ...beside } = await open(network.clock);
   network.watch(cloud);
   const folder = await temporaryFolder();

@@ -66,7 +66,7 @@ function sameKey(left: string, right: string): boolean {
 }
 
 /** Runs a command. Scripts that came together answer together, as in a real shell. */
-function run(folder: string, name: string, argv: readonly string[], options: ExecOptions): ExecResult {
+export function run(folder: string, name: string, argv: readonly string[], options: ExecOptions): ExecResult {
   const { stdin } = options;
   const sources = typeof stdin === "string" ? stdin.split(/(?=^# beltkit: )/m) : [];
   if (sources.length < 3) return runOne(folder, name, argv, options);

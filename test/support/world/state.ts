@@ -112,6 +112,15 @@ export function holdWorld(folder: string): Disposable {
   };
 }
 
+/** Keeps a new world in memory alone, under a name in place of a folder, until {@link dropWorld}. */
+export function keepWorld(name: string, world: Partial<World>): void {
+  held.set(name, { ...empty, ...world });
+}
+
+export function dropWorld(name: string): void {
+  held.delete(name);
+}
+
 /** Writes a world that is in memory to the disk, for whoever looks there. */
 export function saveWorld(folder: string): void {
   const world = held.get(folder);
