@@ -6,6 +6,7 @@ import { benchHelp } from "./help.ts";
 import { benchHosts } from "./hosts.ts";
 import { benchLost } from "./lost.ts";
 import { benchPush } from "./push.ts";
+import { benchScale } from "./scale.ts";
 import { type Report, tableText } from "./support/report.ts";
 import { benchUp } from "./up.ts";
 import { benchIdle, benchRepair } from "./watch.ts";
@@ -21,6 +22,7 @@ const benchmarks: Readonly<Record<string, () => AsyncIterable<Report>>> = {
   fanout: benchFanOut,
   exec: benchExec,
   push: benchPush,
+  scale: benchScale,
   repair: benchRepair,
   idle: benchIdle,
 };

@@ -7,6 +7,8 @@ export interface Cost {
   readonly wallMs: number;
   /** User and system time of the program and of all children that it waited for. */
   readonly cpuMs: number;
+  /** The highest resident memory of its largest process. */
+  readonly peakMiB: number;
 }
 
 /** Runs a program to its end and counts what it cost. CPU time is counted by GNU time(1), in steps of 10 ms. Rejects if the program fails. */
@@ -16,7 +18,7 @@ export async function measure(
   env: Readonly<Record<string, string>> = {},
 ): Promise<Cost> {
   const from = performance.now();
-  const child = spawn("/usr/bin/time", ["-q", "-f", "bench-cpu %U %S", ...argv], {
+  const child = spawn("/usr/bin/time", ["-q", "-f", "bench-cpu %U %S %M", ...argv], {
     cwd,
     env: { ...process.env, ...env },
     stdio: ["ignore", "pipe", "pipe"],
@@ -25,9 +27,9 @@ export async function measure(
   const [stdout, stderr] = await Promise.all([textOf(child.stdout), textOf(child.stderr)]);
   const [code] = await ended;
   const wallMs = performance.now() - from;
-  if (code !== 0) throw new Error(`${argv.join(" ")} ended with ${code}: ${stderr}`);
-  const [, user = "0", system = "0"] = /bench-cpu (\S+) (\S+)/.exec(stderr) ?? [];
-  return { stdout, wallMs, cpuMs: (Number(user) + Number(system)) * 1000 };
+  if (code !== 0) throw new Error(`${argv.join(" ")} ended with ${code}: ${stderr.slice(-4000)}`);
+  const [, user = "0", system = "0", peakKiB = "0"] = /bench-cpu (\S+) (\S+) (\S+)/.exec(stderr) ?? [];
+  return { stdout, wallMs, cpuMs: (Number(user) + Number(system)) * 1000, peakMiB: Number(peakKiB) / 1024 };
 }
 
 async function textOf(stream: AsyncIterable<Buffer>): Promise<string> {
