@@ -49,10 +49,12 @@ it("everyday commands cost no more than they did", async () => {
       commands: cost.commands - most.commands,
       calls: cost.calls - most.calls,
     };
-    expect.soft(
-      Object.values(more).filter((by) => by > 0),
-      `belt ${command} costs ${JSON.stringify(cost)}`,
-    ).toEqual([]);
+    expect
+      .soft(
+        Object.values(more).filter((by) => by > 0),
+        `belt ${command} costs ${JSON.stringify(cost)}`,
+      )
+      .toEqual([]);
   }
 });
 
