@@ -116,7 +116,8 @@ function runToEnd(channel: ClientChannel, run: Run): Promise<ExecResult> {
   };
   const overflow = (): void => {
     giveUp(tooMuch(run.link.target.name, run.argv));
-    run.link.close(); // it may keep sending anyway
+    // It may keep sending anyway. Not at once: the lost connection would overtake the error.
+    setImmediate(() => run.link.close());
   };
   const collect = options.collect !== false;
   const stdout = tap(channel, { collect, onChunk: options.onStdout, giveUp, overflow });
