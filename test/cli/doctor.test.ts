@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { Finding } from "../../src/core/plan/planned.ts";
 import { checkHost } from "../../src/ops/doctor/check-host.ts";
+import { BeltError } from "../../src/util/errors.ts";
 import type { HostView } from "../../src/util/process/this-host.ts";
 import { belt, fakeCluster, libraryOf, type Run } from "./fakes.ts";
 
@@ -162,4 +163,11 @@ test("belt doctor also tells what endangers the cluster that is meant here", asy
   expect((await belt(["doctor"], { library: { ...library, open: lost } })).stdout).toMatch(
     /^unknown +cluster +its folder is damaged/m,
   );
+});
+
+test("belt doctor counts an invalid cluster file as a problem", async () => {
+  const open = async () => Promise.reject(new BeltError("spec.invalid", "cluster.yml has 3 problems"));
+  const run = await belt(["doctor"], { library: { checkHost: () => findings(good), open } });
+  expect(run.stdout).toMatch(/^problem +cluster +cluster.yml has 3 problems/m);
+  expect([run.code, run.stdout.trimEnd().split("\n").at(-1)]).toEqual([1, "1 problem, 0 warnings, 0 unknown."]);
 });

@@ -61,6 +61,10 @@ async function checkCluster(context: CliContext): Promise<readonly Finding[]> {
   } catch (error) {
     context.signal.throwIfAborted();
     if (isBeltError(error, "usage.no-cluster")) return [];
+    if (isBeltError(error, "spec.invalid")) {
+      const fix = "Correct the file, then run belt doctor again: the cluster was not examined.";
+      return [{ kind: "problem", name: "cluster", what: error.message, fix }];
+    }
     return [{ kind: "unknown", name: "cluster", what: messageOf(error) }];
   }
 }
