@@ -55,6 +55,12 @@ export function isDead(node: SwarmNode, { machines, words = new Map() }: Observe
   return node.status === "down" || isLeftBehind(node, there, words);
 }
 
+/** Why a stale node has no machine. One that left the swarm by itself still exists. */
+export function whyStale(node: SwarmNode, { machines }: Observed): string {
+  const exists = machines.some(({ machine }) => machine !== undefined && machine.id === machineOf(node));
+  return exists ? "a node that its machine has left" : "a node whose machine is gone";
+}
+
 /**
  * The display name of a node: its machine's name. A node without a machine gets its ID added if another node has its name, and has
  * only that if no engine ever reported as it.
@@ -194,7 +200,7 @@ function ofNode(node: SwarmNode, isNamed: boolean, observed: Observed): Finding 
       fix: `keep it, or remove it: belt docker node rm ${id}`,
     };
   if (isDead(node, observed))
-    return { kind: "ghost", name, what: "a node whose machine is gone", fix: "belt up removes the node", byUp: true };
+    return { kind: "ghost", name, what: whyStale(node, observed), fix: "belt up removes the node", byUp: true };
   return {
     kind: "ghost",
     name,

@@ -5,7 +5,7 @@ import { machineOf } from "../../swarm/identity.ts";
 import { isMember } from "../../swarm/members.ts";
 import type { MachineView, Observed, SettingsPart, SharedChange } from "../observe/observed.ts";
 import { driftOf } from "./drift.ts";
-import { nodeName, staleNodesIn } from "./findings.ts";
+import { nodeName, staleNodesIn, whyStale } from "./findings.ts";
 import { availabilityToSet, keysToDrop, wasCordoned } from "./owned-labels.ts";
 import type { Change, ChangeAction, Risk } from "./planned.ts";
 import { describeChange, settingsToChange } from "./swarm-settings.ts";
@@ -245,9 +245,9 @@ function roleChange(desired: NodeSpec, node: SwarmNode, change: MakeChange): rea
   return [desired.role === "manager" ? change("promote", reason) : change("demote", reason, "quorum")];
 }
 
-/** Removes a node whose machine is gone for good; a Raft member is demoted first. */
+/** Removes a node without a machine for good; a Raft member is demoted first. */
 function forgetting(node: SwarmNode, observed: Observed): readonly Change[] {
-  const reason = "a node whose machine is gone";
+  const reason = whyStale(node, observed);
   const common = { machine: nodeName(node, observed), group: "", role: node.role, reason };
   const demoted = { ...common, action: "demote", risk: "quorum" } as const;
   const removed = { ...common, action: "remove", risk: "none" } as const;

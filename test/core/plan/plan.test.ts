@@ -249,6 +249,12 @@ describe("the plan for what the file does not name", () => {
     ]);
   });
 
+  it("does not call a machine gone that has only left the swarm", () => {
+    const left = aNode("node1", { status: "down", labels: settled });
+    const changes = plan(aSpec([aMachineSpec("node1")]), observed([view("node1", aMachine("node1"))], [left]));
+    expect(words(changes)).toContain("remove node1: a node that its machine has left (none)");
+  });
+
   it("leaves nodes alone that were never ours, and ghosts that still answer", () => {
     const stranger = aNode("theirs", { status: "down" });
     const alive = aNode("node2", { status: "ready", labels: { "belt.machine": "m-gone" } });

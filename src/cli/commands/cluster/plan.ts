@@ -21,7 +21,7 @@ import { planText } from "../../render/plan.ts";
 export const plan: CliCommand = {
   usage: "[file-or-template]",
   details:
-    "What does not match is listed below the changes, with one way to fix it. DRIFTED: differs from the file. HELD: drained or paused by hand. UNNAMED: a machine that is not in the file. ORPHAN: a machine that is not in the swarm. GHOST: a node whose machine is gone. STRANGER: a node that belt did not create. COPY: runs with the state of another machine. EXPOSED: its ports are open to anyone. NAMESAKE: another cluster of the same name. REQUIREMENT and PROBLEM stop belt up; ADVICE and WARNING do not.",
+    "What does not match is listed below the changes, with one way to fix it. DRIFTED: differs from the file. HELD: drained or paused by hand. UNNAMED: a machine that is not in the file. ORPHAN: a machine that is not in the swarm. GHOST: a node whose machine is gone or has left it. STRANGER: a node that belt did not create. COPY: runs with the state of another machine. EXPOSED: its ports are open to anyone. NAMESAKE: another cluster of the same name. REQUIREMENT and PROBLEM stop belt up; ADVICE and WARNING do not.",
   options: [
     setValue,
     { flags: "--detailed-exit-code", summary: "Exit with code 10 if up would change something" },
