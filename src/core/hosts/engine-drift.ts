@@ -14,7 +14,7 @@ import type { Finding } from "../plan/planned.ts";
 import { awaitingFacts } from "./bootstrap-context.ts";
 import { configureEngine, reading as readingConfiguration } from "./engine/configure-engine.ts";
 import { type Fitness, fitnessByLabel, fitnessOf, misfitsOf } from "./engine/misfits.ts";
-import { readHost } from "./inspect/inspect-host.ts";
+import { peekHostFacts } from "./inspect/host-facts.ts";
 import { problemOf } from "./preview.ts";
 import { type HostReading, readingAhead } from "./read-ahead.ts";
 import { fittedMtuIn } from "./settings.ts";
@@ -137,7 +137,7 @@ async function inspect(
   const { connection, answers } = readingAhead(await sessions.connect(machine, answerDeadlineMs, signal), reads);
   const settings = { engineSpec: spec.engine, surroundings: surroundingsOf(spec) };
   const host = awaitingFacts({ ...settings, machine, connection, clock: deps.clock });
-  await readHost.look(host, signal);
+  host.facts = await peekHostFacts(connection, deps.clock, signal, { limits: false });
   const fields = await mustRunScript(connection, readingConfiguration, signal);
   return { host, answers, fitness: fitnessOf(host, fields) };
 }

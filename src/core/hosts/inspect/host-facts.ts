@@ -19,9 +19,14 @@ export async function readHostFacts(connection: Connection, clock: Clock, signal
   return await factsBy(hostScript, connection, { clock, signal });
 }
 
-/** {@link readHostFacts} without loading kernel modules: it changes nothing at all. */
-export async function peekHostFacts(connection: Connection, clock: Clock, signal: AbortSignal): Promise<HostFacts> {
-  return await factsBy(peekScript, connection, { clock, signal });
+/** {@link readHostFacts} without loading kernel modules: it changes nothing at all. Without `limits`, a node's modules are not checked. */
+export async function peekHostFacts(
+  connection: Connection,
+  clock: Clock,
+  signal: AbortSignal,
+  { limits = true } = {},
+): Promise<HostFacts> {
+  return await factsBy(peekScript(limits), connection, { clock, signal });
 }
 
 /** The part of {@link readHostFacts} that changes something: loads kernel modules, and resolves with those that are missing. */

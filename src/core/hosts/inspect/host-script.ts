@@ -247,7 +247,7 @@ if [ -s "$place" ]; then
 elif [ ! -e "$1" ]; then
   say unused yes
 fi
-if [ -n "$PEEK" ] || [ ! -s "$place" ]; then modules; fi
+if [ -n "$LIMITS" ] || [ ! -s "$place" ]; then modules; fi
 cloud_init
 apt_holder 2>/dev/null
 while read -r _ interface family address _; do
@@ -264,8 +264,10 @@ ${networksScript}
 ${hostNetworkScript}
 say end yes`;
 
-/** {@link hostScript} without loading kernel modules: it only checks for them. */
-export const peekScript = `PEEK=-n\n${hostScript}`;
+/** {@link hostScript} without loading kernel modules: it only checks for them, on a node only if its `limits` are wanted. */
+export function peekScript(limits: boolean): string {
+  return `PEEK=-n LIMITS=${limits ? "yes" : ""}\n${hostScript}`;
+}
 
 /** Reports only what can block apt; polled while something does. */
 export const readyScript = `${aptHolderFunction}
