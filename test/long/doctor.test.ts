@@ -173,20 +173,37 @@ systemctl reset-failed docker docker.socket; systemctl restart docker || systemc
   await expect.poll(states, patiently).toEqual(healthy);
 });
 
+it("says that a container waits for its network, although the client has printed its id", async () => {
+  await on(
+    "node1",
+    `cat >/usr/local/bin/docker <<'END'
+#!/bin/sh
+case $* in *--detach*) printf '%064d\\n' 7; exec sleep 30 ;; esac
+exec /usr/bin/docker "$@"
+END
+chmod +x /usr/local/bin/docker`,
+  );
+  await finds(/^problem: no container joins an overlay network on node1: it still waits after 10 s/).finally(() =>
+    on("node1", "rm /usr/local/bin/docker"),
+  );
+});
+
 it("names gossip that is lost behind open ports", async () => {
+  // No packet at all: an engine that hears of another one in a network waits for it, and its container does not start.
   await on(
     "node1",
     `for chain in INPUT OUTPUT; do
-  iptables -A $chain -p udp --sport 7946 -m length --length 150: -j DROP
+  iptables -A $chain -p udp --sport 7946 --dport 7946 -j DROP
   iptables -A $chain -p tcp -m multiport --ports 7946 --tcp-flags PSH PSH -j REJECT --reject-with tcp-reset
 done`,
   );
-  await onAll("touch /var/run/docker.pid");
-  expect(await states()).toContainEqual(expect.stringMatching(/^unknown names: .*an engine has just started/));
-  await onAll("touch -d '-2 min' /var/run/docker.pid");
-  const [fix] = await finds(/^problem: between node1 and mg1,node2, containers do not find each other by name/).finally(
-    () => on("node1", "iptables -F INPUT; iptables -F OUTPUT"),
-  );
+  const diagnose = async () => {
+    await onAll("touch /var/run/docker.pid");
+    expect(await states()).toContainEqual(expect.stringMatching(/^unknown names: .*an engine has just started/));
+    await onAll("touch -d '-2 min' /var/run/docker.pid");
+    return await finds(/^problem: between node1 and mg1,node2, containers do not find each other by name/);
+  };
+  const [fix] = await diagnose().finally(() => on("node1", "iptables -F INPUT; iptables -F OUTPUT"));
   await type(fix, "--yes");
   await expect.poll(states, patiently).toEqual(healthy);
 });

@@ -181,7 +181,9 @@ if [ "$network" != none ]; then
       return 0
     fi
   fi
-  joining=\${said:-it still waits after 10 s, for a manager or for the gossip of other nodes}
+  # The client prints the container's id before it starts it.
+  joining=$(echo "$said" | grep -vE '^([0-9a-f]{64})?$') ||
+    joining='it still waits after 10 s, for a manager or for the gossip of other nodes'
 fi
 # An engine looks for a missing plug-in for 15 s before it names it.
 seconds=20
