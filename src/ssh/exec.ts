@@ -2,7 +2,7 @@ import { constants } from "node:os";
 import { Readable } from "node:stream";
 import type { ClientChannel } from "ssh2";
 import { noLongerNeeded } from "../util/async/clock.ts";
-import { BeltError } from "../util/errors.ts";
+import { BeltError, isBeltError } from "../util/errors.ts";
 import { quoteCommand } from "../util/process/shell.ts";
 import { BoundedBytes } from "../util/text/bounded-bytes.ts";
 import { exitOf, openSession } from "./channels.ts";
@@ -37,6 +37,10 @@ export async function execute(link: Link, argv: readonly string[], options: Exec
   return await bounded(link, deadline, async (signal) => {
     const channel = await openSession(link, (done) => link.client.exec(line, done), signal);
     return await runToEnd(channel, { link, argv, options, signal });
+  }).catch((error: unknown) => {
+    // It may keep sending anyway. Closed any earlier, the lost connection would overtake the error.
+    if (isBeltError(error, "ssh.too-much")) link.close();
+    throw error;
   });
 }
 
@@ -114,11 +118,7 @@ function runToEnd(channel: ClientChannel, run: Run): Promise<ExecResult> {
     channel.signal("TERM");
     abandon(channel);
   };
-  const overflow = (): void => {
-    giveUp(tooMuch(run.link.target.name, run.argv));
-    // It may keep sending anyway. Not at once: the lost connection would overtake the error.
-    setImmediate(() => run.link.close());
-  };
+  const overflow = (): void => giveUp(tooMuch(run.link.target.name, run.argv));
   const collect = options.collect !== false;
   const stdout = tap(channel, { collect, onChunk: options.onStdout, giveUp, overflow });
   const stderr = tap(channel.stderr, { collect, onChunk: options.onStderr, giveUp, overflow });
