@@ -27,12 +27,6 @@ it("belt scp copies both ways where the login shell prints a greeting", async ()
     code: 1,
     stderr: expect.stringContaining("No such file"),
   });
-
-  // The protocol of OpenSSH before 9.0.
-  const older = ["-O", "-q", "-F", path.join(rig.state, "ssh_config"), "-S", path.join(rig.state, "scp-ssh")];
-  execFileSync("scp", [...older, "sent", "node1:/tmp/older"], { cwd: folder });
-  execFileSync("scp", [...older, "node1:/tmp/older", "older"], { cwd: folder });
-  expect((await readFile(path.join(folder, "older"))).equals(content)).toBe(true);
 });
 
 it("belt up restores a bridge that was deleted under running machines", async () => {

@@ -10,6 +10,7 @@ import { stoppable } from "../../host/stoppable.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { plainConfig } from "../../plain-ssh.ts";
 import { prefixLines, widest } from "../../render/machine-output.ts";
+import { pastGreetings } from "./scp-greeting.ts";
 
 /** How many copies run at a time. */
 const maxAtOnce = 16;
@@ -49,27 +50,6 @@ export const scp: CliCommand = {
     return await stoppable(context, async (inner) => await copyAll(inner, names, argvFor));
   },
 };
-
-/**
- * Runs ssh for scp, and drops what a login shell prints first, which scp would take for its protocol. Text has no NUL: SFTP begins with
- * one, and before the older protocol one is printed.
- */
-const filterScript = `#!/usr/bin/env bash
-[ $# -gt 0 ] || exit 0
-if [ "\${!#}" = sftp ]; then
-  exec ssh "$@" > >(read -r -d '' && printf '\\0' && exec cat)
-fi
-exec ssh "\${@:1:$#-1}" "printf '\\000'; \${!#}" > >(read -r -d '' && exec cat)
-`;
-
-/** The options that make scp use that script; none where it cannot run, for lack of bash or on a file system that forbids it. */
-async function pastGreetings({ io, signal }: CliContext, folder: string): Promise<readonly string[]> {
-  const file = path.join(folder, "scp-ssh");
-  await io.host.writeFile(file, filterScript, 0o700);
-  const ignored = { onStdout: () => {}, onStderr: () => {} };
-  const code = await io.host.runStreaming([file], io.env, ignored, signal).catch(() => signal.throwIfAborted());
-  return code === 0 ? ["-S", file] : [];
-}
 
 /** A location on this host, or on machines. */
 interface Location {
