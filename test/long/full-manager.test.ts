@@ -75,6 +75,9 @@ it("takes back a manager whose disk was filled by what its tasks printed", async
     "--no-resolve-image",
     "--name",
     "loud",
+    // The engine would rotate the log before the disk is full.
+    "--log-driver=json-file",
+    "--log-opt=max-size=1g",
     "--constraint",
     `node.id==${node}`,
   ];
