@@ -4,7 +4,7 @@ import { simulateWatching } from "../support/watch-simulation.ts";
 
 it.for([
   [1, /database loses/, /bad file/],
-  [2, /leaves the swarm/, /worker loses/],
+  [2, /leaves the swarm/, /database loses/],
 ])(
   "the invariants of watching hold beside drawn faults: %s, %s, %s",
   { timeout: 300_000 },

@@ -156,7 +156,7 @@ systemctl daemon-reload && systemctl enable --now relay.socket`;
     expect(run.code, said(run)).toBe(0);
     const { id } = server("mg1");
     const headers = { authorization: `Bearer ${goodToken}` };
-    expect((await fetch(`${rig.cloud.url}/servers/${id}`, { method: "DELETE", headers })).ok).toBe(true);
+    expect((await fetch(`${rig.cloud.url}/v1/servers/${id}`, { method: "DELETE", headers })).ok).toBe(true);
     await until("mg1 is recreated", async () => (await log("mg2")).includes("mg1 was recreated, and a container ran"));
     expect(server("mg1").id).not.toBe(id);
     await until("it has its watcher", async () =>

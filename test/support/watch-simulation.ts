@@ -24,7 +24,7 @@ const watch = "notify: { command: tell, webhook: 'http://localhost:1/hook' }";
  * Two watchers and an operator on a cluster that meets a few faults every six hours, drawn from all kinds at once. The invariants are
  * checked at every call, and after each period the cluster must be whole. Resolves with the kinds of changes that were made.
  *
- * @param options `first` names faults that come at once at the start, before those that are drawn.
+ * @param options `first` names faults that come one after the other at the start, before those that are drawn.
  */
 export async function simulateWatching(
   seed: number,
@@ -143,6 +143,18 @@ export async function simulateWatching(
     for (const one of [ann, bob]) one.roundMs = 10_000;
   };
 
+  /** After enough time, no machine is off that a watcher may start. */
+  const checkStarted = async () => {
+    const { tries } = await cleo.with((one) => one.watch.status(signal));
+    for (const { hostname, labels, availability, role } of cluster.nodes()) {
+      const isLeft = "belt.stopped" in labels || (role === "worker" && availability !== "active");
+      const isGivenUp = tries.some(({ machine, restarts }) => machine === hostname && restarts >= 3);
+      const { machine, local } = machines()[hostname] ?? {};
+      if (machine?.state.kind === "stopped" && local?.nodeId && !isLeft && !isGivenUp)
+        harm.push(`${hostname} is still off`);
+    }
+  };
+
   /** Ends the faults. People do only what the watcher leaves to them: machines with data, stopped ones, groups with too many down, and repairs that it gave up. */
   const calm = async () => {
     for (const name of outage.of) {
@@ -154,14 +166,7 @@ export async function simulateWatching(
     hook.isBroken = false;
     load(4);
     await cluster.minutes(45);
-    const { tries } = await cleo.with((one) => one.watch.status(signal));
-    for (const { hostname, labels, availability, role } of cluster.nodes()) {
-      const isLeft = "belt.stopped" in labels || (role === "worker" && availability !== "active");
-      const isGivenUp = tries.some(({ machine, restarts }) => machine === hostname && restarts >= 3);
-      const { machine, local } = machines()[hostname] ?? {};
-      if (machine?.state.kind === "stopped" && local?.nodeId && !isLeft && !isGivenUp)
-        harm.push(`${hostname} is still off`);
-    }
+    await checkStarted();
     serveData(0);
     for (const [name, { isEngineOff, volumes }] of Object.entries(machines())) {
       if (isEngineOff) cluster.set(name, { isEngineOff: false, isSilent: false });
@@ -193,8 +198,9 @@ export async function simulateWatching(
         const [what, happen] = Object.entries(faults).find(([one]) => kind.test(one));
         story.push(what);
         await happen();
+        await cluster.minutes(8);
+        await checkStarted();
       }
-      await cluster.minutes(3);
       for (let left = 2 + Math.floor(random() * 4); left > 0; left -= 1) {
         const [what, happen] = oneOf(random, Object.entries(faults));
         story.push(what);
