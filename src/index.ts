@@ -96,7 +96,8 @@ export type {
 } from "./providers/provider.ts";
 export type { Connection, ExecOptions, ExecResult } from "./ssh/connection.ts";
 export type { BeltEvent, Effect, Emit, NodeState, Phase } from "./state/events.ts";
-export type { JournalRecord, RolloutChange, RolloutValue } from "./state/journal/records.ts";
+export type { JournalRecord } from "./state/journal/records.ts";
+export type { RolloutChange, RolloutValue } from "./state/journal/rollout-value.ts";
 export type { LastFailure } from "./state/journal/state.ts";
 export type { Trust, UntrustedProvider } from "./state/offered-provider.ts";
 export type { Outcome } from "./state/result.ts";

@@ -8,15 +8,12 @@ import { loadSpec, nameOf } from "../core/load-spec.ts";
 import { placeOf, registryFor } from "../core/plugins/registry-for.ts";
 import { operatorLogin, reachWith, reportWaiting, Sessions } from "../core/sessions.ts";
 import { noVariables, readVariables, type VariableOptions } from "../core/variables.ts";
-import { findUndoable, lastStepMs } from "../ops/rollout/history.ts";
 import { hostAnswerMs } from "../providers/hosts.ts";
 import { readPublicKeys } from "../ssh/keys.ts";
 import { openKnownHosts } from "../ssh/known-hosts.ts";
 import type { Dependencies, SpecSource } from "../state/dependencies.ts";
 import { type ClusterFolder, clusterFolder, clusterNames, type Home } from "../state/home/home.ts";
 import { type Journal, openJournal } from "../state/journal/journal.ts";
-import type { JournalRecord } from "../state/journal/records.ts";
-import { lastRollout } from "../state/journal/rollouts.ts";
 import type { Given, JournalState } from "../state/journal/state.ts";
 import { ensureAuthority, ensureSshKey, operatorHere, requireSshKey } from "../state/keys/keys.ts";
 import { UnlockKeys } from "../state/keys/unlock-keys.ts";
@@ -198,7 +195,7 @@ export async function recallNamed(
   const names = await clusterNames(home);
   if (!names.includes(name)) throw noCluster(home, name, names);
   const folder = clusterFolder(home, name);
-  const journal = await openJournal(deps.store.journal(folder.journal), deps.clock, journalViews);
+  const journal = await openJournal(deps.store.journal(folder.journal), deps.clock);
   const { source = { kind: "file", path: path.resolve(folder.ownFile) } } = journal.state;
   return {
     journal,
@@ -211,8 +208,7 @@ async function contextFor(home: Home, described: Described, outside: Dependencie
   const folder = clusterFolder(home, spec.name);
   const username = (await operatorHere(folder)) ?? outside.username;
   const deps = { ...outside, username, providers: await registryFor(outside, placeOf(source, spec, outside.cwd)) };
-  const journal =
-    described.journal ?? (await openJournal(deps.store.journal(folder.journal), deps.clock, journalViews));
+  const journal = described.journal ?? (await openJournal(deps.store.journal(folder.journal), deps.clock));
   refuseMoved(folder, spec.name, journal.state);
   const vault = new Vault(folder, spec.name, deps);
   const sshKey = once(async () => {
@@ -283,18 +279,6 @@ function noCluster(home: Home, name: string, names: readonly string[]): BeltErro
         ? `Existing clusters: ${names.join(", ")}`
         : "There are no clusters here. To create one: belt up",
   });
-}
-
-/** Everything that is read from a journal's old rollouts. Compaction may drop whatever does not show here. */
-export function journalViews(records: readonly JournalRecord[]): unknown {
-  const commands = new Set(records.flatMap((record) => (record.kind === "command" ? [record.command] : [])));
-  const durations = [...commands].sort().flatMap((command) =>
-    [false, true].flatMap((replaces) => {
-      const ms = lastStepMs(records, { command, replaces });
-      return ms === undefined ? [] : [{ command, replaces, ms }];
-    }),
-  );
-  return { last: lastRollout(records), undoable: findUndoable(records), durations };
 }
 
 /** The error for a cluster whose file now has another name: it is unclear which of the two to act on. */

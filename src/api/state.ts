@@ -5,9 +5,10 @@ import type { LockState } from "../core/run/lock-state.ts";
 import { upCommand } from "../core/run/outcome.ts";
 import { underLock } from "../core/run/under-lock.ts";
 import type { Leftovers } from "../ops/apply/leftovers.ts";
+import type { Undoable } from "../ops/rollout/history.ts";
 import type { RolloutStatus } from "../ops/rollout/status.ts";
 import type { JournalRecord } from "../state/journal/records.ts";
-import { type UnfinishedRollout, unfinishedRollout } from "../state/journal/rollouts.ts";
+import { lastStepMs, type StepKind, type UnfinishedRollout, unfinishedRollout } from "../state/journal/rollouts.ts";
 import type { Outcome } from "../state/result.ts";
 import type { Holder } from "../state/store.ts";
 
@@ -31,6 +32,10 @@ export interface State {
   rollout(signal: AbortSignal): Promise<RolloutStatus | undefined>;
   /** The last one of this folder if it is unfinished. Asks nobody: `observed` is what was just seen. */
   unfinishedRollout(observed: Observed): Promise<UnfinishedRollout | undefined>;
+  /** How long a machine took in the last rollout of this kind, in milliseconds; `undefined` if none was done. */
+  stepMs(kind: StepKind): number | undefined;
+  /** What `belt rollout undo` would bring back. @throws BeltError `usage.invalid` if there is nothing. */
+  undoable(observed: Observed): Promise<Undoable>;
   /** Asks the rollout that is under way to stop after its current machine. @throws BeltError `usage.invalid` if there is none. */
   pauseRollout(signal: AbortSignal): Promise<Pick<RolloutStatus, "command" | "user" | "host">>;
 }
@@ -59,7 +64,10 @@ export function stateOn(context: ClusterContext): State {
     breakLock: async (signal) => (await import("../core/run/lock-state.ts")).breakLocks(context, signal),
     rollout: async (signal) => (await import("../ops/rollout/status.ts")).rolloutStatus(context, signal),
     unfinishedRollout: async (observed) =>
-      unfinishedRollout(context.journal.records, await context.lock.place.read(), machinesIn(observed)),
+      unfinishedRollout(context.journal.state.rollouts, await context.lock.place.read(), machinesIn(observed)),
+    stepMs: (kind) => lastStepMs(context.journal.state.rollouts, kind),
+    undoable: async (observed) =>
+      (await import("../ops/rollout/history.ts")).rolloutToUndo(context.journal.state.rollouts, machinesIn(observed)),
     pauseRollout: async (signal) => (await import("../ops/rollout/status.ts")).pauseRollout(context, signal),
   };
 }

@@ -328,6 +328,8 @@ const fakeState: Cluster["state"] = {
   unfinishedRollout: async () => undefined,
   breakLock: unscripted("breakLock"),
   rollout: async () => undefined,
+  stepMs: () => undefined,
+  undoable: unscripted("undoable"),
   pauseRollout: unscripted("pauseRollout"),
 };
 

@@ -1,6 +1,10 @@
 import { describe, expect, it } from "vitest";
+import { rolloutToUndo } from "../../src/ops/rollout/history.ts";
 import type { RolloutStatus } from "../../src/ops/rollout/status.ts";
+import { withRolloutKinds } from "../../src/state/journal/older-rollouts.ts";
 import type { JournalRecord } from "../../src/state/journal/records.ts";
+import { noRollouts } from "../../src/state/journal/rollout-value.ts";
+import { JournalFold } from "../../src/state/journal/state.ts";
 import { anOutcome, belt, type ClusterChange, fakeCluster, libraryOf } from "./fakes.ts";
 
 const at = "2026-12-17T06:30:00.000Z";
@@ -151,7 +155,7 @@ it.each([
   ["undo", /could be undone\nnext: .*from there\. .*cluster file, then run: belt up\n/],
   ["resume", /no rollout of shop\nnext: To start one, run belt upgrade engine/],
 ])("belt rollout %s says what to do instead if there never was one", async (word, told) => {
-  const run = await belt(["rollout", word], inCluster({}));
+  const run = await belt(["rollout", word], inCluster({ state: { undoable: async () => rolloutToUndo(noRollouts) } }));
   expect(run).toMatchObject({ code: 2, stderr: expect.stringMatching(told) });
   expect(run.stderr).not.toContain("belt rollout status");
 });
@@ -175,7 +179,7 @@ it("belt rollout undo names the machines that were changed and still exist, with
     belt(
       ["rollout", "undo", ...flags],
       inCluster({
-        state: { journal: () => records },
+        state: { undoable: async () => rolloutToUndo(new JournalFold(withRolloutKinds(records)).state.rollouts) },
         machines: {
           planUpgrade: async (names) => ({
             upgrades: names.map((name) => ({ name, role: "worker", change: { former: "28.5.2" }, moves: [] })),

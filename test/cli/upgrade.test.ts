@@ -1,6 +1,5 @@
 import { expect, it } from "vitest";
 import type { UpgradePlan } from "../../src/ops/rollout/upgrade.ts";
-import type { JournalRecord } from "../../src/state/journal/records.ts";
 import { JumpingClock } from "../support/jumping-clock.ts";
 import { aMachine } from "../support/world.ts";
 import { anOutcome, aView, belt, fakeCluster, libraryOf, observed } from "./fakes.ts";
@@ -75,13 +74,6 @@ it("says which engines run where there is nothing to upgrade", async () => {
 });
 
 it("says beforehand how long it takes, going by the last time, and what cannot be undone", async () => {
-  const at = (second: number): string => new Date(second * 1000).toISOString();
-  const records: readonly JournalRecord[] = [
-    { kind: "command", at: at(0), command: "belt upgrade hosts", user: "anna", host: "laptop", fence: 1 },
-    { kind: "rollout", at: at(0), machines: ["node1"], flags: [] },
-    { kind: "intent", at: at(0), seq: 1, operation: "upgrade", on: "node1" },
-    { kind: "outcome", at: at(90), seq: 1, ok: true, detail: "" },
-  ];
   const planUpgrade = async (names: readonly string[]): Promise<UpgradePlan> => ({
     upgrades: names.map((name) => ({
       name,
@@ -92,7 +84,10 @@ it("says beforehand how long it takes, going by the last time, and what cannot b
     current: {},
     guard: allowed,
   });
-  const cluster = fakeCluster({ machines: { planUpgrade }, state: { journal: () => records } });
+  const cluster = fakeCluster({
+    machines: { planUpgrade },
+    state: { stepMs: ({ kind }) => (kind === "hosts" ? 90_000 : undefined) },
+  });
   const { stderr } = await belt(["upgrade", "hosts", "node[1:2]", "--dry-run"], { library: libraryOf(cluster) });
   expect(stderr).toContain("This takes about 3 min 0 s, going by the last time.\nThis cannot be undone: ");
 });

@@ -1,6 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { machinesIn } from "../../src/core/observe/observed.ts";
-import { rolloutToUndo, type Undoable } from "../../src/ops/rollout/history.ts";
+import type { Undoable } from "../../src/ops/rollout/history.ts";
 import type { Outcome } from "../../src/state/result.ts";
 import { BeltError } from "../../src/util/errors.ts";
 import { accepting, groupsOf, type InWorld, openInWorld } from "../support/in-world.ts";
@@ -21,9 +20,7 @@ async function openUp(): Promise<InWorld> {
 const upgrade = (world: InWorld, what: "engine" | "hosts"): Promise<Outcome> =>
   world.with((cluster) => cluster.machines.upgrade(all, { ...accepting, what, holdMs }, signal));
 const toUndo = (world: InWorld): Promise<Undoable> =>
-  world.with(async (cluster) =>
-    rolloutToUndo(cluster.state.journal(), machinesIn(await cluster.observe({ swarm: false }, signal))),
-  );
+  world.with(async (cluster) => cluster.state.undoable(await cluster.observe({ swarm: false }, signal)));
 const undo = async (world: InWorld): Promise<Outcome> => {
   const { machines } = await toUndo(world);
   return await world.with((cluster) =>

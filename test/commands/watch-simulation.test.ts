@@ -3,7 +3,7 @@ import { seed } from "../support/seeded.ts";
 import { simulateWatching } from "../support/watch-simulation.ts";
 
 it.for([
-  [1, /database loses/, /bad file/],
+  [1, /bad file/, /rolls it back/],
   [2, /leaves the swarm/, /database loses/],
 ])(
   "the invariants of watching hold beside drawn faults: %s, %s, %s",

@@ -1,3 +1,5 @@
+import { writeFile } from "node:fs/promises";
+import path from "node:path";
 import { expect, vi } from "vitest";
 import { accepting } from "./in-world.ts";
 import { oneOf, seeded } from "./seeded.ts";
@@ -62,6 +64,16 @@ export async function simulateWatching(
   const describe = (engine = "") => cleo.describe(`watch: { ${watch} }\n${file}`, engine);
   let needsUp = false;
   const operate = (work) => cleo.with(work).catch(() => {}); // the lock may be taken
+  /** A stack whose tasks reserve a processor each. With many, the deploy has to wait for an extra. */
+  const deploy = async (replicas) => {
+    const resources = { reservations: { cpus: "1" } };
+    const placement = { constraints: ["node.labels.tier==web"] };
+    const services = { web: { image: "localhost:1/app:1", deploy: { replicas, resources, placement } } };
+    await writeFile(path.join(cleo.cwd, "shop.yml"), JSON.stringify({ services }));
+    isDeployed = true;
+    await operate(({ stacks }) => stacks.deploy({ name: "shop", files: ["shop.yml"] }, {}, signal));
+  };
+  let isDeployed = false;
   const worker = () =>
     oneOf(
       random,
@@ -131,6 +143,12 @@ export async function simulateWatching(
     },
     "the load rises": () => load(21 + Math.floor(random() * 20)),
     "the load falls": () => load(4),
+    "the operator deploys a stack": () => deploy(oneOf(random, [2, 19])),
+    "the operator deploys a stack, and rolls it back": async () => {
+      await deploy(19);
+      await deploy(2);
+      await operate(({ stacks }) => stacks.rollback("shop", {}, signal));
+    },
     "the operator applies the file": () => cleo.up({ allowRemove: true }).catch(() => {}),
     "the operator stops a worker": () => operate((one) => one.machines.power(["node5"], { action: "stop" }, signal)),
     "the operator restarts the workers": () => operate((one) => one.machines.restart(["node2", "node3"], {}, signal)),
@@ -182,6 +200,8 @@ export async function simulateWatching(
         await operate((one) => one.nodes.change([hostname], { change: { kind: "activate" } }, signal));
     }
     await cluster.minutes(20);
+    if (isDeployed) await deploy(0);
+    isDeployed = false;
     if (needsUp) await cleo.up({ allowRemove: true });
     needsUp = false;
     await rest(40);

@@ -1,9 +1,9 @@
+import type { State } from "../../api/state.ts";
 import type { Cluster } from "../../api/types.ts";
 import type { Change, GuardReport } from "../../core/plan/planned.ts";
 import type { ScalePlan } from "../../ops/apply/scale-plan.ts";
-import { lastStepMs, type StepKind } from "../../ops/rollout/history.ts";
 import type { Emit } from "../../state/events.ts";
-import type { JournalRecord } from "../../state/journal/records.ts";
+import type { StepKind } from "../../state/journal/rollouts.ts";
 import type { Move, Shortage } from "../../swarm/tasks/moves.ts";
 import { jobReason } from "../../swarm/tasks/moving.ts";
 import { count, durationText } from "../arguments/units.ts";
@@ -89,21 +89,21 @@ const moveTexts: Readonly<Record<Move["how"], string>> = {
 
 /** How long machines will take one after another, going by the last rollout of each kind; no line if one of them is the first. */
 export function stepTimeLines(
-  records: readonly JournalRecord[],
+  state: Pick<State, "stepMs">,
   kinds: readonly (StepKind & { readonly machines: number })[],
 ): readonly string[] {
   const times = kinds
     .filter(({ machines }) => machines > 0)
-    .map((kind) => (lastStepMs(records, kind) ?? Number.NaN) * kind.machines);
+    .map((kind) => (state.stepMs(kind) ?? Number.NaN) * kind.machines);
   const ms = times.reduce((sum, one) => sum + one, 0);
   return ms > 0 ? [`This takes about ${durationText(ms)}, going by the last time.`] : [];
 }
 
 /** {@link stepTimeLines} for the machines whose engines `up` restarts, and those that it replaces. */
-export function upTimeLines(records: readonly JournalRecord[], changes: readonly Change[]): readonly string[] {
+export function upTimeLines(state: Pick<State, "stepMs">, changes: readonly Change[]): readonly string[] {
   const count = (action: Change["action"]): number => changes.filter((change) => change.action === action).length;
-  return stepTimeLines(records, [
-    { command: "belt up", replaces: false, machines: count("restart-engine") },
-    { command: "belt up", replaces: true, machines: count("replace") },
+  return stepTimeLines(state, [
+    { kind: "apply", replaces: false, machines: count("restart-engine") },
+    { kind: "apply", replaces: true, machines: count("replace") },
   ]);
 }

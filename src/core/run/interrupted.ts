@@ -19,8 +19,8 @@ export interface Interrupted extends Pick<Holder, "command" | "user" | "host"> {
 export function interruptedIn(
   {
     records,
-    state: { open },
-  }: { readonly records: readonly JournalRecord[]; readonly state: Pick<JournalState, "open"> },
+    state: { open, rollouts },
+  }: { readonly records: readonly JournalRecord[]; readonly state: Pick<JournalState, "open" | "rollouts"> },
   lock: Omit<SeenLock, "beatMs"> | undefined,
   { name, up }: { readonly name: string; readonly up: string },
 ): Interrupted | undefined {
@@ -29,7 +29,7 @@ export function interruptedIn(
   const found = writerOf(records, begun) ?? lock ?? failedDown(records);
   if (!found) return undefined;
   const { command, user, host, typed } = found;
-  const rollout = lastRollout(records);
+  const rollout = lastRollout(rollouts);
   const isRolling = rollout?.command === command && rolloutState(rollout, lock) !== "done";
   const flags = isRolling ? rollout.flags.map((flag) => ` ${flag}`) : [];
   // `belt up` would do more than the changes that were selected.

@@ -245,7 +245,7 @@ export async function shareRevision(
 }
 
 function hasOpenRollout({ journal }: Sharing): boolean {
-  const rollout = lastRollout(journal.records);
+  const rollout = lastRollout(journal.state.rollouts);
   return rollout !== undefined && unfinished(rollout).length > 0;
 }
 

@@ -94,11 +94,10 @@ async function closeStarted(
   signal: AbortSignal,
 ): Promise<void> {
   const { journal } = context;
-  const begin = journal.records.findLastIndex(({ kind }) => kind === "command");
-  const before = lastRollout(journal.records.slice(0, begin));
+  const before = lastRollout(journal.earlierRollouts);
   const failed = before?.failed.filter(({ code }) => code === "engine.unreachable") ?? [];
   const started = failed.filter(({ machine }) => machines.some(({ name }) => name === machine) && !left.has(machine));
   if (started.length === 0) return;
-  await closeRollout(context, "belt up", signal, (name) => started.some(({ machine }) => machine === name));
+  await closeRollout(context, "apply", signal, (name) => started.some(({ machine }) => machine === name));
   await journal.record({ kind: "paused", by }); // still, after these steps
 }

@@ -224,11 +224,11 @@ async function finish(run: Run, signal: AbortSignal): Promise<void> {
     const pending = new Set(plan(context.spec, observed).map(({ machine }) => machine));
     const isOver = (name: string): boolean => !outdated.has(name) && (complete.has(name) || !pending.has(name));
     const selected = new Set(overrides.only?.map(({ machine }) => machine));
-    await closeRollout(context, "belt up", signal, (name) => selected.has(name) && isOver(name));
+    await closeRollout(context, "apply", signal, (name) => selected.has(name) && isOver(name));
     return;
   }
   await releaseAddresses(context, signal); // a command may have been killed between a machine's end and that of its address
   await context.journal.closeOpen();
   await allCurrent(context);
-  await closeRollout(context, "belt up", signal);
+  await closeRollout(context, "apply", signal);
 }

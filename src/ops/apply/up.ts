@@ -47,13 +47,13 @@ interface Applying extends Approval, Selection, Saving {
  */
 export async function up(context: ClusterContext, options: Applying, signal: AbortSignal): Promise<Outcome> {
   const results = new RunResults(context, stoppedInstead(context, signal));
-  const earlier = context.journal.records.length;
   const machines = await applyFile(context, options, results, signal);
   await diagnoseFailures(context, results, signal);
-  const isRolling = context.journal.records.slice(earlier).some(({ kind }) => kind === "rollout");
+  const { journal } = context;
+  const isRolling = journal.state.rollouts.last?.fence !== journal.earlierRollouts.last?.fence;
   const whole = `${upCommand(context)}${options.allowRemove && !options.only ? " --allow-remove" : ""}`;
   const outcome = conclude(context, results, machines, options.only && isRolling ? "belt rollout resume" : whole);
-  return { ...outcome, back: wayBackAfter(outcome.failures, context.journal.records, earlier) };
+  return { ...outcome, back: wayBackAfter(outcome.failures, journal) };
 }
 
 /** Does the work of {@link up} as a part of another command. Resolves with the machines that were brought up. */

@@ -207,7 +207,7 @@ export async function keepBefore(
 ): Promise<void> {
   const { journal, sessions } = context;
   await guardElection(context, [{ node }], async () => (await observe(context, true, signal)).machines, signal);
-  const rollout = findUndoable(journal.records)?.startedAt;
+  const rollout = findUndoable(journal.state.rollouts)?.startedAt;
   if (rollout === undefined) return;
   const connection = await sessions.connect(machine, answerDeadlineMs, signal);
   await keepEngine(connection, { rollout, label: node?.labels[settingsLabel] ?? "", withRuntime }, signal);

@@ -82,12 +82,7 @@ export async function resize(
   const runner = new Runner(context, kind, { ...request, acceptNoSpare: request.acceptNoSpare || whole }, results);
   const due = rollOrder(targets.filter((view) => !isDone(view, sizes)));
   await runner.run(due, signal);
-  await closeRollout(
-    context,
-    "belt resize",
-    signal,
-    (name) => request.names.includes(name) && !namesOf(due).includes(name),
-  );
+  await closeRollout(context, "resize", signal, (name) => request.names.includes(name) && !namesOf(due).includes(name));
   const asBefore = targets.filter(({ name }) => !sized.has(name));
   if (sized.size === 0) {
     await request.takeBack();

@@ -10,8 +10,8 @@ import type { Overrides } from "../../core/run/overrides.ts";
 import type { PhaseResult, RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { Phase } from "../../state/events.ts";
-import type { RolloutChange } from "../../state/journal/records.ts";
-import { flagsFor, lastRollout, undoing, unfinished } from "../../state/journal/rollouts.ts";
+import type { ChangeKind, RolloutChange } from "../../state/journal/rollout-value.ts";
+import { flagsFor, lastRollout } from "../../state/journal/rollouts.ts";
 import { election } from "../../swarm/managers.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { retry } from "../../util/async/retry.ts";
@@ -319,7 +319,7 @@ export class Runner {
           signal.throwIfAborted(); // whatever failed then, the journal is to say that it was interrupted
         }
       };
-      const step = () => context.journal.around("upgrade", view.name, work);
+      const step = () => context.journal.step(this.#kind.change.kind, view.name, work);
       const reported = method(view) === "replace" ? step() : this.#report(view.name, step);
       await reported.then(() => this.done.set(view.name, view), this.#fail(view.name));
     });
@@ -430,8 +430,8 @@ function machinesOf(views: readonly PresentView[]): readonly Machine[] {
 
 /** The machines that this rollout has changed, and earlier ones that were neither finished nor undone. */
 function changedSoFar({ journal }: LiveCluster): readonly string[] {
-  const earlier = findUndoable(journal.records);
-  return [...(lastRollout(journal.records)?.done ?? []), ...(earlier?.unfinished.size ? earlier.changed : [])];
+  const earlier = findUndoable(journal.state.rollouts);
+  return [...(lastRollout(journal.state.rollouts)?.done ?? []), ...(earlier?.unfinished.size ? earlier.changed : [])];
 }
 
 function throwGone(name: string): never {
@@ -441,21 +441,22 @@ function throwGone(name: string): never {
 }
 
 /**
- * Records that unfinished rollouts of this command have nothing left to do on machines that were found up to date, or that no longer
+ * Records that unfinished rollouts of this kind have nothing left to do on machines that were found up to date, or that no longer
  * exist.
  */
 export async function closeRollout(
   context: LiveCluster,
-  command: string,
+  kind: ChangeKind,
   signal: AbortSignal,
   isOver: (name: string) => boolean = () => true,
 ): Promise<void> {
   const { journal } = context;
-  const rollout = lastRollout(journal.records);
-  const undoable = findUndoable(journal.records);
-  const earlier = [...(undoable?.unfinished ?? [])].flatMap(([name, by]) => (by === command ? [name] : []));
-  const due = command === undoing ? (undoable?.changed ?? []) : earlier;
-  const names = [...new Set([...(rollout?.command === command ? unfinished(rollout) : []), ...due])].filter(isOver);
-  for (const name of names) await journal.around("upgrade", name, async () => {});
+  const { last, power } = journal.state.rollouts;
+  const rollout = [power, last].find((one) => one?.change.kind === kind);
+  const undoable = findUndoable(journal.state.rollouts);
+  const earlier = [...(undoable?.unfinished ?? [])].flatMap(([name, by]) => (by === kind ? [name] : []));
+  const due = kind === "undo" ? (undoable?.changed ?? []) : earlier;
+  const names = [...new Set([...(rollout?.unfinished ?? []), ...due])].filter(isOver);
+  for (const name of names) await journal.step(kind, name, async () => {});
   if (names.length > 0) await publishRollout(context, signal);
 }

@@ -9,10 +9,9 @@ import { surgeFor } from "../../core/plan/surge.ts";
 import { type LockState, swarmHolder } from "../../core/run/lock-state.ts";
 import { sourceName } from "../../core/run/outcome.ts";
 import type { Machine } from "../../providers/provider.ts";
-import { type RolloutValue, rolloutValueSchema } from "../../state/journal/records.ts";
+import { isPowerChange, type RolloutValue, rolloutValueSchema } from "../../state/journal/rollout-value.ts";
 import {
   flagsFor,
-  isPowerChange,
   lastRollout,
   type Rollout,
   type RolloutState,
@@ -87,9 +86,12 @@ function publishedElsewhere({ journal }: Pick<LiveCluster, "journal">, { labels 
     return undefined; // none, or of another version
   }
   const { pause, ...rollout } = published;
+  const { last, power } = journal.state.rollouts;
+  if ([last, power].some((one) => one?.storedAt === rollout.storedAt)) return undefined;
   if (journal.records.some(({ kind, at }) => kind === "rollout" && at === rollout.storedAt)) return undefined;
-  const own = lastRollout(journal.records);
-  const isSuspended = own && isPowerChange(own.command) && own.command !== rollout.command && isOpen(rollout);
+  const own = lastRollout(journal.state.rollouts);
+  const isSuspended =
+    own && isPowerChange(own.change.kind) && own.change.kind !== rollout.change.kind && isOpen(rollout);
   if (own && own.storedAt > rollout.storedAt && !isSuspended) return undefined;
   const [failure] = rollout.failed;
   return { ...rollout, fence: 0, flags: flagsFor(rollout), stop: pause ?? (failure && { kind: "failed", ...failure }) };
@@ -108,7 +110,7 @@ async function querySoon(context: LiveCluster, signal: AbortSignal, machines?: R
 }
 
 /**
- * Copies the journal's last rollout into the swarm. A rollout needs no manager, so it continues if that fails.
+ * Stores the state of a rollout that has stopped, and copies the journal's last one into the swarm. A rollout needs no manager, so it continues if that fails.
  *
  * @param starting the machines whose step is about to begin.
  */
@@ -117,7 +119,7 @@ export async function publishRollout(
   signal: AbortSignal,
   starting: readonly string[] = [],
 ): Promise<void> {
-  const rollout = lastRollout(context.journal.records);
+  const rollout = lastRollout(context.journal.state.rollouts);
   const publish = async (): Promise<void> => {
     const answer = await querySoon(context, signal);
     if (!answer || publishedElsewhere(context, answer.swarm)) return;
@@ -142,6 +144,7 @@ export async function publishRollout(
         await engine.swarm.setLabels(text ? { ...others, [rolloutLabel]: text } : others, version, signal);
     });
   };
+  if (starting.length === 0) await context.journal.storeRollouts().catch(() => {}); // or else the next command does
   await publish().catch(() => {});
 }
 
@@ -169,7 +172,7 @@ export async function rolloutStatus(context: ClusterContext, signal: AbortSignal
   const other = holder && rolling.has(holder.command) && !isSame(holder, folder) ? holder : undefined;
   if (answer && other && !(published?.command === other.command && isOpen(published)))
     return fromLockAlone(other, answer.nodes);
-  const rollout = published ?? lastRollout(context.journal.records);
+  const rollout = published ?? lastRollout(context.journal.state.rollouts);
   if (!rollout) return undefined;
   const state = other ? "under way" : rolloutState(rollout, published ? undefined : folder);
   const targets = unfinished(rollout).filter((name) => machines?.has(name) ?? true);
@@ -213,7 +216,7 @@ function selectionNow(
 }
 
 function undoIn({ journal }: Pick<ClusterContext, "journal">): RolloutStatus["undo"] {
-  const found = findUndoable(journal.records);
+  const found = findUndoable(journal.state.rollouts);
   if (!found || found.changed.length === 0 || found.unfinished.size === 0) return undefined;
   const { command, startedAt, changed: machines } = found;
   return { command, startedAt, machines };
@@ -278,7 +281,7 @@ export async function pauseRollout(
     throw new BeltError(
       "usage.invalid",
       `no rollout of ${context.spec.name} is under way`,
-      lastRollout(context.journal.records) ? { hint: "See the last one: belt rollout status" } : {},
+      lastRollout(context.journal.state.rollouts) ? { hint: "See the last one: belt rollout status" } : {},
     );
   const { username, hostname } = context.deps;
   await askToPause(answer.by.engine, { owner: holder.owner, by: `${username} on ${hostname}` }, signal);

@@ -12,7 +12,7 @@ import { type Approval, isApproved } from "../../core/run/approval.ts";
 import { forgetInterrupted } from "../../core/run/interrupted.ts";
 import { conclude } from "../../core/run/outcome.ts";
 import { RunResults } from "../../core/run/results.ts";
-import type { RolloutChange } from "../../state/journal/records.ts";
+import type { RolloutChange } from "../../state/journal/rollout-value.ts";
 import { flagsFor, undoing } from "../../state/journal/rollouts.ts";
 import type { Outcome } from "../../state/result.ts";
 import { isMember } from "../../swarm/members.ts";
@@ -131,7 +131,6 @@ export async function upgradeMachines(
   request: UpgradeOptions,
   signal: AbortSignal,
 ): Promise<Outcome> {
-  const earlier = context.journal.records.length;
   const results = new RunResults(context);
   const { what, names, confirmed = names } = request;
   const change = changeOf(context, request);
@@ -161,12 +160,15 @@ export async function upgradeMachines(
   await takeBack();
   if (left.length === 0) await context.journal.closeOpen(({ on }) => names.includes(on));
   // Nobody is to resume the interrupted commands whose rollouts were undone.
-  for (const undone of (left.length === 0 && what === "undo" && findUndoable(context.journal.records)?.commands) || [])
+  for (const undone of (left.length === 0 &&
+    what === "undo" &&
+    findUndoable(context.journal.state.rollouts)?.commands) ||
+    [])
     await forgetInterrupted(context.journal, undone.replace("belt ", ""));
   const command = what === "undo" ? undoing : `belt upgrade ${what}`;
   const machines = await machinesByName(context, signal); // some may have died meanwhile
   const isOver = (name: string): boolean => !left.includes(name) && (names.includes(name) || !machines.has(name));
-  await closeRollout(context, command, signal, isOver);
+  await closeRollout(context, what, signal, isOver);
   const done = approved.filter((name) => !left.includes(name)).flatMap((name) => machines.get(name) ?? []);
   const there = left.filter((name) => machines.has(name));
   const again = [
@@ -175,7 +177,7 @@ export async function upgradeMachines(
     ...flagsFor({ change, options: request }),
   ];
   const outcome = conclude(context, results, done, there.length > 0 ? quoteCommand(again) : "belt up");
-  const back = what === "undo" ? undefined : wayBackAfter(outcome.failures, context.journal.records, earlier);
+  const back = what === "undo" ? undefined : wayBackAfter(outcome.failures, context.journal);
   return { ...outcome, back };
 }
 
@@ -217,7 +219,7 @@ function changeOf(context: ClusterContext, target: UpgradeTarget): RolloutChange
 
 /** @throws BeltError `usage.invalid` if there is no rollout that can be undone. */
 function sinceOf({ journal }: ClusterContext, { since }: UpgradeTarget): string {
-  return since ?? rolloutToUndo(journal.records).startedAt;
+  return since ?? rolloutToUndo(journal.state.rollouts).startedAt;
 }
 
 function kindOf(context: ClusterContext, target: UpgradeTarget): UpgradeKind {

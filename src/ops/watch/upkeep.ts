@@ -46,7 +46,9 @@ interface Chore {
 }
 
 /** How often each kind of chore is looked for, in milliseconds. To read the disks, every node is asked. */
-const everyMs = { backup: 300_000, release: 60_000, reinstall: 300_000, prune: 900_000, renewal: 300_000 };
+const everyMs = { backup: 300_000, release: 60_000, reinstall: 0, prune: 900_000, renewal: 300_000 };
+
+const retryMs = 300_000;
 
 type Kind = keyof typeof everyMs;
 
@@ -91,7 +93,8 @@ export class Upkeep {
     const news: News[] = [];
     for (const [kind, find] of finders) {
       const atMs = context.deps.clock.elapsed();
-      if (atMs - (this.#last.get(kind)?.atMs ?? Number.NEGATIVE_INFINITY) < everyMs[kind]) continue;
+      const last = this.#last.get(kind);
+      if (last && atMs - last.atMs < Math.max(everyMs[kind], last.failure ? retryMs : 0)) continue;
       let what = `look for upkeep (${kind})`;
       try {
         const chore = await find();

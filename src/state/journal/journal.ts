@@ -2,8 +2,16 @@ import type { Clock } from "../../util/async/clock.ts";
 import { Gathering } from "../../util/async/concurrency.ts";
 import { BeltError } from "../../util/errors.ts";
 import type { JournalLines } from "../store.ts";
-import { compact, recentRecords, type Views } from "./compact.ts";
-import { type JournalEntry, type JournalRecord, type Operation, readRecords, toRecord } from "./records.ts";
+import { compact, recentRecords } from "./compact.ts";
+import {
+  type JournalEntry,
+  type JournalRecord,
+  type Operation,
+  readRecords,
+  type StoredLine,
+  toRecord,
+} from "./records.ts";
+import { type ChangeKind, noRollouts, type Rollouts } from "./rollout-value.ts";
 import { JournalFold, type JournalState, machineIn, type OpenIntent } from "./state.ts";
 
 /** Writes the outcome of an intent: pass an error if it failed. */
@@ -49,6 +57,8 @@ export interface Writer {
 export interface Journal {
   readonly state: JournalState;
   readonly records: readonly JournalRecord[];
+  /** The state of the rollouts before the command that writes now. */
+  readonly earlierRollouts: Rollouts;
   /** Reads the lines again: another command may have written since it was opened. */
   reload(): Promise<void>;
   /** Sets the command that writes from now on, while it holds the lock. Its name is recorded before its first change. */
@@ -72,19 +82,22 @@ export interface Journal {
   intendLate(operation: Operation, on: string): LateIntent;
   /** Writes the intent, runs the work, and writes the outcome, even if the work throws. A success is stored with `detail`. */
   around<T>(operation: Operation, on: string, work: () => Promise<T>, detail?: string): Promise<T>;
+  /** The same for a machine's step in a rollout of this kind. */
+  step<T>(kind: ChangeKind, machine: string, work: () => Promise<T>): Promise<T>;
+  /** Stores the state of the rollouts, if it has changed. After a kill, the next command does so before its first record. */
+  storeRollouts(): Promise<void>;
   /** Removes the journal, once nothing of its cluster is left. */
   remove(): Promise<void>;
 }
 
 /**
  * Reads a cluster's journal, one JSON document per line. Damage is an error. Reading changes nothing: the lines are converted to
- * the current format before the first new one is written.
+ * the current format, and a long journal is compacted, before the first new one is written.
  *
- * @param views what readers need of old commands. With it, a long journal is compacted before a command writes its first record.
  * @throws BeltError `state.damaged` with the file and the line, `state.newer`.
  */
-export async function openJournal(lines: JournalLines, clock: Clock, views?: Views): Promise<Journal> {
-  const journal = new StoredJournal(lines, clock, views);
+export async function openJournal(lines: JournalLines, clock: Clock): Promise<Journal> {
+  const journal = new StoredJournal(lines, clock);
   await journal.reload();
   return journal;
 }
@@ -92,11 +105,12 @@ export async function openJournal(lines: JournalLines, clock: Clock, views?: Vie
 /** A record enters the memory only once it is stored, so a failed write leaves nothing behind that the next one could trip over. */
 class StoredJournal implements Journal {
   records: JournalRecord[] = [];
+  earlierRollouts = noRollouts;
+  #stored: StoredLine[] = [];
   readonly #lines: JournalLines;
   readonly #clock: Clock;
-  readonly #views: Views | undefined;
   /** Records that arrive while the store is busy are written together: one wait for many machines. */
-  readonly #batches = new Gathering<JournalRecord>((records) => this.#write(records));
+  readonly #batches = new Gathering<JournalRecord | "rollouts">((records) => this.#write(records));
   #fold = new JournalFold();
   /** What is part of the state, but not written. */
   #assumed: JournalRecord[] = [];
@@ -110,10 +124,9 @@ class StoredJournal implements Journal {
   /** Whether nothing was written since the lines were read. */
   #isJustRead = false;
 
-  constructor(lines: JournalLines, clock: Clock, views: Views | undefined) {
+  constructor(lines: JournalLines, clock: Clock) {
     this.#lines = lines;
     this.#clock = clock;
-    this.#views = views;
   }
 
   get state(): JournalState {
@@ -122,8 +135,9 @@ class StoredJournal implements Journal {
 
   async reload(): Promise<void> {
     const { records, migrated } = readRecords(this.#lines.name, await this.#lines.read());
-    if (JSON.stringify(records.at(-1)) !== JSON.stringify(this.records.at(-1))) this.#assumed = [];
-    this.records = [...records];
+    if (JSON.stringify(records.at(-1)) !== JSON.stringify(this.#stored.at(-1))) this.#assumed = [];
+    this.#stored = [...records];
+    this.records = records.filter((one) => one.kind !== "rollouts");
     this.#fold = new JournalFold([...records, ...this.#assumed]);
     this.#seq = records.reduce((highest, record) => ("seq" in record ? Math.max(highest, record.seq) : highest), 0);
     this.#isOldFormat = migrated;
@@ -133,6 +147,7 @@ class StoredJournal implements Journal {
   writeAs(writer: Writer): void {
     this.#writer = writer;
     this.#isWriterNamed = false;
+    this.earlierRollouts = this.state.rollouts;
   }
 
   get hasIntended(): boolean {
@@ -171,10 +186,10 @@ class StoredJournal implements Journal {
       await this.record({ kind: "outcome", seq, ok: false, detail: "superseded" });
   }
 
-  async intend(operation: Operation, on: string, detail = ""): Promise<CloseIntent> {
+  async intend(operation: Operation, on: string, detail = "", rollout?: ChangeKind): Promise<CloseIntent> {
     this.#seq += 1;
     const seq = this.#seq;
-    await this.record({ kind: "intent", seq, operation, on });
+    await this.record({ kind: "intent", seq, operation, on, ...(rollout && { rollout }) });
     this.#own.add(seq);
     await this.#assertHeld(); // the process may have been suspended while it waited for the disk
     await this.#writer?.fence.confirm?.({ operation });
@@ -202,7 +217,20 @@ class StoredJournal implements Journal {
   }
 
   async around<T>(operation: Operation, on: string, work: () => Promise<T>, detail?: string): Promise<T> {
-    const close = await this.intend(operation, on, detail);
+    return await this.#closing(await this.intend(operation, on, detail), work);
+  }
+
+  async step<T>(kind: ChangeKind, machine: string, work: () => Promise<T>): Promise<T> {
+    return await this.#closing(await this.intend("upgrade", machine, "", kind), work);
+  }
+
+  async storeRollouts(): Promise<void> {
+    if (!this.#fold.unstoredRollouts) return;
+    await this.#assertHeld();
+    await this.#batches.add(["rollouts"]);
+  }
+
+  async #closing<T>(close: CloseIntent, work: () => Promise<T>): Promise<T> {
     let result: T;
     try {
       result = await work();
@@ -220,42 +248,48 @@ class StoredJournal implements Journal {
 
   readonly #assertHeld = async (): Promise<void> => await this.#writer?.fence.assertHeld();
 
-  async #write(batch: readonly JournalRecord[]): Promise<void> {
-    const records = [...batch];
-    const first = batch.find(({ kind }) => kind !== "cluster");
+  async #write(batch: readonly (JournalRecord | "rollouts")[]): Promise<void> {
+    const records = batch.filter((one) => one !== "rollouts");
+    const first = records.find(({ kind }) => kind !== "cluster");
     const writer = first && !this.#isWriterNamed ? this.#writer : undefined;
+    if (this.#isOldFormat) await this.#lines.replace(this.#stored.map(lineOf), this.#assertHeld);
+    this.#isOldFormat = false;
+    // Only here is the value that of exactly the stored lines.
+    const value = writer || records.length < batch.length ? this.#fold.unstoredRollouts : undefined;
+    if (value)
+      await this.#append([{ kind: "rollouts", at: first?.at ?? new Date(this.#clock.now()).toISOString(), value }]);
     if (first && writer) {
       const { fence, ...by } = writer;
-      records.splice(
-        batch.indexOf(first),
-        0,
-        toRecord({ kind: "command", ...by, fence: fence.number }, Date.parse(first.at)),
-      );
+      const command = toRecord({ kind: "command", ...by, fence: fence.number }, Date.parse(first.at));
+      records.splice(records.indexOf(first), 0, command);
     }
-    if (this.#isOldFormat) await this.#lines.replace(this.records.map(lineOf), this.#assertHeld);
-    this.#isOldFormat = false;
     if (this.#isJustRead && this.#writer) await this.#compact();
     this.#isJustRead = false;
-    await this.#lines.append(records.map(lineOf));
+    if (records.length > 0) await this.#append(records);
     if (writer) this.#isWriterNamed = true;
+  }
+
+  async #append(records: readonly StoredLine[]): Promise<void> {
+    await this.#lines.append(records.map(lineOf));
     for (const record of records) {
-      this.records.push(record);
+      this.#stored.push(record);
+      if (record.kind !== "rollouts") this.records.push(record);
       this.#fold.add(record);
     }
   }
 
   /** Only the stored lines shrink. The memory follows at the next reload, so that records keep their positions during a command. */
   async #compact(): Promise<void> {
-    if (!this.#views || this.records.length < 4 * recentRecords) return;
-    const kept = compact(this.records, this.#views);
-    if (kept.length > this.records.length / 2) return;
+    if (this.#stored.length < 4 * recentRecords) return;
+    const kept = compact(this.#stored);
+    if (kept.length > this.#stored.length / 2) return;
     // Without room for a second file, a later command tries again.
     await this.#lines.replace(kept.map(lineOf), this.#assertHeld).catch(() => {});
     await this.#assertHeld();
   }
 }
 
-function lineOf(record: JournalRecord): string {
+function lineOf(record: StoredLine): string {
   return JSON.stringify(record);
 }
 

@@ -2,9 +2,11 @@ import { z } from "zod";
 import { BeltError } from "../../util/errors.ts";
 import { clusterIdPattern } from "../../util/text/names.ts";
 import { phases } from "../events.ts";
+import { withRolloutKinds } from "./older-rollouts.ts";
+import { changeKindSchema, rolloutsSchema, rolloutValueSchema } from "./rollout-value.ts";
 
 /** The version of the journal's format that this program writes. */
-export const journalVersion = 6;
+export const journalVersion = 7;
 
 /**
  * The operations that the journal records. `share` and `unshare` create and remove the resources that a provider's machines
@@ -32,32 +34,6 @@ export type Operation = (typeof operations)[number];
 
 /** An engine as Docker counts it, such as `29.7.2`, and the source of its packages if that is known. */
 export const clusterEngineSchema = z.object({ version: z.string(), source: z.enum(["distro", "docker"]).optional() });
-
-/** What a rollout changes on each machine, and the options that it is resumed with. `apply` is whatever the cluster file asks for. */
-export const rolloutValueSchema = z.object({
-  change: z.discriminatedUnion("kind", [
-    z.object({ kind: z.literal("engine"), to: z.string().optional() }),
-    z.object({ kind: z.literal("hosts") }),
-    z.object({
-      kind: z.literal("apply"),
-      replaces: z.boolean(),
-      only: z.array(z.object({ machine: z.string(), action: z.string().optional() })).optional(),
-    }),
-    z.object({ kind: z.literal("restart"), atOnce: z.boolean(), engineOnly: z.boolean().optional() }),
-    z.object({ kind: z.literal("resize"), size: z.string(), writesFile: z.boolean() }),
-    z.object({ kind: z.literal("undo"), since: z.string().optional() }),
-  ]),
-  options: z.object({
-    holdMs: z.number().min(0).optional(),
-    moveLocalVolumes: z.boolean().optional(),
-    force: z.boolean().optional(),
-    allowBadEngine: z.boolean().optional(),
-  }),
-});
-/** A rollout's change and options. */
-export type RolloutValue = z.infer<typeof rolloutValueSchema>;
-/** What a rollout changes on each machine. */
-export type RolloutChange = RolloutValue["change"];
 
 const at = z.string();
 const count = z.int().min(0);
@@ -96,7 +72,14 @@ const recordSchema = z.discriminatedUnion("kind", [
     host: z.string(),
     fence: count,
   }),
-  z.object({ kind: z.literal("intent"), at, seq: count, operation: z.enum(operations), on: z.string() }),
+  z.object({
+    kind: z.literal("intent"),
+    at,
+    seq: count,
+    operation: z.enum(operations),
+    on: z.string(),
+    rollout: changeKindSchema.optional(),
+  }),
   z.object({ kind: z.literal("outcome"), at, seq: count, ok: z.boolean(), detail: z.string() }),
   z.object({ kind: z.literal("failure"), at, machine: z.string(), phase: z.enum(phases), code: z.string() }),
   z.object({ kind: z.literal("recovered"), at, machine: z.string() }),
@@ -155,8 +138,9 @@ const recordSchema = z.discriminatedUnion("kind", [
  * secret. `recovered` records that a failed machine has been brought up since. `lacking` has the tasks that
  * services should run, by service id, and did not after a machine was changed; none once they do, and whether the machine was
  * unhealthy, with the service whose tasks kept `failing` there. `rollout` has the machines that the command is about to change one after another, in their order, the change and its
- * options (in older journals, only as flags), and, if it replaces them, what they were before, such as `image debian-12`; without
- * machines, it withdraws a resize. `paused` records that it stopped
+ * options, and, if it replaces them, what they were before, such as `image debian-12`; without
+ * machines, it withdraws a resize. The intent of a step names the kind of its `rollout`.
+ * `paused` records that it stopped
  * between two of them, and who asked for that. `given` has the values that the file was read with; the last one counts. `met`
  * records that a machine has answered or was found here, and may therefore hold data. `data-path` has the port of the swarm's
  * overlay traffic, if it is not the usual one. `rebuilt` has the manager that the swarm was rebuilt from, the value of the
@@ -168,6 +152,11 @@ const recordSchema = z.discriminatedUnion("kind", [
  */
 export type JournalRecord = z.infer<typeof recordSchema>;
 
+const rolloutsRecordSchema = z.object({ kind: z.literal("rollouts"), at, value: rolloutsSchema });
+
+/** A record, or the state of all rollouts so far, of which the last one counts. Programs get only the records. */
+export type StoredLine = JournalRecord | z.infer<typeof rolloutsRecordSchema>;
+
 /** A record without its time, which is added when it is written. */
 export type JournalEntry = JournalRecord extends infer R ? (R extends { at: string } ? Omit<R, "at"> : never) : never;
 
@@ -178,7 +167,7 @@ export function toRecord(entry: JournalEntry, atMs: number): JournalRecord {
 
 /** The records of a journal's complete lines. */
 export interface ReadRecords {
-  readonly records: readonly JournalRecord[];
+  readonly records: readonly StoredLine[];
   /** Whether they were in an older format: the file must be rewritten before a line is added. */
   readonly migrated: boolean;
 }
@@ -193,7 +182,7 @@ export function readRecords(file: string, lines: readonly string[]): ReadRecords
   const version = versionOf(file, documents);
   const records = documents.flatMap((document, index) =>
     migrate(document, version).map((today) => {
-      const parsed = recordSchema.safeParse(today);
+      const parsed = (today["kind"] === "rollouts" ? rolloutsRecordSchema : recordSchema).safeParse(today);
       if (!parsed.success) throw damaged(file, index + 1, parsed.error);
       const { data } = parsed;
       const number = "seq" in data ? data.seq : "fence" in data ? data.fence : 0;
@@ -201,7 +190,7 @@ export function readRecords(file: string, lines: readonly string[]): ReadRecords
       throw damaged(file, index + 1, `the number ${number} is too high`);
     }),
   );
-  return { records, migrated: version < journalVersion };
+  return { records: version < 7 ? withRolloutKinds(records) : records, migrated: version < journalVersion };
 }
 
 type Document = Readonly<Record<string, unknown>>;
@@ -256,6 +245,8 @@ const migrations: readonly ((document: Document) => readonly Document[])[] = [
     return [document, ...images];
   },
   // 5 → 6: the journal did not record defaults. They are recalled once the machines are listed.
+  (document) => [document],
+  // 6 → 7: see `withRolloutKinds`, which needs all lines.
   (document) => [document],
 ];
 

@@ -1,5 +1,7 @@
 import type { Phase } from "../events.ts";
-import type { JournalRecord, Operation } from "./records.ts";
+import type { JournalRecord, Operation, StoredLine } from "./records.ts";
+import { commandBegins, enlisted, machineFails, paused, removed, stepBegins, stepEnds } from "./rollout-moves.ts";
+import { noRollouts, type Rollouts } from "./rollout-value.ts";
 
 /** An intent without a recorded outcome. */
 export interface OpenIntent {
@@ -104,6 +106,7 @@ export interface JournalState {
   readonly lacking: ReadonlyMap<string, Lacking>;
   /** The removed nodes of machines that the cluster file has named ever since, and that have no labelled node again, by name. */
   readonly formerNodes: ReadonlyMap<string, FormerNode>;
+  readonly rollouts: Rollouts;
   /** The highest fencing number of a command that wrote here. */
   readonly fence: number;
 }
@@ -141,7 +144,7 @@ type Header = Pick<
 >;
 
 /** The single values that a record sets. */
-function headerIn(record: JournalRecord, { fence }: Header): Partial<Header> {
+function headerIn(record: StoredLine, { fence }: Header): Partial<Header> {
   switch (record.kind) {
     case "cluster":
       return { clusterId: record.id, clusterName: record.name };
@@ -164,7 +167,7 @@ function headerIn(record: JournalRecord, { fence }: Header): Partial<Header> {
 
 /** Applies records one by one, in order. The cost of a record does not depend on the number of earlier ones. */
 export class JournalFold {
-  readonly #open = new Map<number, OpenIntent>();
+  readonly #open = new Map<number, Extract<JournalRecord, { kind: "intent" }>>();
   readonly #made = new Set<string>();
   readonly #bootstrapped = new Set<string>();
   readonly #met = new Set<string>();
@@ -177,6 +180,9 @@ export class JournalFold {
   readonly #defaults = new Map<string, Readonly<Record<string, unknown>>>();
   readonly #outdated = new Set<string>();
   #rebuilt: Omit<Rebuilt, "outdated"> | undefined;
+  #writer: Extract<JournalRecord, { kind: "command" }> | undefined;
+  #stored = noRollouts;
+  #rollouts = noRollouts;
   #header: Header = {
     clusterId: undefined,
     clusterName: undefined,
@@ -188,13 +194,60 @@ export class JournalFold {
     fence: 0,
   };
 
-  constructor(records: readonly JournalRecord[] = []) {
-    for (const record of records) this.add(record);
+  constructor(records: readonly StoredLine[] = []) {
+    const from = records.findLastIndex(({ kind }) => kind === "rollouts");
+    for (const [index, record] of records.entries()) {
+      if (index >= from) this.#moveRollouts(record);
+      this.#apply(record);
+    }
   }
 
-  add(record: JournalRecord): void {
+  add(record: StoredLine): void {
+    this.#moveRollouts(record);
+    this.#apply(record);
+  }
+
+  /** The state of the rollouts, if it has changed since it was stored. */
+  get unstoredRollouts(): Rollouts | undefined {
+    return this.#rollouts === this.#stored ? undefined : this.#rollouts;
+  }
+
+  #moveRollouts(record: StoredLine): void {
+    if (record.kind === "rollouts") this.#stored = record.value;
+    this.#rollouts = this.#rolloutsAfter(record);
+  }
+
+  #rolloutsAfter(record: StoredLine): Rollouts {
+    const [now, fence] = [this.#rollouts, this.#writer?.fence ?? 0];
+    switch (record.kind) {
+      case "rollouts":
+        return record.value;
+      case "command":
+        return commandBegins(now);
+      case "rollout":
+        return this.#writer ? enlisted(now, record, this.#writer) : now;
+      case "paused":
+        return paused(now, record, fence);
+      case "failure":
+        return machineFails(now, record.machine, fence);
+      case "intent":
+        return record.rollout ? stepBegins(now, record, record.rollout) : now;
+      case "outcome": {
+        const { operation, on = "", rollout: kind } = this.#open.get(record.seq) ?? {};
+        if (kind) return stepEnds(now, { on, kind, fence }, record);
+        return operation === "remove" && record.ok ? removed(now, on) : now;
+      }
+      default:
+        return now;
+    }
+  }
+
+  #apply(record: StoredLine): void {
     this.#header = { ...this.#header, ...headerIn(record, this.#header) };
     switch (record.kind) {
+      case "command":
+        this.#writer = record;
+        break;
       case "spec":
         for (const name of this.#formerNodes.keys()) if (!this.#isNamed(name)) this.#formerNodes.delete(name);
         break;
@@ -258,6 +311,7 @@ export class JournalFold {
       formerNodes: this.#formerNodes,
       images: this.#images,
       defaults: this.#defaults,
+      rollouts: this.#rollouts,
     };
   }
 

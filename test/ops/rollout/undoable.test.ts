@@ -1,6 +1,8 @@
 import { describe, expect, it } from "vitest";
 import { findUndoable } from "../../../src/ops/rollout/history.ts";
+import { withRolloutKinds } from "../../../src/state/journal/older-rollouts.ts";
 import type { JournalRecord } from "../../../src/state/journal/records.ts";
+import { JournalFold } from "../../../src/state/journal/state.ts";
 
 let seq = 0;
 let hour = 0;
@@ -81,7 +83,7 @@ describe("what can be undone", () => {
       all,
     ],
   ])("is %s", (_, runs, first, machines, unfinished) => {
-    const found = findUndoable(runs.flat());
+    const found = findUndoable(new JournalFold(withRolloutKinds(runs.flat())).state.rollouts);
     expect(found).toMatchObject({ startedAt: runs[first]?.[0]?.at, machines });
     expect([...(found?.unfinished.keys() ?? [])]).toEqual(unfinished);
   });

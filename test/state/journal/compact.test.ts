@@ -2,10 +2,10 @@ import { spawnSync } from "node:child_process";
 import { appendFile, readdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { describe, expect, it } from "vitest";
-import { journalViews } from "../../../src/api/open-cluster.ts";
 import { compact } from "../../../src/state/journal/compact.ts";
 import { journalFile } from "../../../src/state/journal/file.ts";
 import { openJournal } from "../../../src/state/journal/journal.ts";
+import { withRolloutKinds } from "../../../src/state/journal/older-rollouts.ts";
 import { journalVersion, toRecord } from "../../../src/state/journal/records.ts";
 import { JournalFold } from "../../../src/state/journal/state.ts";
 import { systemClock } from "../../../src/util/async/clock.ts";
@@ -67,18 +67,22 @@ function history(random, length) {
   };
   const head = [{ kind: "cluster", version: journalVersion, id: "abc", name: "shop" }];
   const commands = [head, ...Array.from({ length }, (_, index) => commandOf(index + 1))];
-  return commands.map((entries) =>
-    entries.map((entry) => {
-      ms += 700 + Math.floor(random() * 2000);
-      return toRecord(entry, ms);
-    }),
-  );
+  const fold = new JournalFold();
+  const written = (entry) => {
+    ms += 700 + Math.floor(random() * 2000);
+    const record = entry.value ? { ...entry, at: "" } : toRecord(entry, ms);
+    fold.add(record);
+    return record;
+  };
+  return commands.map((entries) => {
+    const records = withRolloutKinds(entries).map(written);
+    const value = fold.unstoredRollouts;
+    return value ? [...records, written({ kind: "rollouts", value })] : records;
+  });
 }
 
-function stateOf(records) {
-  const { state } = new JournalFold(records);
-  return { ...state, made: state.made.toSorted() };
-}
+const sorted = (state) => ({ ...state, made: state.made.toSorted() });
+const stateOf = (records) => sorted(new JournalFold(records).state);
 
 const highestSeq = (records) => Math.max(...records.map(({ seq = 0 }) => seq));
 const intents = (records) => new Set(records.flatMap(({ operation, on }) => (on ? [`${operation} ${on}`] : [])));
@@ -88,7 +92,7 @@ describe("compaction", () => {
     for (let round = 0; round < 80; round += 1) {
       const commands = history(seeded(seed + round), 130);
       const [before, after] = [commands.slice(0, 120).flat(), commands.slice(120).flat()];
-      const kept = compact(before, journalViews, round % 40);
+      const kept = compact(before, round % 40);
       const why = `seed ${seed + round}`;
       expect(kept.length, why).toBeLessThan(before.length);
       expect(highestSeq(kept), why).toBe(highestSeq(before));
@@ -96,14 +100,14 @@ describe("compaction", () => {
       expect(kept.slice(-commands[119].length), why).toEqual(commands[119]);
       for (const more of [[], after]) {
         expect(stateOf([...kept, ...more]), why).toEqual(stateOf([...before, ...more]));
-        expect(journalViews([...kept, ...more]), why).toEqual(journalViews([...before, ...more]));
       }
     }
   });
 });
 
 describe("a long journal in a file", () => {
-  const records = history(seeded(seed), 700).flat();
+  const records = JSON.parse(JSON.stringify(history(seeded(seed), 700).flat()));
+  const plain = records.filter(({ kind }) => kind !== "rollouts");
   const text = records.map((record) => `${JSON.stringify(record)}\n`).join("");
   const writer = (number, assertHeld = async () => {}) => ({
     command: "belt up",
@@ -116,7 +120,7 @@ describe("a long journal in a file", () => {
     const folder = await temporaryFolder();
     const file = path.join(folder.path, "journal");
     await writeFile(file, text);
-    const open = (lines = journalFile(file)) => openJournal(lines, systemClock, journalViews);
+    const open = (lines = journalFile(file)) => openJournal(lines, systemClock);
     return {
       file,
       open,
@@ -131,11 +135,11 @@ describe("a long journal in a file", () => {
     journal.writeAs(writer(701));
     expect(await readFile(all.file, "utf8")).toBe(text);
     await journal.intend("create", "node9");
-    expect(journal.records).toHaveLength(records.length + 2);
+    expect(journal.records).toHaveLength(plain.length + 2);
     const stored = (await all.open()).records;
     expect(stored.length).toBeLessThan(records.length / 2);
-    expect(stateOf(stored)).toEqual(stateOf(journal.records));
-    expect(stored.slice(-900)).toEqual(journal.records.slice(-900));
+    expect(sorted((await all.open()).state)).toEqual(sorted(journal.state));
+    expect(stored.slice(-800)).toEqual(journal.records.slice(-800));
   });
 
   it("stays short, in the file and in the memory of a process that runs on", async () => {
@@ -149,6 +153,28 @@ describe("a long journal in a file", () => {
       lengths.push(journal.records.length);
     }
     expect(Math.max(...lengths.slice(1))).toBeLessThan(5300);
+  });
+
+  it("of the last format keeps its rollouts, once their state is stored and their records are gone", async () => {
+    await using all = await setUp();
+    const older = records.flatMap(({ rollout, change, options, ...rest }) => (rest.kind === "rollouts" ? [] : rest));
+    await writeFile(
+      all.file,
+      [{ ...older[0], version: 6 }, ...older.slice(1)].map((one) => `${JSON.stringify(one)}\n`),
+    );
+    const journal = await all.open();
+    const { rollouts } = stateOf(records);
+    expect(rollouts.series).toBeDefined();
+    expect(journal.state.rollouts).toEqual(rollouts);
+    journal.writeAs(writer(701));
+    await journal.intend("create", "node9");
+    const stored = (await readFile(all.file, "utf8"))
+      .trim()
+      .split("\n")
+      .map((line) => JSON.parse(line));
+    expect(stored.length).toBeLessThan(older.length / 2);
+    expect(stored.findLast(({ kind }) => kind === "rollouts").value).toEqual(rollouts);
+    expect(stateOf(stored.filter(({ kind }) => kind !== "rollout")).rollouts).toEqual({ ...rollouts, steps: [] });
   });
 
   it("is still written if there is no room to compact it", async () => {
@@ -172,7 +198,7 @@ describe("a long journal in a file", () => {
     };
     stale.writeAs(writer(701, assertHeld));
     await expect(stale.intend("remove", "node1")).rejects.toThrow("lost the lock");
-    expect(stateOf((await all.open()).records)).toEqual(stateOf(next.records));
+    expect(sorted((await all.open()).state)).toEqual(sorted(next.state));
   });
 
   it("survives a kill while it is replaced, and the next command clears up", async () => {
@@ -184,10 +210,10 @@ describe("a long journal in a file", () => {
     expect(await all.files()).toHaveLength(2);
     await appendFile(all.file, '{"kind":"inte');
     const journal = await all.open();
-    expect(journal.records).toEqual(records);
+    expect(journal.records).toEqual(plain);
     journal.writeAs(writer(701));
     await journal.intend("create", "node9");
     expect(await all.files()).toEqual(["journal"]);
-    expect(stateOf((await all.open()).records)).toEqual(stateOf(journal.records));
+    expect(sorted((await all.open()).state)).toEqual(sorted(journal.state));
   });
 });

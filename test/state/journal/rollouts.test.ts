@@ -1,6 +1,11 @@
 import { describe, expect, it } from "vitest";
+import { withRolloutKinds } from "../../../src/state/journal/older-rollouts.ts";
 import type { JournalRecord } from "../../../src/state/journal/records.ts";
-import { lastRollout, rolloutState } from "../../../src/state/journal/rollouts.ts";
+import * as rollouts from "../../../src/state/journal/rollouts.ts";
+import { JournalFold } from "../../../src/state/journal/state.ts";
+
+const { rolloutState } = rollouts;
+const lastRollout = (records) => rollouts.lastRollout(new JournalFold(withRolloutKinds(records)).state.rollouts);
 
 const at = "2026-01-01T00:00:00.000Z";
 const later = "2026-01-02T00:00:00.000Z";

@@ -119,7 +119,8 @@ describe("a journal of an older version", () => {
     [3, true],
     [4, true],
     [5, true],
-    [6, false],
+    [6, true],
+    [7, false],
   ])("(%i) knows a machine that was only made as such, and nothing of what was given", (version, isOld) => {
     const { records, migrated } = readRecords("journal", lines(version, "on"));
     expect(migrated).toBe(isOld);

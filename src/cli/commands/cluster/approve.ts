@@ -56,7 +56,7 @@ export async function approveRestarts(
   if (report.verdict === "refused") refuseBlocked({ blockers: blockers.filter(({ code }) => code === "guard.quorum") });
   say(context, changesText(planned).trimEnd());
   const reasons = report.verdict === "refused" ? report.reasons : guardLines(report);
-  for (const line of [...reasons, ...upTimeLines(cluster.state.journal(), planned)]) say(context, line);
+  for (const line of [...reasons, ...upTimeLines(cluster.state, planned)]) say(context, line);
   const engines = count(names.length, "engine");
   const text = names.length === 1 ? `Restart the engine of ${names[0]}?` : `Restart ${engines} one after another?`;
   return await confirm(context, { text, what: `restarting ${engines}` });

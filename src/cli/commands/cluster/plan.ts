@@ -44,7 +44,7 @@ export const plan: CliCommand = {
     if (file !== undefined) await writePlanFile(context, file, cluster, plan);
     if (context.globals.json) printJson(context, planJson(cluster.name, plan));
     else {
-      const more = [...guardLines(plan.disturbs.guard), ...upTimeLines(cluster.state.journal(), plan.changes)];
+      const more = [...guardLines(plan.disturbs.guard), ...upTimeLines(cluster.state, plan.changes)];
       printText(context, [planText(plan, context.io.columns), ...more].join("\n"));
     }
     if (isUnknown(plan)) return exitCodes.unhealthy;

@@ -96,11 +96,10 @@ export const rolloutUndo: CliCommand = {
 
 /** The rollout to undo, with those of its machines that still exist. */
 async function toUndo(context: CliContext): Promise<Undoable> {
-  const { rolloutToUndo } = await import("../../../ops/rollout/history.ts");
   const { machinesIn } = await import("../../../core/observe/observed.ts");
   await using cluster = await openCluster(context);
-  const existing = machinesIn(await cluster.observe({ swarm: false }, context.signal));
-  const undone = rolloutToUndo(cluster.state.journal(), existing);
+  const observed = await cluster.observe({ swarm: false }, context.signal);
+  const [existing, undone] = [machinesIn(observed), await cluster.state.undoable(observed)];
   return { ...undone, machines: undone.machines.filter((name) => existing.has(name)) };
 }
 

@@ -132,9 +132,8 @@ export async function shownPlan(
     import("../../../core/plan/known-bad.ts"),
     import("../../../ops/rollout/packages.ts"),
   ]);
-  const command = target.what === "undo" ? "belt rollout undo" : `belt upgrade ${target.what}`;
-  const steps = { command, replaces: false, machines: plan.upgrades.length };
-  const time = stepTimeLines(cluster.state.journal(), [steps]);
+  const steps = { kind: target.what, replaces: false, machines: plan.upgrades.length };
+  const time = stepTimeLines(cluster.state, [steps]);
   const isFinal = target.what === "hosts" && plan.upgrades.length > 0;
   const warnings = (plan.warnings ?? []).map((warning) => `Warning: ${warning}`);
   const more = [
