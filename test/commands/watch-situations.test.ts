@@ -56,6 +56,19 @@ describe("a database whose node is away", () => {
     expect([cluster.placesOf("db"), Placement.Constraints]).toEqual([["node1"], database.constraints]);
   });
 
+  it("gets its drained successor back, if that is deleted too", async () => {
+    await using cluster = await openWatched(growing);
+    cluster.serve("db", 1, database);
+    await using _ = cluster.ann.watch();
+    for (const minutes of [2, 30]) {
+      await cluster.minutes(minutes);
+      cluster.destroy("node1");
+    }
+    await cluster.minutes(12);
+    expect(machineNews(cluster).filter((one) => one === "create node1")).toHaveLength(2);
+    expect(cluster.placesOf("db")).toEqual([""]);
+  });
+
   it("is named by a plan that adds a machine", async () => {
     await using cluster = await openWatched(growing);
     cluster.serve("db", 1, database);

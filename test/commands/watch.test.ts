@@ -304,6 +304,21 @@ describe("nothing is changed", () => {
     expect(cluster.alerts.at(-1)).toBe("ends: the cluster was removed, so the watcher ends");
   });
 
+  it("without a leader and with an empty list, but stays to watch", async () => {
+    await using cluster = await openWatched(groupsOf("mg[1:3]", "node1"));
+    await using _ = cluster.ann.watch();
+    await cluster.minutes(1);
+    cluster.faults.list = () => [];
+    for (const name of ["mg1", "mg2"]) cluster.set(name, { isEngineOff: true });
+    await cluster.minutes(20);
+    cluster.faults.list = (all) => all;
+    for (const name of ["mg1", "mg2"]) cluster.set(name, { isEngineOff: false });
+    expect([cluster.news(), cluster.alerts.join()]).toEqual([[], expect.not.stringContaining("was removed")]);
+    cluster.destroy("node1");
+    await cluster.minutes(15);
+    expect(cluster.news()).toContain("create node1");
+  });
+
   it("during a pause, or in a dry run", async () => {
     await using cluster = await openWatched(small);
     cluster.destroy("node1");

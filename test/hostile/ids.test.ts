@@ -5,7 +5,8 @@ import { describe, expect, it } from "vitest";
 import { clusterFolder, machineFolder } from "../../src/providers/local/layout.ts";
 import { Store } from "../../src/providers/local/store.ts";
 import { parseBundle } from "../../src/state/bundle.ts";
-import { journalVersion, readRecords } from "../../src/state/journal/records.ts";
+import { readRecords } from "../../src/state/journal/read-records.ts";
+import { journalVersion } from "../../src/state/journal/records.ts";
 import { isBeltError } from "../../src/util/errors.ts";
 import { temporaryFolder } from "../support/temporary.ts";
 

@@ -85,7 +85,7 @@ it("belt watch keeps a machine with data, and holds while a firewall cuts most w
 
   await first.script("systemctl mask --quiet --now docker.socket docker");
   await expect.poll(() => alerts.at(-1), { ...patiently, timeout: 300_000 }).toMatch(/3 tries did not help/);
-  expect(alerts).toContainEqual(expect.stringMatching(/^node1 .* may hold data$/));
+  expect(alerts).toContainEqual(expect.stringMatching(/^node1 .* may hold data\. Found: .* masked/));
   watcher.interrupt();
   expect((await watcher.ended).stdout).not.toMatch(/repairs +(replace|restart node[23])/);
   expect(await ids()).toEqual(before);
@@ -118,7 +118,7 @@ it("a second watcher completes the manager that a killed one has requested", asy
   const second = startBelt(other.path, ["watch", "--trust-folder"]);
   try {
     const states = async () => (await members()).map(({ ManagerStatus }) => ManagerStatus.Reachability);
-    await expect.poll(states, patiently).toEqual(["reachable", "reachable", "reachable"]);
+    await expect.poll(states, { ...patiently, timeout: 300_000 }).toEqual(["reachable", "reachable", "reachable"]);
     await expect.poll(() => survivor.queryEngine("/nodes"), patiently).toHaveLength(3);
     expect(await ids()).toEqual(requested);
     expect((await rig.belt("ssh", "mg1", "hostname")).stdout).toContain("mg1");

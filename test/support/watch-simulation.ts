@@ -131,7 +131,9 @@ export async function simulateWatching(
     },
     "the provider forgets a machine": () => {
       const name = worker();
-      const isWell = () => machines()[name]?.machine.state.kind === "running" && !machines()[name].isEngineOff;
+      // Nothing tells a forgotten machine from a deleted one once its node is down too.
+      const isWell = (one = machines()[name]) =>
+        one?.machine.state.kind === "running" && !one.isEngineOff && one.local?.nodeId;
       cluster.faults.list = (all) => all.filter((one) => one.name !== name || !isWell());
     },
     "a watcher is cut off in its next repair": () => {
@@ -193,13 +195,13 @@ export async function simulateWatching(
     await cluster.minutes(15);
     await operate((one) => one.watch.resume(signal));
     const isHeld = cluster.nodes().filter(({ status }) => status === "down").length > 1;
-    for (const { hostname, labels, availability, role, status } of cluster.nodes()) {
+    for (const { hostname, labels, status } of cluster.nodes())
       if ("belt.stopped" in labels || (isHeld && status === "down"))
         await operate((one) => one.machines.power([hostname], { action: "start" }, signal));
+    await cluster.minutes(20);
+    for (const { hostname, availability, role } of cluster.nodes())
       if (role === "worker" && availability !== "active" && floor.includes(hostname))
         await operate((one) => one.nodes.change([hostname], { change: { kind: "activate" } }, signal));
-    }
-    await cluster.minutes(20);
     if (isDeployed) await deploy(0);
     isDeployed = false;
     if (needsUp) await cleo.up({ allowRemove: true });
@@ -232,10 +234,8 @@ export async function simulateWatching(
       for (const entry of news) done.add(entry.replace(/\d+$/, ""));
       const told = [`seed ${seed}, period ${period}`, ...story, ...news, ...ann.reports, ...bob.reports].join("\n");
       const nodes = cluster.nodes().map(({ hostname, status, availability }) => [hostname, status, availability]);
-      expect(
-        { harm, machines: Object.keys(machines()).sort(), nodes: nodes.sort(), isLed: isLed(swarm()) },
-        told,
-      ).toEqual({
+      const whole = { harm, machines: Object.keys(machines()).sort(), nodes: nodes.sort(), isLed: isLed(swarm()) };
+      expect(whole, `${JSON.stringify(whole)}\n${told}`).toEqual({
         harm: [],
         machines: floor.toSorted(),
         nodes: floor.toSorted().map((name) => [name, "ready", managers.includes(name) ? "drain" : "active"]),

@@ -24,7 +24,9 @@ export const watch = z.strictObject({
   replaceAfter: delay
     .default("10m")
     .describe("How long after that restart a node that is still down is replaced, in groups with heal: replace."),
-  growAfter: delay.default("30s").describe("How long tasks wait for a node before extra machines are added."),
+  growAfter: delay
+    .default("30s")
+    .describe("How long tasks wait for a node before extra machines are added; ten seconds or more."),
   shrinkAfter: delay
     .default("10m")
     .describe("How long an extra machine is less than half reserved, and the newest one exists, before it is removed."),

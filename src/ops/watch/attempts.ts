@@ -20,6 +20,10 @@ type Change = Partial<SharedRecord> & { readonly news: readonly News[] };
 /** How long a machine may take to be ready, another watcher to conclude its attempt, and until a container is tried again; in milliseconds. */
 const patienceMs = { ready: 90_000, other: 30_000, probe: 300_000 };
 
+function isCreation(action: Attempt["action"]): boolean {
+  return action === "create" || action === "add";
+}
+
 /** Counts a try, and opens an attempt on each of the repair's machines. Pure but for their ids. */
 export function begun(
   { attempts, tries }: SharedRecord,
@@ -29,7 +33,7 @@ export function begun(
   const { action, reason, desired } = repair;
   const counted = (name: string) => {
     const own = tries[name] ?? { restarts: 0, creates: 0 };
-    if (action === "create" || action === "add") return { ...own, creates: own.creates + 1 };
+    if (isCreation(action)) return { ...own, creates: own.creates + 1 };
     // A replacement that is refused needs another restart first, so it is not tried without end.
     return action === "replace" ? { ...own, restarted: undefined } : { ...own, restarts: own.restarts + 1 };
   };
@@ -38,7 +42,9 @@ export function begun(
     return { id: randomHex(4), action, by, reason, failures };
   };
   const each = <T>(of: (name: string) => T) => Object.fromEntries(namesOf(repair).map((name) => [name, of(name)]));
-  const condition = withFindings(`${reason}; ${verbs[action].now}`, faults);
+  // While the watcher acts, nobody else is asked to.
+  const findings = faults.map(({ fix: _, ...finding }) => finding);
+  const condition = withFindings(`${reason}; ${verbs[action].now}`, findings);
   const isScaling = action === "add" || action === "remove";
   return {
     attempts: { ...attempts, ...each(opened) },
@@ -107,10 +113,13 @@ export async function conclusionsOf(
     const subject = watched.find(({ desired }) => desired.name === name);
     const takesAway = action === "remove" || action === "replace";
     const waitMs = by === watcherId ? 0 : patienceMs.other;
-    const isOverdue = failure === undefined && timers.ageMs(`attempt ${id}`) >= patienceMs.ready + waitMs;
+    const openMs = failure === undefined ? timers.ageMs(`attempt ${id}`) : -1;
+    const isOverdue = openMs >= patienceMs.ready + waitMs;
     if (!subject) return { name, attempt, proof: action === "remove" ? "" : undefined };
     if (takesAway && !subject.machine) return { name, attempt, proof: "" };
-    if (action === "remove") return isOverdue ? { name, attempt, failure: "it was interrupted" } : undefined;
+    // Removing and joining are done under the lock, which is free by now: the other watcher has not finished.
+    const isCut = action === "remove" || (by !== watcherId && subject.state === "unjoined" && isCreation(action));
+    if (isCut) return openMs >= patienceMs.other ? { name, attempt, failure: "it was interrupted" } : undefined;
     if (!subject.machine || !isUp(subject)) {
       if (subject.state === "held") return { name, attempt };
       return isOverdue ? { name, attempt, failure: withFindings("its node is not ready", faultsOf(name)) } : undefined;

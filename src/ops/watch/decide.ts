@@ -137,7 +137,9 @@ function watchedIn({ spec, observed, record }: Situation): readonly Watched[] {
       const { machine, node: own } = views.get(desired.name) ?? {};
       const node = own ?? left.get(desired.name);
       const state = (): Watched["state"] => {
-        const isDrained = node && node.availability !== desired.availability && !(lostLabel in node.labels);
+        // The watcher itself drains a lost node, and its successor until the data is back.
+        const isOwn = node && (lostLabel in node.labels || (record.lostData.includes(desired.name) && isDead(node)));
+        const isDrained = node && node.availability !== desired.availability && !isOwn;
         if (node && (isDrained || stoppedLabel in node.labels)) return "held";
         // The swarm must confirm what the provider says.
         if (!machine) return !node || isDead(node) ? "gone" : "unclear";

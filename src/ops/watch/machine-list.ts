@@ -35,9 +35,9 @@ export class MachineList {
     [this.error, this.#failures] = ["", 0];
   }
 
-  /** No manager answers. If the provider knows no machine either, their addresses may be somebody else's by now. */
-  async doubt(context: Listing): Promise<void> {
-    if (this.empties > 0) await this.#replace(context, new Map());
+  /** For machines that are neither listed nor answer: their addresses may be somebody else's by now. */
+  async forget(context: Listing): Promise<void> {
+    await this.#replace(context, new Map());
   }
 
   /** Makes the next `refresh` ask. */

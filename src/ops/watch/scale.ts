@@ -110,17 +110,12 @@ export function decideScaling(
   };
   const judged = idle.flatMap((one) => (one.node ? [{ one, node: one.node, blocker: blockerOf(one.node) }] : []));
   const going = judged.findLast(({ node, blocker }) => !blocker && situation.isEmpty(node))?.one;
-  const kept = judged.flatMap(
-    ({
-      one: {
-        desired: { name },
-      },
-      blocker,
-    }) =>
-      blocker
-        ? [[`extra ${name}`, `the extra ${name} is not removed, because ${blocker}: belt rm ${name}`] as const]
-        : [],
-  );
+  const kept = judged.flatMap(({ one, node, blocker }) => {
+    const { name } = one.desired;
+    // Only a person knows whether what is on it can go. One that tasks need had better stay.
+    const way = isSeenWithData(node) || plainContainersOn(node) ? `: belt rm ${name}` : "";
+    return blocker ? [[`extra ${name}`, `the extra ${name} is not removed, because ${blocker}${way}`] as const] : [];
+  });
   const repair =
     growth.repair ?? (going && ({ ...going, action: "remove", reason: "its tasks fit on the other nodes" } as const));
   return {
@@ -217,7 +212,7 @@ function grow(situation: Situation, { watched, waiting, workload, bins }: Demand
     }
   }
   const [desired, ...more] = added;
-  const reason = `${waiting.length} tasks wait for a node`;
+  const reason = `${waiting.length === 1 ? "1 task waits" : `${waiting.length} tasks wait`} for a node`;
   const repair =
     desired && ({ desired, more, machine: undefined, node: undefined, state: "gone", action: "add", reason } as const);
   // What this growth leaves waiting is judged after it.

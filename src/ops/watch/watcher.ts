@@ -295,10 +295,11 @@ export class Watcher implements AsyncDisposable {
   async #whyBlind({ why, trouble }: Extract<SwarmAnswer, { kind: "none" }>, signal: AbortSignal): Promise<string> {
     const [context, list] = [this.#context, this.#list];
     await list.refresh(context, 2 * everyMs.doubt, signal); // the managers may have other addresses by now
-    await list.doubt(context);
-    if (list.empties > 0) {
+    // A manager that answers, even without a leader, proves an empty list wrong.
+    if (list.empties > 0 && trouble.kind === "silent") {
+      await list.forget(context);
       await this.#own.journal.reload();
-      // A machine of the cluster that still runs this proves the provider's list wrong.
+      // So does a machine of the cluster that still runs this.
       const isConfirmed = list.empties >= mostEmpties && this.#options.runsOn === undefined;
       this.#isClusterGone = isConfirmed || this.#own.journal.state.clusterId === undefined;
     }

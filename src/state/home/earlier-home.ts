@@ -3,7 +3,7 @@ import { clusterFolder as localFolder, rootFolder } from "../../providers/local/
 import { isBeltError } from "../../util/errors.ts";
 import { createdAtNs } from "../../util/fs/file-contents.ts";
 import { journalFile } from "../journal/file.ts";
-import { readRecords } from "../journal/records.ts";
+import { readRecords } from "../journal/read-records.ts";
 import { clusterFolder, clusterNames, type Home } from "./home.ts";
 
 type Env = Readonly<Record<string, string | undefined>>;

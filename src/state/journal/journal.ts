@@ -3,14 +3,8 @@ import { Gathering } from "../../util/async/concurrency.ts";
 import { BeltError } from "../../util/errors.ts";
 import type { JournalLines } from "../store.ts";
 import { compact, recentRecords } from "./compact.ts";
-import {
-  type JournalEntry,
-  type JournalRecord,
-  type Operation,
-  readRecords,
-  type StoredLine,
-  toRecord,
-} from "./records.ts";
+import { readRecords } from "./read-records.ts";
+import { type JournalEntry, type JournalRecord, type Operation, type StoredLine, toRecord } from "./records.ts";
 import { type ChangeKind, noRollouts, type Rollouts } from "./rollout-value.ts";
 import { JournalFold, type JournalState, machineIn, type OpenIntent } from "./state.ts";
 

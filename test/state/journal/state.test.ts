@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { type JournalRecord, type Operation, readRecords } from "../../../src/state/journal/records.ts";
+import { readRecords } from "../../../src/state/journal/read-records.ts";
+import type { JournalRecord, Operation } from "../../../src/state/journal/records.ts";
 import { JournalFold, type JournalState } from "../../../src/state/journal/state.ts";
 
 const at = "2026-01-01T00:00:00.000Z";
