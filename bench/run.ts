@@ -4,6 +4,7 @@ import { benchExec } from "./exec.ts";
 import { benchFanOut } from "./fan-out.ts";
 import { benchHelp } from "./help.ts";
 import { benchHosts } from "./hosts.ts";
+import { benchLaptop } from "./laptop.ts";
 import { benchLost } from "./lost.ts";
 import { benchPush } from "./push.ts";
 import { benchScale } from "./scale.ts";
@@ -17,6 +18,7 @@ const benchmarks: Readonly<Record<string, () => AsyncIterable<Report>>> = {
   commands: benchCommands,
   deploy: benchDeploy,
   up: benchUp,
+  laptop: benchLaptop,
   hosts: benchHosts,
   lost: benchLost,
   fanout: benchFanOut,

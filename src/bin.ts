@@ -42,11 +42,19 @@ let hasOtherOptions = false;
 /** V8 lets garbage grow to several times what is in use, which is a gigabyte with thousands of machines. Small commands stay as they are. */
 function limitGarbage(): void {
   const timer = setInterval(() => {
-    if (process.memoryUsage.rss() < 160 * 1024 * 1024) return;
+    if (residentBytes() < 160 * 1024 * 1024) return;
     clearInterval(timer);
     hasOtherOptions = true;
     process.getBuiltinModule("node:v8").setFlagsFromString("--heap-growing-percent=25 --semi-space-growth-factor=1");
   }, 250).unref();
+}
+
+function residentBytes(): number {
+  try {
+    return process.memoryUsage.rss();
+  } catch {
+    return 0; // Linux without /proc
+  }
 }
 
 /**

@@ -76,6 +76,7 @@ export type { Pace } from "./providers/pace.ts";
 export type {
   ConsoleLog,
   CreateOutcome,
+  Endpoint,
   ImageStore,
   KeyPair,
   Machine,
@@ -90,6 +91,7 @@ export type {
   ProviderContext,
   ProviderPlugin,
   ProviderSpec,
+  PublishedPort,
   RemoveOutcome,
   ResizeControl,
   SharedResources,

@@ -36,7 +36,8 @@ it.each(typedPages)("%s: a test on real machines types each command as it stands
 
 it("test/long/docs.test.ts runs every other guide that has shell blocks", () => {
   const run = [...textOf("test/long/docs.test.ts").matchAll(/file: "([^"]+)"/g)].map(([, page]) => page);
-  const withBlocks = guides.filter((page) => !typedPages.includes(page) && blocksOf(textOf(page)).length > 0);
+  const elsewhere = [...typedPages, "docs/providers/docker.md"]; // test/long/laptop.test.ts runs that one
+  const withBlocks = guides.filter((page) => !elsewhere.includes(page) && blocksOf(textOf(page)).length > 0);
   expect(run.toSorted()).toEqual(withBlocks.toSorted());
 });
 

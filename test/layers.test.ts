@@ -12,7 +12,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   pki: ["util"],
   ssh: ["util"],
   swarm: ["ssh", "pki", "util"],
-  providers: ["ssh", "pki", "util"],
+  providers: ["swarm", "ssh", "pki", "util"],
   conformance: ["providers", "ssh", "util"],
   config: base,
   state: ["config", ...base],
@@ -219,7 +219,7 @@ test.each([
 test.each([
   ["ssh/a.ts", 'import { x } from "../pki/b.ts";'],
   ["ssh/a.ts", 'import type { X } from "../api/types.ts";'],
-  ["providers/local/a.ts", 'export { x } from "../../swarm/b.ts";'],
+  ["providers/local/a.ts", `export { x } from "../../core/b.ts";`],
   ["swarm/a.ts", 'type X = import("../providers/provider.ts").Machine;'],
   ["util/a.ts", 'const x = await import("../cli/b.ts");'],
   ["cli/a.ts", 'import "../bin.ts";'],

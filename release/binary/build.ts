@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { promisify } from "node:util";
 import { rolldown } from "rolldown";
+import { create } from "tar";
 import { bundle } from "../bundle.ts";
 import { insideOf } from "../inside.ts";
 import { writeSums } from "../sums.ts";
@@ -34,8 +35,11 @@ async function build(platform: string): Promise<void> {
     const blob = await writeBlob(program, stage);
     const file = path.join(out, `belt-${platform}`);
     await rm(file, { force: true }); // it may be running
-    await writeFile(file, withoutSymbols(await readFile(path.join(node, "bin/node"))), { mode: 0o755 });
-    await execute("postject", [file, "NODE_SEA_BLOB", blob, "--sentinel-fuse", fuse]);
+    const [isMac, plain] = [platform.startsWith("darwin"), await readFile(path.join(node, "bin/node"))];
+    await writeFile(file, isMac ? plain : withoutSymbols(plain), { mode: 0o755 });
+    const segment = isMac ? ["--macho-segment-name", "NODE_SEA"] : [];
+    await execute("postject", [file, "NODE_SEA_BLOB", blob, "--sentinel-fuse", fuse, ...segment]);
+    if (isMac && process.platform === "darwin") await execute("codesign", ["--force", "--sign", "-", file]);
     await writeFile(`${file}.cdx.json`, papers.get("sbom.cdx.json") ?? "");
     await writeArchive(file, papers, path.join(stage, "archive"));
   } finally {
@@ -51,7 +55,7 @@ async function writeArchive(file: string, papers: ReadonlyMap<string, string>, s
   await copyFile(file, path.join(folder, "belt"));
   await copyFile(path.join(root, "LICENSE"), path.join(folder, "LICENSE"));
   for (const [paper, text] of papers) await writeFile(path.join(folder, paper), text);
-  await execute("tar", ["--owner=0", "--group=0", "-czf", `${file}.tar.gz`, "-C", stage, name]);
+  await create({ file: `${file}.tar.gz`, cwd: stage, gzip: true, portable: true }, [name]);
 }
 
 async function writeProgram(folder: string, files: ReadonlyMap<string, string>): Promise<void> {

@@ -10,12 +10,12 @@ const execute = promisify(execFile);
  * `package.json`.
  */
 export async function fetchNode(platform: string, folder: string, version = process.versions.node): Promise<void> {
-  const name = `node-${platform}@${version}`;
+  const name = `node-${platform === "darwin-arm64" ? "bin-" : ""}${platform}@${version}`;
   await mkdir(folder);
   try {
     await execute("npm", ["pack", "--silent", "--prefer-offline", "--pack-destination", folder, name]);
   } catch (cause) {
-    throw new Error(`cannot fetch ${name}: npm has it for linux-x64 and linux-arm64`, { cause });
+    throw new Error(`cannot fetch ${name}: npm has it for linux and darwin, on x64 and arm64`, { cause });
   }
   const [archive = ""] = await readdir(folder);
   const wanted = ["bin/node", "LICENSE", "package.json"].map((file) => `package/${file}`);

@@ -93,6 +93,8 @@ hetzner.ipRange: 10.20.0.0/16
 hetzner.firewalls: [office]
 hetzner.labels: { team: web }
 hetzner.userData: "#cloud-config"
+docker.baseImage: mirror.example.com/library/debian:trixie-slim
+docker.subnet: 10.80.0.0/24
 local.subnet: 10.80.0.0/24
 watch.machines: { mg1: 10.0.0.2 }
 watch.prune: 20%

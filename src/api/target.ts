@@ -22,9 +22,6 @@ export interface ResolvedTarget {
   readonly why: string | undefined;
 }
 
-/** The template for a first command without arguments. */
-const firstTemplate = "quickstart";
-
 /** Refuses a command whose argument names another cluster than `--cluster`. @throws BeltError `usage.invalid` */
 export function refuseTwoClusters(argument: string, cluster: string | undefined): void {
   if (cluster === undefined || cluster === argument) return;
@@ -44,6 +41,8 @@ export interface Around {
   currentCluster(): Promise<string | undefined>;
   /** The names of the templates. */
   templates(): Promise<readonly string[]>;
+  /** The one for a first command without arguments. */
+  firstTemplate(): Promise<string>;
   exists(file: string): Promise<boolean>;
 }
 
@@ -82,7 +81,7 @@ export async function resolveTargetAround(
     throw new BeltError("usage.no-cluster", `there are several clusters: ${clusters.join(", ")}`, {
       hint: `Choose one: belt use ${clusters[0]}, or name it with --cluster`,
     });
-  if (canBegin) return { target: { kind: "template", name: firstTemplate }, why: undefined };
+  if (canBegin) return { target: { kind: "template", name: await around.firstTemplate() }, why: undefined };
   throw new BeltError("usage.no-cluster", `there is no cluster in ${home} yet`, {
     hint: "Create one: belt up, or belt cluster new --driver local NAME",
   });

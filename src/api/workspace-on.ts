@@ -3,6 +3,7 @@ import type { Emit } from "../state/events.ts";
 import type { TrustFolder } from "../state/home/foreign.ts";
 import type { Home } from "../state/home/home.ts";
 import type { Trust } from "../state/offered-provider.ts";
+import { once } from "../util/async/concurrency.ts";
 import type { ClusterOpener, Description, Workspace } from "./workspace.ts";
 
 /** The parts with outside effects. */
@@ -46,6 +47,8 @@ export function workspaceOn(
   const templates = () => import("../config/templates.ts");
   const openDescribed = async (description: Description, emit?: Emit) =>
     (await opening()).openTarget(await home(), description, await deps(emit));
+  const firstTemplate = async () =>
+    (await import("./first-template.ts")).firstTemplate({ ...surroundings, ...(await parts()) });
   const described = async (description: Description) => {
     await using cluster = await openDescribed(description);
     return { spec: cluster.spec, source: cluster.source };
@@ -87,6 +90,7 @@ export function workspaceOn(
     swarmFile: async (manager, options, signal) => (await hosts()).swarmFile(manager, options, await deps(), signal),
     templates: async () =>
       (await templates()).listTemplates().map(({ name, description }) => ({ name, summary: description })),
+    firstTemplate,
     templateText: async (name) => (await templates()).readTemplate(name).text,
     stackTemplates: async () =>
       (await templates()).listTemplates("stack").map(({ name, description }) => ({ name, summary: description })),
@@ -106,8 +110,15 @@ export function workspaceOn(
     checkHost: async () => {
       const { checkHost } = await import("../ops/doctor/check-host.ts");
       const { thisHost } = await import("../util/process/this-host.ts");
-      const inUse = async () => (await clusters()).providersHere(await home(), await deps());
-      return await checkHost({ host: thisHost(), env, home, providers: inUse });
+      const inUse = once(async () => {
+        const names = await (await clusters()).providersHere(await home(), await deps());
+        return names.size === 0 && (await firstTemplate()) === "laptop" ? new Set(["docker"]) : names;
+      });
+      const problemsOf = async (provider: string) => {
+        await using images = await (await import("../core/machines/images.ts")).openImages(provider, await deps());
+        return await images.check(new AbortController().signal);
+      };
+      return await checkHost({ host: thisHost(), env, home, providers: inUse, problemsOf });
     },
   };
 }

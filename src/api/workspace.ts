@@ -54,6 +54,8 @@ export interface Workspace {
     signal: AbortSignal,
   ): Promise<string>;
   templates(): Promise<readonly Template[]>;
+  /** The template for a first command without a file: the one whose provider works on this host. */
+  firstTemplate(): Promise<string>;
   /** @throws BeltError `usage.invalid` for an unknown template. */
   templateText(name: string): Promise<string>;
   /** The built-in stack files. */

@@ -1,12 +1,13 @@
 import type { ClusterSpec } from "../config/types.ts";
 import type { Machine } from "../providers/provider.ts";
 
-type Addressed = Pick<Machine, "publicAddress" | "privateAddress">;
+type Addressed = Pick<Machine, "publicAddress" | "privateAddress" | "engineEndpoint">;
 
 /** The address at which this host reaches a machine: the public one if there is one, unless the file says `ssh.reach: private`. */
 export function addressFromHere({ reach }: Pick<ClusterSpec["ssh"], "reach">, machine: Addressed): string | undefined {
   const { publicAddress, privateAddress } = machine;
-  return reach === "private" ? (privateAddress ?? publicAddress) : (publicAddress ?? privateAddress);
+  const isPrivate = reach === "private" && !machine.engineEndpoint;
+  return isPrivate ? (privateAddress ?? publicAddress) : (publicAddress ?? privateAddress);
 }
 
 /** The jump hosts on the way to a machine, which lead to private addresses only. */

@@ -40,11 +40,12 @@ export function checkedPlugin(exported: unknown, { from, name }: PluginOrigin): 
     throw broken(from, result.error.issues.map(({ path, message }) => `${path.join(".")} ${message}`).join("; "));
   const plugin = result.data;
   if (name !== undefined && plugin.name !== name) throw broken(from, `its name is ${plugin.name}, expected ${name}`);
-  const { policy, zones, mtu, ...rest } = plugin;
+  const { policy, zones, mtu, publishes, ...rest } = plugin;
   return {
     ...rest,
     ...(policy === undefined ? {} : { policy }),
     ...(zones === undefined ? {} : { zones }),
+    ...(publishes === undefined ? {} : { publishes }),
     ...(mtu === undefined ? {} : { mtu }),
     options: usableSchema(plugin.options, from),
     describe: (options) => plugin.describe.call(exported, options),
@@ -81,6 +82,7 @@ const shape = z.object({
   hostKeys: choice(["each", "call", "own"]),
   firewall: choice(["provider", "host", "none"]),
   zones: z.literal(true, { error: "must be true or omitted" }).optional(),
+  publishes: z.literal(true, { error: "must be true or omitted" }).optional(),
   mtu: bounded(576, 1500).optional(),
   policy: text("a string").optional(),
   options: z.custom<OptionsSchema>((value) => typeof value === "object" && value !== null, {

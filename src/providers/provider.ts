@@ -17,6 +17,19 @@ export type MachineState =
   | { readonly kind: "removing" }
   | { readonly kind: "failed"; readonly reason: string; readonly waitedMs?: number; readonly error?: unknown };
 
+/** An address and a port, as belt's own host reaches them. */
+export interface Endpoint {
+  readonly address: string;
+  readonly port: number;
+}
+
+/** A port of `firewall.publish`, and where it answers. */
+export interface PublishedPort {
+  readonly port: number;
+  readonly protocol: "tcp" | "udp";
+  readonly at: Endpoint;
+}
+
 /** A host that a provider created or was given. */
 export interface Machine {
   /** The provider's own id, never reused. */
@@ -32,6 +45,11 @@ export interface Machine {
   /** The user that SSH logs in as, and its port. */
   readonly user: string;
   readonly port: number;
+  /**
+   * Where its engine's port 2376 is forwarded to, if its own addresses cannot be reached. SSH then always goes to
+   * {@link publicAddress} and {@link port}.
+   */
+  readonly engineEndpoint?: Endpoint | undefined;
   readonly size: string;
   readonly region: string;
   /** The zone of the region that it is in, if its provider has zones. */
@@ -230,6 +248,8 @@ export interface Provider extends AsyncDisposable {
   remember?(machine: Machine): Promise<void>;
   /** A machine that is already gone counts as removed. */
   remove(machines: readonly Machine[], signal: AbortSignal): Promise<readonly RemoveOutcome[]>;
+  /** Where the cluster's published ports answer, for a plugin that {@link ProviderPlugin.publishes} them. */
+  published?(clusterId: string, signal: AbortSignal): Promise<readonly PublishedPort[]>;
   readonly shared?: SharedResources;
   readonly power?: PowerControl;
   readonly resize?: ResizeControl;
@@ -254,6 +274,8 @@ export interface ProviderPlugin {
   readonly hostKeys: "each" | "call" | "own";
   /** Who enforces the file's `firewall`: the provider (the file must then have one), beltkit on each host, or nobody has to. */
   readonly firewall: "provider" | "host" | "none";
+  /** Whether it forwards the ports of `firewall.publish` to its machines, although it has no firewall. */
+  readonly publishes?: true;
   /** Whether each machine can be given a zone: its options then have `zones`, the preferred one first. */
   readonly zones?: true;
   /** The largest packet in bytes that the machines' private network carries, if that is less than 1500. */

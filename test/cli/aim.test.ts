@@ -185,6 +185,7 @@ async function aimed({ files = [], home, env = {}, clusters = [], inUse }: Situa
     clusterNames: async () => clusters,
     currentCluster: async () => inUse,
     templates: async () => ["ha", "quickstart"],
+    firstTemplate: async () => "quickstart",
   };
   try {
     return textOf((await resolveTargetAround({ argument: word }, around, true)).target);

@@ -165,6 +165,7 @@ export function fakeLibrary(change: Partial<Library> = {}): Library {
       { name: "ha", summary: "Three managers and five workers." },
       { name: "quickstart", summary: "One manager and two workers." },
     ],
+    firstTemplate: async () => "quickstart",
     templateText: unscripted("templateText"),
     stackTemplates: unscripted("stackTemplates"),
     stackTemplateText: unscripted("stackTemplateText"),

@@ -20,7 +20,7 @@ async function specOf(text: string): Promise<ClusterSpec> {
 
 test("there are templates", () => {
   expect(templates.map(({ name }) => name)).toEqual([
-    ...["aws-ha", "azure-ha", "do-small", "ha", "hetzner-ha", "quickstart", "swarm2k", "swarm3k"],
+    ...["aws-ha", "azure-ha", "do-small", "ha", "hetzner-ha", "laptop", "quickstart", "swarm2k", "swarm3k"],
   ]);
 });
 
@@ -120,7 +120,10 @@ test.each(["aws-ha", "azure-ha", "do-small", "hetzner-ha", "swarm2k", "swarm3k"]
 
 test.each([
   ["quikstart", "did you mean quickstart?"],
-  ["../package", "existing templates: aws-ha, azure-ha, do-small, ha, hetzner-ha, quickstart, swarm2k, swarm3k"],
+  [
+    "../package",
+    "existing templates: aws-ha, azure-ha, do-small, ha, hetzner-ha, laptop, quickstart, swarm2k, swarm3k",
+  ],
 ])("there is no template %s", (name, hint) => {
   expect(() => readTemplate(name)).toThrow(expect.objectContaining({ code: "usage.invalid", hint }));
 });

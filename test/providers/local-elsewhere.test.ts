@@ -17,10 +17,10 @@ describe("where machines cannot be made", () => {
     expect(await refuseElsewhere(context({}))).toBeUndefined();
   });
 
-  it("another user on Linux is sent to sudo", async () => {
+  it("another user on Linux is told all ways to a swarm", async () => {
     expect(await refuseElsewhere(context({ uid: 1000 }))).toEqual({
       message: "the local provider needs root to create machines",
-      hint: "Run: sudo belt up",
+      hint: "Create a swarm with Docker running: belt up laptop; or as root: sudo belt up; or on hosts that you have: belt adopt HOST; or in a cloud: belt template ls",
     });
   });
 
@@ -30,7 +30,7 @@ describe("where machines cannot be made", () => {
     expect(problem?.message).toContain(
       "credentials for DigitalOcean, AWS are set, but the local provider does not use them",
     );
-    expect(problem?.hint).toBe("Run: sudo belt up");
+    expect(problem?.hint).toContain("as root: sudo belt up");
   });
 
   it("another system is sent to a host that the SSH configuration names", async () => {
@@ -47,7 +47,7 @@ describe("where machines cannot be made", () => {
     const problem = await refuseElsewhere(context({ platform: "win32", env: { HOME: home.path } }));
     expect(problem).toMatchObject({
       message: expect.stringContaining("Windows"),
-      hint: "On a Linux machine, run: sudo belt up",
+      hint: expect.stringContaining("as root on Linux: sudo belt up"),
     });
   });
 });

@@ -23,9 +23,7 @@ describe("what cannot be made", () => {
 
   it("is a size that is none, named once however many machines want it", () => {
     const problems = requestProblems(spec("s-1vcpu-1gb", 3));
-    expect(problems.map(({ message }) => message)).toEqual([
-      '"s-1vcpu-1gb" is not a valid size for the local provider',
-    ]);
+    expect(problems.map(({ message }) => message)).toEqual(['"s-1vcpu-1gb" is not a valid size']);
   });
 
   it("is more machines than the network holds", () => {

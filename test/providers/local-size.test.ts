@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { parseSize } from "../../src/providers/local/machines/size.ts";
+import { parseSize } from "../../src/providers/size.ts";
 
 const mebibyte = 1024 * 1024;
 

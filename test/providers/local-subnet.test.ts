@@ -10,7 +10,7 @@ import {
   parseSubnet,
   type Subnet,
   subnetOf,
-} from "../../src/providers/local/host/subnet.ts";
+} from "../../src/providers/subnet.ts";
 
 const net = (text: string): Subnet => {
   const subnet = parseSubnet(text);

@@ -45,23 +45,25 @@ export async function tlsEndpoint(
   const { folder, replaced } = await cluster.access.clientCertificates();
   if (replaced !== undefined) say(context, `The client certificate ${replaced} and was replaced.`);
   const certificates = path.resolve(context.io.cwd, folder);
-  return { name: open.name, host: `tcp://${hostAndPort(open.address, engineTlsPort)}`, certificates };
+  return { name: open.name, host: `tcp://${hostAndPort(open.address, open.port)}`, certificates };
 }
 
 /** An address at which a machine's engine may answer. */
 interface Endpoint {
   readonly name: string;
   readonly address: string;
+  readonly port: number;
 }
 
 /** The best first: engines that are open to operators are reached from outside, all others only from the machines' network. */
 function endpointsOf({ spec }: Cluster, { name, machine }: MachineView): readonly Endpoint[] {
-  const { privateAddress, publicAddress } = machine ?? {};
+  const { privateAddress, publicAddress, engineEndpoint } = machine ?? {};
+  if (engineEndpoint) return [{ name, ...engineEndpoint }];
   const addresses =
     spec.engine.api === "operators" && spec.ssh.reach !== "private"
       ? [publicAddress, privateAddress]
       : [privateAddress ?? publicAddress];
-  return addresses.flatMap((address) => (address === undefined ? [] : [{ name, address }]));
+  return addresses.flatMap((address) => (address === undefined ? [] : [{ name, address, port: engineTlsPort }]));
 }
 
 async function otherManagers(cluster: Cluster, name: string, signal: AbortSignal): Promise<readonly MachineView[]> {
@@ -71,20 +73,20 @@ async function otherManagers(cluster: Cluster, name: string, signal: AbortSignal
 
 /** All are tried at once, so that a silent one costs no more than its own deadline. */
 async function firstOpen({ io, signal }: CliContext, endpoints: readonly Endpoint[]): Promise<Endpoint | undefined> {
-  const tried = endpoints.map(({ address }) => io.host.answersAt(address, engineTlsPort, signal));
+  const tried = endpoints.map(({ address, port }) => io.host.answersAt(address, port, signal));
   for (const [index, endpoint] of endpoints.entries()) if (await tried[index]) return endpoint;
   signal.throwIfAborted();
   return undefined;
 }
 
-function noRoute({ spec }: Cluster, { name, address }: Endpoint): BeltError {
+function noRoute({ spec }: Cluster, { name, address, port }: Endpoint): BeltError {
   const wayOut =
     spec.engine.api === "operators"
       ? "check that firewall.operators has this host's address"
       : "set engine.api: operators, with this host's address in firewall.operators, and run belt up";
   return new BeltError(
     "engine.unreachable",
-    `the engine of ${name} does not answer at ${hostAndPort(address, engineTlsPort)} from this host`,
+    `the engine of ${name} does not answer at ${hostAndPort(address, port)} from this host`,
     { hint: `Use belt docker, which goes through SSH; or ${wayOut}.` },
   );
 }

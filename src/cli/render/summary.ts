@@ -19,6 +19,8 @@ export interface SummaryTexts {
   readonly unchanged: string;
   /** Show the machines with their addresses and, after a long run with many machines, how long each phase took. */
   readonly detailed?: boolean;
+  /** Lines after the machines. */
+  readonly more?: readonly string[];
   /** The command to type next if all went well. */
   readonly next?: string;
 }
@@ -45,6 +47,7 @@ export function renderSummary(outcome: Outcome, texts: Summary, paint: Paint, cl
       ...machineLines(outcome.machines, texts.width),
       ...phaseLine(outcome, texts.waitedMs).map((line) => wrapText(line, texts.width)),
     );
+  lines.push(...(texts.more ?? []));
   const next = outcome.next ?? texts.next;
   if (outcome.kind !== "partial" && next) lines.push(`Next: ${forCluster(next, cluster)}`);
   return `${lines.join("\n")}\n`;

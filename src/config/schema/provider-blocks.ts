@@ -23,7 +23,7 @@ import { clusterFile } from "./schema.ts";
  */
 export type PluginOptions = Pick<
   ProviderPlugin,
-  "options" | "firewall" | "zones" | "mtu" | "fileFaults" | "defaultFallbacks"
+  "options" | "firewall" | "publishes" | "zones" | "mtu" | "fileFaults" | "defaultFallbacks"
 >;
 
 /** The providers' part of a cluster file. */
@@ -68,7 +68,7 @@ export async function readProviders(tree: MapTree, plugins: Plugins): Promise<Pr
     const plugin = used.has(name) || blockNames.includes(name) ? await load() : undefined;
     options[name] = plugin?.options ?? z.unknown();
     if (!plugin || !used.has(name)) continue;
-    firewalls.set(name, plugin.firewall);
+    if (!plugin.publishes || plugin.firewall !== "none") firewalls.set(name, plugin.firewall);
     fallbacks.set(name, plugin.defaultFallbacks);
     if (!plugin.zones) zoneless.add(name);
     if (plugin.mtu !== undefined) mtu = Math.min(plugin.mtu, mtu ?? plugin.mtu);

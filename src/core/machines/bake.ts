@@ -117,6 +117,7 @@ async function bakeLayer(
   } finally {
     const { signal: never } = new AbortController(); // cleanup continues when the command is interrupted
     await provider.remove(await provider.list(clusterId, never), never);
+    await provider.shared?.remove(clusterId, never);
   }
 }
 

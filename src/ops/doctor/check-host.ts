@@ -5,9 +5,10 @@ import type { Check, CheckContext } from "./check.ts";
 import { clientCheck, nodeCheck, stateCheck } from "./client.ts";
 import { kernelCheck } from "./kernel.ts";
 import { localMachinesCheck } from "./local-machines.ts";
+import { ownDockerCheck } from "./own-docker.ts";
 
 /** All checks of this host, in the order of their findings. */
-const checks: readonly Check[] = [nodeCheck, stateCheck, clientCheck, localMachinesCheck, kernelCheck];
+const checks: readonly Check[] = [nodeCheck, stateCheck, clientCheck, ownDockerCheck, localMachinesCheck, kernelCheck];
 
 /** What this host supports, what it lacks, and what is unknown. A check that fails is a finding too. Changes nothing. */
 export async function checkHost(context: CheckContext): Promise<readonly Finding[]> {
@@ -16,6 +17,7 @@ export async function checkHost(context: CheckContext): Promise<readonly Finding
   const results = await mapBounded(checks, checks.length, (check) => check.look(context));
   return results.flatMap((result, index): readonly Finding[] => {
     const check = checks[index];
+    if (check?.isLocal && hasOnlyOthers && providers.has("docker")) return [];
     if (result.status === "rejected")
       return [{ kind: "unknown", name: check?.title ?? "", what: messageOf(result.reason) }];
     return check?.isLocal && hasOnlyOthers ? result.value.map(asNote) : result.value;

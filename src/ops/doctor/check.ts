@@ -1,4 +1,5 @@
 import type { Finding } from "../../core/plan/planned.ts";
+import type { Problem } from "../../providers/provider.ts";
 import type { Home } from "../../state/home/home.ts";
 import type { HostView } from "../../util/process/this-host.ts";
 
@@ -8,8 +9,10 @@ export interface CheckContext {
   readonly env: Readonly<Record<string, string | undefined>>;
   /** Finds the folder with the state of all clusters. */
   readonly home: () => Promise<Home>;
-  /** The providers of the clusters that are known here; none if there is no cluster yet. */
+  /** The providers of the clusters that are known here; without any, `docker` if a first one would get that. */
   readonly providers: () => Promise<ReadonlySet<string>>;
+  /** What a provider of machines on this host lacks here. */
+  readonly problemsOf?: (provider: string) => Promise<readonly Problem[]>;
 }
 
 /** One check. It only reads. */

@@ -4,6 +4,7 @@ import { type ClusterContext, type EngineContext, emit, reach } from "../../core
 import type { ObservedSwarm } from "../../core/observe/observe.ts";
 import { isPresent, type PresentView, pickViews } from "../../core/plan/pick.ts";
 import type { EngineCalls } from "../../swarm/api/calls.ts";
+import { asLocalFault, openLocalEngine } from "../../swarm/api/local-engine.ts";
 import { despiteConflicts } from "../../swarm/conflict.ts";
 import type { Engine, SwarmNode } from "../../swarm/engine.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
@@ -14,7 +15,6 @@ import { streamFile } from "../../util/fs/spool.ts";
 import { quoteArgument } from "../../util/process/shell.ts";
 import { bytesText } from "../../util/text/bytes-text.ts";
 import { visibleLine } from "../../util/text/visible.ts";
-import { asLocalFault, openLocalEngine } from "./local-engine.ts";
 import { findLocalImage } from "./local-image.ts";
 import { pushedLabel, withPushed } from "./pushed-label.ts";
 import type { ArchivedImage } from "./read-archive.ts";

@@ -1,7 +1,7 @@
 import { pipeline, Readable } from "node:stream";
 import { createGzip, gzipSync } from "node:zlib";
-import { Header } from "tar/header";
 import { sha256Of } from "../../util/fs/file-contents.ts";
+import { blockBytes, header, padding } from "../../util/text/tar.ts";
 import type { ArchivedImage, Layer } from "./read-archive.ts";
 
 /** A tar for `POST /images/load`. */
@@ -20,8 +20,6 @@ export interface Receiver {
   /** How many of the image's lowest layers it has. */
   readonly presentLayers: number;
 }
-
-const blockBytes = 512;
 
 /**
  * Packs an image without a name, and without the layers that the engine has: both stores look for a layer in the tar only if they
@@ -108,13 +106,6 @@ function asGzip(layer: Layer): AsyncIterable<Buffer> {
   return pipeline(Readable.from(layer.plain(), { objectMode: false }), createGzip({ level: 0 }), () => {});
 }
 
-function header(path: string, size: number): Buffer {
-  const block = Buffer.alloc(blockBytes);
-  new Header({ path, size, type: "File", mode: 0o644, uid: 0, gid: 0, mtime: new Date(0) }).encode(block);
-  return block;
-}
-
-const padding = (size: number): Buffer => Buffer.alloc((blockBytes - (size % blockBytes)) % blockBytes);
 const json = (value: unknown): Buffer => Buffer.from(JSON.stringify(value));
 const digestOf = (bytes: Buffer): string => `sha256:${sha256Of(bytes)}`;
 const blobFile = (digest: string): string => `blobs/${digest.replace(":", "/")}`;

@@ -1,6 +1,7 @@
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { parseOptions } from "../parse-options.ts";
 import type { Machine, Provider, ProviderContext, ProviderPlugin, ProviderSpec } from "../provider.ts";
+import { unlimited } from "../size.ts";
 import { hostCgroups } from "./host/cgroup.ts";
 import { type Host, openHost } from "./host/host.ts";
 import { lacksRules, unplugged } from "./host/network.ts";
@@ -12,7 +13,6 @@ import { observeMachine, providerName } from "./machines/machine.ts";
 import { openPower } from "./machines/power.ts";
 import { removeClusterIfEmpty, removeMachines } from "./machines/remove.ts";
 import { openResize } from "./machines/resize.ts";
-import { unlimited } from "./machines/size.ts";
 import { localOptions } from "./options.ts";
 import { fileFaults, findProblems, refuseElsewhere } from "./requirements.ts";
 

@@ -1,12 +1,13 @@
+import path from "node:path";
 import { readTextIfThere } from "../../util/fs/files.ts";
 import { findProgram, pathExists, programFolders } from "../../util/fs/host-files.ts";
 import type { FileFault, FileWish } from "../file-request.ts";
 import type { Problem, ProviderContext, ProviderSpec } from "../provider.ts";
+import { sizeError, sizeFaults, unlimited } from "../size.ts";
+import { capacityOf, formatSubnet, parseSubnet, type Subnet, widened } from "../subnet.ts";
 import type { Host } from "./host/host.ts";
 import { moduleProblems, unloadedModules } from "./host/kernel.ts";
 import { movedSubnet } from "./host/network.ts";
-import { capacityOf, formatSubnet, parseSubnet, type Subnet, widened } from "./host/subnet.ts";
-import { sizeError, unlimited } from "./machines/size.ts";
 import { localOptions } from "./options.ts";
 
 /** Each program that the provider runs, and its Debian package. */
@@ -130,7 +131,7 @@ const usualPrefix = 24;
 export function fileFaults({ sizes, machineCount, options }: FileWish): readonly FileFault[] {
   const { subnet } = localOptions.parse(options ?? {});
   const room = roomFault(machineCount, subnet);
-  return [...sizes.flatMap(sizeFault), ...(room === undefined ? [] : [{ option: "subnet", message: room }])];
+  return [...sizeFaults(sizes), ...(room === undefined ? [] : [{ option: "subnet", message: room }])];
 }
 
 /** The message if a network is too small for this many machines, with one that is large enough; undefined if they fit. */
@@ -148,13 +149,6 @@ function largeEnough(subnet: Subnet, machineCount: number): Subnet {
   return capacityOf(subnet) >= machineCount ? subnet : largeEnough(widened(subnet), machineCount);
 }
 
-function sizeFault(size: string): readonly FileFault[] {
-  const error = sizeError(size);
-  return error === undefined ? [] : [{ size, message: `${error}; use 512mb, 2gb, 2cpu or 2cpu-4gb` }];
-}
-
-import path from "node:path";
-
 /** Environment variables that show that the user has an account with a cloud. */
 const clouds: readonly (readonly [string, string])[] = [
   ["DIGITALOCEAN_ACCESS_TOKEN", "DigitalOcean"],
@@ -163,22 +157,22 @@ const clouds: readonly (readonly [string, string])[] = [
   ["AZURE_SUBSCRIPTION_ID", "Azure"],
 ];
 
-/** Why this user cannot create machines on this system at all, with the one command that would work; `undefined` if they can. */
+/** Why this user cannot create machines on this system at all, with the ways that would work; `undefined` if they can. */
 export async function refuseElsewhere(context: ProviderContext): Promise<Problem | undefined> {
   if (context.platform === "linux" && context.uid === 0) return undefined;
   const seen = cloudsIn(context.env);
   const remark =
     seen.length === 0 ? "" : ` (credentials for ${seen.join(", ")} are set, but the local provider does not use them)`;
-  if (context.platform === "linux")
-    return { message: `the local provider needs root to create machines${remark}`, hint: "Run: sudo belt up" };
-  const [host] = await sshHosts(context.env);
-  return {
-    message: `the local provider needs Linux, but this is ${systemName(context.platform)}${remark}`,
-    hint:
-      host === undefined
-        ? "On a Linux machine, run: sudo belt up"
-        : `If ${host} from your SSH configuration runs Linux, run it there: ssh -t ${host} sudo belt up`,
-  };
+  const isLinux = context.platform === "linux";
+  const [host] = isLinux ? [] : await sshHosts(context.env);
+  const ways = [
+    "with Docker running: belt up laptop",
+    isLinux ? "as root: sudo belt up" : `as root on Linux: ${host === undefined ? "" : `ssh -t ${host} `}sudo belt up`,
+    "on hosts that you have: belt adopt HOST",
+    "in a cloud: belt template ls",
+  ];
+  const lacks = isLinux ? "root to create machines" : `Linux, but this is ${systemName(context.platform)}`;
+  return { message: `the local provider needs ${lacks}${remark}`, hint: `Create a swarm ${ways.join("; or ")}` };
 }
 
 /** The clouds that the environment has credentials for. */

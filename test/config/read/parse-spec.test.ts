@@ -417,7 +417,7 @@ describe("what the provider local can never make", () => {
   a: { role: manager, machines: "a[1:3]", size: 7zb }
   b: { role: worker, machines: "b[1:3]", overrides: { b2: { size: 7zb }, b3: { size: 2gb } } }
 `;
-    const says = '"7zb" is not a valid size for the local provider; use 512mb, 2gb, 2cpu or 2cpu-4gb';
+    const says = '"7zb" is not a valid size; use 512mb, 2gb, 2cpu or 2cpu-4gb';
     expect(await local(text)).toEqual([`5:49 groups.a.size: ${says}`, `6:67 groups.b.overrides.b2.size: ${says}`]);
   });
 

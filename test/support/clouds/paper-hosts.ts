@@ -1,4 +1,4 @@
-import { formatSubnet, freeAddress, parseSubnet } from "../../../src/providers/local/host/subnet.ts";
+import { formatSubnet, freeAddress, parseSubnet } from "../../../src/providers/subnet.ts";
 import type { CloudAddresses, CloudHosts } from "./hosts.ts";
 
 /** Where public addresses come from: RFC 2544's range for benchmarks, which nobody has on the Internet. */

@@ -14,7 +14,10 @@ import { printJson, printTable, printText, say } from "../../output.ts";
 export const clusterNew: CliCommand = {
   usage: "<name>",
   options: [
-    { flags: "--driver <provider>", summary: "The provider of its machines (default: local)" },
+    {
+      flags: "--driver <provider>",
+      summary: "The provider of its machines (default: local as root, else docker if there is one)",
+    },
     {
       flags: "--define <key=value>",
       summary: "A setting of its file, as for belt cluster update (repeatable)",
@@ -28,7 +31,8 @@ export const clusterNew: CliCommand = {
   json: "none",
   changes: () => true,
   run: async (call, context) => {
-    const provider = call.text("--driver") ?? "local";
+    const provider =
+      call.text("--driver") ?? ((await context.library.firstTemplate()) === "laptop" ? "docker" : "local");
     const providers = await context.library.providers();
     if (!providers.includes(provider)) throw noProvider(provider, providers);
     const name = firstArgument(call);

@@ -37,7 +37,7 @@ import { describeCluster, readPlanFile } from "./plan.ts";
 export const up: CliCommand = {
   usage: "[file-or-template]",
   details:
-    "Without an argument: ./cluster.yml or the cluster.yml beside .belt, else the cluster in use, else the built-in template quickstart, which creates one manager and two workers on this host. Later commands act on this cluster. Safe to run again: whatever matches the file is not changed, and interrupted work continues.",
+    "Without an argument: ./cluster.yml or the cluster.yml beside .belt, else the cluster in use, else one manager and two workers on this host: the built-in template quickstart as root, or laptop on your own Docker. Later commands act on this cluster. Safe to run again: whatever matches the file is not changed, and interrupted work continues.",
   options: [
     { flags: "--dry-run", summary: "Show the plan and stop" },
     allowRemove,
@@ -125,8 +125,18 @@ async function bringUp(
     done: `Cluster ${cluster.name} is up`,
     unchanged: `Nothing changed: cluster ${cluster.name} matches its file${except}`,
     detailed: true,
+    more: await portLines(context, cluster),
     next: cluster.spec.machines.some(({ role }) => role === "manager") ? "belt docker node ls" : "belt ls",
   };
+}
+
+/** Where published ports answer, if that is not at the machines' addresses. */
+async function portLines({ signal }: CliContext, cluster: Cluster): Promise<readonly string[]> {
+  if (!cluster.spec.firewall?.publish.length) return [];
+  const ports = (await (await cluster.provider()).published?.(cluster.id, signal)) ?? [];
+  return ports.map(
+    ({ port, protocol, at }) => `Published port ${port}/${protocol} answers at ${at.address}:${at.port}.`,
+  );
 }
 
 /** What differs from the file and stays so: it was done by hand, or `up` cannot change it. */

@@ -67,7 +67,7 @@ export interface Subject {
 /**
  * The subject of a machine's certificate: its own name, and the addresses at which clients connect. The public address counts only
  * if the engine is open to operators: some clouds change it at each start, and a new certificate restarts the engine. The loopback
- * address is included only if the engine listens nowhere else, because it is then reached through a tunnel; any other machine could
+ * address is included only if the engine is reached through a tunnel or a forward; any other machine could
  * use it to impersonate a victim's local engine.
  */
 export function subjectOf({ machine, engineSpec }: Pick<InspectContext, "machine" | "engineSpec">): Subject {
@@ -75,7 +75,8 @@ export function subjectOf({ machine, engineSpec }: Pick<InspectContext, "machine
   if (tlsAddress({ machine, engineSpec }) === loopbackAddress)
     return { names: [name, "localhost"], addresses: [loopbackAddress] };
   const own = engineSpec.api === "operators" ? [privateAddress, publicAddress] : [privateAddress ?? publicAddress];
-  return { names: [name], addresses: [...new Set(own.filter((each) => each !== undefined))] };
+  const all = [...own, machine.engineEndpoint?.address];
+  return { names: [name], addresses: [...new Set(all.filter((each) => each !== undefined))] };
 }
 
 /** The subject that the first release gave every certificate. It stays until its renewal, which spares the engine a restart. */

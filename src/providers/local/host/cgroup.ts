@@ -4,7 +4,7 @@ import { BeltError } from "../../../util/errors.ts";
 import { foldersIn, makeFolder, readTextIfThere } from "../../../util/fs/files.ts";
 import { removeEmptyFolder, writeValue } from "../../../util/fs/host-files.ts";
 import { sendSignal } from "../../../util/process/signals.ts";
-import type { Size } from "../machines/size.ts";
+import type { Size } from "../../size.ts";
 import type { Host } from "./host.ts";
 
 /** One mounted cgroup hierarchy. */

@@ -2,9 +2,9 @@ import { z } from "zod";
 import { BeltError } from "../../../util/errors.ts";
 import { namesIn, pathExists } from "../../../util/fs/host-files.ts";
 import type { Problem } from "../../provider.ts";
+import { gatewayOf, parseSubnet, type Subnet, subnetOf } from "../../subnet.ts";
 import type { ClusterRecord, MachineRecord } from "../store.ts";
 import type { Host } from "./host.ts";
-import { gatewayOf, parseSubnet, type Subnet, subnetOf } from "./subnet.ts";
 
 const routesSchema = z.array(z.object({ dst: z.string().optional() }));
 const addressesSchema = z.array(

@@ -2,18 +2,18 @@ import { createHash } from "node:crypto";
 import { BeltError } from "../../../util/errors.ts";
 import { clusterIdPattern, namePattern } from "../../../util/text/names.ts";
 import type { MachineRequest } from "../../provider.ts";
+import { parseSize, unlimited } from "../../size.ts";
+import { formatSubnet, freeAddress, freeSubnet, overlaps, parseSubnet, type Subnet } from "../../subnet.ts";
 import { type Cgroups, isOccupied } from "../host/cgroup.ts";
 import { type Host, isAtWork, thisProcess } from "../host/host.ts";
 import { loadModules } from "../host/kernel.ts";
 import { bridgePrefix, ensureNetwork, hasLink, hostNetworks, movedSubnet } from "../host/network.ts";
-import { formatSubnet, freeAddress, freeSubnet, overlaps, parseSubnet, type Subnet } from "../host/subnet.ts";
 import { raiseSysctls } from "../host/sysctls.ts";
 import { machineFolder } from "../layout.ts";
 import { type LocalOptions, localOptions } from "../options.ts";
 import type { ClusterRecord, MachineRecord } from "../store.ts";
 import { runLocked } from "./boot.ts";
 import { hexDigits } from "./seed.ts";
-import { parseSize, unlimited } from "./size.ts";
 
 /** The result of a request: a machine to create, one that exists or is being created, or one that is half removed. */
 export type Allocation =

@@ -2,13 +2,13 @@ import path from "node:path";
 import { BeltError } from "../../../util/errors.ts";
 import { readTextIfThere, writeFileAtomic } from "../../../util/fs/files.ts";
 import { pathExists } from "../../../util/fs/host-files.ts";
+import { parseSize } from "../../size.ts";
 import { type Cgroups, entryFolders, makeCgroup, removeCgroup, runsFolder } from "../host/cgroup.ts";
 import type { Host } from "../host/host.ts";
 import { addressing, hardwareAddress } from "../host/network.ts";
 import { imageFolder, machineFolder } from "../layout.ts";
 import type { ClusterRecord, MachineRecord } from "../store.ts";
 import { type BootPlan, goneCode, launchScript, supervisorScript } from "./boot-script.ts";
-import { parseSize } from "./size.ts";
 
 /**
  * Powers a machine on: mounts, network, supervisor. Returns when its systemd has started, not when it has booted; does nothing if

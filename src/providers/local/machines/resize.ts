@@ -1,9 +1,9 @@
 import { BeltError } from "../../../util/errors.ts";
 import type { Machine, Problem, ResizeControl } from "../../provider.ts";
+import { parseSize, type Size } from "../../size.ts";
 import { type Cgroups, hostCgroups, isOccupied, limitCgroup, pinnedBytes } from "../host/cgroup.ts";
 import type { Host } from "../host/host.ts";
 import { mustRecordOf } from "./machine.ts";
-import { parseSize, type Size } from "./size.ts";
 
 /**
  * A size is a set of limits on a machine's cgroup. They can change while the machine runs, and its record keeps them for the next

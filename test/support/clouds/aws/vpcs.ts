@@ -1,4 +1,4 @@
-import { overlaps, parseSubnet } from "../../../../src/providers/local/host/subnet.ts";
+import { overlaps, parseSubnet } from "../../../../src/providers/subnet.ts";
 import { type Action, done, tagSet } from "./action.ts";
 import { filtered } from "./filters.ts";
 import { invalid } from "./refusal.ts";

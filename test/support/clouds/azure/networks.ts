@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { overlaps, parseSubnet } from "../../../../src/providers/local/host/subnet.ts";
+import { overlaps, parseSubnet } from "../../../../src/providers/subnet.ts";
 import type { Call, Reply } from "../call.ts";
 import { mustFindGroup } from "./groups.ts";
 import { beginOperation } from "./operations.ts";

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { overlaps, parseSubnet } from "../../../../src/providers/local/host/subnet.ts";
+import { overlaps, parseSubnet } from "../../../../src/providers/subnet.ts";
 import type { Call, Reply } from "../call.ts";
 import { regions } from "./catalog.ts";
 import { renderVpc } from "./render.ts";

@@ -1,3 +1,5 @@
+import { z } from "zod";
+
 /** An IPv4 network: its first address as a number, and its prefix length. */
 export interface Subnet {
   readonly base: number;
@@ -40,6 +42,11 @@ export function gatewayOf(subnet: Subnet): string {
   return formatAddress(subnet.base + 1);
 }
 
+/** The highest address for a host. */
+export function lastAddress(subnet: Subnet): string {
+  return formatAddress(subnet.base + capacityOf(subnet) + 1);
+}
+
 /** How many machines fit, besides the gateway. */
 export function capacityOf(subnet: Subnet): number {
   return 2 ** (32 - subnet.prefix) - 3;
@@ -79,4 +86,18 @@ function formatAddress(value: number): string {
 function network(address: number, prefix: number): number {
   const size = 2 ** (32 - prefix);
   return address - (address % size);
+}
+
+/** The option for the network of machines on this host. */
+export const subnetOption = z
+  .string()
+  .refine(isUsableSubnet, {
+    error: "must be an IPv4 network with its first address and a prefix from /16 to /28, such as 10.80.0.0/22",
+  })
+  .optional()
+  .describe("The cluster's network. Default: the first free /24 in 172.16.0.0/16");
+
+function isUsableSubnet(text: string): boolean {
+  const subnet = parseSubnet(text);
+  return subnet !== undefined && subnet.prefix >= 16 && subnet.prefix <= 28;
 }

@@ -1,4 +1,5 @@
-import { BeltError, messageOf } from "../../../util/errors.ts";
+import { BeltError, messageOf } from "../util/errors.ts";
+import type { FileFault } from "./file-request.ts";
 
 /** The limits of one machine; an undefined one means that only the host limits it. */
 export interface Size {
@@ -25,7 +26,7 @@ export function parseSize(text: string): Size {
   const lower = text.trim().toLowerCase();
   if (lower === unlimited) return { memoryBytes: undefined, cpus: undefined };
   const match = /^(?:(\d+(?:\.\d+)?)cpu-)?(\d+(?:\.\d+)?)(mb|gb)$|^(\d+(?:\.\d+)?)cpu$/.exec(lower);
-  if (!match) throw invalid(text, "is not a valid size for the local provider");
+  if (!match) throw invalid(text, "is not a valid size");
   const [, cpuWithMemory, amount, unit, cpuAlone] = match;
   const cpu = cpuWithMemory ?? cpuAlone;
   const memoryBytes = amount === undefined ? undefined : Math.round(Number(amount) * factor(unit));
@@ -34,6 +35,13 @@ export function parseSize(text: string): Size {
     throw invalid(text, "is too little memory: a machine needs at least 64mb");
   if (cpus !== undefined && cpus < leastCpus) throw invalid(text, "is too little: a machine needs at least 0.01cpu");
   return { memoryBytes, cpus };
+}
+
+/** The usual spelling of a size. */
+export function formatSize({ memoryBytes, cpus }: Size): string {
+  const mebibytes = memoryBytes === undefined ? undefined : Number((memoryBytes / mebibyte).toFixed(3));
+  const memory = mebibytes && (mebibytes % 1024 === 0 ? `${mebibytes / 1024}gb` : `${mebibytes}mb`);
+  return [cpus && `${cpus}cpu`, memory].filter(Boolean).join("-") || unlimited;
 }
 
 function factor(unit: string | undefined): number {
@@ -54,4 +62,12 @@ export function sizeError(text: string): string | undefined {
   } catch (error) {
     return messageOf(error);
   }
+}
+
+/** The invalid sizes of a cluster file. */
+export function sizeFaults(sizes: readonly string[]): readonly FileFault[] {
+  return sizes.flatMap((size) => {
+    const error = sizeError(size);
+    return error === undefined ? [] : [{ size, message: `${error}; use 512mb, 2gb, 2cpu or 2cpu-4gb` }];
+  });
 }

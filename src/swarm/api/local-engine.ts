@@ -1,25 +1,42 @@
 import { once } from "node:events";
 import { connect } from "node:net";
 import { ProcessStream } from "../../ssh/openssh/process-stream.ts";
-import type { Dependencies } from "../../state/dependencies.ts";
-import { EngineCalls } from "../../swarm/api/calls.ts";
-import type { Dial } from "../../swarm/api/dial.ts";
+import type { Clock } from "../../util/async/clock.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
+import { pathExists } from "../../util/fs/host-files.ts";
 import { startPiped } from "../../util/process/child-processes.ts";
+import type { RunProcess } from "../../util/process/processes.ts";
+import { EngineCalls, type EngineOptions } from "./calls.ts";
+import type { Dial } from "./dial.ts";
 
-type Host = Pick<Dependencies, "clock" | "env" | "run">;
+interface Host {
+  readonly clock: Clock;
+  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly run: RunProcess;
+}
 
 const name = "the local engine";
 
-/**
- * The engine that the operator's docker client would use. A unix socket is opened directly; anything else through that client, which
- * knows its TLS files and its ssh.
- *
- * @throws BeltError `engine.unreachable` if there is no client to ask.
- */
+/** Where the docker client looks without a context. */
+export const defaultAddress = "unix:///var/run/docker.sock";
+
+/** The engine that the operator's docker client would use. @throws BeltError `engine.unreachable` */
 export async function openLocalEngine(host: Host, signal: AbortSignal): Promise<EngineCalls> {
-  const address = host.env["DOCKER_HOST"] || (await addressOfContext(host, signal));
+  return localEngineAt(host, await findLocalEngine(host, signal));
+}
+
+/** Its address: `DOCKER_HOST`, else that of the current context. @throws BeltError `engine.unreachable` if there is no client to ask. */
+export async function findLocalEngine(host: Host, signal: AbortSignal): Promise<string> {
+  return host.env["DOCKER_HOST"] || (await addressOfContext(host, signal));
+}
+
+/** A unix socket is opened directly; anything else through the docker client, which knows its TLS files and its ssh. */
+export function localEngineAt(
+  host: Host,
+  address: string,
+  limits: Pick<EngineOptions, "parallel" | "deadlineMs"> = {},
+): EngineCalls {
   const overSocket: Dial = async (inner) => {
     const socket = connect(address.slice("unix://".length));
     await once(socket, "connect", { signal: inner }).catch((error: unknown) => {
@@ -32,7 +49,12 @@ export async function openLocalEngine(host: Host, signal: AbortSignal): Promise<
     new ProcessStream(startPiped({ argv: ["docker", "system", "dial-stdio"], env: host.env }), (code, said) =>
       code === 0 ? undefined : new Error(said || `docker ended with ${code}`),
     );
-  return new EngineCalls({ name, dial: address.startsWith("unix://") ? overSocket : overClient, clock: host.clock });
+  return new EngineCalls({
+    ...limits,
+    name,
+    dial: address.startsWith("unix://") ? overSocket : overClient,
+    clock: host.clock,
+  });
 }
 
 /** Rethrows an error of the local engine with a hint that fits: those of {@link EngineCalls} are for machines. */
@@ -46,8 +68,11 @@ async function addressOfContext({ clock, env, run }: Host, signal: AbortSignal):
   const late = { ms: 20_000, what: "docker did not answer" };
   const { code, stdout, stderr } = await withDeadline(late, clock, signal, (inner) =>
     run(argv, { env, signal: inner }),
-  ).catch((cause: unknown) => {
+  ).catch(async (cause: unknown) => {
     signal.throwIfAborted();
+    // Without a client there are no contexts either.
+    if (!isBeltError(cause, "timeout") && (await pathExists(defaultAddress.slice("unix://".length))))
+      return { code: 0, stdout: defaultAddress, stderr: "" };
     throw unreachable(`cannot find ${name}: ${messageOf(cause)}`, cause);
   });
   if (code !== 0) throw unreachable(`cannot find ${name}: ${stderr.trim()}`);

@@ -1,0 +1,12 @@
+import type { Check } from "./check.ts";
+
+/** Whether machines can be created on the user's own engine, if they are to be. */
+export const ownDockerCheck: Check = {
+  title: "Docker",
+  look: async ({ providers, problemsOf }) => {
+    if (!problemsOf || !(await providers()).has("docker")) return [];
+    const problems = await problemsOf("docker");
+    if (problems.length === 0) return [{ kind: "ok", name: "Docker", what: "answers, and can run machines" }];
+    return problems.map(({ message, hint }) => ({ kind: "problem", name: "Docker", what: message, fix: hint }));
+  },
+};
