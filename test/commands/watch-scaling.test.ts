@@ -90,6 +90,52 @@ it("belt scale sets the floor, and an extra with data stays, with an alert", asy
   expect(machineNews(cluster)).toEqual(["remove node2"]);
 });
 
+it.for([
+  ["drain", "the same watcher"],
+  ["drain", "the next watcher"],
+  ["pause", "the next watcher"],
+])("if tasks wait once an extra is set to %s, %s returns it to service", async ([availability, who]) => {
+  await using cluster = await openWatched(groups.replace("node[2:6]", "node2"));
+  await using first = cluster.ann.watch();
+  cluster.replicate(8);
+  await cluster.minutes(2);
+  expect(machineNews(cluster)).toEqual(["create node2"]);
+  cluster.replicate(2);
+  let isBack = false;
+  cluster.faults.onCall = (_moment, _call, operator) => {
+    if (!isBack && cluster.nodes().some((node) => node.hostname === "node2" && node.availability === availability)) {
+      isBack = true;
+      cluster.replicate(8);
+    }
+    if (isBack && operator === "ann" && who === "the next watcher") throw new Error("cut off");
+  };
+  await cluster.minutes(12);
+  if (who === "the next watcher") await first.end();
+  await using _ = cluster.bob.watch();
+  await cluster.minutes(8);
+  expect(isBack).toBe(true);
+  expect(machineNews(cluster)).toEqual([]);
+  expect(cluster.placesOf("web").filter((on) => on === "node2")).toHaveLength(4);
+  expect([...cluster.ann.reports, ...cluster.bob.reports]).toContain(
+    "waits: node2 is back in service: tasks of web wait for a node",
+  );
+  expect(await cluster.bob.with((one) => one.watch.status(signal))).toMatchObject({ alerts: [] });
+});
+
+it("does not recreate an extra that was removed right after it was added", async () => {
+  await using cluster = await openWatched(groups);
+  const first = cluster.ann.watch();
+  cluster.replicate(8);
+  while (!cluster.ann.reports.some((one) => one.includes("node2 was added"))) await cluster.minutes(0.02);
+  await first.end();
+  cluster.replicate(2);
+  await cluster.bob.with((one) => one.machines.remove(["node2"], {}, signal));
+  expect(machineNews(cluster)).toEqual(["create node2", "remove node2"]);
+  await using _ = cluster.ann.watch();
+  await cluster.minutes(8);
+  expect(machineNews(cluster)).toEqual([]);
+});
+
 it("belt plan names services without reservations, and an extra of another group is refused", async () => {
   await using cluster = await openWatched(groups);
   cluster.replicate(2, 0);

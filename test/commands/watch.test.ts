@@ -139,7 +139,7 @@ describe("a node that is down", () => {
     expect(cluster.alerts.filter((one) => /^ends: node1|being replaced/.test(one))).toEqual(
       isReplaced
         ? [
-            `begins: ${replaced}. Found: the engine on node1 does not run: docker.service was stopped. Next: belt up`,
+            `begins: ${replaced}. Found: the engine on node1 does not run: docker.service was stopped`,
             "ends: node1 is gone; it is being recreated",
           ]
         : [],

@@ -1,7 +1,8 @@
 import type { LiveCluster } from "../../core/context.ts";
-import { availabilityLabel, cordonLabel } from "../../core/plan/owned-labels.ts";
+import { availabilityLabel, cordonLabel, noteOf, wasCordoned } from "../../core/plan/owned-labels.ts";
 import type { Overrides } from "../../core/run/overrides.ts";
 import type { NodeUpdate, SwarmNode } from "../../swarm/engine.ts";
+import { isMember } from "../../swarm/members.ts";
 import { noteRunning } from "./bring-back.ts";
 import { guardMove } from "./data-guard.ts";
 import { changeEach, type Evacuation, evacuate } from "./move-tasks.ts";
@@ -39,6 +40,12 @@ export function drainedToLeave(now: SwarmNode): NodeUpdate | undefined {
   const { [cordonLabel]: _, ...labels } = now.labels;
   if (now.availability === "drain" && labels[availabilityLabel] === "drain") return undefined;
   return { availability: "drain", labels: { ...labels, [availabilityLabel]: "drain" } };
+}
+
+/** Drains a node, and notes what it was. One that an earlier command cordoned keeps its note, unless it was activated since. */
+export function drainedForNow(now: SwarmNode): NodeUpdate | undefined {
+  if (now.availability === "drain" && (wasCordoned(now) || !isMember(now))) return undefined;
+  return { availability: "drain", labels: { ...now.labels, [cordonLabel]: noteOf(now) } };
 }
 
 /** Drains a node until someone activates it. */

@@ -9,7 +9,7 @@ import {
 import { whenNodesKnown } from "../../core/observe/known-nodes.ts";
 import { type ManagerClient, managerAmong, managerNow } from "../../core/observe/manager-client.ts";
 import type { Allowing } from "../../core/plan/known-bad.ts";
-import { beforeCordon, cordonLabel, noteOf, wasCordoned } from "../../core/plan/owned-labels.ts";
+import { beforeCordon, cordonLabel } from "../../core/plan/owned-labels.ts";
 import type { PresentView } from "../../core/plan/pick.ts";
 import { nodeNow, until, untilItLeads } from "../../core/run/node-wait.ts";
 import type { Overrides } from "../../core/run/overrides.ts";
@@ -20,7 +20,7 @@ import { withData } from "../../swarm/tasks/moving.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { guardMove } from "../drain/data-guard.ts";
 import { untilIdle } from "../drain/drain.ts";
-import { emptyNodes } from "../drain/empty.ts";
+import { drainedForNow, emptyNodes } from "../drain/empty.ts";
 import { changeEach, evacuate, readWorkload, reopen } from "../drain/move-tasks.ts";
 import { withTasksStopped } from "../drain/stop-tasks.ts";
 import { promote, untilCertified } from "../membership/change-nodes.ts";
@@ -116,7 +116,7 @@ export async function cordonNodes(
   signal: AbortSignal,
 ): Promise<void> {
   const manager = await managerNow(context, signal);
-  await emptyNodes(context, { manager, nodes }, { ...overrides, returns: true, drained: cordon }, signal);
+  await emptyNodes(context, { manager, nodes }, { ...overrides, returns: true, drained: drainedForNow }, signal);
 }
 
 /** Work on a cordoned machine. */
@@ -190,12 +190,6 @@ interface AtNode extends Allowing {
   readonly findManager: Finder;
   readonly node: SwarmNode;
   readonly view: PresentView;
-}
-
-/** Drains a node, and notes what it was. One that an earlier command cordoned keeps its note, unless it was activated since. */
-function cordon(now: SwarmNode): NodeUpdate | undefined {
-  if (now.availability === "drain" && (wasCordoned(now) || !isMember(now))) return undefined;
-  return { availability: "drain", labels: { ...now.labels, [cordonLabel]: noteOf(now) } };
 }
 
 /** Makes a worker of a manager. An interrupted command may have done that a moment ago: its certificate decides. */

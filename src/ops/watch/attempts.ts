@@ -20,7 +20,8 @@ type Change = Partial<SharedRecord> & { readonly news: readonly News[] };
 /** How long a machine may take to be ready, another watcher to conclude its attempt, and until a container is tried again; in milliseconds. */
 const patienceMs = { ready: 90_000, other: 30_000, probe: 300_000 };
 
-function isCreation(action: Attempt["action"]): boolean {
+/** Whether an action requests a machine. */
+export function isCreation(action: Attempt["action"]): boolean {
   return action === "create" || action === "add";
 }
 

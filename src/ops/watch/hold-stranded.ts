@@ -15,7 +15,7 @@ import { holdServices } from "../drain/held-services.ts";
  */
 export async function holdStranded(
   context: LiveCluster,
-  { manager, coming }: { readonly manager: Engine; readonly coming: NodeSpec },
+  { manager, coming, activates }: { readonly manager: Engine; readonly coming: NodeSpec; readonly activates?: boolean },
   signal: AbortSignal,
 ): Promise<void> {
   const [services, history, nodes] = await Promise.all([
@@ -25,7 +25,7 @@ export async function holdStranded(
   ]);
   const known = nodes.find(({ hostname }) => hostname === coming.name);
   const node = known ?? nodeToBe(coming);
-  if (node.availability !== "active") return;
+  if (node.availability !== "active" && !activates) return;
   for (const stranded of strandedIn({ services, history, nodes })) {
     const { service, vacant, placed } = stranded;
     if ((known && vacant.includes(known)) || !service.constraints.every((one) => fits(one, node))) continue;

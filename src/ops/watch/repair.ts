@@ -19,7 +19,6 @@ import { changeEach } from "../drain/move-tasks.ts";
 import { removeMachines } from "../membership/destroy.ts";
 import { makeWorker } from "../membership/leave.ts";
 import { applyPower } from "../membership/power.ts";
-import { removeObserved } from "../membership/remove.ts";
 import { restartEngineOn } from "../membership/restart-engine.ts";
 import { namesOf, type Repair } from "./decide.ts";
 import { holdStranded } from "./hold-stranded.ts";
@@ -45,9 +44,6 @@ export async function makeRepair(context: ClusterContext, repairing: Repairing, 
   const { action, desired, machine, node } = repair;
   const { name } = desired;
   const manager = observed.leader.engine;
-  await context.lock.assertHeld();
-  if (action === "remove" && machine)
-    return void (await removeObserved(context, [machine], { overrides: cautious, results }, signal));
   if (["start", "restart", "restart-engine"].includes(action) && machine) {
     await holdStranded(context, { manager, coming: desired }, signal);
     return await restart(context, machine, repairing, signal);

@@ -12,6 +12,7 @@ import { compressNames } from "../../util/ranges/ranges.ts";
 import { begun, type Conclusion, concluded, conclusionText } from "./attempts.ts";
 import { namesOf, type Repair, verbs } from "./decide.ts";
 import type { Outbox } from "./outbox.ts";
+import { removeExtra } from "./remove-extra.ts";
 import { makeRepair } from "./repair.ts";
 import type { Reporter } from "./reports.ts";
 import type { Workload } from "./scale.ts";
@@ -61,6 +62,7 @@ export class Repairer {
     const command = { command: "watch", machines: names, signal: outer, takesAway: true, isFenced: true };
     let { manager } = turn;
     let opened: SharedRecord | undefined;
+    let kept: string | undefined;
     let delivering: Promise<void> | undefined;
     const open = async (repair: Repair, signal: AbortSignal): Promise<SharedRecord> => {
       const by = { by: this.#id, faults: turn.faultsOf(repair.desired.name) };
@@ -79,7 +81,16 @@ export class Repairer {
         const repair = due.find((one) => keyOf(one) === keyOf(decided));
         if (repair) {
           const record = await open(repair, signal);
-          await makeRepair({ ...context, spec }, { repair, observed, workload, record, results }, signal);
+          const { action, desired, machine, node } = repair;
+          await context.lock.assertHeld();
+          if (action === "remove" && machine && node)
+            kept = await removeExtra(
+              { ...context, spec },
+              { manager, desired, machine, node, workload },
+              results,
+              signal,
+            );
+          else await makeRepair({ ...context, spec }, { repair, observed, workload, record, results }, signal);
         }
         return conclude(context, results, [], "belt watch");
       }),
@@ -102,8 +113,11 @@ export class Repairer {
     const conclusions = names.flatMap((name): readonly Conclusion[] => {
       const attempt = attempts[name];
       const failure = common ?? (failures.find(({ machine }) => machine === name) ?? other)?.error.message;
-      return attempt && (failure !== undefined || takesAway) ? [{ name, attempt, failure, proof: "" }] : [];
+      return attempt && (failure !== undefined || takesAway)
+        ? [{ name, attempt, failure, proof: kept ? undefined : "" }]
+        : [];
     });
+    if (kept) this.#reporter.event("waits", kept);
     await this.conclude({ context: turn.context, manager }, conclusions, outer);
   }
 

@@ -116,13 +116,24 @@ export function decideScaling(
     const way = isSeenWithData(node) || plainContainersOn(node) ? `: belt rm ${name}` : "";
     return blocker ? [[`extra ${name}`, `the extra ${name} is not removed, because ${blocker}${way}`] as const] : [];
   });
+  // Taking its removal up again returns it to service, which is quicker than a new machine.
+  const needed = judged.find(({ node }) => wasCordoned(node) && waitingFor(node, workload))?.one;
+  const removal = (one: Watched | undefined, reason: string) => one && ({ ...one, action: "remove", reason } as const);
   const repair =
-    growth.repair ?? (going && ({ ...going, action: "remove", reason: "its tasks fit on the other nodes" } as const));
+    removal(needed, "an earlier try left it out of service") ??
+    growth.repair ??
+    removal(going, "its tasks fit on the other nodes");
   return {
     alerts: [...growth.alerts, ...kept],
     lasting: [...low.map(({ desired }) => `extra ${desired.name}`), ...pending.map(({ name }) => `growth ${name}`)],
     ...(repair && { repair }),
   };
+}
+
+/** A service with a task that waits for a node, and may run on this one. */
+export function waitingFor(node: SwarmNode, { services, history }: Workload): SwarmService | undefined {
+  const waiting = new Set(history.flatMap((one) => (one.nodeId === "" && !one.isEnding ? one.serviceId : [])));
+  return services.find(({ id, constraints }) => waiting.has(id) && constraints.every((one) => fits(one, node)));
 }
 
 /** The timer of an extra that may be removed. */

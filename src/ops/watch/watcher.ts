@@ -20,7 +20,7 @@ import type { Condition } from "../doctor/condition.ts";
 import { diagnose } from "../doctor/ladder/diagnose.ts";
 import { findingLine } from "../doctor/ladder/fault.ts";
 import { newsOf, type Wrong, withFindings } from "./alerts.ts";
-import { conclusionsOf } from "./attempts.ts";
+import { conclusionsOf, isCreation } from "./attempts.ts";
 import { settled, startedAgain, withHeartbeat } from "./bookkeeping.ts";
 import { beat } from "./channels.ts";
 import { type Decision, decide, namesOf, type Repair } from "./decide.ts";
@@ -296,7 +296,7 @@ export class Watcher implements AsyncDisposable {
     const [context, list] = [this.#context, this.#list];
     await list.refresh(context, 2 * everyMs.doubt, signal); // the managers may have other addresses by now
     // A manager that answers, even without a leader, proves an empty list wrong.
-    if (list.empties > 0 && trouble.kind === "silent") {
+    if (list.empties > 0 && (trouble.kind === "silent" || trouble.kind === "absent")) {
       await list.forget(context);
       await this.#own.journal.reload();
       // So does a machine of the cluster that still runs this.
@@ -344,8 +344,8 @@ export class Watcher implements AsyncDisposable {
   }
 
   /** The cluster with the extras that exist, have left a node or were requested, and with those of a repair. */
-  #described({ machines, nodes = [] }: Observed, { tries }: SharedRecord, more: readonly string[] = []) {
-    const requested = Object.entries(tries).flatMap(([name, { creates }]) => (creates > 0 ? name : []));
+  #described({ machines, nodes = [] }: Observed, { attempts }: SharedRecord, more: readonly string[] = []) {
+    const requested = Object.entries(attempts).flatMap(([name, { action }]) => (isCreation(action) ? name : []));
     const there = machines.flatMap(({ name, machine }) => (machine ? name : []));
     const names = new Set([...there, ...nodes.map(({ hostname }) => hostname), ...requested, ...more]);
     const extras = new Set(this.#context.spec.extras?.flatMap(({ name }) => (names.has(name) ? name : [])));
