@@ -28,14 +28,17 @@ async function build(platform: string): Promise<void> {
   const stage = await mkdtemp(path.join(tmpdir(), "beltkit-binary-"));
   try {
     const [node, program] = [path.join(stage, "node"), path.join(stage, "program")];
-    await fetchNode(platform, node);
-    const { files, papers } = await bundle({ withLibrary: false, more: [{ ...(await insideOf(node)), name: "node" }] });
+    const isMac = platform.startsWith("darwin");
+    // npm lacks many releases for macOS, so its newest of this line is taken.
+    await fetchNode(platform, node, isMac && platform !== here ? process.versions.node.split(".")[0] : undefined);
+    const inside = { ...(await insideOf(node)), name: "node" };
+    const { files, papers } = await bundle({ withLibrary: false, more: [inside] });
     await writeProgram(program, files);
     if (platform === here) await compile(program, stage);
-    const blob = await writeBlob(program, stage);
+    const blob = await writeBlob(program, stage, inside.version);
     const file = path.join(out, `belt-${platform}`);
     await rm(file, { force: true }); // it may be running
-    const [isMac, plain] = [platform.startsWith("darwin"), await readFile(path.join(node, "bin/node"))];
+    const plain = await readFile(path.join(node, "bin/node"));
     await writeFile(file, isMac ? plain : withoutSymbols(plain), { mode: 0o755 });
     const segment = isMac ? ["--macho-segment-name", "NODE_SEA"] : [];
     await execute("postject", [file, "NODE_SEA_BLOB", blob, "--sentinel-fuse", fuse, ...segment]);
@@ -71,8 +74,8 @@ async function compile(program: string, stage: string): Promise<void> {
   await execute(process.execPath, words, { cwd: home, env: { PATH: process.env["PATH"], HOME: home } });
 }
 
-/** Writes what Node.js gets inside: the files of the program, and what runs first. */
-async function writeBlob(program: string, stage: string): Promise<string> {
+/** Writes what Node.js gets inside: the files of the program, and what runs first. Only the same version can write that. */
+async function writeBlob(program: string, stage: string, version: string): Promise<string> {
   const [main, output, config] = [
     path.join(stage, "start.cjs"),
     path.join(stage, "blob"),
@@ -83,7 +86,9 @@ async function writeBlob(program: string, stage: string): Promise<string> {
   const assets = Object.fromEntries((await readdir(program)).map((name) => [name, path.join(program, name)]));
   const execArgv = [heap, "--disable-warning=ExperimentalWarning"]; // loading providers by others is one
   await writeFile(config, JSON.stringify({ main, output, assets, execArgv, disableExperimentalSEAWarning: true }));
-  await execute(process.execPath, ["--experimental-sea-config", config]);
+  const other = version !== process.versions.node && path.join(stage, "writer");
+  if (other) await fetchNode(here, other, version);
+  await execute(other ? path.join(other, "bin/node") : process.execPath, ["--experimental-sea-config", config]);
   return output;
 }
 

@@ -8,6 +8,6 @@ export const oldestNodes: readonly string[] = manifest.engines.node.match(/\d+\.
 /** Fetches a Node.js for this host into a new folder, and resolves with its program. */
 export async function fetchNodeForHere(version: string, folder: string): Promise<string> {
   const here = `${process.platform}-${process.arch}`;
-  await fetchNode(here === "darwin-arm64" ? `bin-${here}` : here, folder, version); // npm has another name for that one
+  await fetchNode(here, folder, version);
   return path.join(folder, "bin/node");
 }
