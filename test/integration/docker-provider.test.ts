@@ -5,19 +5,24 @@ import { testProvider } from "../contract/provider.ts";
 import { baseImage } from "../support/laptop.ts";
 import { openLaptop } from "../support/laptop-rig.ts";
 import { localContext } from "../support/local.ts";
+import { temporaryFolder } from "../support/temporary.ts";
 
 const options = { image: "debian-13", baseImage };
 const key = generateKeyPair("test");
 
+const folder = await temporaryFolder();
 let laptop: Awaited<ReturnType<typeof openLaptop>>;
 const open = async () =>
-  docker.open(localContext({ DOCKER_HOST: `unix://${await laptop.machine.pathOf("/run/docker.sock")}` }));
+  docker.open({
+    ...localContext({ DOCKER_HOST: `unix://${await laptop.machine.pathOf("/run/docker.sock")}` }),
+    cluster: { options, folder: folder.path },
+  });
 
 beforeAll(async () => {
   laptop = await openLaptop("full");
-  await laptop.run(`belt cluster new images --define docker.baseImage=${baseImage}; belt image build debian-13`);
+  await (await open()).images.build("debian-13", () => {}, new AbortController().signal);
 });
-afterAll(() => laptop?.[Symbol.asyncDispose]());
+afterAll(() => Promise.all([laptop?.[Symbol.asyncDispose](), folder[Symbol.asyncDispose]()]));
 
 testProvider(
   {

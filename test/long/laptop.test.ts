@@ -108,7 +108,7 @@ it("a second cluster gets other addresses and another port", async () => {
   expect(await laptop.run("cd other; belt up --yes")).toMatch(/8080\/tcp answers at 127\.0\.0\.1:\d{5}\./);
   expect(await laptop.ask(8080)).toBe("kept");
   await laptop.run("cd other; belt down other --yes");
-  expect(await run("belt status --check")).toContain("3 of 3 nodes ready");
+  expect(await run("belt status")).toContain("3 of 3 nodes ready");
 });
 
 it("the swarm scales and is backed up, and the watcher recreates a container that was removed", async () => {
@@ -121,7 +121,21 @@ timeout 200 sh -c 'until grep -q "node3 was recreated" watch.log; do sleep 1; do
   expect(await run(watching)).toContain("node3 was recreated, and a container ran on it");
 });
 
-it("down leaves only what is the user's own", async () => {
-  await run("belt down shop --yes");
+it("machines reach the laptop by name, and say when a proxy at localhost is not theirs", async () => {
+  await laptop.machine.serve("hello", "/opt/belt/busybox", "nc", "-ll", "-p", "3128", "-e", "echo", "laptop");
+  const ask = `belt ssh node1 -- "bash -c 'cat </dev/tcp/host.docker.internal/3128'"`;
+  expect(await run(ask)).toBe("laptop\n");
+  const behind = (host: string) => run(`belt up --yes --set engine.proxy.http=http://${host}:3128`);
+  expect(await behind("localhost")).toMatch(/cannot connect to engine\.proxy.*; localhost is this machine/);
+  expect(await behind("host.docker.internal")).not.toContain("cannot connect");
+});
+
+it("down names a container of the user on its network, and leaves only what is the user's own", async () => {
+  await run(
+    `docker run -d --name side --network $(docker network ls -qf name=belt-shop) ${boxImage} /bin/busybox sleep 1d`,
+  );
+  const { code, output } = await laptop.sh("cd shop; belt down shop --yes");
+  expect([code, output]).toEqual([5, expect.stringContaining("is still used by side")]);
+  await run(`${/docker network disconnect .*/.exec(output)[0]}; belt down shop --yes; docker rm -f side`);
   expect(await laptop.things()).toBe(before);
 });

@@ -334,7 +334,7 @@ it("fails when Docker rolls back, and is finished by the same command after a ki
   const old = await containers("auto_web");
   const running = rig.start("stack", "deploy", "-c", "auto.yml", "auto", "--json");
   await running.event(({ event }) => event === "work-started");
-  expect(await belt(4, "stack", "rollback", "auto")).toContain("belt stack deploy");
+  expect(await belt(4, "rm", "node2", "--yes")).toContain("belt stack deploy");
   running.kill();
   await running.ended;
   expect((await revisions("auto"))[0]).toBe("4 unfinished");

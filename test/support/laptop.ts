@@ -14,6 +14,13 @@ export const boxImage = "localhost:1/box:1";
 
 const withoutProc = ["unshare", "--mount", "sh", "-c", 'mount -t tmpfs none /proc && exec "$@"', "sh"];
 
+/** Copies the last build into a folder, where `./node dist/bin.js` runs it. */
+export async function copyBelt(folder: string) {
+  for (const part of ["dist", "node_modules/zod", "package.json"])
+    await cp(path.join(root, part), path.join(folder, part), { recursive: true });
+  await cp(process.execPath, path.join(folder, "node"));
+}
+
 /**
  * Makes a local machine play a laptop: it has an engine, and an ordinary user with belt. As on a Mac, that user reaches no container's
  * own address and has no /proc, and belt finds none of GNU's tools.
@@ -21,12 +28,7 @@ const withoutProc = ["unshare", "--mount", "sh", "-c", 'mount -t tmpfs none /pro
  * @param base `bare` is a minimal Debian, like the official image. `full` is the laptop's own, which spares the build most packages.
  */
 export async function asLaptop(machine: Outside, base: "bare" | "full") {
-  await cp(path.join(root, "dist"), await machine.pathOf("/opt/belt/dist"), { recursive: true });
-  await cp(path.join(root, "node_modules/zod"), await machine.pathOf("/opt/belt/node_modules/zod"), {
-    recursive: true,
-  });
-  await cp(path.join(root, "package.json"), await machine.pathOf("/opt/belt/package.json"));
-  await cp(process.execPath, await machine.pathOf("/opt/belt/node"));
+  await copyBelt(await machine.pathOf("/opt/belt"));
   await cp("/bin/busybox", await machine.pathOf("/opt/belt/busybox"));
   await machine.script(`useradd --create-home --groups docker dev
 mkdir /opt/belt/bin

@@ -1,6 +1,7 @@
 import { mkdir, rm, truncate, writeFile } from "node:fs/promises";
 import { homedir } from "node:os";
 import path from "node:path";
+import { copyBelt } from "../support/laptop.ts";
 import { execute } from "./execute.ts";
 
 const checkout = path.resolve(import.meta.dirname, "../..");
@@ -8,7 +9,10 @@ const checkout = path.resolve(import.meta.dirname, "../..");
 const images = ["debian-13", "debian-13-docker"];
 const diskBytes = 4 * 1024 ** 3; // sparse
 
-/** Makes a disk with the checkout as it is (what git does not ignore) in `beltkit`, this host's images of machines in `images`, and what its npm has fetched in `npm`. */
+/**
+ * Makes a disk with the checkout as it is (what git does not ignore) in `beltkit`, its last build in `built`, this host's images of
+ * machines in `images`, and what its npm has fetched in `npm`.
+ */
 export async function cargoDisk(folder: string): Promise<string> {
   const disk = path.join(folder, "cargo");
   const content = path.join(folder, "cargo-content");
@@ -16,6 +20,8 @@ export async function cargoDisk(folder: string): Promise<string> {
   for (const name of ["beltkit", "images", "npm"]) await mkdir(path.join(content, name), { recursive: true });
   await bash(`git ls-files -z --cached --others --exclude-standard | tar --null --ignore-failed-read -T - -c |
     tar -x -C ${content}/beltkit`);
+  await bash("npm run --silent build");
+  await copyBelt(path.join(content, "built"));
   for (const image of images)
     await bash(`[ ! -d ${imagesFolder()}/${image} ] || cp -a ${imagesFolder()}/${image} ${content}/images/`);
   const fetched = path.join(homedir(), ".npm", "_cacache");

@@ -13,6 +13,8 @@ import { openVm, type Vm } from "./vm.ts";
 const { BELT_VM_THEN: then } = process.env;
 const longest = 6 * 3_600_000;
 const doctorMs = 30 * 60_000;
+const unloading = `cp -a /mnt/beltkit /root/ && mkdir -p /var/lib/beltkit && cp -a /mnt/images /var/lib/beltkit/ &&
+  cp -a /mnt/npm /root/.npm`;
 
 /** Proves on a fresh Debian with a kernel of its own that README's first command works there, and all that the kernel has to do for it. */
 export function testDebian(suite: Suite): void {
@@ -21,7 +23,7 @@ export function testDebian(suite: Suite): void {
     let before: readonly string[];
     let first: Ended;
     beforeAll(async () => {
-      vm = await openVm(suite);
+      vm = await openVm(suite, unloading);
       before = await traces(vm);
       first = await vm.run(await firstCommand(), longest);
       expect(first.code).toBe(0);

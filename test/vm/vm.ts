@@ -22,8 +22,8 @@ export interface Vm extends AsyncDisposable {
 const bootMs = 1_800_000;
 const powerOffMs = 120_000;
 
-/** Boots a fresh Debian, with the checkout in /root/beltkit and nothing done to it. */
-export async function openVm(suite: Suite): Promise<Vm> {
+/** Boots a fresh Debian, with nothing done to it but `unloading`, a line of bash that takes what it needs from {@link cargoDisk} in /mnt. */
+export async function openVm(suite: Suite, unloading: string): Promise<Vm> {
   const folder = folderOf(suite);
   await mkdir(folder, { recursive: true });
   const transcript = openTranscript(path.join(folder, "transcript.log"));
@@ -35,7 +35,7 @@ export async function openVm(suite: Suite): Promise<Vm> {
   const script = scriptsOf(run);
   try {
     await untilItAnswers(openShell(port, system, silent), qemu);
-    await script(unloading, bootMs);
+    await script(`mount -o ro /dev/vdb /mnt && (${unloading}) && umount /mnt`, bootMs);
   } catch (error) {
     qemu.kill("SIGKILL");
     throw new Error(`${suite} did not boot:\n${await endOf(consoleLog(folder))}`, { cause: error });
@@ -44,9 +44,6 @@ export async function openVm(suite: Suite): Promise<Vm> {
 }
 
 const silent: Pick<Transcript, "line"> = { line: () => {} };
-
-const unloading = `mount -o ro /dev/vdb /mnt && cp -a /mnt/beltkit /root/ && mkdir -p /var/lib/beltkit &&
-  cp -a /mnt/images /var/lib/beltkit/ && cp -a /mnt/npm /root/.npm && umount /mnt`;
 
 interface Parts {
   readonly system: SystemDisk;

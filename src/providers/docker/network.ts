@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { BeltError, messageOf } from "../../util/errors.ts";
 import { ownNetworks } from "../../util/net/own-address.ts";
+import { quoteCommand } from "../../util/process/shell.ts";
 import type { Problem, ProviderSpec } from "../provider.ts";
 import { capacityOf, formatSubnet, freeSubnet, overlaps, parseSubnet, type Subnet, subnetOf } from "../subnet.ts";
 import { containersOf, labelsSchema, recordIn } from "./containers.ts";
@@ -124,11 +125,22 @@ export async function ensureNetwork(engine: OuterEngine, making: Making, signal:
   }
 }
 
-/** Removes a cluster's network, and tells whether there was one. */
-export async function removeNetwork(engine: OuterEngine, clusterId: string, signal: AbortSignal): Promise<boolean> {
+const attachedSchema = z.object({ Containers: z.record(z.string(), z.object({ Name: z.string() })).nullish() });
+
+/** Removes a cluster's network. @throws BeltError `provider.refused` while containers of the user are on it. */
+export async function removeNetwork(engine: OuterEngine, clusterId: string, signal: AbortSignal): Promise<void> {
   const { own } = await survey(engine, clusterId, signal);
-  if (own) await engine.delete(`/networks/${own.Id}`, signal);
-  return own !== undefined;
+  if (!own) return;
+  await engine.delete(`/networks/${own.Id}`, signal).catch(async (cause: unknown) => {
+    const { Containers } = await engine.get(`/networks/${own.Id}`, attachedSchema, signal);
+    const names = Object.values(Containers ?? {}).map(({ Name }) => Name);
+    if (names.length === 0) throw cause;
+    const commands = names.map((name) => quoteCommand(["docker", "network", "disconnect", own.Name, name]));
+    throw new BeltError("provider.refused", `the network ${own.Name} is still used by ${names.join(", ")}`, {
+      hint: `Free it, then run the same command again: ${commands.join("; ")}`,
+      cause,
+    });
+  });
 }
 
 /** A container's place in a network. */

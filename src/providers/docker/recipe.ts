@@ -47,6 +47,9 @@ if echo 1 >/proc/sys/net/ipv4/conf/all/route_localnet && relay udp && relay tcp;
 rest=$(grep -E '^(search|options)' /etc/resolv.conf || true)
 printf 'nameserver %s\n%s\n' "$resolver" "$rest" >/etc/resolv.conf
 
+# Docker Desktop and its like have this name for the user's computer. On Linux, that is the gateway.
+timeout 1 getent hosts host.docker.internal >/dev/null || echo "$gateway host.docker.internal" >>/etc/hosts
+
 exec /sbin/init
 `;
 

@@ -18,6 +18,7 @@ import {
   validationScript,
 } from "./engine-unit.ts";
 import { gatewayFor } from "./gateway-bridge.ts";
+import { tryProxy } from "./try-proxy.ts";
 
 /** Reads what {@link configureEngine} compares. */
 export const reading: Script = { title: "read the engine's configuration", text: configurationScript };
@@ -59,6 +60,7 @@ export const configureEngine: Step = inspectingFirst({
           const wasDisabled = runsDisabled(fields, acting.facts);
           const effect = await bringUpAll(acting, application, inner);
           if (wasDisabled && effect === "changed") acting.note("docker.service was disabled; it starts at boot now");
+          if (application.proxy.kind === "write") await tryProxy(acting, inner);
           return { effect, detail };
         },
       };
