@@ -56,6 +56,23 @@ describe("a database whose node is away", () => {
     expect([cluster.placesOf("db"), Placement.Constraints]).toEqual([["node1"], database.constraints]);
   });
 
+  it("is named if Docker moves it to another node, until it is constrained to stay away", async () => {
+    await using cluster = await openWatched(`${manager}  workers: { role: worker, machines: "node[1:2]" }\n`);
+    cluster.serve("db", 1, { volume: "pgdata" });
+    await using _ = cluster.ann.watch();
+    await cluster.minutes(2);
+    const [home] = cluster.placesOf("db");
+    expect(cluster.alerts).toEqual([]);
+    cluster.powerOff(home);
+    await cluster.minutes(12);
+    const moved = `db has moved to ${cluster.placesOf("db")[0]} without its data, which is on ${home}`;
+    const back = `To return it: belt docker service update --constraint-add node.hostname==${home} db`;
+    expect(cluster.alerts.filter((one) => one.includes(moved))).toEqual([`begins: ${moved}. ${back}`]);
+    cluster.serve("db", 1, { volume: "pgdata", constraints: [`node.hostname!=${home}`] });
+    await cluster.minutes(3);
+    expect(await cluster.bob.with((one) => one.watch.status(signal))).toMatchObject({ alerts: [] });
+  });
+
   it("gets its drained successor back, if that is deleted too", async () => {
     await using cluster = await openWatched(growing);
     cluster.serve("db", 1, database);
@@ -135,6 +152,22 @@ describe("a setting under which no container runs", () => {
     cluster.destroy("node2");
     await cluster.minutes(3);
     expect(settingsOf(cluster, "node2")).not.toContain("warn");
+  });
+
+  it("is named on a ready node once a task has failed to start there, and a bad service is not", async () => {
+    await using cluster = await openWatched(small);
+    await using _ = cluster.ann.watch();
+    cluster.serve("web", 4);
+    await cluster.minutes(2);
+    const { files } = cluster.world().machines.node1;
+    cluster.set("node1", { files: { ...files, "/etc/docker/daemon.json": btoa('{"log-driver":"fluentd"}') } });
+    cluster.changeSwarm(({ tasks }) => ({ tasks: tasks.map((task) => ({ ...task, state: "rejected", error: "no" })) }));
+    await cluster.minutes(5);
+    const unfit = () => cluster.alerts.filter((one) => one.includes("is ready, but"));
+    expect(unfit()).toEqual([expect.stringMatching(/^begins: node1 is ready, but no container runs .*logging driver/)]);
+    cluster.set("node1", { files });
+    await cluster.minutes(2);
+    expect(unfit().slice(1)).toEqual([expect.stringMatching(/^ends: node1 /)]);
   });
 
   it("is no repair, until a container runs", async () => {

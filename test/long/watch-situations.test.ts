@@ -3,11 +3,13 @@ import path from "node:path";
 import { identityToRecipient } from "age-encryption";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { newIdentity } from "../../src/state/seal.ts";
+import { digest } from "../../src/util/digest.ts";
 import { removeAtProvider } from "../support/remove-at-provider.ts";
 import { runShell, startBelt } from "../support/rig.ts";
 import { temporaryFolder } from "../support/temporary.ts";
 import { image, importImage, openWatchedRig } from "../support/watched-rig.ts";
 
+const markOfFree = digest(["service", "free"]).slice(0, 8);
 const patiently = { timeout: 240_000, interval: 1000 };
 
 let cluster: Awaited<ReturnType<typeof openWatchedRig>>;
@@ -61,6 +63,33 @@ it("a database waits for its node, also while another service gets an extra", as
     .toBe("[node.labels.tier==data]");
   await alerted(/^node3 was removed/);
   await sh("belt docker service rm db web");
+});
+
+it("a database that Docker has moved returns as the alert says, and a node that starts nothing is named", async () => {
+  const { rig } = cluster;
+  const node2 = await rig.machine("node2");
+  await node2.script(importImage);
+  const create = "belt docker service create -d --no-resolve-image --stop-grace-period 0s";
+  const place = () => sh("belt docker service ps free -f desired-state=running --format '{{.Node}}'");
+  await using _ = watching();
+  await sh(`${create} --name free --mount src=loose,dst=/rows ${image} /bin/sleep 1d`);
+  await expect.poll(() => sh("belt exec free -- /bin/sh -c ': >/rows/one && echo written'"), patiently).toBe("written");
+  const home = await place();
+  const inspect = `belt docker node inspect ${home} -f '{{index .Spec.Labels "belt.data-of"}}'`;
+  await expect.poll(() => sh(inspect), patiently).toContain(markOfFree);
+  await sh(`belt docker node update --availability drain ${home}`);
+  await alerted(/^free has moved to node\d without its data/);
+  await sh(`belt docker node update --availability active ${home}`);
+  await sh(`${/To return it: (.*)/.exec(cluster.alerts.join("\n"))[1]} --detach`);
+  await expect.poll(() => sh("belt exec free -- /bin/sh -c 'echo /rows/*'"), patiently).toBe("/rows/one");
+  await sh("belt docker service rm free");
+
+  await node2.script("mount -t tmpfs -o ro none /var/lib/docker/overlay2");
+  await sh(`${create} --name stuck --constraint node.hostname==node2 ${image} /bin/sleep 1d`);
+  await alerted(/^node2 is ready, but no container runs on node2: .*read-only/);
+  await node2.script("umount /var/lib/docker/overlay2");
+  await sh("belt docker service rm stuck");
+  await alerted(/^resolved: node2 is ready, but/);
 });
 
 it("a log driver that failed at the canary is not given to a recreated machine", async () => {

@@ -44,7 +44,7 @@ describe("an ordinary user with Docker on a fresh Debian 13", () => {
       belt docker service create --detach=false --quiet --name hello --no-resolve-image --limit-memory 64M \\
         --constraint node.hostname==node2 --hostname '{{.Node.Hostname}}' --publish 8080:80 \\
         ${boxImage} /bin/busybox nc -ll -p 80 -e /bin/busybox hostname`);
-    for (const at of ["$(belt ip mg1)", "$(belt ip node1)", "$(belt ip node2)", "127.0.0.1"])
+    for (const at of [...["mg1", "node1", "node2"].map((name) => `$(belt ip --private ${name})`), "127.0.0.1"])
       expect(await run(`timeout 60 bash -c "cat </dev/tcp/${at}/8080"`)).toBe("node2\n");
   });
 

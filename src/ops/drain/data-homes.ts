@@ -2,7 +2,7 @@ import { posix } from "node:path";
 import type { NodeSpec } from "../../config/types.ts";
 import { lostDataLabel } from "../../core/plan/owned-labels.ts";
 import type { SwarmNode, SwarmService, TaskRecord } from "../../swarm/engine.ts";
-import type { PlacementNode } from "../../swarm/tasks/placement.ts";
+import { fits, type PlacementNode } from "../../swarm/tasks/placement.ts";
 import { digest } from "../../util/digest.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { type Holding, keepsData, keptMounts } from "./data.ts";
@@ -115,6 +115,37 @@ export function strandedIn({ nodes, ...work }: Placements): readonly Stranded[] 
       (node) => atHome.get(node)?.includes(service) && !placed.some(({ nodeId }) => nodeId === node.id),
     );
     return vacant.length > 0 ? [{ service, vacant, placed }] : [];
+  });
+}
+
+/** A service whose task has moved away from its data, to which it may return. */
+export interface Moved {
+  readonly service: SwarmService;
+  readonly from: SwarmNode;
+  readonly to: SwarmNode;
+}
+
+/** The first such task of each service, as far back as the swarm remembers tasks. Pure. */
+export function movedIn({ nodes, ...work }: Placements): readonly Moved[] {
+  const byId = new Map(nodes.map((node) => [node.id, node]));
+  const services = work.services.filter((one) => one.isReplicated && keptMounts(one).length > 0);
+  if (services.length === 0) return [];
+  const tasksOf = Map.groupBy(work.history, ({ serviceId }) => serviceId);
+  return services.flatMap((service) => {
+    const history = tasksOf.get(service.id) ?? [];
+    const live = history.filter(({ isEnding }) => !isEnding);
+    const isLeftHome = (node: SwarmNode): boolean =>
+      live.every(({ nodeId }) => nodeId !== node.id) &&
+      service.constraints.every((one) => fits(one, node)) &&
+      servicesAtHome(node, { services: [service], history }).length > 0;
+    const moves = live.flatMap((task) => {
+      const to = task.state === "running" && byId.get(task.nodeId);
+      const from = history
+        .flatMap(({ slot, nodeId }) => (slot === task.slot && byId.get(nodeId)) || [])
+        .find(isLeftHome);
+      return to && from ? [{ service, from, to }] : [];
+    });
+    return moves.slice(0, 1);
   });
 }
 

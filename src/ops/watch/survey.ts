@@ -6,6 +6,7 @@ import type { Condition } from "../doctor/condition.ts";
 import { noteEndings } from "../drain/note-endings.ts";
 import { isUnseen, noteData } from "./note-data.ts";
 import type { Workload } from "./scale.ts";
+import { UnfitNodes } from "./unfit-nodes.ts";
 
 /** Reads a cluster's health. */
 export type HealthReader = (
@@ -21,6 +22,7 @@ const everyMs = { health: 60_000, replaceable: 300_000, all: 1_800_000 };
 /** What the watcher asks less often than the list of nodes: health, tasks, and which nodes hold data. */
 export class Survey {
   workload: Workload = { services: [], history: [] };
+  readonly unfit = new UnfitNodes();
   readonly #health: HealthReader;
   readonly #askedMs = new Map<keyof typeof everyMs, number>();
   #found = { disks: [] as readonly Condition[], others: [] as readonly Condition[] };
@@ -70,6 +72,7 @@ export class Survey {
     );
     // One that fails stays unseen, and so is never destroyed.
     if (mayWrite) await mapBounded(due, 8, (one) => noteData(context, { ...one, manager, services, history }, signal));
+    if (mayWrite && !isBusy) await this.unfit.refresh(context, ready, history, signal);
     const work = { services, tasks: history, nodes: observed.nodes ?? [] };
     if (mayWrite && !isBusy)
       await noteEndings(context, { manager, work, machines: () => observed }, signal).catch(() =>

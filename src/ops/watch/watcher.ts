@@ -35,7 +35,7 @@ import { affordable, decideScaling, lowKey, withExtras } from "./scale.ts";
 import { type HealthReader, Survey } from "./survey.ts";
 import { Timers } from "./timers.ts";
 import { Upkeep } from "./upkeep.ts";
-import { alertAfterMs, wrongIn } from "./wrong.ts";
+import { alertAfterMs, movedServices, wrongIn } from "./wrong.ts";
 
 /** How to watch. */
 export interface WatchOptions {
@@ -385,7 +385,7 @@ export class Watcher implements AsyncDisposable {
     };
   }
 
-  #wrong(decision: Decision, { record, nowMs, busy }: Round, hindrance: string): Wrong {
+  #wrong(decision: Decision, { observed, record, nowMs, busy }: Round, hindrance: string): Wrong {
     const flapping = this.#flapping;
     flapping.see(decision.watched, this.#roundMs, busy !== "");
     const living = livingWatchers(record, nowMs);
@@ -396,13 +396,16 @@ export class Watcher implements AsyncDisposable {
     const attempted = Object.entries(record.attempts).map(
       ([name, { action }]) => `${action === "remove" ? "extra" : "machine"} ${name}`,
     );
+    const { workload, unfit } = this.#survey;
+    const mayMove = this.#context.spec.drain.localVolumes === "move";
+    const moved = mayMove ? [] : movedServices({ ...workload, nodes: observed.nodes ?? [] });
     const known = {
       health: this.#survey.conditions,
       faultsOf: this.#faultsOf,
       listError: this.#list.error,
       hindrance,
-      more: [...flapping.conditions, ...this.#upkeep.failures],
-      lasting: [...flapping.lasting, ...ofOthers, ...attempted, ...this.#upkeep.unknown],
+      more: [...flapping.conditions, ...this.#upkeep.failures, ...moved, ...unfit.conditions],
+      lasting: [...flapping.lasting, ...ofOthers, ...attempted, ...this.#upkeep.unknown, ...unfit.lasting],
     };
     return wrongIn(decision, known, this.#timers);
   }

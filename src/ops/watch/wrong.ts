@@ -1,7 +1,9 @@
 import type { Finding } from "../../core/plan/planned.ts";
 import { digest } from "../../util/digest.ts";
+import { quoteCommand } from "../../util/process/shell.ts";
 import type { Condition } from "../doctor/condition.ts";
 import { findingLine } from "../doctor/ladder/fault.ts";
+import { movedIn, type Placements } from "../drain/data-homes.ts";
 import { subjectOf, type Wrong, withFindings } from "./alerts.ts";
 import type { Decision } from "./decide.ts";
 import type { Timers } from "./timers.ts";
@@ -21,6 +23,15 @@ interface Known {
   readonly more: readonly (readonly [string, string])[];
   /** More subjects that have not ended. */
   readonly lasting: readonly string[];
+}
+
+/** The services that Docker has started away from their data, by their keys. */
+export function movedServices(placements: Placements): readonly (readonly [string, string])[] {
+  return movedIn(placements).map(({ service: { name }, from: { hostname: home }, to }) => {
+    const back = ["belt", "docker", "service", "update", "--constraint-add", `node.hostname==${home}`, name];
+    const text = `${name} has moved to ${to.hostname} without its data, which is on ${home}. To return it: ${quoteCommand(back)}`;
+    return [`moved ${name}`, text];
+  });
 }
 
 /** The decision tells of the machines; all else is alerted once it has lasted. */
