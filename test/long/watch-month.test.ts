@@ -1,3 +1,4 @@
+import { setTimeout as delay } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { expect, it } from "vitest";
@@ -16,9 +17,9 @@ it("two watchers and an operator keep a cluster whole through a month of faults"
 }, async () => {
   const heaps: number[] = [];
   const done = await simulateWatching(seed, 4 * days, {
-    afterPeriod: (period) => {
+    afterPeriod: async (period) => {
       if (period % 4 !== 0) return;
-      heaps.push(heapBytes());
+      heaps.push(await heapBytes());
       console.log(`day ${period / 4}: ${(heaps.at(-1) / 2 ** 20).toFixed(1)} MiB of heap`);
     },
   });
@@ -28,8 +29,12 @@ it("two watchers and an operator keep a cluster whole through a month of faults"
   expect(Math.min(...heaps.slice(-third))).toBeLessThan(1.2 * Math.min(...heaps.slice(0, third)));
 });
 
-function heapBytes() {
+/** Node.js lets go of dependent abort signals in finalizers, which run only after a collection. */
+async function heapBytes() {
   setFlagsFromString("--expose-gc");
-  runInNewContext("gc")();
+  for (let times = 0; times < 5; times += 1) {
+    runInNewContext("gc")();
+    await delay(20);
+  }
   return process.memoryUsage().heapUsed;
 }

@@ -249,7 +249,7 @@ export async function simulateWatching(
         (mayRepeat ? [...new Set(alerts.map(({ id }) => id))] : alerts.map(({ id }) => id)).sort();
       expect([idsOf(hook.got), idsOf(cluster.sent)], told).toEqual(Array(2).fill([...new Set(idsOf(hook.got))]));
       for (const list of [story, ann.reports, bob.reports, cluster.alerts, cluster.sent, hook.got]) list.length = 0;
-      afterPeriod(period);
+      await afterPeriod(period);
       if (period < periods) await rest(Math.max(0, endMs - cluster.nowMs()) / 60_000);
     }
   } finally {
