@@ -25,6 +25,9 @@ export const bootFile = "/usr/local/lib/beltkit/boot";
 
 const boot = String.raw`#!/bin/sh
 set -e
+# Process 1 ignores what it does not handle, such as SIGRTMIN+3, the signal to stop.
+trap "exit 0" 37
+
 # The engine shares mounts with its containers.
 mount --make-rshared /
 
