@@ -122,6 +122,24 @@ it.for([
   expect(await cluster.bob.with((one) => one.watch.status(signal))).toMatchObject({ alerts: [] });
 });
 
+it("removes an extra of which only a global service reserves much", async () => {
+  await using cluster = await openWatched(groups);
+  await using _ = cluster.ann.watch();
+  cluster.serve("web", 8, { cpus: 1 });
+  await cluster.minutes(2);
+  expect(machineNews(cluster)).toEqual(["create node2"]);
+  cluster.serve("web", 0);
+  cluster.serve("agent", 0, { cpus: 3 });
+  cluster.changeSwarm(({ services }) => {
+    const { version, spec } = services["id-agent"];
+    return { services: { ...services, "id-agent": { version, spec: { ...spec, Mode: { Global: {} } } } } };
+  });
+  await cluster.minutes(1);
+  expect(cluster.placesOf("agent")).toContain("node2");
+  await cluster.minutes(14);
+  expect(machineNews(cluster)).toEqual(["remove node2"]);
+});
+
 it("does not recreate an extra that was removed right after it was added", async () => {
   await using cluster = await openWatched(groups);
   const first = cluster.ann.watch();

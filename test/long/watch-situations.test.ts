@@ -73,15 +73,18 @@ it("a database that Docker has moved returns as the alert says, and a node that 
   const place = () => sh("belt docker service ps free -f desired-state=running --format '{{.Node}}'");
   await using _ = watching();
   await sh(`${create} --name free --mount src=loose,dst=/rows ${image} /bin/sleep 1d`);
-  await expect.poll(() => sh("belt exec free -- /bin/sh -c ': >/rows/one && echo written'"), patiently).toBe("written");
+  await expect.poll(place, patiently).toMatch(/^node\d$/);
   const home = await place();
+  const rows = "/var/lib/docker/volumes/loose/_data";
+  await (await rig.machine(home)).script(`until [ -d ${rows} ]; do sleep 1; done; echo one >${rows}/one`);
   const inspect = `belt docker node inspect ${home} -f '{{index .Spec.Labels "belt.data-of"}}'`;
   await expect.poll(() => sh(inspect), patiently).toContain(markOfFree);
   await sh(`belt docker node update --availability drain ${home}`);
   await alerted(/^free has moved to node\d without its data/);
   await sh(`belt docker node update --availability active ${home}`);
   await sh(`${/To return it: (.*)/.exec(cluster.alerts.join("\n"))[1]} --detach`);
-  await expect.poll(() => sh("belt exec free -- /bin/sh -c 'echo /rows/*'"), patiently).toBe("/rows/one");
+  await expect.poll(place, patiently).toBe(home);
+  await alerted(/^resolved: free has moved/);
   await sh("belt docker service rm free");
 
   await node2.script("mount -t tmpfs -o ro none /var/lib/docker/overlay2");

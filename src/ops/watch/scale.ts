@@ -141,7 +141,9 @@ export function lowKey({ id }: SwarmNode): string {
   return `low ${id}`;
 }
 
-function reservedShare({ resources }: SwarmNode, tasks: Bin["tasks"], services: readonly SwarmService[]): number {
+/** Tasks of global services do not count: they go with their node. */
+function reservedShare({ resources }: SwarmNode, tasks: Bin["tasks"], all: readonly SwarmService[]): number {
+  const services = all.filter(({ isGlobal }) => !isGlobal);
   const share = (kind: keyof Resources): number => {
     const used = tasks.reduce(
       (sum, { serviceId }) => sum + (services.find(({ id }) => id === serviceId)?.reserves[kind] ?? 0),
