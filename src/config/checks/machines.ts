@@ -109,7 +109,9 @@ function checkExtras(tree: MapTree, groups: readonly Group[]): readonly SpecProb
     const path = ["groups", name, "extra"];
     const problem = (message: string) => [problemIn(tree, path, message)];
     if (lookUp(tree, ["watch"]) === undefined) return problem("has no effect without a watcher: add watch: {}");
-    if (role !== "worker" || !machines) return problem("only workers that a provider makes can have extras");
+    if (role !== "worker" || lookUp(entry.node, ["hosts"]))
+      return problem("only workers that a provider makes can have extras");
+    if (!machines) return problem('needs machines beside it; for a group that starts empty: machines: ""');
     const read = readRange(node.text, (offset) => placeInText(node, offset), path);
     if (read.kind === "problem") return [read.problem];
     const taken = read.names.filter((machine) => (owners.get(machine) ?? name) !== name);

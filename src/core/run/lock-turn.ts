@@ -24,6 +24,8 @@ export class LockTurn implements AsyncDisposable {
   readonly #claimant: Claimant;
   readonly #loss = new AbortController();
   #lock: ClusterLock | undefined;
+  /** Node.js keeps a combined signal that has a listener, and with it the whole context. */
+  #unfollow = (): void => {};
 
   constructor(context: ClusterContext, claimant: Claimant) {
     this.#context = context;
@@ -82,6 +84,7 @@ export class LockTurn implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     const lock = this.#lock;
     this.#lock = undefined;
+    this.#unfollow();
     await lock?.[Symbol.asyncDispose]();
   }
 
@@ -104,7 +107,9 @@ export class LockTurn implements AsyncDisposable {
 
   #follow({ lost }: ClusterLock): void {
     lost.throwIfAborted();
-    lost.addEventListener("abort", () => this.#loss.abort(lost.reason));
+    const lose = (): void => this.#loss.abort(lost.reason);
+    lost.addEventListener("abort", lose);
+    this.#unfollow = () => lost.removeEventListener("abort", lose);
   }
 }
 
