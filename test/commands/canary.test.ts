@@ -53,7 +53,7 @@ function closedWindow(): string {
 async function asAnotherOperator(world: InWorld): Promise<void> {
   const file = `${await world.with(async ({ folder }) => folder)}/journal`;
   const lines = (await readFile(file, "utf8")).split("\n");
-  await writeFile(file, lines.filter((line) => !/"kind":"(rollout|lacking|paused)"/.test(line)).join("\n"));
+  await writeFile(file, lines.filter((line) => !/"kind":"(rollouts?|lacking|paused)"/.test(line)).join("\n"));
 }
 
 it("an engine that runs no containers blocks every later rollout until it is undone, at any time of day", async () => {

@@ -1,5 +1,4 @@
 import { describe, expect, it } from "vitest";
-import { journalViews } from "../../src/api/open-cluster.ts";
 import { compact } from "../../src/state/journal/compact.ts";
 import { JournalFold } from "../../src/state/journal/state.ts";
 import { accepting, groupsOf, type InWorld, openInWorld } from "../support/in-world.ts";
@@ -72,7 +71,7 @@ describe("removing a stopped machine", () => {
       await power(all, "stop", ["node1"]);
       await power(all, "start", ["node1"]);
       const records = await all.with(async (cluster) => cluster.state.journal());
-      const kept = compact(records, journalViews, 0);
+      const kept = compact(records, 0);
       expect(kept.length).toBeLessThan(records.length);
       return [...new JournalFold(kept).state.emptyStops.keys()];
     };

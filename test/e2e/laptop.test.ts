@@ -26,6 +26,7 @@ it("an ordinary user with Docker gets a swarm, deploys a local image, and is lef
   await write("shop.yml", JSON.stringify({ services: { web } }));
   await run("belt stack deploy -c shop.yml shop --push");
   await expect.poll(() => ask(8080), { timeout: 60_000 }).toBe("node2");
+  expect(await run("timeout 30 bash -c 'cat </dev/tcp/127.0.0.1/8080'")).toBe("node2\n"); // reads until the server ends
 
   await run("belt down laptop --yes");
   expect(await things()).toBe(before);

@@ -64,12 +64,17 @@ export async function inspectPorts(
   ];
 }
 
-/** socat resolves a name for each connection, and tries its addresses in turn: the first machine that listens gets it. */
+/**
+ * socat resolves a name for each connection, and tries its addresses in turn: the first machine that listens gets it.
+ * `shut-down` tells the client when the server has ended.
+ */
 function scriptFor(targets: Targets): string {
   const relays = Object.entries(targets).map(([key, names]) => {
     const [port, protocol] = key.split("/");
     if (protocol === "udp") return `socat -T 30 UDP4-RECVFROM:${port},fork UDP4-SENDTO:${names[0]}:${port} &`;
-    const tries = names.map((name) => `socat -t 3600 - TCP4:${name}:${port},connect-timeout=3`).join(" || ");
+    const tries = names
+      .map((name) => `socat -t 3600 FD:0,shut-down TCP4:${name}:${port},connect-timeout=3`)
+      .join(" || ");
     return `echo '${tries}' >/run/${port}\nsocat TCP4-LISTEN:${port},fork,reuseaddr,backlog=512 EXEC:'sh /run/${port}',nofork &`;
   });
   return `trap exit TERM\n${relays.join("\n")}\nwait`;

@@ -2,7 +2,9 @@ import { mkdir } from "node:fs/promises";
 import path from "node:path";
 import { expect, it } from "vitest";
 import { listTemplates, readTemplate } from "../../../src/config/templates.ts";
+import { docker } from "../../../src/providers/docker/index.ts";
 import { local } from "../../../src/providers/local/index.ts";
+import type { ProviderPlugin } from "../../../src/providers/provider.ts";
 import { openCloudRig } from "../../promises/stored/cloud-rig.ts";
 import { type Belt, mustSucceed } from "../../promises/stored/program.ts";
 import { today } from "../../promises/stored/today.ts";
@@ -29,13 +31,13 @@ async function onCloud(provider: string): Promise<Desks> {
   return { ...rig, first: rig.beltWith(), second: rig.elsewhere, file, env: rig.cloud.env };
 }
 
-/** Simulated machines stand for those of the local provider. */
-async function onThisHost(): Promise<Desks> {
+/** Simulated machines stand for those of a provider on this host. */
+async function onThisHost({ name, options }: ProviderPlugin): Promise<Desks> {
   const folder = await temporaryFolder();
   const clock = new JumpingClock(Date.now());
   const env = { BELT_PASSPHRASE: "a throwaway passphrase" };
   const simulated = worldProvider(folder.path, {}, { now: () => clock.now() });
-  const providers = { local: async () => ({ ...simulated, name: "local", options: local.options }) };
+  const providers = { [name]: async () => ({ ...simulated, name, options, publishes: true }) };
   const desk = async (name: string): Promise<Belt> => {
     const cwd = path.join(folder.path, name);
     await mkdir(path.join(cwd, ".belt"), { recursive: true });
@@ -54,7 +56,8 @@ it.each(listTemplates().map(({ name }) => name))(
   async (name) => {
     const { text } = readTemplate(name);
     const provider = /^provider: (\w+)/m.exec(text)?.[1] ?? "";
-    await using desks = await (provider === "local" ? onThisHost() : onCloud(provider));
+    const here = [local, docker].find(({ name }) => name === provider);
+    await using desks = await (here ? onThisHost(here) : onCloud(provider));
     const fewer = /node\[1:\d{3,}\]/.test(text) ? ["--set", "groups.nodes.machines=node[1:2]"] : [];
     desks.env["OPERATORS"] = "203.0.113.7/32";
     await desks.first("up", name, "--yes", ...fewer);
