@@ -73,6 +73,18 @@ describe("a database whose node is away", () => {
     expect(await cluster.bob.with((one) => one.watch.status(signal))).toMatchObject({ alerts: [] });
   });
 
+  it("is not advised onto one node if it has several replicas", async () => {
+    await using cluster = await openWatched(`${manager}  workers: { role: worker, machines: "node[1:2]" }\n`);
+    cluster.serve("db", 2, { volume: "pgdata" });
+    await using _ = cluster.ann.watch();
+    await cluster.minutes(2);
+    cluster.powerOff("node1");
+    await cluster.minutes(12);
+    expect(cluster.alerts.filter((one) => one.includes("has moved"))).toEqual([
+      "begins: a task of db has moved to node2 without its data, which is on node1",
+    ]);
+  });
+
   it("gets its drained successor back, if that is deleted too", async () => {
     await using cluster = await openWatched(growing);
     cluster.serve("db", 1, database);

@@ -27,9 +27,12 @@ interface Known {
 
 /** The services that Docker has started away from their data, by their keys. */
 export function movedServices(placements: Placements): readonly (readonly [string, string])[] {
-  return movedIn(placements).map(({ service: { name }, from: { hostname: home }, to }) => {
+  return movedIn(placements).map(({ service: { name, goal }, from: { hostname: home }, to }) => {
     const back = ["belt", "docker", "service", "update", "--constraint-add", `node.hostname==${home}`, name];
-    const text = `${name} has moved to ${to.hostname} without its data, which is on ${home}. To return it: ${quoteCommand(back)}`;
+    const moved = `has moved to ${to.hostname} without its data, which is on ${home}`;
+    // The constraint would put all replicas on one volume.
+    const text =
+      goal.replicas > 1 ? `a task of ${name} ${moved}` : `${name} ${moved}. To return it: ${quoteCommand(back)}`;
     return [`moved ${name}`, text];
   });
 }
