@@ -73,7 +73,7 @@ it("compiled code is not run for another file of the same name and length, as af
 });
 
 it("ls loads only the parts that every command about a cluster needs, without the engine's client", async () => {
-  expect(await belt("cluster", "new", "shop", "--driver", "local")).toMatchObject({ code: 0 });
+  expect(await belt("cluster", "new", "shop")).toMatchObject({ code: 0 });
   await rm(cache(), { recursive: true });
   expect(await belt("ls")).toMatchObject({ code: 0 });
   const parts = Object.keys(await kept()).map((name) => /-([a-z]+)-[\w-]{8}\.js$/.exec(name)?.[1]);

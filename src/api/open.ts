@@ -35,7 +35,7 @@ export type OpenOptions = {
   readonly trustFolder?: boolean;
   /** The least time to wait for every answer, in milliseconds, for slow hosts or links. Default: `BELT_ANSWER_TIMEOUT`. */
   readonly answerTimeoutMs?: number;
-  /** How long a change waits for the lock of another command, in milliseconds. Default: `BELT_WAIT_FOR_LOCK`, else not at all. */
+  /** How long a change waits for the lock of another command, in milliseconds. Default: `BELT_WAIT_FOR_LOCK`, else only changes of stacks wait. */
   readonly lockWaitMs?: number;
 } & (
   | { readonly file: string }

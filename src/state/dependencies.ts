@@ -27,7 +27,7 @@ export interface Dependencies extends Surroundings {
   readonly askPassphrase?: ((cluster: string) => Promise<Secret | undefined>) | undefined;
   /** The command as the user typed it, for the journal; absent if an argument may be a secret. */
   readonly typed?: string | undefined;
-  /** How long a command waits for another one's lock, in milliseconds; by default, not at all. */
+  /** How long a command waits for another one's lock, in milliseconds; by default, only commands on stacks wait. */
   readonly lockWaitMs?: number | undefined;
   /** Opens one SSH connection. */
   readonly connect: Connect;

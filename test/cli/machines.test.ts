@@ -504,6 +504,13 @@ describe("belt cluster and swarm status", () => {
     expect(wrong).toMatchObject({ code: 2, stderr: expect.stringContaining("Did you mean local?") });
   });
 
+  test("cluster new takes local machines by default, also for a user who is better served by Docker", async () => {
+    const newCluster = async () => ({ file: "cluster.yml", notes: [] });
+    const run = await belt(["cluster", "new", "x"], { library: { newCluster, firstTemplate: async () => "laptop" } });
+    expect(run).toMatchObject({ code: 0, stdout: expect.stringContaining("Cluster x on local is in use") });
+    expect(run.stderr).toContain("local machines need root");
+  });
+
   const edited = { path: "c.yml", before: "a: 1\nb: 2 # why\n", after: "a: 1\nb: 3 # why\n" };
 
   test("cluster update shows the lines that changed, and asks nothing where there is no machine", async () => {

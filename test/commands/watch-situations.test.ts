@@ -400,6 +400,13 @@ describe("the lock", () => {
     expect(ended).toMatchObject([{ kind: "done" }, { kind: "done" }]);
   });
 
+  it("refuses a deploy beside another at once, if it was told not to wait", async () => {
+    await using cluster = await openWatched(small);
+    cluster.ann.deps.lockWaitMs = 0;
+    const ended = await Promise.allSettled([deploy(cluster.ann, "one", {}), deploy(cluster.ann, "two", {})]);
+    expect(ended.map((one) => one.reason?.code ?? one.value.kind).toSorted()).toEqual(["done", "guard.lock"]);
+  });
+
   it("is waited for by a command that is told to", async () => {
     await using cluster = await openWatched(small);
     cluster.serve("web", 3);

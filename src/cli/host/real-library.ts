@@ -27,7 +27,7 @@ export function realLibrary(
 ): Library {
   return {
     ...workspaceOn(surroundings, () => parts(surroundings.clock), prompts),
-    trusting: (asking, answerTimeoutMs = 0, lockWaitMs = 0) =>
+    trusting: (asking, answerTimeoutMs = 0, lockWaitMs) =>
       realLibrary(
         { ...surroundings, lockWaitMs, clock: withAnswerTimeout(surroundings.clock, answerTimeoutMs) },
         parts,

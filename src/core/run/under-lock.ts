@@ -69,8 +69,7 @@ export async function underLock<Result extends Outcome>(
   operation: ChangeCommand,
   work: Work<Result>,
 ): Promise<Result> {
-  const { lockWaitMs = 0 } = before.deps;
-  const patience: Patience = (holder) => Math.max(lockWaitMs, operation.patience?.(holder) ?? 0);
+  const patience: Patience = (holder) => before.deps.lockWaitMs ?? operation.patience?.(holder) ?? 0;
   let isFirst = true;
   const announce = (): boolean => {
     const wasFirst = isFirst;

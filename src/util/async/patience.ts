@@ -34,14 +34,16 @@ export function answerTimeoutOf(
 }
 
 /**
- * How long to wait for another command's lock, in milliseconds: as the flag or the library's option says, else `BELT_WAIT_FOR_LOCK`, else 0.
+ * How long to wait for another command's lock, in milliseconds: as the flag or the library's option says, else `BELT_WAIT_FOR_LOCK`.
+ * `undefined` leaves the choice to the command.
  *
  * @throws BeltError `usage.invalid`
  */
 export function lockWaitOf(
   given: string | number | undefined,
   env: Readonly<Record<string, string | undefined>>,
-): number {
+): number | undefined {
+  if (given === undefined && !env["BELT_WAIT_FOR_LOCK"]) return undefined;
   return durationOf(given, env, {
     option: "lockWaitMs",
     flag: "--wait-for-lock",

@@ -16,7 +16,7 @@ export const clusterNew: CliCommand = {
   options: [
     {
       flags: "--driver <provider>",
-      summary: "The provider of its machines (default: local as root, else docker if there is one)",
+      summary: "The provider of its machines (default: local)",
     },
     {
       flags: "--define <key=value>",
@@ -31,14 +31,18 @@ export const clusterNew: CliCommand = {
   json: "none",
   changes: () => true,
   run: async (call, context) => {
-    const provider =
-      call.text("--driver") ?? ((await context.library.firstTemplate()) === "laptop" ? "docker" : "local");
+    const provider = call.text("--driver") ?? "local";
     const providers = await context.library.providers();
     if (!providers.includes(provider)) throw noProvider(provider, providers);
     const name = firstArgument(call);
     const settings = parseSettings(call.list("--define"), "--define");
     const { file, notes } = await context.library.newCluster({ name, provider, settings });
     for (const note of notes) say(context, note);
+    if (call.text("--driver") === undefined && (await context.library.firstTemplate()) === "laptop")
+      say(
+        context,
+        "note: local machines need root on Debian. With --driver docker, they are containers on your Docker.",
+      );
     printText(
       context,
       `Cluster ${name} on ${provider} is in use; its file is ${file}.\nNext: belt create 512mb 'node[1:3]'\n`,
