@@ -20,7 +20,7 @@ interface Tool {
 /** `true` on many machines: belt beside pdsh, clush and parallel-ssh, all with curve25519, in turns. */
 export async function* benchFanOut(): AsyncIterable<Report> {
   await using bench = await openBench(earlier); // the newer build reads what the older one wrote
-  await bench.belt("cluster", "new", "--driver", "local", cluster);
+  await bench.belt("cluster", "new", "--provider", "local", cluster);
   await bench.belt("cluster", "update", "image=debian-13");
   let made = 0;
   for (const machines of counts) {

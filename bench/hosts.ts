@@ -33,7 +33,7 @@ export async function* benchHosts(): AsyncIterable<Report> {
     const ours = new Map(builds.map((build): [Build, Runs[]] => [build, []]));
     const theirs: number[] = [];
     const all = ["mg1", ...names("node", hosts - 1)];
-    await made.belt("cluster", "new", "--driver", "local", "bench-hosts");
+    await made.belt("cluster", "new", "--provider", "local", "bench-hosts");
     await made.belt("create", "unlimited", ...all, "--bare", "--yes");
     await made.belt("ssh", ...all, "--", "systemctl enable --now docker");
     await made.write("ssh_config", (await made.belt("ssh-config")).stdout);

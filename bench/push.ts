@@ -115,7 +115,7 @@ async function toolsOn(bench: Bench, source: Host): Promise<readonly Tool[]> {
   const env = ["env", `DOCKER_HOST=unix://${await source.pathOf("/run/docker.sock")}`];
   const pipe = `docker save ${image} | ssh -F ${path.join(bench.folder, "ssh_config")} $node docker load`;
   return [
-    { name: "belt push", argv: [...env, ...current.argv, "push", image, "--to", `node[1:${targets.length}]`] },
+    { name: "belt push", argv: [...env, ...current.argv, "push", image, "--nodes", `node[1:${targets.length}]`] },
     {
       name: "docker save | ssh docker load",
       argv: [...env, "sh", "-c", `for node in ${targets.join(" ")}; do ${pipe} & done; wait`],

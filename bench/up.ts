@@ -74,7 +74,7 @@ async function timeBelt(build: Build, size: Size): Promise<UpTimes> {
 async function timePeer({ managers, workers }: Size): Promise<number> {
   await using bench = await openBench();
   const [leads, others] = [names("mg", managers), names("node", workers)];
-  await bench.belt("cluster", "new", "--driver", "local", "bench-peer");
+  await bench.belt("cluster", "new", "--provider", "local", "bench-peer");
   const made = await bench.belt("create", "unlimited", ...leads, ...others, "--bare", "--yes");
   await bench.write("ssh_config", (await bench.belt("ssh-config")).stdout);
   const formed = await measure([peer, "ssh_config", leads.join(" "), others.join(" ")], bench.folder);

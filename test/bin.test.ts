@@ -41,7 +41,7 @@ it("schemas check what they are given without being compiled first", async () =>
   const watch = path.join(folder.path, "watch.cjs");
   const compiled = 'construct: (...words) => { console.error("compiled"); return Reflect.construct(...words); }';
   await writeFile(watch, `globalThis.Function = new Proxy(Function, { ${compiled} });`);
-  const words = ["--require", watch, source, "cluster", "new", "--driver", "local", "shop"];
+  const words = ["--require", watch, source, "cluster", "new", "--provider", "local", "shop"];
   const { status, stderr } = spawnSync(process.execPath, words, { cwd: folder.path, encoding: "utf8" });
   expect([status, stderr]).toEqual([0, expect.not.stringContaining("compiled")]);
 });

@@ -37,7 +37,9 @@ export async function push(
   const kind = failed.length === 0 ? whole : sent.length > 0 ? "partial" : "failed";
   const file = input === undefined ? [] : ["--input", typeof input === "string" ? input : "-"];
   const next =
-    failed.length === 0 ? undefined : quoteCommand(["belt", "push", ...images, ...file, "--to", compressNames(failed)]);
+    failed.length === 0
+      ? undefined
+      : quoteCommand(["belt", "push", ...images, ...file, "--nodes", compressNames(failed)]);
   emit(context, { event: "finished", outcome: kind, failed, ...(next !== undefined && { next }) });
   const machines = targets.filter(({ name }) => !failed.includes(name)).map(({ machine }) => machine);
   return { kind, failures, next, durationMs: deps.clock.elapsed() - from, phasesMs: {}, machines, nodes };

@@ -83,7 +83,7 @@ export async function resolveTargetAround(
     });
   if (canBegin) return { target: { kind: "template", name: await around.firstTemplate() }, why: undefined };
   throw new BeltError("usage.no-cluster", `there is no cluster in ${home} yet`, {
-    hint: "Create one: belt up, or belt cluster new --driver local NAME",
+    hint: "Create one: belt up, or belt cluster new --provider local NAME",
   });
 }
 

@@ -45,6 +45,8 @@ export interface OptionSpec {
   /** As the help shows it: `--trace <file>`, `-f, --follow`. */
   readonly flags: string;
   readonly summary: string;
+  /** The spelling of an earlier release. It keeps working, but no help shows it. */
+  readonly alias?: string;
   /** Whether it can be given several times; the values keep their order. */
   readonly repeatable?: boolean;
   readonly choices?: readonly string[];

@@ -57,7 +57,7 @@ export type ErrorCode =
   | "guard.no-spare"
   /**
    * Data on a machine would be destroyed, or tasks would move away from it; or the machine cannot be asked.
-   * Fix: Move the data, set the label that the refusal prints, or accept the loss with `--move-local-volumes`.
+   * Fix: Move the data, set the label that the refusal prints, or accept the loss with `--allow-data-loss`.
    */
   | "guard.data"
   /**

@@ -62,7 +62,7 @@ describe("the cluster in use", () => {
   });
 
   it("may be made by hand; a file of its name takes it over, with its machines", async () => {
-    expect(await belt("cluster new --driver world hand")).toMatchObject({ code: 0 });
+    expect(await belt("cluster new --provider world hand")).toMatchObject({ code: 0 });
     expect(await belt("create 1gb hand1 --bare")).toMatchObject({ code: 0 });
     expect(await belt("create 1gb hand1 --bare")).toMatchObject({ code: 0 });
     expect(await belt("create 2gb hand[0:1] --bare")).toEqual({
@@ -80,7 +80,7 @@ describe("the cluster in use", () => {
     // Its own file is the user's and stays; a new cluster of its name gets another.
     const own = await readFile(inFolder(".belt/hand/cluster.yml"), "utf8");
     expect(own).toContain("hand1");
-    const again = await belt("cluster new --driver world hand");
+    const again = await belt("cluster new --provider world hand");
     const [kept = ""] = /\S+hand-\w+\.yml/.exec(again.output) ?? [];
     expect([again.code, await readFile(kept, "utf8")]).toEqual([0, own]);
     expect(await readFile(inFolder(".belt/hand/cluster.yml"), "utf8")).toContain("groups: {}");

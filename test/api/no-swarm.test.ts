@@ -14,7 +14,7 @@ it("commands on a swarm that was never made name the command that makes it", asy
     expect(run.code, run.output).toBe(code);
     return run.output;
   };
-  await belt("cluster new shop --driver world");
+  await belt("cluster new shop --provider world");
   expect(await belt("swarm status", 1)).toContain("next: Create a machine for it first: belt create SIZE NAME\n");
   await belt("create 1gb node[1:2] --yes");
   for (const line of ["swarm status", "swarm tokens", "swarm promote node1", "evacuate node1 --yes", "recover"])

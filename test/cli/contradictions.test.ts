@@ -5,8 +5,8 @@ import { belt, fakeCluster, libraryOf } from "./fakes.ts";
 const library = libraryOf(fakeCluster());
 
 test.each([
-  ["upgrade engine --wait --now", "--wait and --now exclude each other"],
-  ["rollout resume --now --wait", "--wait and --now exclude each other"],
+  ["upgrade engine --wait-for-window --now", "--wait-for-window and --now exclude each other"],
+  ["rollout resume --now --wait-for-window", "--wait-for-window and --now exclude each other"],
   ["up --dry-run --plan missing.json", "--plan and --dry-run exclude each other"],
   ["up --plan plan.json --allow-remove", "--plan and --allow-remove exclude each other"],
   ["backup --recipient age1x --passphrase-file p", "--recipient and --passphrase-file exclude each other"],

@@ -490,17 +490,17 @@ describe("belt cluster and swarm status", () => {
     expect(JSON.parse(stdout)).toMatchObject({ clusters: [{ name: "shop", leader: null, ...row }] });
   });
 
-  test("cluster new names a provider by --driver, and knows which there are", async () => {
+  test("cluster new names a provider by --provider, and knows which there are", async () => {
     const made: unknown[] = [];
     const newCluster = async (wish: unknown) => {
       made.push(wish);
       return { file: ".belt/swarm2k/cluster.yml", notes: ["Something is left out."] };
     };
-    const run = await belt(["cluster", "new", "--driver", "local", "swarm2k"], { library: { newCluster } });
+    const run = await belt(["cluster", "new", "--provider", "local", "swarm2k"], { library: { newCluster } });
     expect(run).toMatchObject({ code: 0, stdout: expect.stringContaining("Cluster swarm2k on local is in use") });
     expect(run.stderr).toBe("Something is left out.\n");
     expect(made).toEqual([{ name: "swarm2k", provider: "local", settings: [] }]);
-    const wrong = await belt(["cluster", "new", "--driver", "loacl", "x"], { library: { newCluster } });
+    const wrong = await belt(["cluster", "new", "--provider", "loacl", "x"], { library: { newCluster } });
     expect(wrong).toMatchObject({ code: 2, stderr: expect.stringContaining("Did you mean local?") });
   });
 

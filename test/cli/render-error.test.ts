@@ -9,7 +9,7 @@ const style = { paint: (_: string, text: string) => text, debug: false, width };
 describe("an error on a terminal of 80 columns", () => {
   it("is wrapped between words, and leaves a command in one piece", () => {
     const words = "this would remove every machine of the group workers, which tasks still use for their volumes";
-    const command = `belt scale 'workers=node[1:5]' --replace-all --move-local-volumes --force --no-file --yes`;
+    const command = `belt scale 'workers=node[1:5]' --replace-all --allow-data-loss --force --no-file --yes`;
     const hint = `Keep at least one of the machines that exist, since each of them has data, or type: ${command}`;
     expect(renderError(new BeltError("guard.removal", words, { hint }), style)).toBe(
       [

@@ -23,7 +23,7 @@ const rollout: RolloutStatus = {
   pausing: undefined,
   stop: { kind: "paused", at, by: "ben on desk" },
   resumable: { change: { kind: "engine", to: "29.1" }, options: { holdMs: 300_000 }, targets: ["mg0", "node2"] },
-  next: ["upgrade", "engine", "mg0,node2", "--to", "29.1", "--hold", "300s"],
+  next: ["upgrade", "engine", "mg0,node2", "--to-version", "29.1", "--hold", "300s"],
 };
 
 const inCluster = (change: ClusterChange) => ({ library: libraryOf(fakeCluster(change)) });
@@ -41,7 +41,7 @@ describe("belt rollout status", () => {
         "done   node1",
         "begun  none",
         "left   mg0,node2",
-        "Next: belt rollout resume, which runs belt upgrade engine mg0,node2 --to 29.1 --hold 300s",
+        "Next: belt rollout resume, which runs belt upgrade engine mg0,node2 --to-version 29.1 --hold 300s",
         "",
       ].join("\n"),
     ]);
@@ -136,7 +136,7 @@ describe("belt rollout resume", () => {
     );
     expect([code, stderr]).toEqual([
       0,
-      expect.stringMatching(/^belt upgrade engine mg0,node2 --to 29.1 --hold 300s\n/),
+      expect.stringMatching(/^belt upgrade engine mg0,node2 --to-version 29.1 --hold 300s\n/),
     ]);
     expect(planned).toMatchObject([["mg0", "node2"], { what: "engine", to: "29.1" }]);
     expect(resumed).toMatchObject([{ outsideWindow: false }]);

@@ -119,7 +119,7 @@ describe("belt scale", () => {
 
   it("lets tasks start elsewhere on empty volumes where that was agreed to", async () => {
     const moved = scene({ bound: ["tasks on node2 keep data there: db uses pgdata"] });
-    const run = await belt(["scale", "workers=1", "--yes", "--move-local-volumes"], moved);
+    const run = await belt(["scale", "workers=1", "--yes", "--allow-data-loss"], moved);
     expect([run.code, moved.acted]).toMatchObject([0, [{ moveLocalVolumes: true }]]);
   });
 
@@ -273,7 +273,7 @@ describe("belt evacuate", () => {
     const run = await belt(["evacuate", "node1", "--dry-run"], { library });
     expect(run).toMatchObject({ code: 4, stderr: expect.stringContaining("db uses pgdata") });
     expect(run.stderr).toContain(shown);
-    expect((await belt(["evacuate", "node1", "--dry-run", "--move-local-volumes"], { library })).code).toBe(0);
+    expect((await belt(["evacuate", "node1", "--dry-run", "--allow-data-loss"], { library })).code).toBe(0);
   });
 });
 
@@ -287,12 +287,12 @@ describe("belt rebalance", () => {
       return anOutcome();
     };
     const library = libraryOf(fakeCluster({ nodes: { rebalance, shifts: async () => [shift, shift] } }));
-    const run = await belt(["rebalance", "web", "--at-once", "2"], { library });
+    const run = await belt(["rebalance", "web", "--parallelism", "2"], { library });
     expect(run).toMatchObject({ code: 0, stderr: expect.stringContaining("web: node1 → node3 (2 tasks)") });
     expect(asked).toEqual([{ services: ["web"], atOnce: 2 }]);
     const { stdout } = await belt(["rebalance", "--dry-run", "--json"], { library });
     expect(JSON.parse(stdout)).toMatchObject({ shifts: [shift, shift] });
-    expect((await belt(["rebalance", "--at-once", "none"], { library })).code).toBe(2);
+    expect((await belt(["rebalance", "--parallelism", "none"], { library })).code).toBe(2);
   });
 
   it("says so if no task would move", async () => {

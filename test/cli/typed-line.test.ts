@@ -17,7 +17,7 @@ async function told(line: string): Promise<string | undefined> {
 test.each([
   ["scale workers=5 --yes --cluster shop", "belt scale workers=5"],
   ["--yes rm node[1:2] --force", "belt rm 'node[1:2]' --force"],
-  ["upgrade engine --to 29.1 node1 --json", "belt upgrade engine node1 --to 29.1"],
+  ["upgrade engine --to-version 29.1 node1 --json", "belt upgrade engine node1 --to-version 29.1"],
   ["create 1gb node9 --no-file", "belt create 1gb node9 --no-file"],
   ["recover --lost mg1 --lost mg2", "belt recover --lost mg1 --lost mg2"],
   ["swarm label node1 -- disk=ssd old-", "belt swarm label node1 -- disk=ssd old-"],

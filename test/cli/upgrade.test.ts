@@ -54,7 +54,10 @@ it("waits for the window of the file before it looks at anything", async () => {
       upgrade: async () => anOutcome({ kind: "unchanged" }),
     },
   });
-  const { stderr } = await belt(["upgrade", "hosts", "--wait", "--yes"], { library: libraryOf(cluster), clock });
+  const { stderr } = await belt(["upgrade", "hosts", "--wait-for-window", "--yes"], {
+    library: libraryOf(cluster),
+    clock,
+  });
   expect([stderr, seenAt]).toEqual([expect.stringContaining("Waiting for the window, 02:00-05:00 UTC\n"), [7_200_000]]);
 });
 

@@ -47,7 +47,7 @@ async function openUp() {
 it("rm does not wait for a machine that is off", async () => {
   await using cluster = await openUp();
   expect(await cluster.run("stop node1")).toMatchObject({ code: 0 });
-  const { code, output, tookMs } = await cluster.run("rm node1 --yes --no-file --move-local-volumes");
+  const { code, output, tookMs } = await cluster.run("rm node1 --yes --no-file --allow-data-loss");
   expect(code, output).toBe(0);
   expect(tookMs).toBeLessThan(60_000);
 });

@@ -108,7 +108,7 @@ test("an ending that nobody can tell any more is named as such, and not run agai
 
 const ways: Record<string, (cluster: Cluster) => Promise<unknown>> = {
   restart: ({ machines }) => machines.restart(["node1"], accepting, signal),
-  "restart --at-once": ({ machines }) => machines.restart(["node1"], { ...accepting, atOnce: true }, signal),
+  "restart --together": ({ machines }) => machines.restart(["node1"], { ...accepting, atOnce: true }, signal),
   "restart of all": ({ machines }) => machines.restart(["mg1", "node1", "node2"], accepting, signal),
   "stop and start": async ({ machines }) => {
     await machines.power(["node1"], { ...accepting, action: "stop" }, signal);

@@ -90,7 +90,7 @@ describe("permission to leave data behind", () => {
     changeMachine(all, "mg1", { isSilent: true });
     await expect(remove(all)).rejects.toMatchObject({
       code: "guard.quorum",
-      hint: expect.stringMatching(/belt rm node2 --move-local-volumes --force$/),
+      hint: expect.stringMatching(/belt rm node2 --allow-data-loss --force$/),
     });
     await remove(all, { moveLocalVolumes: true, force: true });
     expect(all.world().machines).not.toHaveProperty("node2");

@@ -69,7 +69,7 @@ test("belt restart takes managers last, the leader after all others, each at the
 });
 
 test.each<[string, Partial<Restarting>, string]>([
-  ["--at-once", { atOnce: true }, ""],
+  ["--together", { atOnce: true }, ""],
   ["drain: { how: at-once }", {}, "drain: { how: at-once }\n"],
 ])("belt restart leaves tasks where they are with %s", async (_, how, drain) => {
   await using all = await openUp("mg1", [web], drain);
@@ -96,7 +96,7 @@ test("belt restart stops a whole cluster only if the user says so", async () => 
   expect(turns(all).toSorted()).toEqual(names.map((name) => `restart ${name}`));
 });
 
-test("belt restart --at-once stops all services only if the user says so", async () => {
+test("belt restart --together stops all services only if the user says so", async () => {
   await using all = await openUp("mg1", [web]);
   await all.with((cluster) => cluster.nodes.change(["mg1"], { ...accepting, change: { kind: "drain" } }, signal));
   const names = ["node1", "node2", "node3"];

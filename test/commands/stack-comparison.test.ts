@@ -406,7 +406,7 @@ describe("a rollback", () => {
   });
 
   it("names the revision that undoes only the changes by hand, and the one further back", async () => {
-    const named = (said: string) => Number(/--to (\d+)/.exec(said)?.[1]);
+    const named = (said: string) => Number(/--to-revision (\d+)/.exec(said)?.[1]);
     for (const version of [1, 2, 3]) await release(version);
     scale(3);
     await rollBack(named(await rollBack()));

@@ -181,7 +181,7 @@ groups:
     );
     await expect(slowly).rejects.toMatchObject({
       code: "partial",
-      hint: expect.stringMatching(/^It opens at .*belt rollout resume --wait --yes$/),
+      hint: expect.stringMatching(/^It opens at .*belt rollout resume --wait-for-window --yes$/),
       message: expect.stringMatching(
         /^paused after node1, as the cluster file \(window .* UTC\) asked; still to do: node2$/,
       ),

@@ -29,7 +29,7 @@ beforeAll(async () => {
   space = await temporaryFolder();
   project = path.join(space.path, "project");
   await mkdir(path.join(project, ".belt"), { recursive: true });
-  expect(await belt(project, "cluster", "new", "--driver", "local", "shop")).toMatchObject({ code: 0 });
+  expect(await belt(project, "cluster", "new", "--provider", "local", "shop")).toMatchObject({ code: 0 });
 });
 afterAll(() => space[Symbol.asyncDispose]());
 
@@ -121,7 +121,7 @@ describe("a .belt of one's own is never asked about", () => {
   it("where its project was moved", async () => {
     const [before, after] = [path.join(space.path, "before"), path.join(space.path, "after")];
     await mkdir(path.join(before, ".belt"), { recursive: true });
-    expect((await belt(before, "cluster", "new", "--driver", "local", "moved")).code).toBe(0);
+    expect((await belt(before, "cluster", "new", "--provider", "local", "moved")).code).toBe(0);
     await rename(before, after);
     expect(await belt(after, "use")).toMatchObject({ code: 0, stdout: "moved\n" });
   });
@@ -130,7 +130,7 @@ describe("a .belt of one's own is never asked about", () => {
     const there = path.join(space.path, "script");
     await mkdir(there);
     const env = { BELT_HOME: there };
-    const made = await startBelt("/", ["cluster", "new", "--driver", "local", "mine"], { env }).ended;
+    const made = await startBelt("/", ["cluster", "new", "--provider", "local", "mine"], { env }).ended;
     expect(made).toMatchObject({ code: 0 });
     expect(await startBelt("/", ["use"], { env }).ended).toMatchObject({ code: 0, stdout: "mine" });
   });

@@ -118,7 +118,7 @@ describe("a machine that is not in the cluster's swarm", () => {
 
   it("had a swarm before the cluster's first: none is started over it", async () => {
     await using other = await openRig("fail-earlier", "");
-    await other.belt("cluster", "new", "--driver", "local", other.name);
+    await other.belt("cluster", "new", "--provider", "local", other.name);
     expect((await other.belt("create", "1gb", "mg1", "--cluster", other.name)).code).toBe(0);
     const machine = await other.machine("mg1");
     const before = await startOwnSwarm(machine);

@@ -74,7 +74,7 @@ it("recovers managers that all restarted at once, and then from the last one, it
   await restartEngine("mg3");
   await typed(rig, "belt recover --lost 'mg[1:2]'", {}, briefly);
   await expect.poll(() => votersBy("mg3")).toBe(1);
-  await typed(rig, "belt rm NAME --no-file --move-local-volumes", { NAME: "mg1" });
+  await typed(rig, "belt rm NAME --no-file --allow-data-loss", { NAME: "mg1" });
   await typed(rig, "belt up");
   await expect.poll(() => votersBy("mg3")).toBe(3);
   expect(await typed(rig, "belt swarm unlock-key")).toBe(key);

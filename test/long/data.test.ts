@@ -162,5 +162,5 @@ it("removes a machine that is off only with consent", async () => {
   expect(said(await rig.belt("rm", "node1", "--yes"))).toMatch(
     /^4 .*unknown whether node1 holds data: node1 is stopped/,
   );
-  expect(said(await rig.belt("rm", "node1", "--yes", "--move-local-volumes"))).toMatch(/^0 /);
+  expect(said(await rig.belt("rm", "node1", "--yes", "--allow-data-loss"))).toMatch(/^0 /);
 });

@@ -20,7 +20,7 @@ const runService =
 const pages: readonly Page[] = [
   {
     file: "docs/install.md",
-    before: ["belt cluster new --driver local mine"],
+    before: ["belt cluster new --provider local mine"],
     instead: {
       // test/e2e/binary.test.ts builds these two.
       "npm run build:binary && install release/out/belt-linux-x64 /usr/local/bin/belt": "true",

@@ -14,7 +14,7 @@ beforeAll(async () => {
   repository = await serveDockerRepository(rig, "mg1", versions);
   await on("mg1", repository.use);
   await on("mg1", "echo hush | docker secret create kept - && docker volume create data");
-  await belt("upgrade", "engine", "--to", versions.distro, "--allow-bad-engine", "--yes");
+  await belt("upgrade", "engine", "--to-version", versions.distro, "--allow-bad-engine", "--yes");
 }, 600_000);
 afterAll(async () => {
   await rig[Symbol.asyncDispose]();

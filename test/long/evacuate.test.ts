@@ -80,11 +80,11 @@ async function tasksOn(name: string): Promise<string> {
 it("evacuates a node: what can run twice keeps all its replicas, the rest goes as announced", async () => {
   const before = await specs();
   expect(said(await rig.belt("evacuate", "node2"))).toMatch(
-    /^4 [\s\S]*volume pgdata \(service db[\s\S]*--move-local-volumes/,
+    /^4 [\s\S]*volume pgdata \(service db[\s\S]*--allow-data-loss/,
   );
   let told = "";
   const { least, samples } = await leastOfEach(machines, Object.keys(movable), async () => {
-    const ended = await rig.belt("evacuate", "node2", "--move-local-volumes");
+    const ended = await rig.belt("evacuate", "node2", "--allow-data-loss");
     expect(ended.code, ended.stderr).toBe(0);
     told = ended.stderr;
   });
@@ -107,7 +107,7 @@ it("killed in the middle, the same command ends right, also for two nodes", asyn
   expect((await rig.belt("swarm", "activate", "node2")).code).toBe(0);
   await untilComplete();
   const before = await specs();
-  const evacuate = ["evacuate", "node[1:2]", "--move-local-volumes", "--json"];
+  const evacuate = ["evacuate", "node[1:2]", "--allow-data-loss", "--json"];
   const { least } = await leastOfEach(machines, Object.keys(movable), async () => {
     const running = rig.start(...evacuate);
     await until(
@@ -134,7 +134,7 @@ it("stops no task early on a node that has yet to find a new leader", async () =
   const { least } = await leastOfEach(machines, Object.keys(movable), async () => {
     await node.run("iptables", "--insert", ...managersPort);
     await docker("node", "demote", leader);
-    const running = rig.start("evacuate", "node1", "--move-local-volumes", "--json");
+    const running = rig.start("evacuate", "node1", "--allow-data-loss", "--json");
     await running.event(({ event }) => event === "note").catch(() => {});
     await node.run("iptables", "--delete", ...managersPort);
     const ended = await running.ended;
@@ -211,7 +211,7 @@ it.each([
   ["the leader", /^(\S+) .*Leader/m],
 ])("after a power cut of %s, one more run ends right", async (_, victim) => {
   const before = await specs();
-  const evacuate = ["evacuate", "node2", "--move-local-volumes", "--json"];
+  const evacuate = ["evacuate", "node2", "--allow-data-loss", "--json"];
   await cutShort(evacuate, () => nodeLike(victim));
   const again = await rig.belt(...evacuate);
   expect(endingOf(again), again.stdout + again.stderr).toMatch(/^(done|unchanged)$/);
@@ -229,7 +229,7 @@ it("goes on through another manager if the one that it asks loses its power", as
   const others = await Promise.all(["mg2", "mg3"].map((name) => rig.machine(name)));
   const asked = await rig.machine("mg1");
   manager = "mg2";
-  for (const command of [["evacuate", "node2", "--move-local-volumes"], ["rebalance"]]) {
+  for (const command of [["evacuate", "node2", "--allow-data-loss"], ["rebalance"]]) {
     for (const other of others) await other.signalSshd("SIGSTOP"); // so that mg1 answers first
     const running = rig.start(...command, "--json");
     await onceAway(running, async () => {
@@ -249,7 +249,7 @@ it("goes on if another worker dies on which new tasks were to start", async () =
   const before = await specs();
   const dying = await rig.machine("node3");
   await dying.run("systemctl", "kill", "--signal=STOP", "docker"); // it gets tasks until the managers notice
-  const ended = await rig.belt("evacuate", "node2", "--move-local-volumes", "--json");
+  const ended = await rig.belt("evacuate", "node2", "--allow-data-loss", "--json");
   await dying.run("systemctl", "kill", "--signal=CONT", "docker");
   expect(endingOf(ended), said(ended)).toBe("done");
   expect([await tasksOn("node2"), await specs()]).toEqual(["", before]);

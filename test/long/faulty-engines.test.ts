@@ -179,7 +179,7 @@ describe("a cluster that runs 29.1.3", () => {
     await using world = await existing("mg1");
     expect(await world.must("upgrade engine --dry-run")).not.toContain("until all nodes");
     world.change({ encryptedNetworks: ["payments"], archives: { distro: "29.1.5", docker: [] } });
-    const within = await world.must("upgrade engine --to 29.1.5 --dry-run");
+    const within = await world.must("upgrade engine --to-version 29.1.5 --dry-run");
     expect(within).toContain("Warning: Docker Engine 29.1.5: a leader damages");
     expect(within).not.toContain("payments");
   });

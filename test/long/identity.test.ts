@@ -149,7 +149,7 @@ it("a worker's state that was restored on another machine is that machine's from
 
 it("removes a machine that is off, or left a moment ago", async () => {
   expect((await rig.belt("stop", "node1")).code).toBe(0);
-  const off = await rig.belt("rm", "node1", "--yes", "--no-file", "--move-local-volumes");
+  const off = await rig.belt("rm", "node1", "--yes", "--no-file", "--allow-data-loss");
   expect([off.code, off.stderr]).toEqual([0, off.stderr]);
   await leaves("node2");
   const left = await rig.belt("rm", "node2", "--yes", "--no-file");
@@ -195,7 +195,7 @@ it("a swarm that was formed anew by hand is made whole: rm of the dead, then up"
   for (const machine of dead) await machine.kill();
   const own = (await rig.list()).find(({ name }) => name === "mg1")?.privateAddress ?? "";
   await manager?.run("docker", "swarm", "init", "--force-new-cluster", "--advertise-addr", own);
-  const gone = await rig.belt("rm", "mg3", "--yes", "--no-file", "--move-local-volumes");
+  const gone = await rig.belt("rm", "mg3", "--yes", "--no-file", "--allow-data-loss");
   expect([gone.code, gone.stderr]).toEqual([0, gone.stderr]);
   const up = await rig.up();
   expect([failuresOf(up), up.code]).toEqual([[], 0]);

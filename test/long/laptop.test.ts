@@ -78,7 +78,7 @@ it("a port is published later without touching a machine, for UDP too", async ()
 
 it.for([
   ["a restart of the laptop's engine", () => laptop.machine.run("systemctl", "restart", "docker")],
-  ["a restart of a machine", () => run("belt restart node2 --yes --at-once")],
+  ["a restart of a machine", () => run("belt restart node2 --yes --together")],
   [
     "a stop, a pruned network, and a start in another order",
     () =>

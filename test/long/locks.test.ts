@@ -77,7 +77,7 @@ describe("two commands at once", () => {
     await using rig = await openRig("lk-break", managersAndWorkers(1));
     const first = rig.start("up", "--yes", "--json");
     await first.event(starts("reach", "node1"));
-    const broken = await whileHeld(first, () => rig.belt("lock", "break", "--force", "--yes"));
+    const broken = await whileHeld(first, () => rig.belt("lock", "break", "--even-if-running", "--yes"));
     expect(broken.code).toBe(0);
     const ended = await first.ended;
     expect([ended.code, ended.stderr]).toEqual([4, expect.stringContaining("has lost the cluster's lock")]);

@@ -79,7 +79,7 @@ it("keeps a node with data: neither drain nor removal moves a task away from its
   const node1 = await rig.machine("node1");
   await node1.script(`echo 1 > ${rows}`);
   const drained = await rig.belt("swarm", "drain", "node1");
-  expect(said(drained)).toMatch(/volume pgdata \(service db[\s\S]*--move-local-volumes/);
+  expect(said(drained)).toMatch(/volume pgdata \(service db[\s\S]*--allow-data-loss/);
   expect((await rig.belt("rm", "node1", "--yes")).code).not.toBe(0);
   expect(await nodes()).toContain("node1 worker Active");
   expect(endingOf(await rig.up())).toBe("unchanged"); // what was refused has not touched the file either
@@ -192,8 +192,8 @@ it("removes no worker with a task on a local volume, names service and volume, a
     ["scale", "workers=0", "--yes"],
   ]) {
     const refused = await rig.belt(...words);
-    expect(said(refused)).toMatch(/^4 [\s\S]*volume pgdata \(service db[\s\S]*--move-local-volumes/);
+    expect(said(refused)).toMatch(/^4 [\s\S]*volume pgdata \(service db[\s\S]*--allow-data-loss/);
   }
   expect(endingOf(await rig.up())).toBe("unchanged");
-  expect(endingOf(await rig.belt("rm", name, "--yes", "--json", "--move-local-volumes"))).toBe("done");
+  expect(endingOf(await rig.belt("rm", name, "--yes", "--json", "--allow-data-loss"))).toBe("done");
 });

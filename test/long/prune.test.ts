@@ -40,7 +40,7 @@ docker run -d --name running ${image} /bin/sleep 1d`);
   const gone = new Set([unused, ...forecast.containers]);
   expect((await listed()).split("\n")).toEqual(before.split("\n").filter((line) => !gone.has(line)));
   expect(await sh("belt prune --yes")).toContain("Nothing to remove");
-  await sh("belt stack rollback shop --to 1");
+  await sh("belt stack rollback shop --to-revision 1");
 
   await untagged();
   expect(await sh("belt watch --once")).toContain("prune mg1: done");

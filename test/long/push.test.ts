@@ -151,7 +151,7 @@ it("reaches the engine of a docker context, and one that only the docker client 
       stdio: "pipe",
     });
     const given = { env: { ...env, DOCKER_CONTEXT: node } };
-    const ended = await startBelt(path.join(rig.state, "../.."), ["push", name, "--to", node], given).ended;
+    const ended = await startBelt(path.join(rig.state, "../.."), ["push", name, "--nodes", node], given).ended;
     expect(ended.stdout).toMatch(/^Pushed localhost:1\/by-context:\w{16} to 1 node: \d+ KiB sent/);
     expect(await version(node, name)).toBe("context");
   }
@@ -196,8 +196,8 @@ it.each([
   expect([ended.code, ...failuresOf(ended)]).toEqual([3, `${full} images disk.full`]);
   expect(await version(other, name)).toBe("large");
   expect(await on(full, "image", "ls", "-q", name)).toBe("");
-  expect(ended.events.at(-1).next).toBe(`belt push --input ${file} --to ${full}`);
-  expect((await rig.belt("push", "--input", file, "--to", full)).code).toBe(0);
+  expect(ended.events.at(-1).next).toBe(`belt push --input ${file} --nodes ${full}`);
+  expect((await rig.belt("push", "--input", file, "--nodes", full)).code).toBe(0);
   expect(await version(full, name)).toBe("large");
 });
 
@@ -206,9 +206,9 @@ it("relays the images of services to machines that join, before their tasks star
   const base = noise(2);
   await rig.belt("push", "--input", await saved(imageOf(plain, "plain"), imageOf(unused, "unused")));
   // Only in the containerd store, where the second version has come without its lower layers.
-  await rig.belt("push", "--input", await saved(imageOf(pinned, "old", base)), "--to", "node1");
+  await rig.belt("push", "--input", await saved(imageOf(pinned, "old", base)), "--nodes", "node1");
   const old = await referenceOn("node1", pinned);
-  await rig.belt("push", "--input", await saved(imageOf(pinned, "new", base)), "--to", "node1");
+  await rig.belt("push", "--input", await saved(imageOf(pinned, "new", base)), "--nodes", "node1");
   const current = await referenceOn("node1", pinned);
   const fixed = ["--detach", "--no-resolve-image", "--mode=global", "--stop-grace-period=1s"];
   await docker(rig, "service", "create", ...fixed, "--name=plain", plain);
@@ -251,7 +251,7 @@ it("lets a machine join if no node has an image any more, or has another one und
   const ended = await rig.up();
   expect(endingOf(ended)).toBe("done");
   expect(ended.events.map(({ message }) => message)).toContain(
-    "joins without the image localhost:1/plain:2: no node that answers has it. To send it: belt push localhost:1/plain:2 --to node1",
+    "joins without the image localhost:1/plain:2: no node that answers has it. To send it: belt push localhost:1/plain:2 --nodes node1",
   );
   expect(ended.stdout).toContain(`on mg1, ${forged} is not the image that was pushed`);
   expect(await on("node1", "image", "ls", "-q", forged)).toBe("");

@@ -289,7 +289,7 @@ it("never runs a renamed service beside the old one on its volume, and moves non
   await db("db", "node.hostname == node2");
   expect(await diff("kept")).toContain("its tasks are replaced");
   expect(await deploy(4, "kept")).toContain("away from volume kept_data on node1");
-  await deploy(0, "kept", "--move-local-volumes");
+  await deploy(0, "kept", "--allow-data-loss");
   await belt(0, "stack", "rm", "kept", "--yes");
 });
 

@@ -74,7 +74,7 @@ test.for(Object.entries(clouds))(
 
     const file = path.join(rig.folder, "cluster.yml");
     await writeFile(file, (await readFile(file, "utf8")).replace(text(1), text(1 + others)));
-    const again = await rig.belt("up", "--yes", "--allow-remove", "--move-local-volumes");
+    const again = await rig.belt("up", "--yes", "--allow-remove", "--allow-data-loss");
     expect(again.code, again.stderr.slice(-2000)).toBe(0);
     expect([made(), present()]).toEqual([most + others, most]);
   },

@@ -3,8 +3,9 @@ import type { DataForecast } from "../../ops/drain/data-guard.ts";
 import type { Call } from "../command.ts";
 
 /** The flag that allows the loss of local data. */
-export const moveLocalVolumes = {
-  flags: "--move-local-volumes",
+export const allowDataLoss = {
+  flags: "--allow-data-loss",
+  alias: "--move-local-volumes",
   summary: "Go on even if local data is left behind or destroyed",
 };
 
@@ -52,9 +53,9 @@ export const guardAnswered: Leniency = {
   force: false,
 };
 
-/** The same with the user's choice on volumes, for commands that have {@link moveLocalVolumes}. */
+/** The same with the user's choice on volumes, for commands that have {@link allowDataLoss}. */
 export function agreed(call: Call): Leniency {
-  return { ...guardAnswered, moveLocalVolumes: call.flag("--move-local-volumes") };
+  return { ...guardAnswered, moveLocalVolumes: call.flag("--allow-data-loss") };
 }
 
 /** The same, for commands that have {@link force} too. */
@@ -64,7 +65,7 @@ export function agreedByForce(call: Call): Leniency {
 
 /** Refuses if tasks would leave this local data, unless the user allowed it. @throws BeltError `guard.data` */
 export async function refuseLeavingData(call: Call, { bound, dataRefusals }: DataForecast): Promise<void> {
-  if (call.flag("--move-local-volumes")) return;
+  if (call.flag("--allow-data-loss")) return;
   const { refuseDataLoss } = await import("../../ops/drain/data-guard.ts");
   refuseDataLoss(dataRefusals ?? bound.map((message) => ({ kind: "left", message })));
 }

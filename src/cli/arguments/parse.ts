@@ -130,7 +130,7 @@ function buildCommand(entry: Entry, definition: CliCommand, columns: number | un
   const operands = definition.rest === "everything" ? "" : definition.usage.replace(/ ?\[?-- .*$/, "");
   if (operands !== "") command.arguments(operands);
   command.allowExcessArguments(definition.usage.includes("-- CMD")); // a command without the dashes
-  for (const spec of options) command.addOption(optionOf(spec));
+  for (const option of options.flatMap(spellingsOf)) command.addOption(option);
   for (const spec of globalOptions) {
     if (!spec.flags.includes("--help")) command.addOption(globalOptionOf(spec, definition));
   }
@@ -147,6 +147,15 @@ function optionOf(spec: OptionSpec): Option {
     option.argParser((value: string, earlier: readonly string[] | undefined) => [...(earlier ?? []), value]);
   }
   return option;
+}
+
+/** An option and its hidden alias, which share one value. */
+function spellingsOf(spec: OptionSpec): readonly Option[] {
+  const option = optionOf(spec);
+  if (spec.alias === undefined) return [option];
+  const alias = optionOf({ ...spec, flags: spec.flags.replace(/^.*--[\w-]+/, spec.alias) }).hideHelp();
+  alias.attributeName = () => option.attributeName();
+  return [option, alias];
 }
 
 function globalOptionOf(spec: OptionSpec, definition: CliCommand): Option {

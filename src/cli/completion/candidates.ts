@@ -51,7 +51,7 @@ async function commandCandidates(
     : await namesOf(context, definition.completes, cursor.clusterName);
 }
 
-/** What the option before the cursor takes, as in `--driver local` or `--driver=local`; `undefined` if no value is typed there. */
+/** What the option before the cursor takes, as in `--provider local` or `--provider=local`; `undefined` if no value is typed there. */
 async function valuesAt(
   context: CliContext,
   options: readonly OptionSpec[],
@@ -70,7 +70,7 @@ const optionValues = new Map<string, CliCommand["completes"]>([
   ["--cluster", "clusters"],
   ["--host", "machines"],
   ["--lost", "machines"],
-  ["--driver", "providers"],
+  ["--provider", "providers"],
 ]);
 
 async function namesOf(

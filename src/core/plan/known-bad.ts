@@ -194,7 +194,7 @@ export function wayOut(engine: EngineSpec, { kind, better }: Pick<EngineFault, "
     ...(mayUseDocker(engine) ? [] : ["engine.install=auto"]),
     ...(engine.version === undefined ? [] : [`engine.version=${better}`]),
   ];
-  const to = kind === "inherited" ? ` --to ${better}` : ""; // unasked, belt would stay with the distribution's package
+  const to = kind === "inherited" ? ` --to-version ${better}` : ""; // unasked, belt would stay with the distribution's package
   return [
     ...(settings.length > 0 ? [`belt cluster update ${settings.join(" ")}`] : []),
     ...(engine.version === undefined ? [`belt upgrade engine${to}`] : []),

@@ -24,7 +24,7 @@ export function flagsOf(
 ): readonly string[] {
   return [
     ...(writesFile ? [] : ["--no-file"]),
-    ...(moveLocalVolumes ? ["--move-local-volumes"] : []),
+    ...(moveLocalVolumes ? ["--allow-data-loss"] : []),
     ...(force ? ["--force"] : []),
     ...(allowBadEngine ? ["--allow-bad-engine"] : []),
   ];

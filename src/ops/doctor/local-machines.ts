@@ -24,7 +24,7 @@ export const localMachinesCheck: Check = {
   look: async (context) => {
     const { platform, uid } = context.host;
     if (platform !== "linux") {
-      const fix = "belt cluster new --driver PROVIDER NAME";
+      const fix = "belt cluster new --provider PROVIDER NAME";
       return [{ kind: "problem", name: "local machines", what: `not possible on ${platform}`, fix }];
     }
     return [checkUser(uid), await checkPrograms(context), await inspectDisk(context), checkMemory(context)];

@@ -184,7 +184,7 @@ export function refuseDataLoss(refusals: readonly DataRefusal[]): void {
     ...(kinds.has("left") || kinds.has("destroyed")
       ? ["To move the data, copy it elsewhere, then delete it there."]
       : []),
-    "To go on and accept the loss: --move-local-volumes",
+    "To go on and accept the loss: --allow-data-loss",
   ];
   const hint = [waysOut.join(" "), ...labelCommands(refusals)].join("\n");
   throw new BeltError("guard.data", refusals.map(({ message }) => message).join("; "), { hint });

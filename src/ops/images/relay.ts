@@ -84,7 +84,7 @@ export async function openRelay(
 function lacking(machine: string, { name }: Needed, error: unknown): string {
   const fix = isPushedReference(name)
     ? "deploy its stack again with --push"
-    : quoteCommand(["belt", "push", name, "--to", machine]);
+    : quoteCommand(["belt", "push", name, "--nodes", machine]);
   return `joins without the image ${name}: ${messageOf(error).replace(`${machine}: `, "")}. To send it: ${fix}`;
 }
 

@@ -87,7 +87,7 @@ export async function secondSwarm(
   const off = compressNames(machines.flatMap(({ name, machine }) => (machine?.state.kind === "stopped" ? [name] : [])));
   if (off !== "")
     return new BeltError("guard.quorum", `${off} was given up by a restore, and would start the swarm from before`, {
-      hint: `To replace it, with the loss of its disk: ${quoteCommand(["belt", "rm", off, "--no-file", "--move-local-volumes"])}, then belt up`,
+      hint: `To replace it, with the loss of its disk: ${quoteCommand(["belt", "rm", off, "--no-file", "--allow-data-loss"])}, then belt up`,
     });
   const [stray] = await strayManagers(context, { ...observed, machines }, signal);
   return stray && new BeltError("guard.quorum", stray.what, { hint: stray.fix });

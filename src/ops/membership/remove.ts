@@ -132,7 +132,7 @@ async function refuseBusy(context: LiveCluster, targets: readonly PresentView[],
   const busy = answers.flatMap((answer) => (answer.status === "fulfilled" ? answer.value : []));
   if (busy.length > 0)
     throw new BeltError("guard.quorum", `no manager answers, so the tasks on ${compressNames(busy)} cannot move`, {
-      hint: `Bring the managers back first. To end those tasks without their grace periods: ${quoteCommand(["belt", "rm", compressNames(busy), "--move-local-volumes", "--force"])}`,
+      hint: `Bring the managers back first. To end those tasks without their grace periods: ${quoteCommand(["belt", "rm", compressNames(busy), "--allow-data-loss", "--force"])}`,
     });
 }
 

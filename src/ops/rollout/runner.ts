@@ -11,7 +11,7 @@ import type { PhaseResult, RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { Phase } from "../../state/events.ts";
 import type { ChangeKind, RolloutChange } from "../../state/journal/rollout-value.ts";
-import { flagsFor, lastRollout } from "../../state/journal/rollouts.ts";
+import { lastRollout, recordedFlagsFor } from "../../state/journal/rollouts.ts";
 import { election } from "../../swarm/managers.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { retry } from "../../util/async/retry.ts";
@@ -173,7 +173,7 @@ export class Runner {
       hint:
         opensAtMs === undefined
           ? "Resume with: belt rollout resume"
-          : `${whenItOpens(opensAtMs)} Resume then with: belt rollout resume. Or let belt wait for it: belt rollout resume --wait --yes`,
+          : `${whenItOpens(opensAtMs)} Resume then with: belt rollout resume. Or let belt wait for it: belt rollout resume --wait-for-window --yes`,
     });
   }
 
@@ -189,7 +189,7 @@ export class Runner {
     const selected = only?.map(({ machine, action }) => ({ machine, action }));
     const change = planned.kind === "apply" && selected ? { ...planned, only: selected } : planned;
     const options = { holdMs, moveLocalVolumes, force, allowBadEngine };
-    const flags = [...flagsFor({ change, options })];
+    const flags = [...recordedFlagsFor({ change, options })];
     for (const name of names) this.done.delete(name);
     await this.#context.journal.record({ kind: "rollout", machines: [...names], change, options, flags, former, live });
   }

@@ -15,6 +15,7 @@ import {
   lastRollout,
   type Rollout,
   type RolloutState,
+  recordedFlagsFor,
   rolloutState,
   undoing,
   unfinished,
@@ -94,7 +95,12 @@ function publishedElsewhere({ journal }: Pick<LiveCluster, "journal">, { labels 
     own && isPowerChange(own.change.kind) && own.change.kind !== rollout.change.kind && isOpen(rollout);
   if (own && own.storedAt > rollout.storedAt && !isSuspended) return undefined;
   const [failure] = rollout.failed;
-  return { ...rollout, fence: 0, flags: flagsFor(rollout), stop: pause ?? (failure && { kind: "failed", ...failure }) };
+  return {
+    ...rollout,
+    fence: 0,
+    flags: recordedFlagsFor(rollout),
+    stop: pause ?? (failure && { kind: "failed", ...failure }),
+  };
 }
 
 function isOpen(rollout: Pick<Rollout, "failed" | "left" | "underWay">): boolean {
@@ -230,7 +236,8 @@ function isSame({ pid, startTime, host }: Holder, folder: LockState["folder"]): 
 }
 
 /** `up` reads its cluster file again, also for any other command that restarts engines. */
-function argumentsFor(context: ClusterContext, { command, change, flags }: Rollout, targets: readonly string[]) {
+function argumentsFor(context: ClusterContext, { command, change, options }: Rollout, targets: readonly string[]) {
+  const flags = flagsFor({ change, options });
   if (change.kind === "apply") return change.only ? ["rollout", "resume"] : ["up", sourceName(context), ...flags];
   const machines = change.kind === "undo" ? [] : [compressNames(targets)];
   return [...command.split(" ").slice(1), ...machines, ...(change.kind === "resize" ? [change.size] : []), ...flags];

@@ -52,7 +52,7 @@ export async function rollBackStack(
 function otherWayBack(live: LiveStack, target: Revision): string | undefined {
   const [newest] = live.revisions;
   if (newest?.state !== "good" || newest === target) return undefined;
-  const command = ({ number }: Revision): string => `belt stack rollback ${live.name} --to ${number}`;
+  const command = ({ number }: Revision): string => `belt stack rollback ${live.name} --to-revision ${number}`;
   const { restores } = newest;
   if (restores !== undefined && target.number > restores) {
     const further = live.revisions.find(({ state, number }) => state === "good" && number < restores);

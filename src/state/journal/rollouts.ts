@@ -65,16 +65,27 @@ export function lastRollout({ power, last }: Rollouts): Rollout | undefined {
 export function flagsFor({ change, options }: RolloutValue): readonly string[] {
   const { holdMs, moveLocalVolumes, force, allowBadEngine } = options;
   return [
-    change.kind === "engine" && change.to !== undefined && ["--to", change.to],
+    change.kind === "engine" && change.to !== undefined && ["--to-version", change.to],
     change.kind === "apply" && change.replaces && "--allow-remove",
-    change.kind === "restart" && change.atOnce && "--at-once",
+    change.kind === "restart" && change.atOnce && "--together",
     change.kind === "restart" && change.engineOnly && "--engine",
     change.kind === "resize" && !change.writesFile && "--no-file",
     holdMs !== undefined && ["--hold", `${holdMs / 1000}s`],
-    moveLocalVolumes && "--move-local-volumes",
+    moveLocalVolumes && "--allow-data-loss",
     force && "--force",
     allowBadEngine && "--allow-bad-engine",
   ].flatMap((flag) => flag || []);
+}
+
+const firstSpellings: Readonly<Record<string, string>> = {
+  "--to-version": "--to",
+  "--together": "--at-once",
+  "--allow-data-loss": "--move-local-volumes",
+};
+
+/** The flags as {@link Rollout.flags} holds them: in their first spelling, which programs may compare. */
+export function recordedFlagsFor(value: RolloutValue): readonly string[] {
+  return flagsFor(value).map((flag) => firstSpellings[flag] ?? flag);
 }
 
 /** The command that undoes a rollout, which is one itself. */

@@ -52,7 +52,7 @@ describe("the candidates", () => {
     [["--log-level", "w"], ["warn"]],
     [["--log-format", ""], ["json"]],
     [["up", "--log-level=w"], ["--log-level=warn"]],
-    [["cluster", "new", "--driver=l"], ["--driver=local"]],
+    [["cluster", "new", "--provider=l"], ["--provider=local"]],
     [["plan", "--out", ""], []],
     [["up", "--plan", ""], []],
     [

@@ -27,8 +27,8 @@ export function commandFacts({ name, usage, options = [], json, rest }: Command)
     ...counts.map((count) => `takes ${count} arguments`),
     ...(rest ? [`passes on ${rest}`] : []),
     ...(json === "none" ? [] : [`prints JSON ${json}`]),
-    ...options.flatMap(({ flags, choices = ["*"], repeatable }) =>
-      (flags.match(/(?<=^| )--?[\w-]+/g) ?? []).flatMap((flag) => [
+    ...options.flatMap(({ flags, alias = "", choices = ["*"], repeatable }) =>
+      (`${alias} ${flags}`.match(/(?<=^| )--?[\w-]+/g) ?? []).flatMap((flag) => [
         ...(flags.includes("<") ? choices.map((choice) => `${flag} = ${choice}`) : [flag]),
         ...(repeatable ? [`${flag} repeats`] : []),
       ]),
@@ -38,9 +38,9 @@ export function commandFacts({ name, usage, options = [], json, rest }: Command)
 
 /** The combinations of options that a command refuses: `belt up --plan with --dry-run`, `belt create --no-wait without --bare`. */
 export function refusedCombinations({ name, options = [] }: Command): readonly string[] {
-  return options.flatMap(({ flags, excludes = [], needs, onlyWarns }) => {
+  return options.flatMap(({ flags, alias, excludes = [], needs, onlyWarns }) => {
     const others = [...excludes.map((other) => `with ${other}`), ...(needs ? [`without ${needs}`] : [])];
-    return onlyWarns ? [] : others.map((other) => `belt ${name} ${/--[\w-]+/.exec(flags)?.[0]} ${other}`);
+    return onlyWarns ? [] : others.map((other) => `belt ${name} ${alias ?? /--[\w-]+/.exec(flags)?.[0]} ${other}`);
   });
 }
 

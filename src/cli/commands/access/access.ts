@@ -17,13 +17,13 @@ export const accessAdd: CliCommand = {
     "Adds a new SSH key to all machines and writes an encrypted file for belt import (default: CLUSTER-NAME.age), with the key, a client certificate for the engines, and everything else the operator needs. Key and certificate expire. An operator who already has access gets a new key and expiry date. Operators are root on the machines but cannot create new ones: the certificate authority's key is not in the file.",
   options: [
     { flags: "--days <number>", summary: "Days until the access expires (default: 30)" },
-    { flags: "--key <file>", summary: "The operator's own public key, instead of a new one" },
+    { flags: "--public-key <file>", alias: "--key", summary: "The operator's own public key, instead of a new one" },
     passphraseFile,
-    { flags: "--force", summary: "Overwrite an existing file" },
+    { flags: "--overwrite", alias: "--force", summary: "Overwrite an existing file" },
   ],
   examples: [
     ["belt access add anna", "For 30 days; asks for the passphrase of shop-anna.age"],
-    ["belt access add ben ben.age --days 7 --key ben.pub", "For a key that Ben already has"],
+    ["belt access add ben ben.age --days 7 --public-key ben.pub", "For a key that Ben already has"],
   ],
   json: "lines",
   run: async (call, context) => {
@@ -104,7 +104,7 @@ function daysIn(call: Call): number {
 }
 
 async function keyIn(context: CliContext, call: Call): Promise<string | undefined> {
-  const file = call.text("--key");
+  const file = call.text("--public-key");
   if (file === undefined) return undefined;
   return (await readNamedFile(context, file, "Give a file with a public key, such as id_ed25519.pub.")).trim();
 }

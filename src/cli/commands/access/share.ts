@@ -6,10 +6,10 @@ import { notesTo, openCluster } from "../../open-cluster.ts";
 import { printText, say } from "../../output.ts";
 import { passphraseFile, readPassphrase } from "../../prompts/passphrase.ts";
 
-/** @throws BeltError `usage.invalid` if the file exists, unless `--force` was given. */
+/** @throws BeltError `usage.invalid` if the file exists, unless `--overwrite` was given. */
 export async function refuseOverwriting({ io }: CliContext, call: Call, file: string): Promise<void> {
-  if (call.flag("--force") || !(await io.host.exists(file))) return;
-  throw new BeltError("usage.invalid", `${file} already exists`, { hint: "Use another name, or --force." });
+  if (call.flag("--overwrite") || !(await io.host.exists(file))) return;
+  throw new BeltError("usage.invalid", `${file} already exists`, { hint: "Use another name, or --overwrite." });
 }
 
 /** Exports a cluster to one encrypted file. */
@@ -20,7 +20,7 @@ export const exportCommand: CliCommand = {
   options: [
     { flags: "--with-ca", summary: "Include the certificate authority's key, which is needed to create machines" },
     passphraseFile,
-    { flags: "--force", summary: "Overwrite an existing file" },
+    { flags: "--overwrite", alias: "--force", summary: "Overwrite an existing file" },
   ],
   examples: [
     ["belt export shop.age", "For a colleague; asks for a passphrase"],

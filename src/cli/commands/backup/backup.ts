@@ -44,7 +44,7 @@ export const backup: CliCommand = {
       flags: "--skip-proof",
       summary: "Store the copy without loading it in an engine, as on a disk that is nearly full",
     },
-    { flags: "--force", summary: "Overwrite an existing file" },
+    { flags: "--overwrite", alias: "--force", summary: "Overwrite an existing file" },
   ],
   examples: [
     ["belt backup", "A file with the date in its name; asks for the passphrase"],
@@ -57,7 +57,7 @@ export const backup: CliCommand = {
     await using cluster = await openCluster(context, notesTo(context));
     const to = call.text("--to");
     const target = to === undefined ? storeOf(cluster, context.io) : storeNamed(to, context.io);
-    if (!call.flag("--force")) await refuseExisting(target, context.signal);
+    if (!call.flag("--overwrite")) await refuseExisting(target, context.signal);
     const readers = await readersFor(context, call, cluster);
     const { view, report } = await cluster.backups.source(context.signal);
     if (report.verdict === "ask" && !(await agreeToPause(context, view.name, report.reasons)))
@@ -84,7 +84,7 @@ function proofText({ machine, counts, durationMs, lacks }: BackupProof): string 
 async function refuseExisting({ place, file }: NamedStore, signal: AbortSignal): Promise<void> {
   if (file === undefined || !(await place.list(signal)).some(({ name }) => name === file)) return;
   throw new BeltError("usage.invalid", `${place.name}/${file} already exists`, {
-    hint: "Give a folder, in which each backup gets its own name, or --force.",
+    hint: "Give a folder, in which each backup gets its own name, or --overwrite.",
   });
 }
 

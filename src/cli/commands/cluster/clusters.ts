@@ -15,33 +15,35 @@ export const clusterNew: CliCommand = {
   usage: "<name>",
   options: [
     {
-      flags: "--driver <provider>",
+      flags: "--provider <provider>",
+      alias: "--driver",
       summary: "The provider of its machines (default: local)",
     },
     {
-      flags: "--define <key=value>",
+      flags: "--set <key=value>",
+      alias: "--define",
       summary: "A setting of its file, as for belt cluster update (repeatable)",
       repeatable: true,
     },
   ],
   examples: [
-    ["belt cluster new --driver local swarm2k", "An empty cluster; later commands act on it"],
-    ["belt cluster new --driver digitalocean --define region=sgp1 swarm2k", "On DigitalOcean, in Singapore"],
+    ["belt cluster new --provider local swarm2k", "An empty cluster; later commands act on it"],
+    ["belt cluster new --provider digitalocean --set region=sgp1 swarm2k", "On DigitalOcean, in Singapore"],
   ],
   json: "none",
   changes: () => true,
   run: async (call, context) => {
-    const provider = call.text("--driver") ?? "local";
+    const provider = call.text("--provider") ?? "local";
     const providers = await context.library.providers();
     if (!providers.includes(provider)) throw noProvider(provider, providers);
     const name = firstArgument(call);
-    const settings = parseSettings(call.list("--define"), "--define");
+    const settings = parseSettings(call.list("--set"), "--set");
     const { file, notes } = await context.library.newCluster({ name, provider, settings });
     for (const note of notes) say(context, note);
-    if (call.text("--driver") === undefined && (await context.library.firstTemplate()) === "laptop")
+    if (call.text("--provider") === undefined && (await context.library.firstTemplate()) === "laptop")
       say(
         context,
-        "note: local machines need root on Debian. With --driver docker, they are containers on your Docker.",
+        "note: local machines need root on Debian. With --provider docker, they are containers on your Docker.",
       );
     printText(
       context,

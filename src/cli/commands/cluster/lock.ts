@@ -29,7 +29,7 @@ export const lockBreak: CliCommand = {
   usage: "",
   details:
     "For a lock whose owner cannot release it. You do not need this if the owner's process has ended: the next command takes over its lock, and a lock that is not renewed expires. An owner that is still running makes no further changes.",
-  options: [{ flags: "--force", summary: "Even if the lock's owner is still running" }],
+  options: [{ flags: "--even-if-running", alias: "--force", summary: "Even if the lock's owner is still running" }],
   examples: [["belt lock break", "After a confirmation"]],
   json: "none",
   changes: () => true,
@@ -39,7 +39,7 @@ export const lockBreak: CliCommand = {
     show(context, cluster.name, state);
     if (!state.folder && !state.swarm) return exitCodes.done;
     const isAlive = state.folder?.owner === "alive" || (state.swarm !== undefined && !state.swarm.expired);
-    if (isAlive && !call.flag("--force")) throw atWork(cluster.name);
+    if (isAlive && !call.flag("--even-if-running")) throw atWork(cluster.name);
     const question = { text: "Break the lock?", what: "breaking the lock" };
     if (!(await confirm(context, question))) return exitCodes.declined;
     await cluster.state.breakLock(context.signal);
@@ -69,6 +69,6 @@ function show(context: CliContext, name: string, { folder, swarm, swarmError }: 
 
 function atWork(name: string): BeltError {
   return new BeltError("guard.lock", `the owner of the lock of ${name} is still running`, {
-    hint: "Wait until it ends, stop it, or run: belt lock break --force",
+    hint: "Wait until it ends, stop it, or run: belt lock break --even-if-running",
   });
 }

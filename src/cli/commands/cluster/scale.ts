@@ -5,8 +5,8 @@ import { parseNewArgument } from "../../../util/ranges/ranges.ts";
 import {
   agreedByForce,
   allowBadEngine,
+  allowDataLoss,
   force,
-  moveLocalVolumes,
   noFile,
   refuseLeavingData,
   trace,
@@ -32,7 +32,7 @@ export const scale: CliCommand = {
     { flags: "--dry-run", summary: "Show what would change and stop" },
     noFile,
     { flags: "--replace-all", summary: "Allow replacing every machine of a group (--yes does not cover this)" },
-    moveLocalVolumes,
+    allowDataLoss,
     force,
     allowBadEngine,
     trace,

@@ -7,9 +7,9 @@ import { compressNames } from "../../../util/ranges/ranges.ts";
 import {
   agreed,
   allowBadEngine,
+  allowDataLoss,
   allowRemove,
   allowSameName,
-  moveLocalVolumes,
   now,
   setValue,
   trace,
@@ -42,7 +42,7 @@ export const up: CliCommand = {
     { flags: "--dry-run", summary: "Show the plan and stop" },
     allowRemove,
     allowSameName,
-    moveLocalVolumes,
+    allowDataLoss,
     allowBadEngine,
     now,
     setValue,
@@ -160,7 +160,7 @@ async function ask(context: CliContext, cluster: Cluster, plan: Plan): Promise<A
 /** The guards that the flags lift. A plan file has its removals approved. */
 function liftedBy(call: Call) {
   return {
-    moveLocalVolumes: call.flag("--move-local-volumes"),
+    moveLocalVolumes: call.flag("--allow-data-loss"),
     allowBadEngine: call.flag("--allow-bad-engine"),
     allowSameName: call.flag("--allow-same-name"),
     outsideWindow: call.flag("--now"),

@@ -1,7 +1,7 @@
 import { agreementTo } from "../../../api/approvals.ts";
 import type { Cluster } from "../../../api/types.ts";
 import type { EditedFile } from "../../../core/run/file-edit.ts";
-import { agreed, allowBadEngine, allowRemove, moveLocalVolumes } from "../../arguments/options.ts";
+import { agreed, allowBadEngine, allowDataLoss, allowRemove } from "../../arguments/options.ts";
 import { parseSettings } from "../../arguments/values.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
@@ -22,11 +22,11 @@ export const clusterUpdate: CliCommand = {
     {
       flags: "--no-apply",
       summary: "Only write the file; the next belt up changes the machines",
-      excludes: ["--allow-remove", "--move-local-volumes"],
+      excludes: ["--allow-remove", "--allow-data-loss"],
       onlyWarns: true,
     },
     allowRemove,
-    moveLocalVolumes,
+    allowDataLoss,
     allowBadEngine,
   ],
   examples: [

@@ -1,7 +1,7 @@
 import type { JudgedChange } from "../../../core/plan/guards.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
-import { agreed, moveLocalVolumes, noFile } from "../../arguments/options.ts";
+import { agreed, allowDataLoss, noFile } from "../../arguments/options.ts";
 import { alreadyText, count } from "../../arguments/units.ts";
 import { selectNames } from "../../arguments/values.ts";
 import type { Call, CliCommand, OptionSpec } from "../../command.ts";
@@ -27,7 +27,7 @@ export const stop = powerCommand({
   state: "stopped",
   details:
     "Shuts the machines down with their tasks. To start those elsewhere first, run belt evacuate before. Asks before it stops a whole cluster. If no worker stays, services with data wait for their nodes.",
-  options: [moveLocalVolumes],
+  options: [allowDataLoss],
 });
 
 /** Reboots machines. */
@@ -39,13 +39,17 @@ export const restart = powerCommand({
   details:
     "Reboots the machines one at a time, managers last. Tasks start elsewhere first where they can; the others stop until their machine is back. All services have to run again before the next machine. If you name all machines of a cluster, every service stops until they are back, and the workers restart together: belt asks first.",
   options: [
-    { flags: "--at-once", summary: "Restart workers together, without starting their tasks elsewhere first" },
+    {
+      flags: "--together",
+      alias: "--at-once",
+      summary: "Restart workers together, without starting their tasks elsewhere first",
+    },
     {
       flags: "--engine",
       summary: "Restart only Docker Engine; this also works on existing hosts",
-      excludes: ["--at-once"],
+      excludes: ["--together"],
     },
-    moveLocalVolumes,
+    allowDataLoss,
   ],
 });
 
@@ -70,7 +74,7 @@ interface PowerTexts {
 
 function powerCommand({ action, doing, done, state, ...more }: PowerTexts): CliCommand {
   const restarting = (call: Call) => ({
-    atOnce: call.flag("--at-once"),
+    atOnce: call.flag("--together"),
     ...(call.flag("--engine") && { engineOnly: true }),
   });
   return {
@@ -106,7 +110,7 @@ export const resize: CliCommand = {
   usage: "<range> <size>",
   details:
     "Writes the size to the cluster file, shows the change, and applies it. On local, sizes are limits and change while a machine runs. If the provider has to stop machines, they are resized one at a time: tasks start elsewhere first, and a manager is a worker until its machine is back. The leader is the last one. Asks before it stops the only machine that takes tasks.",
-  options: [noFile, moveLocalVolumes],
+  options: [noFile, allowDataLoss],
   examples: [
     ["belt resize node3 2gb", "One machine"],
     ["belt resize 'node[1:4]' 2cpu-4gb --yes", "Four machines, without prompts"],

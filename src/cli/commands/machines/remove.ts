@@ -3,7 +3,7 @@ import type { Cluster } from "../../../api/types.ts";
 import type { MachineView } from "../../../core/observe/observed.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { compressNames, parseRanges } from "../../../util/ranges/ranges.ts";
-import { agreedByForce, force, moveLocalVolumes, noFile } from "../../arguments/options.ts";
+import { agreedByForce, allowDataLoss, force, noFile } from "../../arguments/options.ts";
 import { alreadyText, count } from "../../arguments/units.ts";
 import { pickMachines } from "../../arguments/values.ts";
 import type { Call, CliCommand } from "../../command.ts";
@@ -19,7 +19,7 @@ export const rm: CliCommand = {
   usage: "<range...>",
   details:
     "Removes the machines from the cluster file, shows the change, and applies it. Machines in the swarm are drained, demoted if they are managers, and leave the swarm before they are removed. Managers are removed one at a time, the leader last, and only if the quorum does not need them. A machine is not removed while it holds data in volumes or bind mounts, or cannot be asked.",
-  options: [noFile, moveLocalVolumes, force],
+  options: [noFile, allowDataLoss, force],
   examples: [
     ["belt rm 'node[3:4]'", "Two machines, after a confirmation"],
     ["belt rm node4 --yes", "One machine, without prompts"],
@@ -37,7 +37,7 @@ export const release: CliCommand = {
   usage: "<range...>",
   details:
     "Removes the hosts from the cluster file, shows the change, and applies it. Hosts in the swarm leave it first, under the same guards as for rm. Then beltkit undoes its changes: certificates, its keys in daemon.json, the engine's TLS endpoint, the hold on its packages, authorized SSH keys and its marker. Docker Engine stays installed, and so does nftables if the cluster file had a firewall; host names, containers and volumes stay. An engine with running containers is not restarted: it uses its own configuration from its next start.",
-  options: [noFile, moveLocalVolumes, force],
+  options: [noFile, allowDataLoss, force],
   examples: [
     ["belt release box3", "One host, after a confirmation"],
     ["belt release 'node[3:4]' --yes", "Two hosts, without prompts"],

@@ -35,18 +35,18 @@ export const env: CliCommand = {
   usage: "[name]",
   details:
     "Without a name: the active node. The engine must be reachable at port 2376: at the machine's private address, or at its public one with engine.api: operators.",
-  options: [shellOption, { flags: "--unset", summary: "Unset the variables" }],
+  options: [shellOption, { flags: "--clear", alias: "--unset", summary: "Unset the variables" }],
   examples: [
     ['eval "$(belt env mg0)"', "docker talks to mg0 from now on"],
     ["belt env mg0 --shell fish | source", "The same in fish"],
-    ['eval "$(belt env --unset)"', "docker talks to its own default again"],
+    ['eval "$(belt env --clear)"', "docker talks to its own default again"],
   ],
   json: "none",
   completes: "machines",
   run: async (call, context) => {
     const shell = shellOf(call.text("--shell"), context.io.env);
-    const command = quoteCommand(["belt", "env", ...call.args, ...(call.flag("--unset") ? ["--unset"] : [])]);
-    const values = call.flag("--unset") ? [] : await valuesFor(context, call.args[0]);
+    const command = quoteCommand(["belt", "env", ...call.args, ...(call.flag("--clear") ? ["--clear"] : [])]);
+    const values = call.flag("--clear") ? [] : await valuesFor(context, call.args[0]);
     const variables = names.map((name, index) => ({ name, value: values[index] }));
     printText(context, shellLines(shell, variables, command));
   },

@@ -115,7 +115,7 @@ export const rolloutResume: CliCommand = {
   ],
   json: "lines",
   run: async (call, context) => {
-    if (call.flag("--wait")) await untilWindow(context, []);
+    if (call.flag("--wait-for-window")) await untilWindow(context, []);
     const { requireResumable } = await import("../../../ops/rollout/status.ts");
     return await perform(context, async (cluster) => {
       const status = await cluster.state.rollout(context.signal);

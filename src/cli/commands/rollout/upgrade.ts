@@ -6,7 +6,7 @@ import type { Overrides } from "../../../core/run/overrides.ts";
 import type { PlannedUpgrade, UpgradePlan, UpgradeTarget } from "../../../ops/rollout/upgrade.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
-import { agreed, allowBadEngine, moveLocalVolumes, now } from "../../arguments/options.ts";
+import { agreed, allowBadEngine, allowDataLoss, now } from "../../arguments/options.ts";
 import { count, parseDuration } from "../../arguments/units.ts";
 import { selectMachines } from "../../arguments/values.ts";
 import type { Call, CliCommand, OptionSpec } from "../../command.ts";
@@ -21,13 +21,15 @@ import { table } from "../../render/table.ts";
 
 /** The flag that waits for `rollout.window`. */
 export const wait: OptionSpec = {
-  flags: "--wait",
+  flags: "--wait-for-window",
+  alias: "--wait",
   summary: "Wait until rollout.window in the cluster file opens; asks only then, so add --yes",
   excludes: ["--now"],
 };
 
 const toVersion = {
-  flags: "--to <version>",
+  flags: "--to-version <version>",
+  alias: "--to",
   summary:
     "The version, such as 29.10 (default: engine.version of the cluster file, or the newest sound one of a major version that belt knows)",
 };
@@ -39,7 +41,7 @@ export const rollingOptions = [
     summary:
       "How long all services must run before the next machine (default: 30s, or rollout.hold in the cluster file)",
   },
-  moveLocalVolumes,
+  allowDataLoss,
   now,
   wait,
 ];
@@ -52,14 +54,14 @@ export const upgradeEngine: CliCommand = {
   options: [toVersion, ...rollingOptions, allowBadEngine],
   examples: [
     ["belt upgrade engine", "All engines, with containerd and runc"],
-    ["belt upgrade engine 'node[1:3]' --to 29.10", "Three workers, to the newest 29.10"],
+    ["belt upgrade engine 'node[1:3]' --to-version 29.10", "Three workers, to the newest 29.10"],
   ],
   json: "lines",
   completes: "machines",
   run: (call, context) =>
     upgrade(context, call, {
       what: "engine",
-      to: call.text("--to"),
+      to: call.text("--to-version"),
       allowBadEngine: call.flag("--allow-bad-engine"),
     }),
 };
@@ -102,7 +104,7 @@ export async function upgrade(context: CliContext, call: Call, target: Target): 
     else if (upgrades.length === 0) say(context, `${unchanged}${currentText(current)}.`);
     return exitCodes.done;
   }
-  if (call.flag("--wait")) await untilWindow(context, call.args);
+  if (call.flag("--wait-for-window")) await untilWindow(context, call.args);
   return await perform(context, async (cluster) => {
     const { views, off } = await targetsFor(context, cluster, call.args);
     const names = views.map(({ name }) => name);
@@ -166,7 +168,7 @@ async function targetsFor(context: CliContext, cluster: Cluster, ranges: readonl
 
 /** What upgrades machines that do not run now. */
 function laterFor(off: readonly string[], { what, to }: Target): string {
-  const upgrade = ["belt", "upgrade", what, compressNames(off), ...(to === undefined ? [] : ["--to", to])];
+  const upgrade = ["belt", "upgrade", what, compressNames(off), ...(to === undefined ? [] : ["--to-version", to])];
   return `belt up && ${quoteCommand(upgrade)}`;
 }
 

@@ -4,7 +4,7 @@ import { BeltError } from "../../../util/errors.ts";
 import { BoundedBytes } from "../../../util/text/bounded-bytes.ts";
 import { decodeText } from "../../../util/text/decode.ts";
 import { visibleLine } from "../../../util/text/visible.ts";
-import { moveLocalVolumes } from "../../arguments/options.ts";
+import { allowDataLoss } from "../../arguments/options.ts";
 import { count, parseDuration } from "../../arguments/units.ts";
 import { firstArgument } from "../../arguments/values.ts";
 import type { Call, CliCommand, OptionSpec } from "../../command.ts";
@@ -44,7 +44,7 @@ const fileOptions: readonly OptionSpec[] = [
 ];
 
 const waitOptions: readonly OptionSpec[] = [
-  { ...moveLocalVolumes, summary: "Go on even if a service leaves its data behind, or the data gets a second writer" },
+  { ...allowDataLoss, summary: "Go on even if a service leaves its data behind, or the data gets a second writer" },
   {
     flags: "--grace <duration>",
     summary: "How long tasks may fail or lack a node before that is a failure (default: 30s)",
@@ -101,7 +101,7 @@ async function waiting(
   const wait = {
     timeoutMs: durationOf(call, "--timeout"),
     graceMs: durationOf(call, "--grace"),
-    moveLocalVolumes: call.flag("--move-local-volumes"),
+    moveLocalVolumes: call.flag("--allow-data-loss"),
     onFailure,
     onWarning: (warning: string): void => void warnings.push(warning),
   };
@@ -249,17 +249,20 @@ function noStack(name: string): BeltError {
 export const stackRollback: CliCommand = {
   usage: "<stack>",
   details:
-    "Returns to the previous release, whatever was scaled or updated by hand since, and says what it changed. After a failed deploy, that is the last good revision. Running it again undoes the rollback; --to goes further back. Services that were added since are removed. Needs no files and no docker client.",
-  options: [{ flags: "--to <revision>", summary: "The number of the revision to return to" }, ...waitOptions],
+    "Returns to the previous release, whatever was scaled or updated by hand since, and says what it changed. After a failed deploy, that is the last good revision. Running it again undoes the rollback; --to-revision goes further back. Services that were added since are removed. Needs no files and no docker client.",
+  options: [
+    { flags: "--to-revision <revision>", alias: "--to", summary: "The number of the revision to return to" },
+    ...waitOptions,
+  ],
   examples: [
     ["belt stack rollback shop", "Undo the last deploy"],
-    ["belt stack rollback shop --to 7", "Return to a revision that belt stack ls shop lists"],
+    ["belt stack rollback shop --to-revision 7", "Return to a revision that belt stack ls shop lists"],
   ],
   json: "lines",
   run: async (call, context) => {
-    const [name, to] = [firstArgument(call), call.text("--to")];
+    const [name, to] = [firstArgument(call), call.text("--to-revision")];
     if (to !== undefined && !/^\d{1,9}$/.test(to))
-      throw new BeltError("usage.invalid", "--to takes the number of a revision", {
+      throw new BeltError("usage.invalid", "--to-revision takes the number of a revision", {
         hint: "belt stack ls STACK lists them.",
       });
     return await waiting(call, context, async ({ stacks }, wait, warned) => ({

@@ -1,6 +1,6 @@
 import { quoteCommand } from "../../../util/process/shell.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
-import { moveLocalVolumes, refuseLeavingData } from "../../arguments/options.ts";
+import { allowDataLoss, refuseLeavingData } from "../../arguments/options.ts";
 import { count, parseDuration } from "../../arguments/units.ts";
 import { selectNames } from "../../arguments/values.ts";
 import type { Call, CliCommand } from "../../command.ts";
@@ -20,7 +20,7 @@ export const evacuate: CliCommand = {
     "Drains nodes, but starts new tasks elsewhere before the old ones stop, so that services keep all their replicas. Lists the services for which that is impossible, such as those with the label belt.move=stop-first. Refuses to move a task away from its data. If new tasks do not start, the old ones run on. Waits up to an hour for running jobs. Asks first if no other node takes tasks. The nodes stay drained until belt swarm activate.",
   options: [
     { flags: "--dry-run", summary: "Show what would happen to each service and stop" },
-    moveLocalVolumes,
+    allowDataLoss,
     { flags: "--force", summary: "Drain the nodes even if new tasks do not start elsewhere, and do not wait for jobs" },
     { flags: "--timeout <duration>", summary: `How long new tasks may take to start (default: ${defaultTimeout})` },
   ],
@@ -32,7 +32,7 @@ export const evacuate: CliCommand = {
   completes: "machines",
   run: async (call, context) => {
     const options = {
-      moveLocalVolumes: call.flag("--move-local-volumes"),
+      moveLocalVolumes: call.flag("--allow-data-loss"),
       force: call.flag("--force"),
       deadlineMs: parseDuration(call.text("--timeout") ?? defaultTimeout, "--timeout"),
     };

@@ -5,7 +5,7 @@ import type { Outcome } from "../../../state/result.ts";
 import type { Move } from "../../../swarm/tasks/moves.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { parseRanges, subject } from "../../../util/ranges/ranges.ts";
-import { agreed, allowBadEngine, moveLocalVolumes } from "../../arguments/options.ts";
+import { agreed, allowBadEngine, allowDataLoss } from "../../arguments/options.ts";
 import { alreadyText, count } from "../../arguments/units.ts";
 import { exactlyOne, firstArgument } from "../../arguments/values.ts";
 import type { CliCommand } from "../../command.ts";
@@ -153,7 +153,7 @@ function nodeCommand({ kind, details, doing, done, already, guard, moves = false
   return {
     ...(details === undefined ? {} : { details }),
     usage: "<range...>",
-    options: [...(moves ? [moveLocalVolumes] : []), ...(kind === "promote" ? [allowBadEngine] : [])],
+    options: [...(moves ? [allowDataLoss] : []), ...(kind === "promote" ? [allowBadEngine] : [])],
     examples: [[`belt swarm ${kind} node2`, "One node"]],
     json: "lines",
     completes: "machines",

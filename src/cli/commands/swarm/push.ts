@@ -11,7 +11,7 @@ export const push: CliCommand = {
   details:
     "Sends images from the engine that your docker client uses, or from a tar, to all nodes at once, over SSH. Each node gets only the layers that it lacks. An image keeps its name, and also gets localhost:1/NAME:HASH, which follows its content. Machines that join later get the pushed images that services use from another node. Running services are not restarted.",
   options: [
-    { flags: "--to <range>", summary: "Only these machines (default: all nodes)", repeatable: true },
+    { flags: "--nodes <range>", alias: "--to", summary: "Only these machines (default: all nodes)", repeatable: true },
     {
       flags: "--input <file>",
       summary: "A tar of docker save or an OCI layout, - for standard input; without names, all its images",
@@ -19,12 +19,12 @@ export const push: CliCommand = {
   ],
   examples: [
     ["belt push shop/web:1.4 shop/api:1.4", "Two images of the local engine, to all nodes"],
-    ["belt push shop/web:1.4 --to 'node[1:3]'", "To three nodes"],
+    ["belt push shop/web:1.4 --nodes 'node[1:3]'", "To three nodes"],
     ["belt push --input images.tar.gz", "All images of a file; no local engine is needed"],
   ],
   json: "lines",
   run: async (call, context) => {
-    const [file, ranges] = [call.text("--input"), call.list("--to")];
+    const [file, ranges] = [call.text("--input"), call.list("--nodes")];
     if (call.args.length === 0 && file === undefined)
       throw new BeltError("usage.invalid", "push needs an image or --input", {
         hint: "For example: belt push web:1.4",

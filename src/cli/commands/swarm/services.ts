@@ -17,17 +17,21 @@ export const rebalance: CliCommand = {
     "Moves tasks from full nodes to emptier ones, for example after machines were added, which Docker does not do by itself. New tasks start before the old ones stop. Constraints, placement preferences and reservations are respected; services with data on their nodes, or with the label belt.move=stop-first, stay where they are.",
   options: [
     { flags: "--dry-run", summary: "Show which tasks would move and stop" },
-    { flags: "--at-once <number>", summary: "How many tasks of a service move at a time (default: 1)" },
+    {
+      flags: "--parallelism <number>",
+      alias: "--at-once",
+      summary: "How many tasks of a service move at a time (default: 1)",
+    },
   ],
   examples: [
     ["belt rebalance", "All services"],
-    ["belt rebalance web --at-once 5", "One service, five tasks at a time"],
+    ["belt rebalance web --parallelism 5", "One service, five tasks at a time"],
   ],
   json: "lines",
   run: async (call, context) => {
-    const atOnce = Number(call.text("--at-once") ?? "1");
+    const atOnce = Number(call.text("--parallelism") ?? "1");
     if (!Number.isInteger(atOnce) || atOnce < 1)
-      throw new BeltError("usage.invalid", "--at-once must be a whole number above 0");
+      throw new BeltError("usage.invalid", "--parallelism must be a whole number above 0");
     if (call.flag("--dry-run")) {
       await using cluster = await openCluster(context);
       const shifts = await reportMoves(context, cluster, call.args);

@@ -27,7 +27,12 @@ export const exec: CliCommand = {
     "A task is SERVICE.SLOT, SERVICE.NODE, the start of its id, or SERVICE if only one of its tasks runs. The command, sh by default, reads standard input, and has a terminal if input and output are one. No shell reads its arguments. If belt is interrupted, the command is ended too. The exit code is the command's; 255 if its node cannot be reached.",
   options: [
     ...commandOptions,
-    { flags: "-t, --terminal", summary: "Give the command a terminal in any case", excludes: ["--no-tty"] },
+    {
+      flags: "-t, --tty",
+      alias: "--terminal",
+      summary: "Give the command a terminal in any case",
+      excludes: ["--no-tty"],
+    },
     { flags: "-T, --no-tty", summary: "Give the command no terminal" },
     {
       flags: "-i, --interactive",
@@ -46,7 +51,7 @@ export const exec: CliCommand = {
     const command = commandOf(call, context);
     const argv = command.argv.length > 0 ? command.argv : ["sh"];
     const hasTerminal = io.terminal.stdin && io.terminal.stdout && !call.flag("--no-tty");
-    const terminal = hasTerminal || call.flag("--terminal") ? io.streams : undefined;
+    const terminal = hasTerminal || call.flag("--tty") ? io.streams : undefined;
     await using cluster = await openCluster(context);
     return await attached(context, (output, signal) =>
       cluster.tasks.exec(firstArgument(call), { ...command, ...output, argv, stdin: io.stdin, terminal }, signal),

@@ -12,13 +12,14 @@ import { openProgress } from "../../render/progress/progress.ts";
 
 /** The option that selects the provider for the image commands. */
 export const driverOption: OptionSpec = {
-  flags: "--driver <provider>",
+  flags: "--provider <provider>",
+  alias: "--driver",
   summary: "The provider whose images to use (default: local)",
 };
 
 /** The provider whose images to use. */
 export function imageDriver(call: Call): string {
-  return call.text("--driver") ?? "local";
+  return call.text("--provider") ?? "local";
 }
 
 /** Builds base images now, so that the first `up` does not have to. */

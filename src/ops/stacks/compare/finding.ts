@@ -13,7 +13,7 @@ export interface Finding {
   readonly refusal?: "usage.invalid" | "guard.data" | "stack.failed" | undefined;
 }
 
-const waiver = "To go on all the same: --move-local-volumes.";
+const waiver = "To go on all the same: --allow-data-loss.";
 
 /** A finding in one line. */
 export function findingText({ found, fix, refusal }: Finding): string {
