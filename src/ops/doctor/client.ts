@@ -18,7 +18,7 @@ export const stateCheck: Check = {
       const [names, inUse] = await Promise.all([clusterNames(home), currentCluster(home)]);
       return [stateFinding(home.path, names, inUse)];
     } catch (error) {
-      const fix = "Set BELT_HOME to a folder of your own";
+      const fix = "Set BELT_HOME to a folder that you own";
       return [{ kind: "problem", name: "state", what: messageOf(error), fix }];
     }
   },
@@ -42,7 +42,7 @@ export const clientCheck: Check = {
         {
           kind: "warning",
           name: "docker client",
-          what: "no docker command here: belt docker runs the machine's own over SSH, which cannot read files of this host",
+          what: "the docker client is not installed here, so belt docker runs a machine's client over SSH, which cannot read your local files",
           fix: "apt-get install docker-cli (Debian 13), or docker.io (Debian 12)",
         },
       ];

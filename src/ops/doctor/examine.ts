@@ -22,13 +22,13 @@ type Context = Diagnosing & Pick<ClusterContext, "folder">;
 
 /** The checks in the order of their findings, each with what it says if it has none. */
 const checks = {
-  nodes: "all answer and are ready",
-  engines: "all run",
+  nodes: "all are reachable and ready",
+  engines: "all are running",
   disks: "none is nearly full",
-  clocks: "they agree",
+  clocks: "all nodes are in sync",
   certificates: "none is about to expire",
   ports: "the swarm's ports are open in both directions",
-  containers: "one starts on each node",
+  containers: "a test container starts on each node",
   overlay: "full-size packets arrive",
   names: "containers find each other by name",
   outside: "containers reach the ports of other nodes; the internet was not tried",
@@ -76,7 +76,7 @@ export async function examine(context: Context, observed: Observed, signal: Abor
   ];
   const texts = { ...checks, engines: soundEnginesText(observed) };
   if (context.spec.engine.proxy)
-    texts.outside += ", and they do not get engine.proxy: set HTTP_PROXY in their services";
+    texts.outside += ", and containers do not inherit engine.proxy: set HTTP_PROXY in their services";
   const answering = new Set(nodes.map(({ name }) => name));
   const absent = all.flatMap(({ name }) => (answering.has(name) ? [] : [[name, "no answer"] as const]));
   return Object.entries(texts).flatMap(([name, what]): readonly Finding[] => {
@@ -93,7 +93,7 @@ export async function examine(context: Context, observed: Observed, signal: Abor
 function judgeSwarm({ spec }: Context, observed: Observed): readonly Finding[] {
   const fix = "belt status";
   if (!observed.nodes) {
-    const what = `no manager lists the nodes: ${observed.swarmError ?? "no answer"}`;
+    const what = `could not get the node list from any manager: ${observed.swarmError ?? "no answer"}`;
     return ["nodes", "engines"].map((name) => ({ kind: "unknown", name, what, fix }));
   }
   const known = new Set(observed.machines.map(({ node }) => node?.id));
@@ -126,17 +126,17 @@ async function examineTraffic(
   const failedAt = (...rungs: readonly Rung[]) =>
     new Set(faults.flatMap(({ rung, machines }) => (rungs.includes(rung) ? machines : [])));
   const [engineless, outsiders] = [failedAt("engine"), failedAt("membership")];
-  const noEngine = ({ name }: Node) => (engineless.has(name) ? "its engine does not work" : undefined);
+  const noEngine = ({ name }: Node) => (engineless.has(name) ? "the Docker engine is not working" : undefined);
   const noClient = (node: Node) =>
-    noEngine(node) ?? (node.engine === "no-client" ? "it has no docker command" : undefined);
+    noEngine(node) ?? (node.engine === "no-client" ? "the docker client is not installed there" : undefined);
   const onPaths = new Set(paths.flatMap(({ from, to }) => [from, to]));
   const noPath = (node: Node): string | undefined => {
     if (onPaths.has(node.name) || untried.has(node.name)) return untried.get(node.name);
-    if (outsiders.has(node.name)) return "it takes no part in the swarm";
-    return noEngine(node) ?? (isIPv4(node.address) ? undefined : "it has no known IPv4 address in the swarm");
+    if (outsiders.has(node.name)) return "not an active member of the swarm";
+    return noEngine(node) ?? (isIPv4(node.address) ? undefined : "no IPv4 swarm address is known");
   };
 
-  emit(context, { event: "note", message: "Trying containers on an overlay network" });
+  emit(context, { event: "note", message: "Testing containers on an overlay network" });
   const manager = all.find((node) => node.name === observed.by && !noClient(node))?.connection;
   const toManagers = Map.groupBy(
     paths.filter(({ use }) => use === "management"),
@@ -147,13 +147,11 @@ async function examineTraffic(
   const stalled = new Set(stalling.flatMap(({ from, to }) => [from, to]));
   const noNetwork = (node: Node): string | undefined => {
     const isCutOff = node.managerPort === undefined && toManagers.get(node.name)?.every(({ isOpen }) => !isOpen);
-    if (!manager) return "no manager can make a network";
-    if (stalled.has(node.name)) return "ports between them are closed";
+    if (!manager) return "no manager is available to create a test network";
+    if (stalled.has(node.name)) return "swarm ports between the nodes are closed";
     return (
       noClient(node) ??
-      (node.node?.status !== "ready" || isCutOff || outsiders.has(node.name)
-        ? "it does not reach a manager"
-        : undefined)
+      (node.node?.status !== "ready" || isCutOff || outsiders.has(node.name) ? "not connected to a manager" : undefined)
     );
   };
   const attached = new Set(all.filter((node) => !noNetwork(node)).map(({ name }) => name));
@@ -173,9 +171,11 @@ async function examineTraffic(
   const unable = new Map(trials.flatMap((one) => [...one.unable]));
   const blocked = new Set(tried.filter(({ from, to }) => isBlocked(from, to)).map(({ from }) => from));
   const noLink = (node: Node): string | undefined => {
-    if (blocked.has(node.name)) return "ports between them are closed";
+    if (blocked.has(node.name)) return "swarm ports between the nodes are closed";
     if (waiting.has(node.name)) return "an engine has just started; try again in a minute";
-    return linked.has(node.name) ? undefined : (noNetwork(node) ?? unable.get(node.name) ?? "no other node took part");
+    return linked.has(node.name)
+      ? undefined
+      : (noNetwork(node) ?? unable.get(node.name) ?? "no second node was available for the test");
   };
   const unnamed = new Set(links.filter(({ resolves, largest }) => !resolves && largest === 0).map(({ from }) => from));
   const setsMtu = all.every(({ node }) => isAtLeast(node?.engineVersion ?? "0", "24"));

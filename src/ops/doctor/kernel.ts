@@ -54,7 +54,7 @@ function aboutModule(module: string, state: ModuleState, canLoad: boolean): Find
       return {
         name,
         kind: "unknown",
-        what: `not loaded, and this kernel has no list of modules; without it ${consequence}`,
+        what: `not loaded, and this kernel has no module list to check; without the module, ${consequence}`,
         fix: `${canLoad ? "" : "apt-get install kmod && "}modprobe ${module}`,
       };
   }

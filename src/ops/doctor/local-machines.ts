@@ -25,7 +25,14 @@ export const localMachinesCheck: Check = {
     const { platform, uid } = context.host;
     if (platform !== "linux") {
       const fix = "belt cluster new --provider PROVIDER NAME";
-      return [{ kind: "problem", name: "local machines", what: `not possible on ${platform}`, fix }];
+      return [
+        {
+          kind: "problem",
+          name: "local machines",
+          what: `local machines need Linux, and this host runs ${platform}`,
+          fix,
+        },
+      ];
     }
     return [checkUser(uid), await checkPrograms(context), await inspectDisk(context), checkMemory(context)];
   },

@@ -76,27 +76,27 @@ export async function tryContainers(
     const unstoppable = new AbortController().signal;
     await run(
       connection,
-      "end the trial",
+      "clean up the container test",
       'timeout $((4 * slow)) systemctl stop "$1" || [ $? -eq 5 ]',
       [name],
       unstoppable,
     ).catch(() =>
       emit(context, {
         event: "note",
-        message: `${connection.name} removes ${name} by itself, within ${slow === 1 ? "two" : 2 * slow} minutes`,
+        message: `could not remove the test container or network ${name}; ${connection.name} will remove it automatically within ${slow === 1 ? "two" : 2 * slow} minutes`,
       }),
     );
   };
   try {
     if (maker)
-      await run(maker, "make a trial network", networkScript, [id]).catch((error: unknown) => {
+      await run(maker, "create a test network", networkScript, [id]).catch((error: unknown) => {
         for (const { name } of joining) unable.set(name, messageOf(error));
       });
     signal.throwIfAborted();
     const started = group.map(async (host) => {
       const { name, connection, index } = host;
       const network = maker && attached.has(name) && !unable.has(name) ? id : "none";
-      const fields = await run(connection, "start a trial container", containerScript, [
+      const fields = await run(connection, "start a test container", containerScript, [
         `${id}-${index}`,
         network,
       ]).catch((error: unknown) => new Map([["why", [messageOf(error)]]]));
@@ -105,7 +105,7 @@ export async function tryContainers(
       const [pid, address = "", mtu] = field(fields, "container").split(" ");
       const why = visibleLine(field(fields, "why").replace(/^docker: /, ""));
       const start: Start = { name, result, why };
-      if (network !== "none" && !Number(mtu)) unable.set(name, "its container is not on the network");
+      if (network !== "none" && !Number(mtu)) unable.set(name, "the test container did not join the test network");
       return { ...host, start, pid: Number(pid), address, mtu: Number(mtu) };
     });
     const containers = await Promise.all(started);

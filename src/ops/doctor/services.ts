@@ -23,7 +23,7 @@ export async function serviceHealth(
   try {
     const late = {
       ms: readingDeadlineMs,
-      what: `${by} did not list them`,
+      what: `${by} did not list the services`,
       patienceMs: () => sessions.patienceMs([manager]),
     };
     const { services, tasks } = await withDeadline(late, deps.clock, signal, async (inner) => {

@@ -50,7 +50,10 @@ export class LateImages implements AsyncDisposable {
       });
     } catch (error) {
       signal.throwIfAborted();
-      emit(context, { event: "note", message: `cannot tell if new nodes need pushed images: ${messageOf(error)}` });
+      emit(context, {
+        event: "note",
+        message: `could not check whether the new nodes need images that were sent with belt push: ${messageOf(error)}`,
+      });
       return undefined;
     }
   }

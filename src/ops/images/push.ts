@@ -132,19 +132,26 @@ function noteUnmanaged(context: EngineContext, { machines, nodes }: ObservedSwar
   const own = new Set(machines.map(({ node }) => node?.id));
   const others = nodes.filter(({ id, status }) => !own.has(id) && status === "ready").map(({ hostname }) => hostname);
   if (others.length > 0)
-    emit(context, { event: "note", message: `no images for nodes that belt does not manage: ${others.join(", ")}` });
+    emit(context, {
+      event: "note",
+      message: `images are not pushed to nodes that belt does not manage: ${others.join(", ")}`,
+    });
 }
 
 function nameOf(name: string): ImageName {
   const parsed = parseImageName(name);
   if (parsed) return parsed;
-  throw new BeltError("usage.invalid", visibleLine(`"${name}" is not the name of an image`), {
-    hint: tarHint(name) ?? "Names are in lower case, such as shop/web:1.4. To give one to an id: docker tag ID NAME",
+  throw new BeltError("usage.invalid", visibleLine(`"${name}" is not a valid image name`), {
+    hint:
+      tarHint(name) ??
+      "Image names are lowercase, such as shop/web:1.4. To push an image by its ID, tag it first: docker tag ID NAME",
   });
 }
 
 function tarHint(name: string): string | undefined {
-  return /\.(tar|t?gz|zst)$/.test(name) ? `For a file: belt push --input ${quoteArgument(name)}` : undefined;
+  return /\.(tar|t?gz|zst)$/.test(name)
+    ? `To push an image archive: belt push --input ${quoteArgument(name)}`
+    : undefined;
 }
 
 function outgoingAs(name: string, image: ImageIdentity, content: Outgoing["content"]): Outgoing {
@@ -198,7 +205,7 @@ async function* chunksOf(input: string | Readable, signal: AbortSignal): AsyncGe
     if (typeof input !== "string") throw cause;
     if (!isMissing(cause)) throw diskFault("read", input, cause);
     throw new BeltError("usage.invalid", `there is no file ${input}`, {
-      hint: "Write one with: docker save -o FILE IMAGE",
+      hint: "Create an image archive with: docker save -o FILE IMAGE",
       cause,
     });
   }
@@ -217,14 +224,14 @@ function chosenFrom(
     return images.map((image) => [only, image]);
   if (named.length === 0 || (names.length === 0 && images.some((image) => image.names.length === 0)))
     throw new BeltError("usage.invalid", `${title} has an image without a name`, {
-      hint: "Save images by their names. If it is the only one, give it a name: belt push NAME --input FILE",
+      hint: "Run docker save with image names, not IDs. If the archive has only one image, name it when you push: belt push NAME --input FILE",
     });
   if (names.length === 0) return named;
   return names.flatMap((name) => {
     const found = named.filter(([own]) => own === nameOf(name).tagged);
     if (found.length > 0) return found;
     const has = [...new Set(named.map(([own]) => own))].slice(0, 10).join(", ");
-    throw new BeltError("usage.invalid", `${title} has no image ${name}`, { hint: `It has ${has}.` });
+    throw new BeltError("usage.invalid", `${title} has no image ${name}`, { hint: `The archive contains ${has}.` });
   });
 }
 
@@ -247,7 +254,9 @@ async function pushTo(
   emit(context, { event: "phase-started", ...at });
   try {
     if (view.machine.state.kind === "stopped")
-      throw new BeltError("engine.unreachable", `${view.name} is off`, { hint: `Start it: belt start ${view.name}` });
+      throw new BeltError("engine.unreachable", `${view.name} is powered off`, {
+        hint: `Start it: belt start ${view.name}`,
+      });
     const session = await reach(context, view.machine, signal);
     for (const offer of offers)
       try {

@@ -61,13 +61,15 @@ export async function readArchive(source: ArchiveSource, signal: AbortSignal): P
   const archive = new Archive(source, signal);
   await archive.unpack();
   const listed = await listedIn(archive);
-  if (listed.length === 0) throw archive.fault("it has no image");
+  if (listed.length === 0) throw archive.fault("the archive contains no image");
   const images: ArchivedImage[] = [];
   for (const { names, configFile, layerFiles } of listed) {
     const { bytes: config, value: identity } = await archive.json(configFile, configSchema);
     if (identity.os === "unknown") continue; // an attestation
     if (layerFiles.length !== identity.diffIds.length)
-      throw archive.fault(`${configFile} lists ${identity.diffIds.length} layers, its manifest ${layerFiles.length}`);
+      throw archive.fault(
+        `${configFile} lists ${identity.diffIds.length} layers, but its manifest lists ${layerFiles.length}`,
+      );
     const layers = await Promise.all(identity.diffIds.map((id, index) => archive.layer(layerFiles[index] ?? "", id)));
     images.push({ ...identity, names, config, layers });
   }
@@ -94,7 +96,7 @@ const ociSchema = z.object({
 /** manifest.json is what every engine writes correctly, but it has only one platform of each image. */
 async function listedIn(archive: Archive): Promise<readonly Listed[]> {
   if (!archive.has("index.json") && !archive.has("manifest.json"))
-    throw archive.fault("it has neither manifest.json nor index.json, so it is no image, or its end is missing");
+    throw archive.fault("it has neither manifest.json nor index.json, so it is not an image archive, or is truncated");
   const indexed = archive.has("index.json") ? await indexedIn(archive) : [];
   // An index may list platforms whose layers were never pulled.
   const whole = indexed.filter(({ configFile, layerFiles }) => [configFile, ...layerFiles].every(archive.has));
@@ -142,7 +144,7 @@ class Archive {
 
   fault(why: string, cause?: unknown): BeltError {
     return new BeltError("usage.invalid", visibleLine(`cannot read ${this.#source.title}: ${why}`), {
-      hint: "Write the archive again with: docker save -o FILE IMAGE. For one of docker export, run docker import first.",
+      hint: "Recreate the archive with: docker save -o FILE IMAGE. If the file came from docker export, run docker import on it first.",
       cause,
     });
   }
@@ -154,7 +156,9 @@ class Archive {
     const take = (entry: ReadEntry): void => {
       count += 1;
       if (count > mostFiles || entry.path.length + (entry.linkpath?.length ?? 0) > 2000)
-        failure ??= this.fault(`it has more than ${mostFiles} files or very long names, so it is no image`);
+        failure ??= this.fault(
+          `it has more than ${mostFiles} files or very long file names, so it is not an image archive`,
+        );
       const name = cleaned(entry.path);
       const from = entry.type === "SymbolicLink" ? path.posix.dirname(name) : ".";
       if (entry.linkpath) this.#files.set(name, { link: cleaned(path.posix.join(from, entry.linkpath)) });
@@ -188,7 +192,8 @@ class Archive {
   async json<T>(name: string, schema: z.ZodType<T>): Promise<{ readonly bytes: Buffer; readonly value: T }> {
     const extent = this.#extentOf(name);
     this.#jsonBytes += extent.size;
-    if (this.#jsonBytes > mostJsonBytes) throw this.fault(`with ${name}, its manifests have more than 32 MiB`);
+    if (this.#jsonBytes > mostJsonBytes)
+      throw this.fault(`its manifests exceed the limit of 32 MiB in total (reached at ${name})`);
     const bytes = await buffer(this.#source.spool.read(extent));
     const named = /(?:^|\/)([0-9a-f]{64})(?:\.json)?$/.exec(name)?.[1];
     if (named !== undefined && named !== createHash("sha256").update(bytes).digest("hex"))
@@ -253,7 +258,7 @@ class Archive {
 
   #extentOf(name: string): Extent {
     const extent = this.#find(name);
-    if (!extent) throw this.fault(`it lacks ${name}`);
+    if (!extent) throw this.fault(`${name} is missing from the archive`);
     return extent;
   }
 
@@ -286,8 +291,8 @@ function cleaned(name: string): string {
 }
 
 function whyNoTar(said: string, filesBefore: number): string {
-  if (/Truncated input|unexpected end of file/.test(said)) return "its end is missing";
+  if (/Truncated input|unexpected end of file/.test(said)) return "the archive is truncated";
   if (/decompression ratio/.test(said)) return "it unpacks to more than 1000 times its size; unpack it first";
   if (filesBefore > 0) return `it is damaged after ${filesBefore} of its files: ${said}`;
-  return "it is not a tar, neither plain nor compressed with gzip or zstd";
+  return "it is not a tar archive (plain, gzip or zstd)";
 }

@@ -66,7 +66,7 @@ export async function openRelay(
       for (const image of needed)
         try {
           const platforms = await find(image);
-          if (platforms.length === 0) throw new Error("no node that answers has it");
+          if (platforms.length === 0) throw new Error("no reachable node has the image");
           const sent = await deliver(context, { session, offer: async () => platforms }, signal);
           isChanged ||= sent.isChanged;
           sentBytes += sent.sentBytes;
@@ -83,9 +83,9 @@ export async function openRelay(
 
 function lacking(machine: string, { name }: Needed, error: unknown): string {
   const fix = isPushedReference(name)
-    ? "deploy its stack again with --push"
+    ? "redeploy the stack that uses it with --push"
     : quoteCommand(["belt", "push", name, "--nodes", machine]);
-  return `joins without the image ${name}: ${messageOf(error).replace(`${machine}: `, "")}. To send it: ${fix}`;
+  return `joins without the image ${name}: ${messageOf(error).replace(`${machine}: `, "")}. To send the image: ${fix}`;
 }
 
 const specSchema = z

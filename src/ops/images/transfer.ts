@@ -123,7 +123,7 @@ export class Staging implements AsyncDisposable {
     query = "",
     skips: Skips = () => false,
   ): Promise<readonly ArchivedImage[]> {
-    const watch = { what: `${calls.name} sent nothing`, sizeBytes: image.sizeBytes, clock: this.#clock };
+    const watch = { what: `${calls.name} sent no image data`, sizeBytes: image.sizeBytes, clock: this.#clock };
     return await whileMoving(watch, this.#signal, async (inner, moved) => {
       const { body } = await calls.open({ method: "GET", path: `/images/${encodeURI(image.id)}/get${query}` }, inner);
       return await this.read({ title: titleOf(calls, image), chunks: counted(body, moved), skips }).catch(
@@ -136,8 +136,8 @@ export class Staging implements AsyncDisposable {
     const images = await this.exportAll(calls, image, query, skips);
     const same = images.find((one) => hasSameLayers(one, image) && one.architecture === image.architecture);
     if (same) return same;
-    throw new BeltError("engine.refused", `the export of ${titleOf(calls, image)} does not have all its layers`, {
-      hint: "Pull or build the image there again.",
+    throw new BeltError("engine.refused", `the export of ${titleOf(calls, image)} is missing some layers`, {
+      hint: "Pull or rebuild the image on that engine.",
     });
   }
 
@@ -196,7 +196,7 @@ async function send(context: Pick<ClusterContext, "deps">, session: Session, ima
   const shipment = await pack(await image.content(presentLayers), { hasContainerdStore, presentLayers });
   const totalBytes = shipment.layerBytes;
   let [sentBytes, reportedMs] = [0, clock.elapsed()];
-  const watch = { what: `${machine.name} took nothing of ${image.name}`, sizeBytes: totalBytes, clock };
+  const watch = { what: `sending ${image.name} to ${machine.name} made no progress`, sizeBytes: totalBytes, clock };
   await whileMoving(watch, signal, (inner, moved) => {
     const onSent = (bytes: number): void => {
       moved();
@@ -211,7 +211,7 @@ async function send(context: Pick<ClusterContext, "deps">, session: Session, ima
   });
   const stored = await inspectImage(calls, shipment.imageId, signal);
   if (stored && hasSameLayers(stored, image)) return { stored, sentLayers: shipment.layers, sentBytes };
-  throw notLoaded(machine.name, image.name, "it does not have the image after loading it");
+  throw notLoaded(machine.name, image.name, "the expected image is missing after the load");
 }
 
 /** How many of an engine's images are searched for layers. */
@@ -279,8 +279,8 @@ function jsonIn(line: string): unknown {
 
 function notLoaded(machine: string, image: string, why: string, shipment?: Shipment): BeltError {
   if (shipment && /no space left on device|disk quota exceeded/.test(why))
-    return new BeltError("disk.full", `${machine}: its disk has no room for ${image}`, {
-      hint: `Loading takes about twice the ${bytesText(shipment.layerBytes)} that it lacks. See what uses the space: belt ssh ${machine} -- docker system df`,
+    return new BeltError("disk.full", `${machine}: not enough disk space to load ${image}`, {
+      hint: `Loading needs about twice the size of the missing layers (${bytesText(shipment.layerBytes)}). See what uses the space: belt ssh ${machine} -- docker system df`,
     });
   return new BeltError("engine.refused", `${machine}: the engine did not load ${image}: ${why}`, {
     hint: `Run the same command again. The engine's log may say more: belt ssh ${machine} -- journalctl -u docker -n 50`,
@@ -292,7 +292,7 @@ function orBrokenOff({ name }: EngineCalls, signal: AbortSignal): (cause: unknow
   return (cause) => {
     signal.throwIfAborted();
     if (isBeltError(cause)) throw cause;
-    throw new BeltError("engine.unreachable", `${name}: the transfer of an image broke off`, {
+    throw new BeltError("engine.unreachable", `${name}: the image transfer was interrupted`, {
       hint: "Run the same command again.",
       retryable: true,
       cause,
@@ -323,7 +323,7 @@ async function whileMoving<T>(
   const watch = async (): Promise<never> => {
     while (clock.elapsed() < untilMs) await clock.sleep(untilMs - clock.elapsed(), signal);
     throw new BeltError("timeout", `${what} for ${Math.round(limitMs / 1000)} s`, {
-      hint: "Check its disk and the network, then run the same command again.",
+      hint: "Check that machine's disk and the network, then run the same command again.",
       retryable: true,
     });
   };

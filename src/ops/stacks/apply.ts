@@ -62,7 +62,7 @@ export async function applyStack(context: LiveCluster, applying: Applying, signa
   const wait = async (): Promise<void> => {
     const hasWayBack = applying.restores === undefined && !isRecorded && live.services.size > 0;
     const hint = (undone: readonly string[]): string =>
-      `Correct it and deploy again${hasWayBack ? wayBack(plan, undone) : ""}. All tasks: belt ps ${live.name}`;
+      `Fix the cause and deploy again${hasWayBack ? wayBack(plan, undone) : ""}. All tasks: belt ps ${live.name}`;
     const written = new Map(writes.map((write) => [nameOf(write.spec), write]));
     const { credentials } = plan.desired;
     if (writes.length > 0 || !isCalm)
@@ -73,7 +73,7 @@ export async function applyStack(context: LiveCluster, applying: Applying, signa
   refuseFindings(findings);
   // A rollback restores what it can.
   if (applying.restores === undefined) refuseMisfits(live.name, misfits, applying);
-  const left = `no longer in the files, and still there: ${keeps.join(", ")}; to remove that, deploy with --prune`;
+  const left = `services that are no longer in the Compose files were kept: ${keeps.join(", ")}; to remove them, deploy with --prune`;
   for (const message of [
     ...findings.map(findingText),
     ...misfits.map(misfitText),
@@ -135,7 +135,7 @@ function wayBack({ live, writes }: StackPlan, undone: readonly string[]): string
   const good = live.revisions.find(isGood);
   const command = `belt stack rollback ${live.name}`;
   if (newest && !good) return "";
-  if (undone.length === 0) return `; to go back: ${command}`;
+  if (undone.length === 0) return `; to roll back: ${command}`;
   // What earlier failed deploys have changed counts too.
   const release = good && good !== newest ? contentOf(good).services : undefined;
   const earlier = [...live.services.values()].filter(
@@ -143,7 +143,9 @@ function wayBack({ live, writes }: StackPlan, undone: readonly string[]): string
   );
   const now = writes.map(({ spec }) => nameOf(spec)).filter((name) => !undone.includes(name));
   const left = [...new Set([...now, ...earlier.map(({ name }) => name)])].join(", ");
-  return left && `. Docker's rollback leaves the changes to ${left}; to undo those: ${command}`;
+  return (
+    left && `. Docker's automatic rollback does not undo the changes to ${left}; to undo those changes: ${command}`
+  );
 }
 
 /** Whether two revisions have the same services. */
@@ -255,7 +257,7 @@ async function write(
     writes.some(({ spec }) => newClaims(live, spec).length > 0) &&
     !(await removedHaveStopped(context, { ...applying, stack: live.name }, signal))
   )
-    throw new BeltError("timeout", `the tasks of removed services of ${live.name} have not stopped`, {
+    throw new BeltError("timeout", `timed out waiting for the tasks of services removed from ${live.name} to stop`, {
       hint: "Run the same command again.",
     });
   const { rounds, circle } = inRounds(live, writes);
@@ -310,7 +312,7 @@ async function writeService(
     if (!isBeltError(error, "engine.refused")) throw error;
     const message = `the swarm refuses ${name}: ${error.message.replace(/^.*? refused POST \S+: /, "")}`;
     throw new BeltError("stack.failed", message, {
-      hint: "Correct it and deploy again; other services may have been updated.",
+      hint: "Fix the service and deploy again. Other services may already have been updated.",
       cause: error,
     });
   });

@@ -36,7 +36,7 @@ export async function referencesToPush(
   const found = await findPushable(context, { images, platforms }, signal);
   const note = (message: string) => emit(context, { event: "note", message: `not pushed, because ${message}` });
   const absent = images.filter((image) => !found.has(image));
-  if (absent.length > 0) note(`this host's engine lacks it: ${absent.join(", ")}`);
+  if (absent.length > 0) note(`the local Docker engine has no such image: ${absent.join(", ")}`);
   const chosen = new Map<string, Chosen>();
   for (const [image, { references, lacking, offered, digest }] of found) {
     const [reference] = references;
@@ -48,7 +48,7 @@ export async function referencesToPush(
     const pinned = image.includes("@") ? image : digest && `${image}@${digest}`;
     const has = pinned && (await published(image, pinned));
     if (has && platforms.every((one) => runningOn(one, has))) {
-      note(`its registry has the same image for ${platformsText(platforms)}: ${image}`);
+      note(`the nodes can pull the same image from its registry for ${platformsText(platforms)}: ${image}`);
       chosen.set(image, { reference: pinned, isSent: false });
       continue;
     }
@@ -60,8 +60,8 @@ export async function referencesToPush(
             `Build it with docker build --platform ${wanted}, or fetch it with docker pull --platform ${wanted}.`,
           ]
         : [
-            `the nodes have several platforms (${wanted}), and --push gives a service one of ${image}`,
-            `Give each node its own with belt push ${quoteArgument(image)}, then deploy without --push.`,
+            `the nodes have several platforms (${wanted}), but --push can give a service only one platform of ${image}`,
+            `Send each node the image for its platform with belt push ${quoteArgument(image)}, then deploy without --push.`,
           ];
     throw new BeltError("engine.unfit", message, { hint: `Nothing was changed. ${hint}` });
   }

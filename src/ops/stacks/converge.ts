@@ -89,7 +89,7 @@ class Course {
   see({ services, verdicts, tasks }: Sample, nowMs: number, calmMs: number): undefined {
     const service = services.find(({ name }) => name === this.name);
     const verdict = verdicts.get(this.name);
-    if (!service || !verdict) return this.#fail("someone has removed it");
+    if (!service || !verdict) return this.#fail("someone removed the service during the deploy");
     [this.service, this.verdict] = [service, verdict];
     this.#seeComing(tasks.get(service.id) ?? [], nowMs);
     const fresh = verdict.failures.filter(({ id }) => !this.#knownFailures.has(id));
@@ -110,7 +110,9 @@ class Course {
     const fields = this.#changedByOthers(service.spec).join(", ");
     if (fields !== "")
       return this.#fail(
-        service.update.startsWith("rollback") ? "Docker is rolling it back" : `someone else has changed it: ${fields}`,
+        service.update.startsWith("rollback")
+          ? "Docker is rolling it back"
+          : `someone else changed the service during the deploy: ${fields}`,
       );
     const monitorMs = Number(valueAt(service.spec, "UpdateConfig", "Monitor") ?? 0) / nanosecondsPerMillisecond;
     // A scheduler may start the next run before any has been steady.
@@ -125,7 +127,7 @@ class Course {
     if (isFailing) this.#troubledMs ??= nowMs;
     this.state = this.#troubledMs === undefined ? "starting" : "troubled";
     if (verdict.state === "stuck" && sameMs >= stuckMs)
-      this.#fail(service.update.endsWith("paused") ? "its update is paused" : "the swarm does not start it again");
+      this.#fail(service.update.endsWith("paused") ? "its update is paused" : "the swarm will not restart the task");
     else if (
       isFailing &&
       !(this.awaitsGrowth && verdict.state === "unplaced") &&
@@ -215,7 +217,7 @@ export async function converge(context: LiveCluster, awaited: Awaited, signal: A
     const stalled = courses.filter(({ isStalled }) => isStalled).map(({ name }) => name);
     if (stalled.length > 0 && !hasToldStall) {
       hasToldStall = true;
-      const message = `tasks of ${stalled.join(", ")} have not started for ${stalledMs / 1000} s, and report no error; to check the nodes and the paths between them: belt doctor`;
+      const message = `tasks of ${stalled.join(", ")} have not started for ${stalledMs / 1000} s, and report no error; to check the nodes and the network between them: belt doctor`;
       emit(context, { event: "note", message });
     }
     const troubled = courses.filter((one) => one.state === "troubled" && !noted.has(one));
@@ -230,7 +232,7 @@ export async function converge(context: LiveCluster, awaited: Awaited, signal: A
     if (stopping !== "")
       emit(context, {
         event: "note",
-        message: `old tasks still run, at most for their stop_grace_period: ${stopping}`,
+        message: `old tasks are still shutting down, for at most their stop_grace_period: ${stopping}`,
       });
     const verdicts = new Map(courses.flatMap(({ name, verdict }) => (verdict ? [[name, verdict] as const] : [])));
     return await concludeSettled(context, awaited, verdicts, signal);
@@ -250,11 +252,11 @@ export async function converge(context: LiveCluster, awaited: Awaited, signal: A
   if (going.length > 0) lines.push(`still starting: ${going.map(({ progress }) => progress).join(", ")}`);
   const end = isOver
     ? "has failed"
-    : `did not converge within ${Math.round(timeoutMs / 1000)} s, and the swarm goes on`;
+    : `did not converge within ${Math.round(timeoutMs / 1000)} s; the swarm keeps trying in the background`;
   const isShort = context.spec.extras?.length && failures.some(({ cause }) => cause.includes("no room"));
   const growth = isShort ? "No watcher has added a machine in time: belt watch status. " : "";
   const images = failures.some(({ cause }) => cause.startsWith("no such image"))
-    ? "Send an image of this host with --push or belt push; a private registry needs its login in engine.registries, or --with-registry-auth. "
+    ? "Send a local image to the nodes with --push or belt push; a private registry needs its login in engine.registries, or --with-registry-auth. "
     : "";
   const undone = courses.filter(({ service }) => /^rollback_(?:started|completed)$/.test(service?.update ?? ""));
   const hint = awaited.hint(undone.map(({ name }) => name).filter((name) => written.has(name)));
@@ -339,10 +341,10 @@ async function explain(
     const node = nodes.find(({ id }) => id === task.nodeId)?.hostname;
     const ended =
       service.goal.kind === "server"
-        ? "it ended with exit code 0, and a service should keep running; for work that ends, write deploy.mode: replicated-job"
+        ? "it ended with exit code 0, but a service is expected to keep running; for a one-off job, write deploy.mode: replicated-job"
         : "it was stopped, and ended with exit code 0";
     const isUnproven = awaitsHealth(task, live.spec) || (task.state === "starting" && facts.awaitsHealth);
-    const waits = isUnproven ? "it waits for its health check to pass" : `it is still ${task.state}`;
+    const waits = isUnproven ? "it is waiting for its health check to pass" : `it is still ${task.state}`;
     const cause =
       explainTask(task, { service, nodes, container: facts }) ||
       (task.state === "complete" ? ended : task.isEnding ? "it was shut down" : waits);

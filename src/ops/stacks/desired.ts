@@ -169,7 +169,7 @@ function pinning(
     if (!answer && !image.startsWith(noRegistry))
       emit(context, {
         event: "note",
-        message: `no registry gave the digest of ${image}, so a node that lacks it may not get it, and others may run different versions`,
+        message: `could not get the digest of ${image} from its registry: nodes without the image may fail to pull it, and nodes may run different versions`,
       });
     return answer;
   };

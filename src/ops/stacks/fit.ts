@@ -83,8 +83,8 @@ function unplaced(setting: Setting, { spec, changed }: StackPlan["writes"][numbe
   if (matching.some(isOpen)) {
     const left = nodes.filter((node) => replicas === undefined && node.availability === "drain" && fitsOn(spec, node));
     if (left.length === 0) return [];
-    const cause = `is global, but gets no task where ${subject(namesOf(left), "is", "are")} drained`;
-    const fix = `If that is meant, say so with a constraint. Otherwise: ${activation(left)}`;
+    const cause = `is global, but gets no task on drained nodes: ${subject(namesOf(left), "is", "are")} drained`;
+    const fix = `If that is intended, exclude those nodes with a constraint. Otherwise: ${activation(left)}`;
     return [{ name, cause, fix, isCertain: false }];
   }
   const held = matching.filter(({ status }) => status === "ready");
@@ -98,9 +98,16 @@ function unplaced(setting: Setting, { spec, changed }: StackPlan["writes"][numbe
   const loss = withoutIt(spec);
   const cause = `needs ${wanted}, and ${found || "there is none"}${loss ? `; ${loss}` : ""}`;
   if (isExpected(setting, constraints))
-    return [{ name, cause, fix: "The cluster file has a machine for it that has not joined yet.", isCertain: false }];
+    return [
+      {
+        name,
+        cause,
+        fix: "A matching machine is in the cluster file, but has not joined the swarm yet.",
+        isCertain: false,
+      },
+    ];
   const fix = chosen
-    ? `To let ${chosen.hostname} take tasks, those of other services too, run "${activation([chosen])}".`
+    ? `To let ${chosen.hostname} take tasks, including tasks of other services, run "${activation([chosen])}".`
     : 'Compare its constraints with the nodes, which "belt status" lists.';
   // Tasks that stay, such as a one-shot that has completed, need no node.
   const needsNew =
@@ -148,7 +155,7 @@ function closedPorts({ cluster: { firewall, machines }, plan, nodes }: Setting, 
   });
   if (closed.length === 0) return [];
   const cause = `publishes ${closed.join(", ")}, which the firewall does not open on its nodes`;
-  const fix = `To let a network in, add { ports: [${closed.join(", ")}], from: NETWORK } to firewall.publish, and run: belt up`;
+  const fix = `To allow access from a network, add { ports: [${closed.join(", ")}], from: NETWORK } to firewall.publish, and run: belt up`;
   return [{ name: nameOf(spec), cause, fix, isCertain: false }];
 }
 

@@ -93,7 +93,7 @@ export function planStack(
   if (circle.length > 0)
     refuse(
       `${circle.join(" and ")} wait for each other's ports, and the swarm gives a port to one service at a time`,
-      "Deploy one of them without its ports first, then these files.",
+      "First deploy one of these services without its ports, then deploy these files again.",
     );
   return plan;
 }
@@ -114,11 +114,14 @@ function checkObject(live: LiveStack, { kind, name, spec }: StackPlan["creates"]
   if (kind !== "network" && !spec["Driver"] && (bytes === 0 || bytes >= mostBytes[kind]))
     refuse(
       `the file of the ${kind} ${own} has ${bytes} bytes`,
-      `The swarm takes from 1 byte to under ${mostBytes[kind] / 1024} KiB.`,
+      `A ${kind} must not be empty, and must be smaller than ${mostBytes[kind] / 1024} KiB.`,
     );
   const { labels } = objectOf(live, { kind, name }) ?? {};
   if (kind === "network" && labels && labels[stackLabel] !== live.name)
-    refuse(`the network ${name} exists, and is not of this stack`, "To use it, write external: true for it.");
+    refuse(
+      `the network ${name} already exists, and does not belong to this stack`,
+      "To use that network, mark it external: true in the Compose file.",
+    );
 }
 
 function checkService(plan: StackPlan, spec: RawObject): void {
@@ -129,17 +132,17 @@ function checkService(plan: StackPlan, spec: RawObject): void {
     refuse(`the name ${name} is longer than 63 characters`, "Shorten the name of the stack or of the service.");
   if (live.otherServices.some((one) => one.name === name))
     refuse(
-      `the service ${name} exists, and is not of this stack`,
-      `Rename the service in the file, or remove that one: ${remove}`,
+      `the service ${name} already exists, and does not belong to this stack`,
+      `Rename the service in the file, or remove the existing service: ${remove}`,
     );
   const now = live.services.get(name);
   if (now && modeOf(now.spec) !== modeOf(spec))
     refuse(
       `the swarm cannot change the mode of ${name}`,
-      `Deploy it under another name with --prune, or remove it first: ${remove}`,
+      `Rename the service and deploy with --prune, or remove the service first: ${remove}`,
     );
   if (modeOf(spec).endsWith("Job") && spec["UpdateConfig"])
-    refuse(`${name} is a job, and the swarm takes no update_config for a job`, "Remove its update_config.");
+    refuse(`${name} is a job, and the swarm does not allow update_config for jobs`, "Remove its update_config.");
   for (const one of referencesIn(spec)) {
     if (
       objectOf(live, one) ||
@@ -149,7 +152,7 @@ function checkService(plan: StackPlan, spec: RawObject): void {
       continue;
     if (one.kind === "network" && live.localNetworks?.includes(one.name))
       refuse(
-        `${name} needs the network ${one.name}, which is a local network of one manager, not one of the swarm`,
+        `${name} needs the network ${one.name}, which exists only as a local network on one manager, not as a swarm network`,
         `Replace it: belt docker network rm ${one.name} && belt docker network create --driver overlay --attachable ${one.name}`,
       );
     const create =
@@ -166,8 +169,8 @@ function checkService(plan: StackPlan, spec: RawObject): void {
 /** The way out if a service that stays as it runs is in the way. */
 function keptHint({ unselected }: Desired, service: string): string {
   if (unselected?.some((spec) => nameOf(spec) === service))
-    return `If the files take it from that service, add --service ${service}.`;
-  return `That service has left the files. To remove it first, deploy ${unselected ? "the whole stack " : ""}with --prune.`;
+    return `If the Compose files remove it from ${service}, deploy that service too: add --service ${service}.`;
+  return `${service} is no longer in the Compose files. To remove it first, deploy ${unselected ? "the whole stack " : ""}with --prune.`;
 }
 
 function checkPorts({ live, desired, keeps }: StackPlan, spec: RawObject): void {
@@ -189,7 +192,7 @@ function checkPorts({ live, desired, keeps }: StackPlan, spec: RawObject): void 
     if (!ours || !theirs) continue;
     const mode = ours.kind === theirs.kind ? "" : theirs.kind === "port" ? " in the routing mesh" : " in host mode";
     refuse(
-      `${name} cannot publish ${ours.title}: ${other.name} has it${mode}`,
+      `${name} cannot publish ${ours.title}: ${other.name} already publishes that port${mode}`,
       keeps.includes(other.name) ? keptHint(desired, other.name) : "Publish another port.",
     );
   }
@@ -201,10 +204,13 @@ function checkData({ live, desired, keeps }: StackPlan, spec: RawObject): void {
   for (const other of claims.length > 0 ? live.services.values() : []) {
     const next = [...desired.services, ...(desired.unselected ?? [])].find((one) => nameOf(one) === other.name);
     for (const claim of sharedClaims(claims, other.spec)) {
-      const message = `${nameOf(spec)} cannot take over ${claim.title}: ${other.name} has it`;
+      const message = `${nameOf(spec)} cannot take over ${claim.title}: ${other.name} still mounts it`;
       if (!next && keeps.includes(other.name)) refuse(message, keptHint(desired, other.name));
       if (next && sharedClaims([claim], next).length === 0)
-        refuse(message, `Both would write to it for a while. Take it from ${other.name} in a deploy of its own.`);
+        refuse(
+          message,
+          `Both services would write to it during the update. Remove the mount from ${other.name} in a separate deploy first.`,
+        );
     }
   }
 }

@@ -23,7 +23,7 @@ export async function push(
   const otherOn = ({ images }: NodePush) => images.find(({ reference }) => !planned.has(reference));
   const [rebuilt] = pushes.flatMap((one) => (open.has(one.machine) && otherOn(one)) || []);
   if (rebuilt)
-    throw new BeltError("engine.conflict", `an image was built anew during the deploy: ${rebuilt.reference}`, {
+    throw new BeltError("engine.conflict", `an image was rebuilt during the deploy: ${rebuilt.reference}`, {
       hint: "No service was changed. Run the same command again.",
     });
   // A drained node of another platform has the image under another reference.
@@ -31,7 +31,7 @@ export async function push(
   if (missed.length > 0)
     emit(context, {
       event: "note",
-      message: `${missed.join(", ")} got no images: deploy with --push again before tasks run there`,
+      message: `${missed.join(", ")} did not get the images that this deploy uses: deploy with --push again before tasks run there`,
     });
   return pushes.some(({ images }) => images.some(({ isChanged }) => isChanged));
 }

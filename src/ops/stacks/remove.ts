@@ -101,14 +101,16 @@ export async function removeStack(
           () => [],
           (error: unknown) => {
             if (!isBeltError(error, "engine.refused")) throw error;
-            return [`the ${one.kind} ${one.name} stays: ${messageOf(error).replace(/^.*? refused DELETE \S+: /, "")}`];
+            return [
+              `the ${one.kind} ${one.name} could not be removed: ${messageOf(error).replace(/^.*? refused DELETE \S+: /, "")}`,
+            ];
           },
         ),
       );
       const left = [...(haveStopped ? [] : ["some of its tasks have not stopped yet"]), ...refusals.flat()];
       if (left.length > 0)
         throw new BeltError("stack.failed", [`the services of ${name} are removed, but`, ...left].join("\n"), {
-          hint: `Once nothing uses them: belt stack rm ${name}`,
+          hint: `Once the tasks have stopped and nothing uses what is left, run again: belt stack rm ${name}`,
         });
       emit(context, { event: "work-finished", work, effect: "changed" });
     });

@@ -74,7 +74,7 @@ export function contentOf({ config, number, stack }: Revision): Content {
     return contentSchema.parse(parseExactly(text));
   } catch (cause) {
     throw new BeltError("state.damaged", `revision ${number} of ${stack} is damaged, or a newer belt wrote it`, {
-      hint: `Use the newest belt, or remove it: belt docker config rm ${config.id}`,
+      hint: `Upgrade belt, or remove the revision: belt docker config rm ${config.id}`,
       cause,
     });
   }

@@ -36,7 +36,10 @@ export async function rollBackStack(
   );
   const desired = { salt, services, networks, logins, stored: [], pushes: [], credentials: [] };
   const plan = planStack(live, desired, (service) => added.has(service), nodesOf);
-  emit(context, { event: "note", message: `returning to revision ${target.number} of ${target.at.slice(0, 19)}Z` });
+  emit(context, {
+    event: "note",
+    message: `rolling back to revision ${target.number} from ${target.at.slice(0, 19)}Z`,
+  });
   const other = to === undefined && otherWayBack(live, target);
   if (other) emit(context, { event: "note", message: other });
   const outcome = await applyStack(
@@ -59,7 +62,7 @@ function otherWayBack(live: LiveStack, target: Revision): string | undefined {
     return `this undoes the last rollback${further ? `; to go further back: ${command(further)}` : ""}`;
   }
   if (isSame(live.content, asRunning(live))) return undefined;
-  return `${live.name} was changed by hand since its last deploy; for that deploy without those changes: ${command(newest)}`;
+  return `${live.name} was changed by hand since its last deploy; to undo only the manual changes: ${command(newest)}`;
 }
 
 function asRunning({ services }: Pick<LiveStack, "services">): Pick<Content, "services"> {
@@ -68,7 +71,7 @@ function asRunning({ services }: Pick<LiveStack, "services">): Pick<Content, "se
 
 /** Only images and replicas have their values: the others may hold credentials, which a rollback does not know. */
 function changeText({ service, action, fields }: ServiceChange): readonly string[] {
-  if (action === "create") return [`brought back ${service}`];
+  if (action === "create") return [`recreated ${service}`];
   if (action !== "update") return []; // each removal has its own note
   const short = (value = "unset"): string => value.replace(/(?<=@sha256:\w{12})\w+/, "");
   const texts = fields.map(({ field, from, to }) =>
@@ -90,7 +93,7 @@ export function targetOf(live: LiveStack, to: number | undefined): Revision {
     {
       hint: newest
         ? `List its revisions: belt stack ls ${name}`
-        : "Revisions begin with the first belt stack deploy. List the stacks: belt stack ls",
+        : "A stack has revisions only after its first belt stack deploy. List the stacks: belt stack ls",
     },
   );
 }

@@ -17,18 +17,19 @@ export function selectServices(
 ): { readonly converted: Converted; readonly unselected?: readonly RawObject[] } {
   if (!names) return { converted };
   if (prune)
-    throw new BeltError("usage.invalid", "--prune and --service exclude each other", {
-      hint: "Prune in a deploy of the whole stack.",
+    throw new BeltError("usage.invalid", "--prune cannot be combined with --service", {
+      hint: "To prune, deploy the whole stack without --service.",
     });
   const all = converted.objects.filter(({ kind }) => kind === "service");
   const byName = new Map(all.map((one) => [nameOf(one.spec).slice(stack.length + 1), one]));
-  const known = `The files have ${[...byName.keys()].join(", ")}.`;
-  if (names.length === 0) throw new BeltError("usage.invalid", "no service is named", { hint: known });
+  const known = `The Compose files define ${[...byName.keys()].join(", ")}.`;
+  if (names.length === 0)
+    throw new BeltError("usage.invalid", "the list of services to deploy is empty", { hint: known });
   const selected = names.map((name) => {
     const found = byName.get(name) ?? all.find(({ spec }) => nameOf(spec) === name);
     if (found) return found;
     const near = nearest(name, [...byName.keys(), ...all.map(({ spec }) => nameOf(spec))]);
-    throw new BeltError("usage.invalid", `the files have no service "${visibleLine(name)}"`, {
+    throw new BeltError("usage.invalid", `the Compose files have no service "${visibleLine(name)}"`, {
       hint: near === undefined ? known : `Did you mean "${near}"?`,
     });
   });

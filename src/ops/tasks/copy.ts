@@ -42,12 +42,19 @@ export async function copyFromTask(
   signal: AbortSignal,
 ): Promise<TaskCopy> {
   const { task, session } = await enterTask(context, swarm, name, signal);
-  using idle = new IdleDeadline({ ms: idleMs, what: `${task.nodeName} sent nothing` }, context.deps.clock, signal);
+  using idle = new IdleDeadline(
+    { ms: idleMs, what: `the copy from ${task.nodeName} made no progress` },
+    context.deps.clock,
+    signal,
+  );
   const wanted = posix.resolve("/", from);
   const source = await statIn(session.calls, task, wanted, idle.signal);
   const hidden = await hiddenPaths(swarm, task, [wanted, source?.path], signal);
   if (!source) throw noSuchPath(`${task.name} has no ${wanted}`);
-  if (source.path === "/") throw new BeltError("usage.invalid", "/ cannot be copied", { hint: "Name a folder in it." });
+  if (source.path === "/")
+    throw new BeltError("usage.invalid", "the root folder / cannot be copied", {
+      hint: "Name a file or folder below it.",
+    });
   const local = path.resolve(context.deps.cwd, to);
   const isInto = (await kindOf(local)) === "folder";
   if (!isInto && !source.isFolder && to.endsWith("/")) throw noSuchPath(`there is no folder ${to}`);
@@ -71,7 +78,11 @@ export async function copyToTask(
   const kind = await kindOf(local);
   if (kind !== "file" && kind !== "folder") throw noSuchPath(`there is no file or folder ${from}`);
   const { task, session } = await enterTask(context, swarm, name, signal);
-  using idle = new IdleDeadline({ ms: idleMs, what: `${task.nodeName} took nothing` }, context.deps.clock, signal);
+  using idle = new IdleDeadline(
+    { ms: idleMs, what: `the copy to ${task.nodeName} made no progress` },
+    context.deps.clock,
+    signal,
+  );
   const wanted = posix.resolve("/", to);
   const there = await statIn(session.calls, task, wanted, idle.signal);
   await hiddenPaths(swarm, task, [wanted, there?.path], signal);
@@ -122,9 +133,13 @@ async function hiddenPaths(
   const hidden = [...files(Secrets, "/run/secrets"), ...files(Configs, "/"), ...inMemory, "/dev", "/proc", "/sys"];
   const refused = named.find((file) => file !== undefined && hidden.some((one) => isWithin(file, one)));
   if (refused === undefined) return hidden;
-  throw new BeltError("usage.invalid", `the engine cannot copy ${refused}: it exists only in the task's memory`, {
-    hint: `Use a command in the task, such as: ${quoteCommand(["belt", "exec", task.name, "--", "cat", refused])}`,
-  });
+  throw new BeltError(
+    "usage.invalid",
+    `the engine cannot copy ${refused}: it is in a secret, a config or an in-memory mount, which docker cp cannot access`,
+    {
+      hint: `Use a command in the task, such as: ${quoteCommand(["belt", "exec", task.name, "--", "cat", refused])}`,
+    },
+  );
 }
 
 function isWithin(file: string, folder: string): boolean {
@@ -184,5 +199,7 @@ async function statIn(
 }
 
 function noSuchPath(message: string): BeltError {
-  return new BeltError("usage.invalid", message, { hint: "Check the path; those in a task begin at its root." });
+  return new BeltError("usage.invalid", message, {
+    hint: "Check the path. Paths in a task are relative to the container's root, not its working directory.",
+  });
 }

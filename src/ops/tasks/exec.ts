@@ -52,7 +52,7 @@ export async function execInTask(
 ): Promise<number> {
   const { clock } = context.deps;
   const { argv, stdin, terminal } = options;
-  if (argv.length === 0) throw new BeltError("usage.invalid", "a command needs at least one word");
+  if (argv.length === 0) throw new BeltError("usage.invalid", "no command was given to run");
   const { task, session } = await enterTask(context, swarm, name, signal);
   const { calls } = session;
   const size = terminal?.size();
@@ -82,7 +82,7 @@ export async function execInTask(
   const relayed = relay(body, terminal !== undefined, options);
   const exitCode = async (): Promise<number> => {
     const broken = await relayed;
-    const wait = { ms: graceMs, what: `the stream from ${task.name} has ended, and its command did not end` };
+    const wait = { ms: graceMs, what: `the output stream from ${task.name} closed, but the command did not exit` };
     const { ExitCode } = await waitFor({ clock }, wait, closed.signal, async (inner) => {
       const state = await calls.get(`${at}/json`, stateSchema, inner);
       return !state.Running && typeof state.ExitCode === "number" && state;

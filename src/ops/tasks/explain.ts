@@ -50,21 +50,21 @@ function whyNoNode(error: string, service: TaskSetting["service"], nodes: readon
     .replace(/^no suitable node \((.*)\)$/, "$1")
     .replace("insufficient resources", () => `no room for its reservation of ${reserved.join(" and ") || "resources"}`)
     .replace("scheduling constraints not satisfied", () => `${constraints.join(", ")} is not met`)
-    .replace("host-mode port already in use", () => `port ${hostPorts.join(" or ")} is taken`)
-    .replace("max replicas per node limit exceed", `the limit of ${maxPerNode} per node is reached`);
+    .replace("host-mode port already in use", () => `port ${hostPorts.join(" or ")} is already in use`)
+    .replace("max replicas per node limit exceed", `max_replicas_per_node (${maxPerNode}) is reached`);
 }
 
 function whyFailed(error: string, image: string, container: ContainerFacts): string {
   if (container.isOutOfMemory) return "it ran out of memory, and was killed";
   if (/No such image|pull access denied|manifest unknown/i.test(error))
-    return `no such image: ${image} is not on its node, and no registry gave it`;
+    return `no such image: ${image} is not on its node, and could not be pulled`;
   if (/unhealthy container/.test(error)) return whyUnhealthy(container);
   if (/port is already allocated|address already in use/.test(error))
-    return `port ${/.*[\d\]]:(\d+)\b/.exec(error)?.[1] ?? "that it publishes"} is taken on its node`;
+    return `port ${/.*[\d\]]:(\d+)\b/.exec(error)?.[1] ?? "that it publishes"} is already in use on its node`;
   const missing = /exec: "(.*?)": (?:executable file not found|stat .*no such file)/.exec(error)?.[1];
   if (missing !== undefined) return `its image has no command ${missing}`;
   const source = /bind source path does not exist: (.*)/.exec(error)?.[1];
-  if (source !== undefined) return `its node has no ${source} to mount`;
+  if (source !== undefined) return `the bind mount source ${source} does not exist on its node`;
   const code = /^task: non-zero exit \((\d+)\)$/.exec(error)?.[1];
   if (code === "137") return "it was killed (exit code 137), perhaps for lack of memory";
   return code === undefined ? error : `it ended with exit code ${code}`;

@@ -60,7 +60,8 @@ export async function* taskLogs(
   const { names, tail, follow, sinceMs } = options;
   if (tail !== undefined && !(Number.isSafeInteger(tail) && tail >= 0))
     throw new BeltError("usage.invalid", `the number of lines must be a whole number, not ${tail}`);
-  if (sinceMs !== undefined && !Number.isFinite(sinceMs)) throw new BeltError("usage.invalid", `${sinceMs} is no time`);
+  if (sinceMs !== undefined && !Number.isFinite(sinceMs))
+    throw new BeltError("usage.invalid", `the start time of the logs must be a finite number, not ${sinceMs}`);
   const tasks = (await selectTasks(swarm, names, outer)).filter(hasLog);
   const ended = new AbortController();
   const signal = AbortSignal.any([outer, ended.signal]);
@@ -210,7 +211,7 @@ class LogReader {
     const { clock } = this.#context.deps;
     const follows = this.#options.follow === true && !hasEnded(task);
     using place = await this.#pool.take(machineOfTask(task));
-    using idle = new IdleDeadline({ ms: idleMs, what: `${task.nodeName} sent nothing` }, clock, this.#signal);
+    using idle = new IdleDeadline({ ms: idleMs, what: `${task.nodeName} sent no log data` }, clock, this.#signal);
     const call = { method: "GET", path: `${containerPath(task)}/logs?${this.#query(cursor, follows)}` } as const;
     const late = { ms: openMs, what: `${task.nodeName} did not answer` };
     const { body, headers } = await withDeadline(late, clock, idle.signal, (inner) => place.calls.open(call, inner));

@@ -54,7 +54,7 @@ export async function nodeForRun(
   const isBeside = running.length > 0 && mounts.some(({ isReadOnly }) => !isReadOnly);
   if (isBeside && isCopy && service.moveLabel === "stop-first")
     throw new BeltError("guard.data", `a second task of ${service.name} would write to ${data}`, {
-      hint: "Its label belt.move=stop-first forbids that. Name another command after --.",
+      hint: "The service's label belt.move=stop-first forbids two tasks at once. To run a different command, give it after --.",
     });
   const homes =
     running.length > 0
@@ -65,14 +65,14 @@ export async function nodeForRun(
   const node = homes.find(isOpen);
   if (!node) {
     const isUp = first.status === "ready";
-    const message = `${service.name} has ${data} on ${first.hostname}, which ${isUp ? "takes no tasks" : "is down"}`;
+    const message = `${service.name} has ${data} on ${first.hostname}, which ${isUp ? "is not accepting tasks" : "is down"}`;
     throw new BeltError("guard.data", message, {
       hint: isUp ? `To let it take tasks: belt swarm activate ${first.hostname}` : "To see why: belt status",
     });
   }
   const others = [...new Set(homes)].filter((one) => one !== node).map(({ hostname }) => hostname);
   const more = others.length > 0 ? ` The service also has data on ${compressNames(others)}.` : "";
-  const beside = isBeside ? ", beside the running task" : "";
+  const beside = isBeside ? ", shared with the running task" : "";
   const slot = Math.min(...running.filter(({ nodeId }) => nodeId === node.id).map((task) => task.slot));
   return {
     node,

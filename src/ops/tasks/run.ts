@@ -171,7 +171,7 @@ async function startedTask(
     why = explainTask(task, { service, nodes: observed.nodes }) || task.state;
     if (!hasEnded(task)) return undefined;
     throw new BeltError("task.failed", `the task of ${service.name} did not start: ${why}`, {
-      hint: "Correct that, then run the same command again.",
+      hint: "Fix the cause, then run the same command again.",
     });
   });
 }
@@ -181,7 +181,7 @@ async function removeRun(context: LiveCluster, calls: EngineCalls, name: string,
   await removeService(calls, name, signal)
     .catch(async () => await removeService((await openSwarm(context, signal)).manager.calls, name, signal))
     .catch((error: unknown) => {
-      const message = `The service ${name} is left (${messageOf(error)}). The next belt run removes it.`;
+      const message = `Could not remove the temporary service ${name} (${messageOf(error)}). The next belt run removes it.`;
       emit(context, { event: "note", message });
     });
 }
@@ -209,7 +209,7 @@ async function clearLeftovers(
     const isLeft = isHere ? await processHasEnded(owner) : isAbandoned(tasks ?? [], owner, context.deps.clock.now());
     if (!isLeft) continue;
     await removeService(calls, id, signal);
-    emit(context, { event: "note", message: `Removed ${name}, which a killed run had left.` });
+    emit(context, { event: "note", message: `Removed the service ${name}, left over from an interrupted belt run.` });
   }
 }
 

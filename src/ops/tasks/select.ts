@@ -122,7 +122,7 @@ export function onlyRunning(name: string, tasks: readonly NamedTask[]): NamedTas
 export function machineOfTask({ machine, node, nodeName }: NamedTask): Machine {
   const hint = "belt status shows the nodes.";
   if (node?.status === "down") throw new BeltError("engine.unreachable", `${nodeName} is down`, { hint });
-  if (!machine) throw new BeltError("engine.unreachable", `${nodeName} is no machine of this cluster`, { hint });
+  if (!machine) throw new BeltError("engine.unreachable", `${nodeName} is not a machine of this cluster`, { hint });
   return machine;
 }
 

@@ -100,7 +100,7 @@ function bounded(all: readonly Queued[], teller: Teller): Queued[] {
     const own = outbox.filter(({ due }) => due.includes(channel));
     if (own.length <= most.alerts) continue;
     const lost = own.slice(0, 1 - most.alerts);
-    const condition = `alerts up to ${lost.at(-1)?.at} were dropped, because the ${channel} did not take them`;
+    const condition = `alerts up to ${lost.at(-1)?.at} were dropped, because the ${channel} did not accept them and the queue was full`;
     const notice = queued(
       { key: "alerts", state: "ends", event: "dropped", condition },
       { ...teller, channels: [channel] },

@@ -89,7 +89,7 @@ export function concluded(record: SharedRecord, conclusion: Conclusion): Change 
 export function conclusionText({ name, attempt, failure, proof }: Conclusion): string {
   const { action, reason } = attempt;
   const { to, done } = verbs[action];
-  if (failure !== undefined) return `the try to ${to} ${name} has failed: ${failure}`;
+  if (failure !== undefined) return `the attempt to ${to} ${name} failed: ${failure}`;
   if (action === "add" || action === "remove") return `${name} ${done}: ${reason}`;
   return [attempt.failure === undefined ? `${name} ${done}` : `${name} is back`, proof].filter(Boolean).join(", and ");
 }
@@ -132,8 +132,8 @@ export async function conclusionsOf(
       const connection = await context.sessions.connect(subject.machine, answerDeadlineMs, signal);
       const hasRun = await probeContainer(connection, signal);
       const proof = hasRun
-        ? "a container ran on it"
-        : "its node is ready; it has no docker command to try a container with";
+        ? "a test container ran on it"
+        : "its node is ready; no test container was run, because the machine has no docker client";
       return { name, attempt, proof };
     } catch (error) {
       signal.throwIfAborted();

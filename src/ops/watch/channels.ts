@@ -31,7 +31,7 @@ export async function send(
   const { webhook, command = "" } = spec.watch?.notify ?? {};
   const late = {
     ms: sendingMs,
-    what: `the ${channel} did not take an alert`,
+    what: `the ${channel} did not accept an alert`,
     code: "watch.alert",
     isExact: true,
   } as const;
@@ -43,7 +43,8 @@ export async function send(
     }
     const stdin = `${alertBody(alert)}\n`;
     const { code } = await deps.run(["sh", "-c", command], { stdin, env: deps.env, signal: inner });
-    if (code !== 0) throw new BeltError("watch.alert", `the command for alerts ended with ${code}`);
+    if (code !== 0)
+      throw new BeltError("watch.alert", `the alert command (watch.notify.command) exited with code ${code}`);
   });
 }
 
@@ -59,5 +60,5 @@ async function call(title: string, url: Secret, request: RequestInit): Promise<v
   await response?.body?.cancel();
   if (!response) throw new BeltError("watch.alert", `${title} cannot be reached`);
   const Refusal = [400, 413, 422].includes(response.status) ? RefusedBody : BeltError;
-  if (!response.ok) throw new Refusal("watch.alert", `${title} answered ${response.status}`);
+  if (!response.ok) throw new Refusal("watch.alert", `${title} answered HTTP ${response.status}`);
 }

@@ -100,7 +100,7 @@ export function decide(situation: Situation, timers: Timers): Decision {
       ({ state, machine }) => isHeld && state === "down" && machine?.state.kind !== "stopped",
     );
     const names = compressNames(down.map(({ desired }) => desired.name));
-    const hold = `${unexplained.length} of the ${all.length} machines of ${group} are unhealthy, so nothing is done about ${names}: belt doctor`;
+    const hold = `${unexplained.length} of the ${all.length} machines in group ${group} are unhealthy, which is too many to repair automatically, so the watcher does not restart ${names}. Find the cause: belt doctor`;
     return [
       ...(down.length > 0 ? [{ key: `hold ${group}`, wait: hold, alert: hold }] : []),
       ...ill.filter((one) => !down.includes(one)).map((one) => judge(one, { ...situation, isHeld }, timers)),
@@ -112,7 +112,7 @@ export function decide(situation: Situation, timers: Timers): Decision {
   };
   const due = verdicts.flatMap(({ repair }: Verdict) => repair ?? []).sort((a, b) => rank(a) - rank(b));
   const drained = situation.record.lostData.map((name) => {
-    const text = `${name} was lost, maybe with data; its successor takes no tasks. Restore the data, then: belt swarm activate ${name}`;
+    const text = `${name} was lost and may have held data, so its replacement is kept drained. Restore the data, then: belt swarm activate ${name}`;
     return [`data ${name}`, text] as const;
   });
   return {
@@ -199,15 +199,17 @@ function judge(subject: Watched, situation: Situation & { readonly isHeld: boole
   const after = (ms: number, action: Repair["action"]): Verdict =>
     ageMs >= ms
       ? { key, repair: { ...subject, action, reason: fact } }
-      : leave(`${verbs[action].now.replace("being ", "")} if that lasts ${Math.round(ms / 1000)} s`);
+      : leave(`${verbs[action].now.replace("is being", "will be")} if that lasts ${Math.round(ms / 1000)} s`);
   const backOff = (tries: number): number => watch.restartAfterMs * Math.min(2 ** Math.max(0, tries - 1), 6);
   const givenUp = (): Verdict => ({
-    ...leave(`${mostTries} tries did not help. Find the cause with belt doctor, then: belt watch resume`),
+    ...leave(
+      `the watcher gave up after ${mostTries} repair attempts. Find the cause with belt doctor, then: belt watch resume`,
+    ),
     key: `${key}: given up`,
   });
 
-  if (name === situation.runsOn) return leave("this watcher runs on it");
-  if (heal === "off") return leave(`${group} has heal: off`);
+  if (name === situation.runsOn) return leave("this watcher cannot repair the machine that it runs on");
+  if (heal === "off") return leave(`automatic repair is off for the group ${group} (heal: off)`);
   const attempt = record.attempts[name];
   if (attempt && attempt.failure === undefined) return { key, wait: `${fact}; ${verbs[attempt.action].now}` };
   if (hasLeft(subject, situation)) {
@@ -221,12 +223,16 @@ function judge(subject: Watched, situation: Situation & { readonly isHeld: boole
     return after(isCertain && creates === 0 ? 0 : Math.max(backOff(creates), settleMs), "create");
   }
   const remedy = remedyFor(subject, situation);
-  if (!remedy) return { ...leave("no restart would mend that"), key: `${key}: not restarted` };
+  if (!remedy)
+    return {
+      ...leave("the watcher does not restart it, because a restart would not fix the cause"),
+      key: `${key}: not restarted`,
+    };
   const mayReplace = heal === "replace" && !host && restarted === machine?.id && !situation.isHeld;
   const isEmpty = node !== undefined && situation.isEmpty(node);
   if (mayReplace && isEmpty) return creates >= mostTries ? givenUp() : after(watch.replaceAfterMs, "replace");
   if (restarts >= mostTries) return givenUp();
   const verdict = after(backOff(restarts), remedy);
-  const kept = `${fact} after a restart, and is never replaced, because it may hold data`;
+  const kept = `${fact} after a restart; the watcher will not replace it, because it may hold data`;
   return mayReplace ? { ...verdict, key: `${key}: kept`, alert: kept } : verdict;
 }

@@ -25,7 +25,7 @@ export class Flapping {
       .filter(([, { length }]) => length >= limit.falls)
       .map(([name, { length }]) => [
         `flapping ${name}`,
-        `${name} has gone down ${length} times within ${limit.withinMs / 60_000} minutes: belt doctor`,
+        `${name} has gone down ${length} times within ${limit.withinMs / 60_000} minutes. Find the cause: belt doctor`,
       ]);
   }
 

@@ -25,7 +25,7 @@ export class MachineList {
     if (nowMs - this.atMs < dueMs) return;
     const listed = await machinesByName(context, signal).catch((error: unknown) => {
       signal.throwIfAborted();
-      this.error = `the provider does not list the machines: ${messageOf(error)}`;
+      this.error = `could not get the list of machines from the provider: ${messageOf(error)}`;
     });
     this.atMs = nowMs;
     this.empties = listed?.size === 0 ? this.empties + 1 : 0;

@@ -123,7 +123,10 @@ export async function requireSameVolumes(
     .catch(() => void signal.throwIfAborted());
   if (!fields || markOf(fields.get("volume") ?? []) === node.labels[seenLabel]?.split(" ")[1]) return;
   await survey.manager.nodes.update(node, { labels: { ...node.labels, [seenLabel]: "data" } }, signal);
-  throw new BeltError("guard.data", `${machine.name} has other volumes than when it last answered, so it is kept`);
+  throw new BeltError(
+    "guard.data",
+    `${machine.name} is not replaced: its volumes have changed since its engine last answered, so it may hold data`,
+  );
 }
 
 function markOf(volumes: readonly string[]): string {

@@ -141,7 +141,7 @@ export class Outbox {
       const { count = 0 } = this.#setbacks.get(key) ?? {};
       const untilMs = context.deps.clock.elapsed() + Math.min(backOffMs.first * 2 ** count, backOffMs.most);
       this.#setbacks.set(key, { count: count + 1, untilMs });
-      if (count === 0) this.#reporter.event("error", `${messageOf(error)}; the alert is kept, and sent again`);
+      if (count === 0) this.#reporter.event("error", `${messageOf(error)}; the alert stays queued and will be retried`);
       return false;
     }
   }

@@ -104,7 +104,8 @@ export class Repairer {
     if (isMiss && misses < mostMisses) return;
 
     const failures = ended.status === "fulfilled" ? ended.value.failures : [];
-    const common = thrown ?? (isMiss ? "a closer look under the lock keeps showing no need for it" : undefined);
+    const common =
+      thrown ?? (isMiss ? "the final check before the repair keeps showing that it is not needed" : undefined);
     // A failure on another machine, such as the manager that is to verify the join, is one of all.
     const other = failures.find(({ machine }) => !names.includes(machine));
     const { attempts } = opened ?? (await open(decided, outer));

@@ -95,16 +95,16 @@ export function decideScaling(
   });
   const blockerOf = (node: SwarmNode): string | undefined => {
     if (isSeenWithData(node)) return "it holds data";
-    if (plainContainersOn(node)) return `it runs containers outside of the swarm (${plainContainersOn(node)})`;
+    if (plainContainersOn(node)) return `it runs standalone containers (${plainContainersOn(node)})`;
     const needy = short.find((one) => !one.isGlobal && one.constraints.every((constraint) => fits(constraint, node)));
-    if (needy) return `${needy.name} lacks tasks, and may run there`;
+    if (needy) return `the service ${needy.name} is short of replicas, and could run there`;
     const others = bins().filter((bin) => bin.node !== node);
     const staying = (placed.get(node.id) ?? [])
       .flatMap(({ serviceId }) => services.find(({ id }) => id === serviceId) ?? [])
       .find((service) => !service.isGlobal && !(service.isReplicated && place(service, others, services)));
     if (staying)
       return staying.isReplicated
-        ? `no other node takes its tasks of ${staying.name}`
+        ? `its tasks of ${staying.name} fit on no other node`
         : `the job ${staying.name} runs there`;
     return undefined;
   };
@@ -113,14 +113,16 @@ export function decideScaling(
   const kept = judged.flatMap(({ one, node, blocker }) => {
     const { name } = one.desired;
     // Only a person knows whether what is on it can go. One that tasks need had better stay.
-    const way = isSeenWithData(node) || plainContainersOn(node) ? `: belt rm ${name}` : "";
-    return blocker ? [[`extra ${name}`, `the extra ${name} is not removed, because ${blocker}${way}`] as const] : [];
+    const way = isSeenWithData(node) || plainContainersOn(node) ? `. To remove it yourself: belt rm ${name}` : "";
+    return blocker
+      ? [[`extra ${name}`, `the extra machine ${name} is not removed, because ${blocker}${way}`] as const]
+      : [];
   });
   // Taking its removal up again returns it to service, which is quicker than a new machine.
   const needed = judged.find(({ node }) => wasCordoned(node) && waitingFor(node, workload))?.one;
   const removal = (one: Watched | undefined, reason: string) => one && ({ ...one, action: "remove", reason } as const);
   const repair =
-    removal(needed, "an earlier try left it out of service") ??
+    removal(needed, "an earlier attempt to remove it left it out of service") ??
     growth.repair ??
     removal(going, "its tasks fit on the other nodes");
   return {
@@ -210,12 +212,12 @@ function grow(situation: Situation, { watched, waiting, workload, bins }: Demand
       void alerts.set(`growth ${service.name}`, `no machine is added for ${service.name}: ${why}`);
     const away = stranded.find((one) => one.service === service);
     if (away) refuse(strandedText(away));
-    else if (isRejected(service)) refuse("nodes with room reject its tasks");
+    else if (isRejected(service)) refuse("available nodes reject its tasks; belt ps shows why");
     else if (!place(service, bins, services)) {
       const next = free.find(
         ({ desired, bin }) => !added.includes(desired) && place(service, [{ ...bin, tasks: [...bin.tasks] }], services),
       );
-      if (!next) refuse("no extra machine is left that would take its tasks");
+      if (!next) refuse("no unused extra machine in the cluster file could run its tasks");
       else if (added.length >= room) refuse("limits.maxMachines is reached");
       else if (!stalled.has(next.desired.group)) {
         place(service, [next.bin], services);

@@ -95,7 +95,7 @@ export class Upkeep {
       const atMs = context.deps.clock.elapsed();
       const last = this.#last.get(kind);
       if (last && atMs - last.atMs < Math.max(everyMs[kind], last.failure ? retryMs : 0)) continue;
-      let what = `look for upkeep (${kind})`;
+      let what = `check whether maintenance is due (${kind})`;
       try {
         const chore = await find();
         what = chore?.what ?? what;
@@ -139,7 +139,7 @@ function dueRelease(context: ClusterContext, { observed, services }: Keeping): C
     await releaseReturned(context, (await observeSwarm(context, signal)).leader.engine, signal);
     return conclude(context, new RunResults(context), [], "belt up");
   };
-  const what = `untie ${back.map(({ name }) => name).join(", ")} from the nodes with their data`;
+  const what = `restore the original placement of ${back.map(({ name }) => name).join(", ")} (pinned to the nodes with their data)`;
   return { what, run: async (signal) => void (await locked(context, [], signal, work)) };
 }
 
@@ -198,7 +198,7 @@ async function dueBackup(context: ClusterContext, place: BackupPlace, outer: Abo
     if (recipients.length === 0 && passphrase === "")
       throw new BeltError(
         "usage.invalid",
-        "it needs backup.recipients in the file, or BELT_PASSPHRASE set for the watcher",
+        "the backup cannot be encrypted: set backup.recipients in the cluster file, or BELT_PASSPHRASE for the watcher",
       );
     const readers = recipients.length > 0 ? { recipients } : { passphrase: new Secret(passphrase) };
     await takeBackup(context, { place, readers, acceptPause: true }, signal);

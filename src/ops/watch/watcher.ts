@@ -163,7 +163,7 @@ export class Watcher implements AsyncDisposable {
       } catch (error) {
         if (signal.aborted || this.#options.once) throw error;
         this.#reporter.state("error", [messageOf(error)]);
-        await this.#blind(`the watcher fails: ${messageOf(error)}`, round.signal);
+        await this.#blind(`the watcher is failing: ${messageOf(error)}`, round.signal);
       } finally {
         signal.removeEventListener("abort", abort);
       }
@@ -190,7 +190,7 @@ export class Watcher implements AsyncDisposable {
     const decision = await this.#decide(observed, seen.record, signal);
     const { watched, waits } = decision;
     const repair = this.#repairer.next(decision.due);
-    const paused = seen.record.pausedBy && `paused by ${seen.record.pausedBy}; to go on: belt watch resume`;
+    const paused = seen.record.pausedBy && `paused by ${seen.record.pausedBy}; to continue: belt watch resume`;
     const hindrance = paused || busy || this.#list.error;
     const wrong = this.#wrong(decision, seen, hindrance);
     const seenMs = context.deps.clock.now();
@@ -242,7 +242,9 @@ export class Watcher implements AsyncDisposable {
     const manager = by.engine;
     const record = await readRecord(manager, signal);
     if (!record.revision)
-      return void this.#reporter.state("waits", ["the swarm has no applied file with watch; belt up publishes one"]);
+      return void this.#reporter.state("waits", [
+        "no cluster file with a watch section has been applied yet; to apply yours: belt up",
+      ]);
     // Node.js 20 keeps a trace of each call for as long as its connection.
     if (record.revision.digest !== this.#digest || beganMs - this.#openedMs >= everyMs.reopen) {
       const opened = await this.#options.open(await readRevision(this.#own, manager, record.revision.digest, signal));
@@ -277,7 +279,9 @@ export class Watcher implements AsyncDisposable {
       { observed, manager, mayWrite: !this.#options.dryRun, isBusy: Boolean(isBusy) },
       signal,
     );
-    const busy = isBusy ? `\`${holder.command}\` of ${holder.user} on ${holder.host} is changing the cluster` : "";
+    const busy = isBusy
+      ? `\`${holder.command}\`, run by ${holder.user} on ${holder.host}, is changing the cluster`
+      : "";
     return { manager, observed, record, nowMs, busy };
   }
 
@@ -324,7 +328,7 @@ export class Watcher implements AsyncDisposable {
   async #blind(why: string, signal: AbortSignal): Promise<void> {
     this.metrics.isBlind = true;
     this.#reporter.state("waits", [why]);
-    const gone = "the cluster was removed, so the watcher ends";
+    const gone = "the cluster was removed, so the watcher exits";
     if (this.#isClusterGone) this.#reporter.event("waits", gone);
     const isLasting = this.#timers.ageMs("blind") >= alertAfterMs / 2 && !this.#isClusterGone;
     if (this.#options.dryRun) return;

@@ -32,7 +32,7 @@ export function movedServices(placements: Placements): readonly (readonly [strin
     const moved = `has moved to ${to.hostname} without its data, which is on ${home}`;
     // The constraint would put all replicas on one volume.
     const text =
-      goal.replicas > 1 ? `a task of ${name} ${moved}` : `${name} ${moved}. To return it: ${quoteCommand(back)}`;
+      goal.replicas > 1 ? `a task of ${name} ${moved}` : `${name} ${moved}. To move it back: ${quoteCommand(back)}`;
     return [`moved ${name}`, text];
   });
 }

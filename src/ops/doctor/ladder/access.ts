@@ -39,7 +39,7 @@ export async function accessFault(
   if (code === "ssh.deadline") return doubt("sudo", [name], said);
   if (!["ssh.unreachable", "ssh.closed", "timeout"].includes(code)) return fault("login", [name], said, byHand(hint));
   if (isSpokenTo(error))
-    return fault("port", [name], `${name} lets no SSH connection in`, { ...byHand(hint), cause: said });
+    return fault("port", [name], `${name} is not accepting SSH connections`, { ...byHand(hint), cause: said });
   const neighbor = await fromNeighbor(context, view, observed, signal);
   const { power } = (await context.fleet.open(machine.provider)).provider;
   return judgeSilence({
@@ -95,13 +95,14 @@ export function judgeSilence({ name, machine, node, error, neighbor, hasPower, w
   const measured = [
     messageOf(error),
     ...(neighbor ? [`from ${neighbor.name}, ${seen[neighbor.port]}`] : []),
-    ...(node ? [`the managers list it as ${node.status}`] : []),
+    ...(node ? [`the managers list the node as ${node.status}`] : []),
   ].join("; ");
   const isAlive = isHeard || isTurnedAway(error) || (neighbor && neighbor.port !== "silent");
   const rung = isAlive && !isUnroutable(error) ? "port" : "address";
   const isShut = waitedMs >= patientMs && neighbor?.port === "silent";
   const isCertain = isTurnedAway(error) || isUnroutable(error) || isShut || (!isAlive && node?.status === "down");
-  if (!isCertain) return doubt(rung, [name], `${measured}; it may only be slow, or drop packets from here`);
+  if (!isCertain)
+    return doubt(rung, [name], `${measured}; ${name} may just be slow, or may be dropping packets from this computer`);
   if (neighbor?.port === "open")
     return fault(rung, [name], measured, {
       cause: `${name} accepts SSH, but not from this computer`,

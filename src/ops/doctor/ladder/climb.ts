@@ -206,7 +206,9 @@ async function readNode(context: Diagnosing, view: PresentView, signal: AbortSig
   const isOdd =
     /^(private|public)$/.test(context.spec.swarm.advertise) &&
     ![machine.privateAddress, machine.publicAddress].includes(address);
-  const remark = isOdd ? `${name} gives the swarm the address ${address}, which is not the cluster file's` : undefined;
+  const remark = isOdd
+    ? `${name} advertises ${address} to the swarm, which is not its address in the cluster file`
+    : undefined;
   const isManager = (node?.role ?? role) === "manager";
   const managerPort = isManager ? Number(managing?.split(":").at(-1) ?? managementPort) : undefined;
   // The guard restarts no manager while none answers, nor one that the majority has lost.

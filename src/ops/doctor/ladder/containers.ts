@@ -13,7 +13,7 @@ export function startFault(
 ): Fault | undefined {
   if (result === "runs") return undefined;
   if (result === "unknown")
-    return doubt("container", [name], `no container was tried on ${name}: ${why}`, {
+    return doubt("container", [name], `could not test a container on ${name}: ${why}`, {
       fix: "belt doctor --answer-timeout 60s",
     });
   if (result === "detached")
@@ -23,9 +23,9 @@ export function startFault(
     driver && /logging/.test(why)
       ? {
           cause: `the log driver ${driver} does not exist there`,
-          ...byHand(`install it, or correct log-driver, then run ${byRestart([name]).fix}`),
+          ...byHand(`install the driver, or correct log-driver, then run ${byRestart([name]).fix}`),
         }
-      : byHand(`mend what the engine names. Its log: ${engineLog([name])}`);
+      : byHand(`fix the error that the engine reports. Engine log: ${engineLog([name])}`);
   return fault("container", [name], `no container starts on ${name} (${why})`, fullDisk(reading) ?? explanation);
 }
 
@@ -49,15 +49,19 @@ export function linkFaults(links: readonly Link[], setsMtu: boolean, whyDead?: E
   return [
     ...between(
       links.filter(isDead),
-      "overlay networks carry nothing, although the ports are open",
+      "overlay networks pass no traffic, although the ports are open",
       (names) => whyDead ?? byRestart(names),
     ),
-    ...between(narrow, `overlay networks lose packets of their full size, ${sent} bytes, while ${fits} arrive`, () => ({
-      cause: "the MTU is too large, so transfers hang",
-      ...(setsMtu
-        ? { fix: mtuCommand(mtu) }
-        : byHand(`create each overlay network with --opt com.docker.network.driver.mtu=${mtu}`)),
-    })),
+    ...between(
+      narrow,
+      `overlay networks drop full-size packets of ${sent} bytes, while packets of ${fits} bytes arrive`,
+      () => ({
+        cause: "the MTU is too large, so transfers hang",
+        ...(setsMtu
+          ? { fix: mtuCommand(mtu) }
+          : byHand(`create each overlay network with --opt com.docker.network.driver.mtu=${mtu}`)),
+      }),
+    ),
   ];
 }
 

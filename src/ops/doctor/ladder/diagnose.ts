@@ -28,6 +28,6 @@ export async function diagnose(
   const { faults } = await climb(context, observed, { views, isThorough: false }, signal);
   const rest = suspects.slice(mostSuspects).map(({ name }) => name);
   if (rest.length === 0) return faults;
-  const more = `${subject(rest, "fails too, and was", "fail too, and were")} not asked why`;
+  const more = `${subject(rest, "is also failing, and was", "are also failing, and were")} not diagnosed`;
   return [...faults, { ...doubt("address", rest, more, { fix: "belt doctor" }), kind: "problem" }];
 }

@@ -25,7 +25,7 @@ export function engineFault(reading: MachineReading, standing: Standing): Fault 
   }
   if (engine === "starting") return doubt("engine", [name], `the engine on ${name} is still starting`);
   if (engine === "stopped") {
-    const words = unit.lastLog && `, and last said "${unit.lastLog.text}"`;
+    const words = unit.lastLog && `, and last logged "${unit.lastLog.text}"`;
     return found(`does not run${words ?? ""}`, whyStopped(reading, standing));
   }
   if (unit.lacksContainerd) return found("cannot start containers", { ...byUp, cause: "containerd does not run" });
@@ -43,15 +43,16 @@ function whyStopped(reading: MachineReading, { isManager }: Standing): Explanati
   if (!isInstalled) return { ...byUp, cause: "Docker Engine is not installed" };
   if (refusal)
     return {
-      cause: `it refuses its configuration (${refusal})`,
+      cause: `dockerd rejects its configuration (${refusal})`,
       ...byHand(`correct ${daemonJsonFile} on ${name}, then run belt up`),
     };
   const full = fullDisk(reading);
   if (full) return full;
   if (lastLog?.isAboutSwarm && isManager) return { cause: "it cannot use its swarm state", fix: "belt recover" };
-  if (lastLog) return byHand(`mend what the engine names, then run belt up. Its log: ${engineLog([name])}`);
-  if (result === "oom-kill") return { ...byUp, cause: "it was killed for lack of memory" };
-  if (result !== "success") return { ...byUp, cause: `systemd gave up on it (${result})` };
+  if (lastLog)
+    return byHand(`fix the error that the engine reports, then run belt up. Engine log: ${engineLog([name])}`);
+  if (result === "oom-kill") return { ...byUp, cause: "it ran out of memory and was killed" };
+  if (result !== "success") return { ...byUp, cause: `docker.service has failed (systemd result: ${result})` };
   return { ...byUp, cause: isEnabled ? "docker.service was stopped" : "docker.service is stopped and disabled" };
 }
 

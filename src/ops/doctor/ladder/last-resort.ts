@@ -43,7 +43,7 @@ export function lastResort(
     const reaches = paths.some(({ from, use }) => from === name && use === "management");
     const measured = [
       `${symptom}, although its engine runs${reaches ? " and reaches the managers' ports" : ""}`,
-      ...(complaint ? [`its last complaint is "${complaint}"`] : []),
+      ...(complaint ? [`the engine's last warning or error was "${complaint}"`] : []),
       ...(observed.swarmError ? [observed.swarmError] : []),
     ];
     return fault(rung, [name], measured.join("; "), restart);

@@ -25,7 +25,7 @@ export function membershipFault(reading: MachineReading, local: LocalSwarm, expe
   const { nodes, swarmId, isManager, nowMs } = expected;
   const found = (why: Explanation) => {
     const words = local.error && `, and its engine says "${local.error}"`;
-    return fault("membership", [name], `${name} takes no part in the swarm${words}`, why);
+    return fault("membership", [name], `${name} is not an active member of the swarm${words}`, why);
   };
   // Without a manager that answers, only `recover` can tell whether the others still have the swarm.
   const rejoin = isManager && !nodes ? { fix: "belt recover" } : byUp;
@@ -33,7 +33,10 @@ export function membershipFault(reading: MachineReading, local: LocalSwarm, expe
   if (expiries.some(({ of, endMs }) => (of === "manager" || of === "worker") && endMs < nowMs))
     return found({ ...(isManager ? { fix: "belt recover" } : byUp), cause: "its swarm certificate has expired" });
   if (local.state === "locked")
-    return found({ cause: "it waits for the unlock key", fix: quoteCommand(["belt", "swarm", "unlock", name]) });
+    return found({
+      cause: "the manager is locked and needs the swarm's unlock key",
+      fix: quoteCommand(["belt", "swarm", "unlock", name]),
+    });
   const owner = nodes?.find(({ id, manager }) => id !== local.nodeId && hostIn(manager?.address ?? "") === lostAddress);
   if (lostAddress && owner)
     return found({
@@ -43,7 +46,7 @@ export function membershipFault(reading: MachineReading, local: LocalSwarm, expe
   if (lostAddress)
     return found({
       cause: `its address in the swarm, ${lostAddress}, is on none of its interfaces`,
-      ...byHand(`bring that address back, or write the new one into the cluster file; then run belt up`),
+      ...byHand(`restore that address, or put the new address in the cluster file; then run belt up`),
     });
   const managers = (nodes ?? []).flatMap(({ manager }) => manager?.address ?? []);
   const membership = membershipOf(local, { swarmId, nodes, managers });
@@ -51,12 +54,15 @@ export function membershipFault(reading: MachineReading, local: LocalSwarm, expe
     return found({ cause: membership.reason, ...byHand(leavingHint(name)) });
   if (membership.kind === "half-joined" && membership.cause === "dropped") {
     const leave = onMachines([name], "docker", "swarm", "leave", "--force");
-    return found({ cause: "it was removed from the swarm, and has not noticed", fix: `${leave} && belt up` });
+    return found({
+      cause: "the node was removed from the swarm, but its engine still acts as a member",
+      fix: `${leave} && belt up`,
+    });
   }
   if (local.state === "error") return found(whyFailed(reading, local, expected));
   const isReady = nodes?.some(({ id, status }) => id === local.nodeId && status === "ready");
   if (!isReady || reading.hasJustStarted || reading.listening.includes(gossipPort)) return undefined;
-  const words = reading.complaint && `, and its last complaint is "${reading.complaint}"`;
+  const words = reading.complaint && `, and its last warning or error was "${reading.complaint}"`;
   const deaf = `the engine on ${name} does not listen on ${gossipPort}/tcp, which overlay networks need${words}`;
   return fault("membership", [name], deaf, expected.restart);
 }
@@ -64,8 +70,9 @@ export function membershipFault(reading: MachineReading, local: LocalSwarm, expe
 function whyFailed(reading: MachineReading, { error }: LocalSwarm, expected: Expected): Explanation {
   const { name, portHolder } = reading;
   if (/cannot assign requested address/.test(error))
-    return { ...byUp, cause: "its address came only after its engine had started" };
-  if (portHolder) return { cause: `${portHolder} holds the swarm's port`, ...byHand("end it, then run belt up") };
+    return { ...byUp, cause: "the engine started before the machine had its IP address" };
+  if (portHolder)
+    return { cause: `${portHolder} is using the swarm's port`, ...byHand("stop that process, then run belt up") };
   const full = fullDisk(reading);
   if (full) return full;
   if (!expected.wasRestarted) return { ...byUp, cause: /no space left/.test(error) ? "its disk was full" : undefined };

@@ -32,7 +32,11 @@ export async function outsideFault(
   failure: string | undefined,
   signal: AbortSignal,
 ): Promise<Fault | undefined> {
-  const fields = await mustRunScript(connection, { title: "look at the way out of containers", text: script }, signal);
+  const fields = await mustRunScript(
+    connection,
+    { title: "check outbound traffic from containers", text: script },
+    signal,
+  );
   return judgeOutside(connection.name, failure, fields);
 }
 
@@ -40,7 +44,7 @@ export async function outsideFault(
 export function judgeOutside(name: string, failure: string | undefined, fields: Fields): Fault | undefined {
   const isRuledOut = field(fields, "forward") === "0" || !fields.has("masquerades");
   if (failure === undefined && !isRuledOut) return undefined;
-  const measured = failure ?? `containers on ${name} have no way out`;
+  const measured = failure ?? `containers on ${name} cannot reach anything outside that node`;
   return fault("network", [name], measured, explain(name, fields));
 }
 
@@ -55,9 +59,10 @@ function explain(name: string, fields: Fields): Explanation {
   if (!fields.has("engineMasquerades") || !fields.has("engineForwards"))
     return {
       ...byRestart([name]),
-      cause: "the engine's iptables rules are gone, as after a flush or a firewall's reload",
+      cause: "the engine's iptables rules are missing, as happens after a flush or a firewall reload",
     };
   const rule = field(fields, "userRule");
-  if (rule) return { cause: `the iptables rule "${rule}" drops their packets`, ...byHand("change that rule") };
-  return byHand(`look at what ${name} forwards: ${onMachines([name], "iptables-save -c; nft list ruleset")}`);
+  if (rule)
+    return { cause: `the iptables rule "${rule}" drops the containers' packets`, ...byHand("change that rule") };
+  return byHand(`check the forwarding rules on ${name}: ${onMachines([name], "iptables-save -c; nft list ruleset")}`);
 }

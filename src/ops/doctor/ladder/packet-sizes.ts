@@ -36,7 +36,7 @@ export async function lostLargePackets(
     if (largest === undefined || largest === mtu) continue;
     const show = onMachines([from.name, to.name], "ip", "link");
     return {
-      cause: `packets of ${mtu} bytes do not reach ${to.name} from ${from.name}, while those of ${largest} do`,
+      cause: `packets of ${mtu} bytes do not reach ${to.name} from ${from.name}, while packets of ${largest} bytes do`,
       ...byHand(`let the network between them carry ${mtu} bytes, or lower the MTU of their interfaces: ${show}`),
     };
   }

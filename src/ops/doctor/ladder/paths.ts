@@ -65,7 +65,9 @@ export function judgePaths(
       const opening = openingOf(drops, loss.filters);
       const look = byHand(`look for what drops packets on ${loss.at}, such as a filter of tc or eBPF`);
       if (!opening) return found(`; the packets are lost inside ${loss.at}`, hasFirewall ? byUp : look);
-      const atBoot = opening.isLasting ? "" : " (change what loads its rules at boot, too)";
+      const atBoot = opening.isLasting
+        ? ""
+        : " (also change the rules that are loaded at boot, or the fix is lost on reboot)";
       const cause = `${opening.programs} on ${loss.at} drops the packets${atBoot}`;
       return found("", { cause, fix: onMachines([loss.at], opening.commands.map(quoteCommand).join(" && ")) });
     }
@@ -118,7 +120,7 @@ function badRoute(at: string, address: string, { ways }: Trace): Loss | undefine
       cause: `${at} routes ${address} into Docker's bridge ${bridge}, whose subnet overlaps it`,
       ...byHand(`remove that network on ${at}, or give it another subnet`),
     });
-  if (deadHop) return loss({ cause: `${at} sends them to ${deadHop}, which does not answer ARP`, ...correct });
+  if (deadHop) return loss({ cause: `${at} sends the packets to ${deadHop}, which does not answer ARP`, ...correct });
   return undefined;
 }
 

@@ -43,7 +43,7 @@ function judgeSource(name: string, own: string, routes: readonly string[]): Expl
   if (wrong.length === 0) return undefined;
   const commands = wrong.map(({ way }) => quoteCommand(["ip", "route", "replace", ...way.split(" "), "src", own]));
   return {
-    cause: `${name} sends from ${wrong[0]?.source}, but the swarm knows it at ${own} (change its network settings for the next boot, too)`,
+    cause: `${name} sends from ${wrong[0]?.source}, but the swarm knows it at ${own} (also change its network configuration, or the fix is lost on reboot)`,
     fix: onMachines([name], commands.join(" && ")),
   };
 }

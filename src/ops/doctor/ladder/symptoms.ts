@@ -28,7 +28,7 @@ export function symptomOf(view: MachineView, observed: Observed, history: Histor
       observed.swarmKnown &&
       observed.trouble?.kind !== "outdated" &&
       observed.swarmError !== notAsked;
-    return isExpected ? `${name} does not answer for the swarm` : undefined;
+    return isExpected ? `the manager ${name} does not answer swarm requests` : undefined;
   }
   if (!node) return role && (former || history.bootstrapped.has(name)) ? `${name} is not in the swarm` : undefined;
   if (node.status === "down" || node.status === "disconnected")
@@ -57,7 +57,7 @@ export function unfinished(observed: Observed, history: History): readonly Fault
   const outside = observed.machines
     .filter(({ machine, role, node }) => machine?.state.kind === "running" && role && observed.nodes && !node)
     .flatMap((view) => (symptomOf(view, observed, history) ? [] : view.name));
-  const why = { ...byUp, cause: "no belt up has finished the setup" };
+  const why = { ...byUp, cause: "belt up has not finished the setup" };
   return [
     ...ofProviders(observed.machines.filter((view) => !hasRun(view, observed, history))),
     ...(outside.length > 0
@@ -82,13 +82,18 @@ export function seenFaults(observed: Observed, history: History): readonly Fault
   return [
     ...ofProviders(machines.filter((view) => hasRun(view, observed, history))),
     ...some(unheard, () =>
-      doubt("membership", unheard, `the managers have not heard from ${compressNames(unheard)} since their election`, {
-        fix: "belt status",
-      }),
+      doubt(
+        "membership",
+        unheard,
+        `the managers have not heard from ${compressNames(unheard)} since the last leader election`,
+        {
+          fix: "belt status",
+        },
+      ),
     ),
     ...stray.map((node) => {
       const name = nodeName(node, observed);
-      const cause = "no machine of the cluster runs as this node";
+      const cause = "no machine of the cluster matches this swarm node";
       return fault("provider", [name], `${name} is ${node.status}`, { cause, fix: "belt plan" });
     }),
     ...ofRotation(observed),
@@ -110,12 +115,14 @@ function ofProviders(views: readonly MachineView[]): readonly Fault[] {
 }
 
 /** The cause of a machine that an operator has switched off. */
-export const byOperator = "belt stop has switched it off";
+export const byOperator = "powered off with belt stop";
 
 function providerSays({ machine, node }: MachineView): string {
   if (!machine) return "the provider lists no such machine";
   if (machine.state.kind === "failed") return `the provider says "${machine.state.reason}"`;
-  return machine.state.kind === "stopped" && node?.labels[stoppedLabel] ? byOperator : "the provider lists it so";
+  return machine.state.kind === "stopped" && node?.labels[stoppedLabel]
+    ? byOperator
+    : "the provider reports this state";
 }
 
 /** A new root certificate counts only once every node has one from it, also those that are down. */
@@ -126,7 +133,7 @@ function ofRotation(observed: Observed): readonly Fault[] {
   if (late.length === 0) return [];
   const names = late.map((node) => nodeName(node, observed));
   const why: Explanation = {
-    cause: `it waits for ${compressNames(names)}, which the managers list as down`,
+    cause: `the rotation is waiting for ${compressNames(names)}, which the managers list as down`,
     ...byHand(`bring ${compressNames(names)} back, or remove what is gone for good with belt rm`),
   };
   return [fault("quorum", names, "the rotation of the swarm's root certificate does not finish", why)];

@@ -115,11 +115,11 @@ async function movedAway(guarded: Guarded, subject: Subject): Promise<readonly F
     fitsOn(spec, node)
       ? {
           found: `${name} may start on another node, without ${text}`,
-          fix: `To keep it there, add the constraint node.hostname==${node.hostname}`,
+          fix: `To keep the service on that node, add the constraint node.hostname==${node.hostname}`,
         }
       : {
           found: `the constraints of ${name} move it away from ${text}`,
-          fix: `Copy the data first. If the service never needs it, give it the label ${dataLabel}=disposable.`,
+          fix: `Copy the data first. If the service never needs that data, give the service the label ${dataLabel}=disposable.`,
           refusal: "guard.data",
         },
   );
@@ -141,15 +141,20 @@ async function unmounted(guarded: Guarded, subject: Subject): Promise<readonly F
     const data = await dataOf(guarded.disks, homes, { service: name, mounts: [old], measures: true });
     if (data.length === 0) return [];
     const what = data.map(({ text }) => text).join(", ");
-    const instead = next ? `gets ${next.title} at ${old.target}` : `mounts nothing at ${old.target} any more`;
+    const instead = next
+      ? `will mount ${next.title} at ${old.target}`
+      : `will no longer mount anything at ${old.target}`;
     const [text, fix] =
       old.kind === "anonymous"
-        ? [`${name} loses ${what} with the task that is replaced`, "To keep such data, copy it into a named volume."]
+        ? [`${name} loses ${what} when its task is replaced`, "To keep such data, copy it into a named volume."]
         : same[0]
-          ? [`${name} finds ${what} at ${same[0].target}, no longer at ${old.target}`, "Check that it looks there."]
+          ? [
+              `${name} will mount ${what} at ${same[0].target} instead of ${old.target}`,
+              "Check that the application uses the new path.",
+            ]
           : [
               `${name} ${instead}, and leaves ${what} behind`,
-              `The data stays there; to use it, mount ${old.source} again.`,
+              `The data is not deleted; to use it, mount ${old.source} again.`,
             ];
     return [{ found: text, fix, refusal: isKept ? ("guard.data" as const) : undefined }];
   });
@@ -165,7 +170,7 @@ async function ofRemoved(guarded: Guarded, name: string): Promise<readonly Findi
   const data = await dataOf(disks, await homesOf(guarded, name, mounts), { mounts, measures: true });
   if (data.length === 0) return [];
   const found = `${name} is removed, and leaves ${data.map(({ text }) => text).join(", ")} behind`;
-  return [{ found, fix: "The data stays there, for any service that mounts it." }];
+  return [{ found, fix: "The data is not deleted, and another service can mount it." }];
 }
 
 /** A stack's name is part of the names of its volumes, so a renamed stack starts with empty ones. */
@@ -192,7 +197,7 @@ async function ofOtherStack({ plan, disks }: Guarded, subject: Subject): Promise
     if (data.length === 0) return [];
     return {
       found: `${subject.name} starts with the empty ${mount.title}, while another stack has ${data.map(({ text }) => text).join(", ")}`,
-      fix: `If this is that stack under a new name, remove the old stack, and give the volume "name: ${mounts[0]?.source}" in the files.`,
+      fix: `If you renamed that stack, remove the old stack, and give the volume "name: ${mounts[0]?.source}" in the Compose file.`,
     };
   });
   return (await Promise.all(found)).flat();

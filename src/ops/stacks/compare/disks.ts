@@ -71,14 +71,14 @@ export class Disks {
     const nodes = [...this.#silent.keys()];
     if (nodes.length === 0) return [];
     const why = [...new Set(this.#silent.values())].slice(0, 3).join("; ");
-    const found = `the volumes and paths on ${nodeNames(nodes)} are unknown, and were not compared with the files (${why})`;
+    const found = `the volumes and paths on ${nodeNames(nodes)} could not be read, so they were not checked against the Compose files (${why})`;
     return [{ found, fix: "To see what is wrong: belt status" }];
   }
 
   async #ask<T>(node: SwarmNode, question: (machine: Machine) => Promise<T>): Promise<T | undefined> {
     const { machine } = this.#managers.observed.machines.find((one) => one.node?.id === node.id) ?? {};
     if (node.status === "down") this.#silent.set(node, `${node.hostname} is down`);
-    else if (!machine) this.#silent.set(node, `${node.hostname} is no machine of this cluster`);
+    else if (!machine) this.#silent.set(node, `${node.hostname} is not a machine of this cluster`);
     if (!machine || this.#silent.has(node)) return undefined;
     try {
       return await this.#slots.run(this.#signal, () => question(machine));

@@ -13,7 +13,7 @@ export interface Finding {
   readonly refusal?: "usage.invalid" | "guard.data" | "stack.failed" | undefined;
 }
 
-const waiver = "To go on all the same: --allow-data-loss.";
+const waiver = "To accept the risk and continue, add --allow-data-loss.";
 
 /** A finding in one line. */
 export function findingText({ found, fix, refusal }: Finding): string {

@@ -40,15 +40,15 @@ export async function missingImages(
     };
     const facts = [
       ...told("never", (names) => `is not on ${names}, and no registry has it`),
-      ...told("lacks", (names) => `is not on ${names}, and no registry has confirmed it`),
-      ...told("unknown", (names) => `could not be looked for on ${names}`),
+      ...told("lacks", (names) => `is not on ${names}, and was not confirmed to be in a registry`),
+      ...told("unknown", (names) => `could not be checked on ${names}`),
     ];
     const isCertain = supplies.every((one) => one === "never");
     const risk = isCertain
       ? "no new task can start"
-      : "where it cannot be pulled, the update may stop tasks and start none";
+      : "on nodes that cannot pull it, the update may stop the old tasks and fail to start new ones";
     const cause = `changes to the image ${image}, which ${facts.join("; it ")}: ${risk}`;
-    const fix = `Check the image's name. Send an image of this host with --push, or with: belt push ${quoteArgument(image)}.`;
+    const fix = `Check the image's name. To send a local image to the nodes, deploy with --push, or run: belt push ${quoteArgument(image)}.`;
     return [{ name, cause, fix, isCertain }];
   });
   return found.flat();

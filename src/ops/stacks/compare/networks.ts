@@ -43,9 +43,9 @@ function changed({ live }: StackPlan, exists: RawObject, spec: RawObject): reado
   if (all.length === 0) return [];
   const next = nextName(name, (one) => objectOf(live, { kind: "network", name: one }) !== undefined);
   const fix = overlap(spec, exists)
-    ? `Its subnet is taken while it exists, so remove the stack, whose volumes stay, and deploy again: belt stack rm ${live.name}`
-    : `To move its services to a new network, give it "name: ${next}" in the files.`;
-  const found = `the network ${name} differs from the files, and Docker cannot change a network: ${all.join("; ")}`;
+    ? `A new network cannot use the same subnet while the old network exists. Remove the stack (its volumes are kept), then deploy again: belt stack rm ${live.name}`
+    : `To move the services to a new network, give the network "name: ${next}" in the Compose file.`;
+  const found = `the network ${name} differs from the Compose files, and Docker cannot change a network: ${all.join("; ")}`;
   return [{ found, fix, refusal: settings.length > 0 ? "usage.invalid" : undefined }];
 }
 
@@ -60,11 +60,17 @@ function uncreatable({ live, desired }: StackPlan, spec: RawObject): readonly Fi
   const [name, refusal] = [nameOf(spec), "usage.invalid" as const];
   if (live.localNetworks?.includes(name)) {
     const found = `the network ${name} cannot be created: a manager has a local network of that name`;
-    return [{ found, fix: "Give it another name in the files.", refusal }];
+    return [{ found, fix: "Give the network another name in the Compose file.", refusal }];
   }
   if (/^(?:bridge|host|ipvlan|macvlan|null)$/.test(String(spec["Driver"]))) {
-    const found = `the network ${name} has the driver ${spec["Driver"]}, which makes a network of one node that services cannot use`;
-    return [{ found, fix: "Write driver: overlay, or create it with --scope swarm and make it external.", refusal }];
+    const found = `the network ${name} has the driver ${spec["Driver"]}, which creates a single-node network that services cannot use`;
+    return [
+      {
+        found,
+        fix: "Write driver: overlay, or create the network yourself with --scope swarm and mark it external.",
+        refusal,
+      },
+    ];
   }
   const others = [
     ...live.objects.flatMap(({ settings }) => (settings?.["Driver"] === "overlay" ? [settings] : [])),
@@ -83,7 +89,7 @@ function leftOver({ live, content }: StackPlan): readonly Finding[] {
     .filter(({ kind, labels }) => kind === "network" && labels[stackLabel] === live.name)
     .filter(({ id, name }) => !used.some((one) => one.kind === "network" && [id, name].includes(one.name)))
     .map(({ name }) => ({
-      found: `the network ${name} stays, although no service needs it any more`,
+      found: `the network ${name} is no longer used by any service, and is not removed automatically`,
       fix: `To remove it after the deploy: belt docker network rm ${name}`,
     }));
 }

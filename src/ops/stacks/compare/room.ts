@@ -29,15 +29,15 @@ export async function takenHostPorts(setting: Setting, signal: AbortSignal): Pro
     const room = replicasOf(spec) === undefined ? free.filter(isOpen).length : free.length;
     const titles = ports.map(({ title }) => title).join(", ");
     if (room < needed) {
-      const taken = rivals.map((rival) => `; ${rival.name} has it on ${nodeNames(rival.nodes)}`).join("");
-      const found = `${name} needs ${titles} on ${needed} of its nodes, and ${room} can give it${taken}`;
+      const taken = rivals.map((rival) => `; ${rival.name} uses the port on ${nodeNames(rival.nodes)}`).join("");
+      const found = `${name} needs ${titles} on ${needed} of its nodes, but the port is available on ${room}${taken}`;
       const fix = "Publish another port, or change the constraints or the replicas.";
       return [{ found, fix, refusal: setting.expectsNode(spec) ? undefined : "stack.failed" }];
     }
     const keepsPort = sharedClaims(ports, before ?? {}).length > 0;
     const isFull = free.every((node) => runsOn.includes(node));
     if (!(isReplaced && keepsPort && isFull && valueAt(spec, "UpdateConfig", "Order") === "start-first")) return [];
-    const found = `the new tasks of ${name} are to start first, but its old ones have ${titles} on all its nodes`;
+    const found = `${name} updates with order: start-first, but new tasks cannot start while the old tasks hold ${titles} on all its nodes`;
     return [{ found, fix: 'Write "order: stop-first" in its update_config.' }];
   });
   return (await Promise.all(found)).flat();
@@ -82,11 +82,11 @@ export function unappliedPlacement(
   const most = Number(valueAt(spec, "TaskTemplate", "Placement", "MaxReplicas")) || Number.POSITIVE_INFINITY;
   const isShrunk = changed.some(({ path, from, to }) => path.endsWith(".Replicas") && Number(to) < Number(from));
   const crowded = isShrunk ? [] : runsOn.filter((node) => tasksOn(node) > most);
-  const fix = `To place its tasks anew: belt docker service update --detach --force ${name}`;
+  const fix = `To reschedule its tasks: belt docker service update --detach --force ${name}`;
   if (crowded.length > 0)
     return [
       { found: `${name} keeps more tasks on ${nodeNames(crowded)} than its max_replicas_per_node of ${most}`, fix },
     ];
   if (!changed.some(({ path, to }) => path.endsWith("Placement.Preferences") && to)) return [];
-  return [{ found: `the new placement preferences of ${name} move none of its running tasks`, fix }];
+  return [{ found: `the new placement preferences of ${name} do not move tasks that are already running`, fix }];
 }

@@ -13,8 +13,8 @@ export function compareStored({ live, desired, creates }: StackPlan): readonly F
       );
       if (users.length === 0 || !creates.includes(one)) return [];
       return {
-        found: `only this stack gets the file's content of the ${kind} ${fileName}, as ${name}; the old one stays in ${users.map((user) => user.name).join(", ")}`,
-        fix: "To share it, create it under a new name, and make it external in every stack.",
+        found: `the new content of the ${kind} ${fileName} is deployed as ${name}, for this stack only; the old content is still used by ${users.map((user) => user.name).join(", ")}`,
+        fix: "To share the new content, create it under a new name, and mark it external in every stack.",
       };
     }
     const exists = objectOf(live, one);
@@ -23,12 +23,12 @@ export function compareStored({ live, desired, creates }: StackPlan): readonly F
     const fix = `Give it a new name, or remove it first: belt docker ${kind} rm ${name}`;
     if (hash === undefined && exists.data === undefined)
       return {
-        found: `the ${kind} ${name} was made without belt and cannot be read, so it may differ from its file`,
+        found: `the ${kind} ${name} was not created by belt, and Docker does not show its content, so it may differ from its file`,
         fix,
       };
     const isSame = exists.data === undefined ? hash === labelOf(spec, contentLabel) : exists.data === spec["Data"];
     if (isSame) return [];
-    const found = `the ${kind} ${name} has other content, and keeps its name because no service of this stack uses it`;
+    const found = `the ${kind} ${name} already exists with different content, which Docker cannot change; belt does not give it a versioned name, because no service of this stack uses it`;
     return { found, fix, refusal: "usage.invalid" };
   });
 }

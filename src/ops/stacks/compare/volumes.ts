@@ -66,8 +66,8 @@ async function compareVolume(subject: Subject, mount: SpecMount, disks: Disks): 
       (hasSettings(mount) || hadSettings) && some.some(({ volume }) => settingsOf(volume, mount).length > 0);
     const nodes = nodeNames([...new Set(some.map(({ node }) => node))]);
     return {
-      found: `the volume ${mount.source} on ${nodes} differs from the files, and Docker cannot change a volume: ${text}`,
-      fix: `To get a new volume, give it "name: ${next}" in the files; the old one keeps its data. To use it as it is, write its settings there.`,
+      found: `the volume ${mount.source} on ${nodes} differs from the Compose files, and Docker cannot change a volume: ${text}`,
+      fix: `To get a new volume, give it "name: ${next}" in the Compose file; the old volume keeps its data. To use the existing volume, write its current settings in the Compose file.`,
       refusal: isFalse ? "usage.invalid" : undefined,
     };
   });
@@ -103,7 +103,7 @@ function missingVolume(subject: Subject, { source }: SpecMount, lacking: readonl
   const isCertain = cannotAvoid(subject, lacking);
   return [
     {
-      found: `the external volume ${source} is missing on ${nodeNames(lacking)}, where ${subject.name} ${isCertain ? "would" : "may"} start with an empty one`,
+      found: `the external volume ${source} is missing on ${nodeNames(lacking)}, where ${subject.name} ${isCertain ? "would" : "may"} start with an empty volume`,
       fix: `Constrain the service to nodes that have the volume, or create it: ${onNodes(lacking, `docker volume create ${source}`)}`,
       refusal: isCertain ? "usage.invalid" : undefined,
     },
@@ -125,7 +125,7 @@ async function missingPaths(subject: Subject, all: readonly Subject[], disks: Di
     const mayAppear = makers.some(({ hostPath = usualRoot }) => path.startsWith(`${hostPath}/`.replace("//", "/")));
     return {
       found: `${subject.name} mounts ${path}, which is missing on ${nodeNames(lacking)}`,
-      fix: `Correct the path or the constraints. Even a relative source is a path on the node, and belt does not send local files: put them under "configs", or copy them with: belt scp FILE NAME:/srv/. If it is to be an empty folder: ${onNodes(lacking, `mkdir -p ${quoteArgument(path)}`)}`,
+      fix: `Correct the path or the constraints. Even a relative source is a path on the node, and belt does not send local files: put them under "configs", or copy them with: belt scp FILE NAME:/srv/. To create an empty folder there: ${onNodes(lacking, `mkdir -p ${quoteArgument(path)}`)}`,
       refusal: cannotAvoid(subject, lacking) && !mayAppear ? "stack.failed" : undefined,
     };
   });

@@ -57,7 +57,7 @@ function startingFirst(subject: Subject, written: readonly SpecMount[]): readonl
     if (!startsFirst(spec) || (!isUsed && startsFirst(before))) return [];
     return {
       found: `${name} has ${setting}.order: start-first, so during ${when} two of its tasks may write to ${titles(written)} at once`,
-      fix: `Write "order: stop-first" there.`,
+      fix: `Change it to "order: stop-first".`,
       refusal: isUsed ? "guard.data" : undefined,
     };
   });
@@ -79,7 +79,7 @@ function replicas(
   const nodes = mayRunOn.filter(isOpen).length;
   const isCertain = count > nodes || shared.some(({ isLocal }) => !isLocal);
   const apart =
-    nodes > 1 && shared.some(({ isLocal }) => isLocal) ? ", and those on different nodes see different files" : "";
+    nodes > 1 && shared.some(({ isLocal }) => isLocal) ? ", and replicas on different nodes see different files" : "";
   return [
     {
       found: `${name} gets ${count} replicas: they ${isCertain ? "" : "may "}write to ${titles(shared)} at once${apart}`,
@@ -110,10 +110,10 @@ function otherServices(
     if (shared.length === 0) return [];
     const isTwin = !own.includes(other) && other.name.endsWith(name.slice(live.name.length));
     return {
-      found: `${name} would write to ${titles(shared)} beside ${other.name}`,
+      found: `${name} would write to ${titles(shared)} at the same time as ${other.name}`,
       fix: isTwin
-        ? `If it replaces that service, remove that first with "belt docker service rm ${other.name}".`
-        : "If it only reads there, mount that with :ro.",
+        ? `If ${name} replaces that service, remove the old service first with "belt docker service rm ${other.name}".`
+        : "If the service only reads these files, mount them with :ro.",
       refusal: isTwin ? "guard.data" : undefined,
     };
   });

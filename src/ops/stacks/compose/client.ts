@@ -41,9 +41,13 @@ const disguise = "WITHHELD_BY_BELT_";
 export async function findClient({ env }: Host): Promise<string> {
   const docker = await findProgram("docker", programFolders(env));
   if (docker !== undefined) return docker;
-  throw new BeltError("stack.no-client", "Compose files are read by the docker client, and this host has none", {
-    hint: "Install the client; it needs no engine. Debian 13: apt-get install docker-cli. Ubuntu, Debian 12: apt-get install docker.io. macOS: brew install docker.",
-  });
+  throw new BeltError(
+    "stack.no-client",
+    "belt needs the docker client to read Compose files, and it is not installed on this host",
+    {
+      hint: "Install the client; it needs no engine. Debian 13: apt-get install docker-cli. Ubuntu, Debian 12: apt-get install docker.io. macOS: brew install docker.",
+    },
+  );
 }
 
 /**
@@ -77,10 +81,15 @@ export async function askClient(
   const named = files.map((file) => `--compose-file="${file.replaceAll('"', '""')}"`);
   const login = stack.withRegistryAuth ? ["--with-registry-auth"] : [];
   const deploy = (...flags: readonly string[]) =>
-    withDeadline({ ms: 60_000, what: "the docker client did not read the files" }, host.clock, signal, (inner) => {
-      const words = ["stack", "deploy", ...flags, "--resolve-image=never", ...login, ...named, stack.name];
-      return host.run([host.docker, `--host=unix://${recorder.path}`, ...words], { ...options, signal: inner });
-    });
+    withDeadline(
+      { ms: 60_000, what: "the docker client did not finish reading the Compose files" },
+      host.clock,
+      signal,
+      (inner) => {
+        const words = ["stack", "deploy", ...flags, "--resolve-image=never", ...login, ...named, stack.name];
+        return host.run([host.docker, `--host=unix://${recorder.path}`, ...words], { ...options, signal: inner });
+      },
+    );
   const first = await deploy("--detach");
   const { code, stderr } = first.stderr.includes("unknown flag: --detach") ? await deploy() : first; // before 26
   return { isAccepted: code === 0, stderr: undisguised(stderr), recorded: recorder.recorded };

@@ -53,7 +53,7 @@ export async function convertStack(host: Host, stack: StackFiles, signal: AbortS
 /** @throws BeltError `usage.invalid` for a name that the swarm would refuse in the names of services. */
 export function requireStackName(name: string): void {
   if (/^[a-z0-9][\w-]{0,60}$/i.test(name)) return;
-  throw new BeltError("usage.invalid", `"${visibleLine(name)}" is not a name for a stack`, {
+  throw new BeltError("usage.invalid", `"${visibleLine(name)}" is not a valid stack name`, {
     hint: "Use up to 61 letters, digits, - and _, and begin with a letter or a digit.",
   });
 }

@@ -74,7 +74,8 @@ function parse(file: string, text: string, { above, below }: Surroundings, diale
     const lookUp: LookUp = (name) => above(name) ?? variables.get(name)?.value ?? below?.(name);
     const { value, unset, fault } = substitute(key, raw, lookUp);
     const keep = "To keep a $, put the value in single quotes.";
-    if (fault !== undefined) fail(`the value of ${key} ${fault}`, `Correct the value, or set what it needs. ${keep}`);
+    if (fault !== undefined)
+      fail(`the value of ${key} ${fault}`, `Correct the value, or set the variable that it requires. ${keep}`);
     for (const name of unset) warn(`in ${key}, ${unsetText(name)} ${keep}`);
     return value;
   };
@@ -92,7 +93,7 @@ function parse(file: string, text: string, { above, below }: Surroundings, diale
   const readQuoted = (key: string, isDouble: boolean): string => {
     const [, raw = ""] =
       take(isDouble ? doubleQuoted : singleQuoted[dialect]) ??
-      fail(`the value of ${key} does not end with its quote`, "Put the whole value in one pair of quotes.");
+      fail(`the value of ${key} has no closing quote`, "Put the whole value in one pair of quotes.");
     lineEnd.lastIndex = at;
     if (!lineEnd.test(text)) warn(`the value of ${key} ends at its second quote, before the end of the line.`);
     if (raw.includes("\r\n")) warn(`the value of ${key} keeps the carriage returns of the file's Windows line ends.`);
@@ -102,7 +103,7 @@ function parse(file: string, text: string, { above, below }: Surroundings, diale
       return expand(key, unescaped(raw));
     }
     if (dialect === "shell") return raw;
-    if (/\\'[ \t\r]*(?:#|\n)/.test(raw)) warn(`the value of ${key} goes on after \\', which is an escaped quote.`);
+    if (/\\'[ \t\r]*(?:#|\n)/.test(raw)) warn(`the value of ${key} continues after \\', which is an escaped quote.`);
     return raw.replace(/\\./gs, (pair) => (pair === "\\'" ? "'" : pair));
   };
   while (at < text.length) {
@@ -120,7 +121,7 @@ function parse(file: string, text: string, { above, below }: Surroundings, diale
     const quote = text[at];
     const value = quote === '"' || quote === "'" ? readQuoted(key, quote === '"') : readPlain(key, before);
     if (value.length > longestValue || value.includes("\0"))
-      fail(`the value of ${key} is too long, or no text`, "Put it into a secret or a config.");
+      fail(`the value of ${key} is too long, or contains a NUL byte`, "Put it into a secret or a config.");
     if (key !== "") variables.set(key, { value, line });
   }
   return { variables, warnings: [...warnings] };

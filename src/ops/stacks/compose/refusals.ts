@@ -26,15 +26,15 @@ const instead: Readonly<Record<string, string>> = {
 const cases: readonly (readonly [RegExp, string])[] = [
   [
     /depends_on must be a list/,
-    "Remove depends_on: a swarm starts all services at once, and starts again those that fail. For a migration, use belt run.",
+    "Remove depends_on: a swarm starts all services at once, and restarts tasks that fail. For a migration, use belt run.",
   ],
   [
     /^(?:secrets|configs)\.\S+\.(?:environment|content) is not allowed/,
-    "Write the value into a file, and name that with file: instead.",
+    "Put the value in a file, and refer to it with file: instead.",
   ],
   [
     /no image specified/,
-    "A deploy builds nothing. Add image: NAME, build it with docker compose build, and deploy with --push.",
+    "A deploy does not build images. Add image: NAME, build it with docker compose build, and deploy with --push.",
   ],
   [/env_file(?:\.\d+)? must be a string/, "List the paths of env_file as plain strings."],
   [/published must be an? integer/, "Write the published port as a number, without quotes."],

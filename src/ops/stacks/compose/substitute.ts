@@ -61,7 +61,7 @@ export function shownName(key: string, text: string, index: number): string | un
 export function unsetText(name: string | undefined): string {
   return name === undefined
     ? "a $ begins the name of a variable that is not set, so that part of the value is dropped."
-    : `${name} is not set, so it is replaced by nothing.`;
+    : `${name} is not set, so it is replaced by an empty string.`;
 }
 
 /** Where a default ends, or -1. Compose overlooks the character after each `{`, and settles for the line's last `}`. */

@@ -29,8 +29,8 @@ export function asStackReads(key: string, text: string, lookUp: LookUp): { value
     if (name === undefined) {
       remark(
         /^\$\{\w+:?\+/.test(text.slice(index))
-          ? `docker stack does not know \${${shown}:+…}. Work the value out in an --env-file.`
-          : "docker stack cannot read a $ that begins no variable. For a plain $, write $$.",
+          ? `docker stack does not know \${${shown}:+…}. Compute the value in an --env-file instead.`
+          : "docker stack rejects a $ that does not start a variable name. For a plain $, write $$.",
       );
       return "";
     }
@@ -41,16 +41,16 @@ export function asStackReads(key: string, text: string, lookUp: LookUp): { value
     const isSet = operator.startsWith(":") ? Boolean(found) : found !== undefined;
     const about = shown ?? "NAME";
     if (bareTail !== undefined)
-      remark(`docker stack takes what follows $${about} for its default or its error. Write \${${about}}.`);
+      remark(`docker stack reads the text after $${about} as a default value or an error message. Write \${${about}}.`);
     else if (isMisread)
       remark(
-        `docker stack ignores ${about}, and takes what follows the ${operator} in its braces instead. Remove that ${operator}.`,
+        `docker stack ignores ${about}, and uses the text after the ${operator} inside the braces instead. Remove that ${operator}.`,
       );
     else if (/[${]/.test(word)) {
       const inner = [...word.matchAll(/\$\{?[A-Za-z_]/g)].flatMap((one) => shownName(key, word, one.index) ?? []);
       const left = inner.length > 0 ? `does not replace ${inner.join(", ")} there` : "takes it as plain text";
       remark(
-        `docker stack ends the default of ${about} at the first }, and ${left}. Work the value out in an --env-file.`,
+        `docker stack ends the default of ${about} at the first }, and ${left}. Compute the value in an --env-file instead.`,
       );
     }
     if (operator.endsWith("-")) return isSet ? (found ?? "") : word;

@@ -96,7 +96,7 @@ export async function handoverOf(context: ClusterContext, machines: readonly Mac
       "the key of the cluster's certificate authority",
       ...when(
         spec.swarm.autolock || (await vault.read(path.join(context.folder.keys, "unlock-key"))),
-        "the swarm's unlock key, which undoes autolock for whoever gets that disk",
+        "the swarm's unlock key, so autolock does not protect the swarm from anyone who gets that machine's disk",
       ),
       ...accounts.flatMap(({ what, credentials }) =>
         when(credentials.length > 0, `${credentials.join(", ")}, for ${what}`),
@@ -107,17 +107,17 @@ export async function handoverOf(context: ClusterContext, machines: readonly Mac
     notes: [
       ...when(
         await vault.isLocked(),
-        "The keys are encrypted here, but not there: a watcher starts without a passphrase.",
+        "The cluster's keys are encrypted on this host, but will be unencrypted on the watcher's machine, so that it can start without a passphrase.",
       ),
       ...hidden.flatMap((name) => when(!env[name], `${name} is not set here, so the watcher will lack it too.`)),
       ...when(
         !webhook && command === undefined,
-        "watch.notify has no webhook or command, so alerts only go to the unit's log.",
+        "watch.notify has no webhook or command, so alerts only go to the watcher's systemd journal.",
       ),
-      ...when(command, "watch.notify.command will run there, as root."),
+      ...when(command, "watch.notify.command will run as root on the watcher's machine."),
       ...when(
         everyMs !== undefined && path.isAbsolute(to),
-        `Backups go to ${to} on the watcher's machine, and are lost with it unless that is a mount.`,
+        `Backups go to ${to} on the watcher's machine, and are lost with that machine unless the path is mounted from other storage.`,
       ),
     ],
   };
@@ -136,11 +136,11 @@ function refuseUnfit({ spec }: Described, machines: readonly Machine[]): void {
     if (!providers.has(name) || spec.providerPaths?.[name] !== undefined)
       refuse(`the provider ${name} works only on this host, not from a machine of the cluster`, elsewhere);
   const linked = machines.find(({ given }) => given && !given.taken);
-  if (linked) refuse(`${linked.name} lets in only your own SSH key, which a watcher does not get`, elsewhere);
+  if (linked) refuse(`${linked.name} accepts only your personal SSH key, which is not copied to a watcher`, elsewhere);
   const { everyMs, to = "" } = spec.backup ?? {};
   if (everyMs !== undefined && !to.startsWith("s3://") && !path.isAbsolute(to))
     refuse(
-      `the watcher makes the backups, and backup.to is a folder beside the cluster file here: ${to}`,
+      `backup.to is a relative path on this host, which a watcher on another machine cannot write backups to: ${to}`,
       "Name a bucket, such as s3://backups/shop, or an absolute path on the watcher's machine. Then run: belt up",
     );
 }
@@ -152,13 +152,13 @@ function requireCredentials({ what, credentials }: Account, env: Described["deps
   if (ofThisHost !== undefined)
     throw new BeltError(
       "usage.invalid",
-      `${ofThisHost} is set, but a watcher needs keys of its own for ${what} that do not expire`,
+      `${ofThisHost} is set, but a watcher needs its own non-expiring access keys for ${what}`,
       {
-        hint: `Unset it, and set ${credentials.join(" and ")} for this command.`,
+        hint: `Unset ${ofThisHost}, and set ${credentials.join(" and ")} for this command.`,
       },
     );
   if (missing.length > 0)
     throw new BeltError("usage.invalid", `a watcher on a machine needs ${missing.join(", ")} for ${what}`, {
-      hint: "Set that for this command. Logins and profiles of this host are not copied.",
+      hint: "Set the missing variables in the environment of this command. Logins and profiles of this host are not copied.",
     });
 }

@@ -41,7 +41,7 @@ export async function applyFirewalls(
   const hosts = present.filter(({ machine }) => hasHostFirewall(machine, walled));
   await mapBounded(hosts, 16, (view) =>
     keep(view).catch((error: unknown) => {
-      const message = `its firewall was not updated; the next belt up does it: ${messageOf(error)}`;
+      const message = `the host firewall was not updated (the next belt up retries): ${messageOf(error)}`;
       if (!signal.aborted) emit(context, { event: "note", machine: view.name, message });
     }),
   );

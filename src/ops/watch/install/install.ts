@@ -59,8 +59,8 @@ async function prepare(
 ) {
   const { spec, deps, source, sessions } = requireFresh(context);
   if (names.length === 0)
-    throw new BeltError("usage.invalid", "no machine is named for the watcher", {
-      hint: "Name one: belt watch install mg1",
+    throw new BeltError("usage.invalid", "no machine was given to install the watcher on", {
+      hint: "Name a machine, such as: belt watch install mg1",
     });
   optionsOf(options);
   const program = options.program === undefined ? undefined : path.resolve(deps.cwd, options.program);
@@ -76,7 +76,7 @@ async function prepare(
   const { revision } = await readRecord(engine, signal);
   const applied = revision && (await readRevision(context, engine, revision.digest, signal));
   if (applied?.text !== (await readSpecText(source, deps)).text)
-    throw new BeltError("usage.invalid", "the cluster file here is not the one that was applied last", {
+    throw new BeltError("usage.invalid", "the local cluster file differs from the last applied version", {
       hint: "Apply it first: belt up",
     });
   const deliveries = new Map<string, Delivery>();
@@ -106,7 +106,7 @@ async function requireWithoutTasks(
     if (desired?.role === "worker" || node?.role === "worker") return "is a worker";
     if (!desired) return "is not in the cluster file";
     if (desired.role !== "manager") return node && "has joined the swarm";
-    if (desired.availability !== "drain") return "is not drained by the cluster file";
+    if (desired.availability !== "drain") return "does not have availability: drain in the cluster file";
     if (node?.availability !== "drain") return "is not drained";
     return tasks.some(({ nodeId, state }) => nodeId === node.id && state === "running")
       ? "still runs tasks"
@@ -118,7 +118,7 @@ async function requireWithoutTasks(
   });
   if (faults.length === 0) return;
   throw new BeltError("guard.watcher", `${faults.join(", ")}: a task there could read the watcher's credentials`, {
-    hint: "Choose managers with availability: drain, or machines with role: none. After a change of the file, run: belt up",
+    hint: "Choose managers with availability: drain, or machines with role: none. After changing the cluster file, run: belt up",
   });
 }
 
@@ -131,7 +131,9 @@ export async function planInstall(
 ): Promise<WatchInstallPlan> {
   const { handover, file } = await prepare(context, names, options, signal);
   const alone =
-    file.spec.watch?.machines?.length === 1 ? ["A watcher cannot repair its own machine; a second one would."] : [];
+    file.spec.watch?.machines?.length === 1
+      ? ["A watcher cannot repair the machine that it runs on. Install a second watcher to cover that machine."]
+      : [];
   return { credentials: handover.credentials, notes: [...handover.notes, ...alone], file: file.change };
 }
 
@@ -163,7 +165,7 @@ export async function install(
       results.phase(view.name, "host", async () => {
         const delivery = deliveries.get(view.name) ?? { hasPackage: true };
         programs.set(view.name, await courier.deliver(await connect(view), delivery, signal));
-        return { effect: "changed", detail: "belt runs there" };
+        return { effect: "changed", detail: "belt is installed" };
       }),
     );
     signal.throwIfAborted();
@@ -184,7 +186,7 @@ export async function install(
         if (!program) throw new BeltError("internal", `${view.name} has no program`);
         await context.lock.assertHeld();
         await startService(context, { ...common, connection: await connect(view), program }, signal);
-        return { effect: "changed", detail: "its heartbeat has arrived" };
+        return { effect: "changed", detail: "started, and sent its first heartbeat" };
       }),
     );
     signal.throwIfAborted();
@@ -225,7 +227,9 @@ export async function uninstall(
       results.phase(name, "watcher", async () => {
         const connection = await context.sessions.connect(machine, answerDeadlineMs, signal);
         const wasThere = await removeWatcher(connection, context.spec.name, signal);
-        return wasThere ? { effect: "changed", detail: "removed" } : { effect: "unchanged", detail: "it has none" };
+        return wasThere
+          ? { effect: "changed", detail: "removed" }
+          : { effect: "unchanged", detail: "no watcher was installed" };
       }),
     );
     signal.throwIfAborted();

@@ -40,9 +40,9 @@ export function deliveryFor({ name, processor, node, nodeVersion }: Platform, ow
   if (own.form !== "sources" && systems[processor] === own.system)
     return { executable: own.executable, hasPackage: own.form === "package" };
   const why = {
-    sources: "this belt runs from its sources",
-    single: `it is linux ${processor}, and this executable is for ${own.system}`,
-    package: `it is linux ${processor} with ${node ? `Node.js ${nodeVersion}` : "no Node.js"}, and this host is ${own.system}`,
+    sources: "this belt runs from source code, not from a package or an executable",
+    single: `the machine is linux ${processor}, and this executable is for ${own.system}`,
+    package: `the machine is linux ${processor} with ${node ? `Node.js ${nodeVersion}` : "no Node.js"}, and this host is ${own.system}`,
   };
   throw new BeltError("host.unfit", `belt cannot be copied to ${name}: ${why[own.form]}`, {
     hint: own.form === "package" ? wayOut : "Name belt's single executable for that system with --program FILE.",
@@ -114,7 +114,7 @@ return 1`;
 export async function requireProgram(file: string): Promise<void> {
   if ((await kindOf(file)) === "file") return;
   throw new BeltError("usage.invalid", `there is no file ${file}`, {
-    hint: "Name belt's single executable for Linux.",
+    hint: "Give --program the path of belt's single executable for Linux.",
   });
 }
 

@@ -119,7 +119,7 @@ sync -f ${state} ${unitFile}`;
     .split("\n")
     .map(visibleLine);
   throw new BeltError("timeout", `${what} within ${firstBeatMs / 1000} s. Its log ends with:\n${lines.join("\n")}`, {
-    hint: `Its credentials stay there. Correct the cause and install it again, or remove it: belt watch uninstall ${name}`,
+    hint: `The watcher's credentials are still on ${name}. Fix the cause and install again, or remove the watcher: belt watch uninstall ${name}`,
   });
 }
 
