@@ -127,6 +127,7 @@ export const program: readonly Entry[] = [
   { name: "provider ls", heading: "Help and upkeep", summary: "List the providers, including third-party ones", load: async () => (await import("./commands/tools/provider.ts")).providerLs },
   { name: "template ls", heading: "Help and upkeep", summary: "List the built-in templates", load: async () => (await import("./commands/tools/template.ts")).templateLs },
   { name: "template show", heading: "Help and upkeep", summary: "Print a built-in template", load: async () => (await import("./commands/tools/template.ts")).templateShow },
+  { name: "explain", heading: "Help and upkeep", summary: "Explain a key of the cluster file, or an error code", load: async () => (await import("./commands/tools/explain.ts")).explain },
   { name: "schema", heading: "Help and upkeep", summary: "Print the JSON Schema of the cluster file", load: async () => (await import("./commands/tools/template.ts")).schema },
   { name: "policy", heading: "Help and upkeep", summary: "Print the minimum permissions that a provider's credentials need", load: async () => (await import("./commands/tools/provider.ts")).policy },
   { name: "doctor", heading: "Help and upkeep", summary: "Check what this host supports", load: async () => (await import("./commands/tools/doctor.ts")).doctor },
