@@ -61,9 +61,13 @@ export class Fleet implements AsyncDisposable {
     const machines = lists.flat();
     const other = machines.find((machine) => machine.clusterId !== clusterId);
     if (!other) return machines;
-    throw new BeltError("provider.refused", `${other.provider} lists ${other.name}, a machine of another cluster`, {
-      hint: `Asked for ${clusterId}, listed ${other.clusterId} (${other.clusterName}); nothing was changed.`,
-    });
+    throw new BeltError(
+      "provider.refused",
+      `${other.provider} returned ${other.name}, which belongs to another cluster, in the list of this cluster's machines`,
+      {
+        hint: `belt asked for cluster id ${clusterId} and got ${other.clusterId} (${other.clusterName}); nothing was changed.`,
+      },
+    );
   }
 
   /** A machine as its provider lists it now; `undefined` if it is not there. One list serves all who ask while another is under way. */
@@ -104,6 +108,6 @@ export class Fleet implements AsyncDisposable {
 export async function loadPlugin(name: string, providers: ProviderRegistry): Promise<ProviderPlugin> {
   const load = Object.hasOwn(providers, name) ? providers[name] : undefined;
   if (load) return await load();
-  const hint = `Available: ${Object.keys(providers).join(", ")}; others need a package beltkit-provider-${name}, or a path under providers.`;
+  const hint = `Available: ${Object.keys(providers).join(", ")}; for any other, install the package beltkit-provider-${name}, or give its path under "providers" in the cluster file.`;
   throw new BeltError("usage.invalid", `there is no provider "${name}"`, { hint });
 }

@@ -61,7 +61,7 @@ function withWayToForget(error: unknown, sets: readonly string[]): unknown {
   if (!isBeltError(error, "spec.invalid") || sets.length === 0 || !error.message.includes("--set")) return error;
   const forget = quoteCommand(["belt", "up", ...sets.flatMap((set) => ["--unset", keyOf(set)])]);
   return new BeltError(error.code, error.message, {
-    hint: `Earlier commands gave these values, and the file may no longer have their keys. To forget them: ${forget}`,
+    hint: `belt remembers --set values from earlier commands, and the file may no longer have their keys. To forget them: ${forget}`,
     cause: error,
   });
 }
@@ -115,7 +115,7 @@ function lacking({ hidden }: Given): readonly string[] {
     .filter((key) => key.includes("."))
     .map(
       (key) =>
-        `--set ${key} had a credential, which is not stored, so belt up undoes it; to keep it: belt up --set '${key}=\${VARIABLE}'`,
+        `--set ${key} held a credential, which belt does not store, so the next belt up reverts that setting; to keep it: belt up --set '${key}=\${VARIABLE}'`,
     );
 }
 
@@ -125,11 +125,11 @@ function differences({ env }: Given, now: Reading["env"], { asked, passwords }: 
     if (!asked.includes(name) || here === undefined || here === (value ?? undefined)) return [];
     if (passwords.includes(name) || isCredential(name, here, now))
       return [
-        `${name} differs here from the value that the cluster was brought up with, which is kept; to change it: --set ${name}=…`,
+        `ignoring ${name} from this shell: belt keeps the different value that the cluster was brought up with; to change it: --set ${name}=…`,
       ];
     const before = value === null ? "without it" : `with ${value}`;
     return [
-      `${name} is ${here} here, but the cluster was brought up ${before}, which is kept; to change it: belt up --set ${name}=${here}`,
+      `ignoring ${name}=${here} from this shell: the cluster was brought up ${before}; to change it: belt up --set ${name}=${here}`,
     ];
   });
 }

@@ -101,7 +101,7 @@ export function parseBundle(text: string): Bundle {
   if (parsed.success) return parsed.data;
   const [issue] = parsed.error.issues;
   const what = issue === undefined ? "" : `${issue.path.join(".")}: ${issue.message}`.replace(/^: /, "").slice(0, 200);
-  throw new BeltError("usage.invalid", `this is not an exported cluster: ${what}`, {
+  throw new BeltError("usage.invalid", `the file is not an exported cluster: ${what}`, {
     hint: "Create one: belt export FILE",
   });
 }

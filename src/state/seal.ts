@@ -65,9 +65,13 @@ export async function openFor(identity: Secret, sealed: string): Promise<string>
  */
 export async function unseal(sealed: string, passphrase: Secret): Promise<string> {
   if (!isSealed(sealed))
-    throw new BeltError("usage.invalid", "this is not an exported cluster: its first line is wrong", {
-      hint: "Create one: belt export FILE",
-    });
+    throw new BeltError(
+      "usage.invalid",
+      "the file is not an exported cluster: it does not begin with an age encryption header",
+      {
+        hint: "Create one: belt export FILE",
+      },
+    );
   const { armor, Decrypter } = await import("age-encryption");
   const decrypter = new Decrypter();
   decrypter.addPassphrase(passphrase.reveal());
@@ -77,7 +81,7 @@ export async function unseal(sealed: string, passphrase: Secret): Promise<string
     if (Number(workFactor) > mostWork) throw new Error(`opening it takes 2^${workFactor} KiB of memory`);
     return await decrypter.decrypt(file, "text");
   } catch (cause) {
-    throw new BeltError("usage.invalid", "cannot open it: the passphrase is wrong, or the file is damaged", {
+    throw new BeltError("usage.invalid", "cannot decrypt the file: the passphrase is wrong, or the file is damaged", {
       hint: "Try the passphrase again, or export the cluster again.",
       cause,
     });

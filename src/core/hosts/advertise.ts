@@ -48,7 +48,7 @@ export function advertiseAddress(advertise: string, machine: Machine, facts: Hos
     throw throughTunnel(machine.name, desired, facts);
   if (machine.given && advertise === "private" && facts.swarmState)
     throw new BeltError("host.unfit", `${machine.name} no longer has the address ${desired} (found: ${there})`, {
-      hint: "Correct its privateAddress in the cluster file, then run belt up: it tells the swarm.",
+      hint: "Correct its privateAddress in the cluster file, then run belt up to give the swarm the new address.",
     });
   if (!machine.given && advertise === "private" && desired === machine.privateAddress)
     throw new BeltError(
@@ -61,7 +61,7 @@ export function advertiseAddress(advertise: string, machine: Machine, facts: Hos
   const message = `${machine.name} cannot advertise ${desired}, which is on none of its interfaces (found: ${there}); belt cannot join nodes through NAT`;
   const setting = advertise === "private" ? "its privateAddress" : "swarm.advertise: public";
   throw new BeltError("host.unfit", message, {
-    hint: `If the machines reach each other at such addresses, remove ${setting} from the cluster file. If not, connect them by a tunnel such as WireGuard, and set swarm.advertise to the name of its interface.`,
+    hint: `If the machines can reach each other at the addresses found, remove ${setting} from the cluster file. If not, connect them by a tunnel such as WireGuard, and set swarm.advertise to the name of its interface.`,
   });
 }
 
@@ -70,8 +70,8 @@ function throughTunnel(name: string, loopback: string, { addresses }: HostFacts)
   const candidates = addresses
     .filter((one) => !/^(?:docker|br-|veth)/.test(one.interface) && !/^(?:fe80:|169\.254\.)/.test(one.address))
     .map((one) => `privateAddress: ${one.address} (${one.interface})`);
-  const message = `${name} is known only as ${loopback}, as at the end of an SSH tunnel, and no other node can reach it there`;
+  const message = `the only known address of ${name} is ${loopback} (as with an SSH tunnel), which no other node can reach`;
   return new BeltError("host.unfit", message, {
-    hint: `Add the address at which the other nodes reach it to its entry in the cluster file: ${candidates.join(", or ") || "privateAddress: ADDRESS"}`,
+    hint: `In the cluster file, give ${name} an address that the other nodes can reach: ${candidates.join(", or ") || "privateAddress: ADDRESS"}`,
   });
 }

@@ -116,7 +116,10 @@ function renewalOf({ of, operator }: Expiry, names: string, folder: ClusterFolde
       return { subject: "your client certificate", fix: "belt env" };
     case "granted": {
       const command = operator === undefined ? "belt export cluster.age" : `belt access add ${operator}`;
-      return { subject: "your client certificate", fix: `Ask whoever gave you access for a new file from: ${command}` };
+      return {
+        subject: "your client certificate",
+        fix: `Ask whoever gave you access to send you a new file, made with: ${command}`,
+      };
     }
     case "engine":
       return { subject: `the engine's certificate on ${names}`, fix: "belt up" };

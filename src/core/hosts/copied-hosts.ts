@@ -12,8 +12,8 @@ export class CopiedHosts {
     return {
       kind: "warning",
       name,
-      what: `it has the machine ID of ${other}, so one is a copy of the other, and DHCP may give both the same address`,
-      fix: "give it its own: sudo rm -f /etc/machine-id /var/lib/dbus/machine-id && sudo systemd-machine-id-setup && sudo reboot",
+      what: `this host has the same /etc/machine-id as ${other}, as cloned VMs do, so DHCP may give both the same address`,
+      fix: "generate a new ID on that host: sudo rm -f /etc/machine-id /var/lib/dbus/machine-id && sudo systemd-machine-id-setup && sudo reboot",
     };
   }
 }

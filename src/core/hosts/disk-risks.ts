@@ -96,10 +96,10 @@ export function requireRoom(name: string, freeMiB: number): void {
 /** What a disk means for a manager, as text. Pure. */
 export function risksOf(name: string, { freeMiB, writeMs = 0 }: DiskProbe): readonly string[] {
   return [
-    ...(freeMiB < leastMiB ? [`${name} has only ${freeMiB} MiB free for its engine, which is a manager`] : []),
+    ...(freeMiB < leastMiB ? [`the manager ${name} has only ${freeMiB} MiB of disk space left for Docker`] : []),
     ...(writeMs > mostMs
       ? [
-          `${name} takes ${writeMs} ms for each write to its disk, and the swarm's changes wait for that: use a faster disk`,
+          `${name} takes ${writeMs} ms for each write to its disk, which can delay every change to the swarm: use a faster disk`,
         ]
       : []),
   ];

@@ -70,7 +70,7 @@ export function judgeDisks(machine: string, disks: readonly Disk[]): readonly Fi
       if (kind === undefined) return [];
       const state = kind === "problem" ? "full, so tasks fail there" : "nearly full";
       const used = `${Math.floor(100 * (1 - free / all))}% used, ${left} free`;
-      const what = `${mount} on ${machine} is ${state} (${used}): enlarge it, or delete what you can spare of its largest folders`;
+      const what = `${mount} on ${machine} is ${state} (${used}): enlarge the disk, or free space in its largest folders`;
       const largest = `du -x ${flag} -d 3 ${quoteArgument(mount)} | sort -h | tail -n 20`;
       return [{ ...about, kind, what, fix: onMachines([machine], largest) }];
     });

@@ -99,7 +99,7 @@ done
 say served "$served"`;
 
 function stillOld(name: string): BeltError {
-  return new BeltError("ssh.host-key", `${name} still uses the host key that it was created with`, {
+  return new BeltError("ssh.host-key", `${name} still uses the temporary SSH host key that it was created with`, {
     hint: `Nothing secret was sent to it. Check why sshd did not load the new key: belt ssh ${name} -- journalctl -u ssh`,
   });
 }

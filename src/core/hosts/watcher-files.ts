@@ -43,7 +43,11 @@ if [ -e ${state} ] || [ -e ${programs} ]; then say found yes; rm -rf ${state} ${
 export function refuseTasksOnWatchers({ watch }: ClusterSpec, names: readonly string[]): void {
   const watching = compressNames(names.filter((name) => watch?.machines?.includes(name)));
   if (watching === "") return;
-  throw new BeltError("guard.watcher", `a task on ${watching} could read the credentials of the watcher there`, {
-    hint: `Remove that first: ${quoteCommand(["belt", "watch", "uninstall", watching])}`,
-  });
+  throw new BeltError(
+    "guard.watcher",
+    `refusing to allow tasks on ${watching}: a task could read the credentials of the watcher installed there`,
+    {
+      hint: `Uninstall the watcher first: ${quoteCommand(["belt", "watch", "uninstall", watching])}`,
+    },
+  );
 }

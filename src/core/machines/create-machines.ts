@@ -245,7 +245,7 @@ export async function awaitLostCreates(
   if (young.length === 0) return;
   const names = young.map(({ name }) => name);
   const ms = Math.max(...young.map(({ restMs }) => restMs));
-  const message = `an earlier command that was cut off may have created ${compressNames(names)}: looking for up to ${Math.ceil(ms / 1000)} s`;
+  const message = `an interrupted earlier command may have created ${compressNames(names)}: checking the provider's list for up to ${Math.ceil(ms / 1000)} s`;
   emit(context, { event: "note", message });
   const wait = { ms, everyMs: pollMs, what: `the provider does not list ${compressNames(names)}` };
   await poll(context.deps, wait, signal, async () => {

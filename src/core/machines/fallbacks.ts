@@ -30,7 +30,7 @@ export async function withinPriceLimit(
   if (cut.length > 0)
     emit(context, {
       event: "note",
-      message: `limits.maxHourlyPrice does not cover all fallback sizes for ${compressNames(cut)}; dearer ones are not tried`,
+      message: `limits.maxHourlyPrice does not cover all fallback sizes for ${compressNames(cut)}; the more expensive sizes are not tried`,
     });
   const enough = amount(Math.ceil(((context.spec.limits.maxHourlyPrice ?? 0) + shortfall) * 100 + 1e-6) / 100);
   return missing.map((machine) => {
@@ -151,9 +151,10 @@ export function fallbackAdvice(context: Pick<ClusterContext, "spec" | "journal">
     const missed = missedFallbacks(context, provider);
     const named = machines.filter(({ size }) => size !== undefined).length;
     if (missed.length === 0 || named === machines.length) return [];
-    const also = named === 0 ? "" : "; it also applies to machines with a size of their own";
+    const also = named === 0 ? "" : "; that list also applies to machines that set their own size";
     const problem = {
-      message: "the default size has no fallbacks in this cluster: while it is sold out, no machine can be created",
+      message:
+        "this cluster has no fallback sizes: whenever the default size is sold out, machines of that size cannot be created",
       hint: `set otherSizes: [${missed.join(", ")}] in the ${provider} block, or [] for none${also}`,
     };
     return [{ provider, problem }];

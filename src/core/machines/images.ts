@@ -36,7 +36,7 @@ export async function openImages(name: string, deps: Dependencies): Promise<Imag
   const { images } = open.provider;
   if (!images)
     throw new BeltError("usage.invalid", `the provider ${name} does not build images`, {
-      hint: "belt image ls --provider local",
+      hint: "Name a provider that does, for example: belt image ls --provider local",
     });
   return {
     store: images,

@@ -41,8 +41,8 @@ export function keptImageAdvice(
   if (desired.every(({ image }) => image !== undefined)) return [];
   return [
     {
-      message: `new machines get ${kept}, which the cluster was made with; the default is ${usual} now`,
-      hint: `to move on, set image: ${usual} for a group, or in the ${provider} block for all machines`,
+      message: `new machines get the image ${kept}, which the cluster was created with; the current default is ${usual}`,
+      hint: `to switch, set image: ${usual} for a group, or in the ${provider} block for all machines`,
     },
   ];
 }

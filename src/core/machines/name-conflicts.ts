@@ -25,8 +25,8 @@ export async function namesakes(context: NameScope, signal: AbortSignal): Promis
     const others = ids.map(async (id): Promise<readonly Finding[]> => {
       const machines = await fleet.list([provider], id, signal);
       if (machines.length === 0) return [];
-      const what = `already has a cluster named ${spec.name}, of another folder: ${compressNames(machines.map(({ name }) => name))}`;
-      const fix = `if it is yours and its .belt was lost: belt refresh --id ${id}`;
+      const what = `already has a cluster named ${spec.name}, which this folder does not manage: ${compressNames(machines.map(({ name }) => name))}`;
+      const fix = `if it is yours and its .belt folder was lost: belt refresh --id ${id}`;
       return [{ kind: "namesake", name: provider, what, fix }];
     });
     return (await Promise.all(others)).flat();
@@ -40,6 +40,6 @@ export function secondOfName(others: readonly Finding[]): BeltError | undefined 
   const what = others.map((other) => `${other.name} ${other.what}`).join("; ");
   const fixes = others.map(({ fix }) => fix).join("; ");
   return new BeltError("guard.namesake", what, {
-    hint: `Run belt in that folder; ${fixes}. For a second cluster, choose another name, such as --set name=NAME, or add --allow-same-name.`,
+    hint: `Run belt in the folder that manages that cluster; ${fixes}. For a second cluster, choose another name, such as --set name=NAME, or add --allow-same-name.`,
   });
 }

@@ -128,7 +128,7 @@ function whyNot(
   if (isGone)
     return new BeltError(
       "machine.missing",
-      `${name} was accepted by the provider but is no longer listed: its creation must have failed there`,
+      `${name} was accepted by the provider but is no longer listed: its creation has probably failed`,
       {
         hint: "Run the same command again to recreate the machine.",
         retryable: true,

@@ -67,13 +67,17 @@ export async function guardPrice(
     });
   for (const { currency, hourly, unknown } of await priceOf(context, existing, signal)) {
     if (unknown.length > 0)
-      throw new BeltError("guard.budget", `the price of ${compressNames(unknown)} is unknown; nothing was created`, {
-        hint: "Use a size that the provider has a price for, or remove limits.maxHourlyPrice.",
-      });
+      throw new BeltError(
+        "guard.budget",
+        `cannot check limits.maxHourlyPrice: the price of ${compressNames(unknown)} is unknown; nothing was created`,
+        {
+          hint: "Use a size that the provider has a price for, or remove limits.maxHourlyPrice.",
+        },
+      );
     if (hourly > most)
       throw new BeltError(
         "guard.budget",
-        `${amount(hourly)} ${currency} an hour is more than limits.maxHourlyPrice allows (${amount(most)})`,
+        `the cluster would cost ${amount(hourly)} ${currency} an hour, more than limits.maxHourlyPrice allows (${amount(most)})`,
         {
           hint: "Raise limits.maxHourlyPrice in the cluster file, or use fewer or smaller machines.",
         },

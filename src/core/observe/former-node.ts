@@ -75,7 +75,7 @@ export async function stalePins(
       const change = ["--constraint-rm", constraint, "--constraint-add", `node.id${operator}${node.id}`];
       const what = `service ${name} is ${operator === "==" ? "pinned to" : "kept off"} ${id}`;
       const error = new BeltError("swarm.unverified", `${what}, the former node id of ${node.hostname}`, {
-        hint: `To name its new id: ${quoteCommand(["belt", "docker", "service", "update", "--detach", ...change, name])}`,
+        hint: `Point the constraint at the new id: ${quoteCommand(["belt", "docker", "service", "update", "--detach", ...change, name])}`,
       });
       return [{ nodeId: node.id, isStuck: operator === "==" && (isGlobal || desired > 0), error }];
     }),

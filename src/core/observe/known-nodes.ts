@@ -21,7 +21,7 @@ export async function whenNodesKnown<Seen>(
     const isFirst = last === undefined;
     last = await read();
     if (isClear(last)) return true;
-    const message = "the swarm has a new leader, which does not know the state of all nodes yet: waiting for it";
+    const message = "waiting for the swarm's new leader to learn the state of all nodes";
     if (isFirst) emit(context, { event: "note", message });
     return false;
   });

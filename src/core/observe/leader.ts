@@ -18,7 +18,7 @@ export async function leaderToJoin(
   const { swarmId, ...leader } = await leaderAmong(context, machines, signal);
   const known = context.journal.state.swarmId;
   if (known === undefined || swarmId === known) return leader;
-  throw foreign(leader.name, `it manages the swarm ${swarmId}, and the cluster has ${known}`);
+  throw foreign(leader.name, `it manages the swarm ${swarmId}, but this cluster's swarm is ${known}`);
 }
 
 /** A manager that answers, and the id of its swarm. @throws BeltError `swarm.no-leader` */

@@ -58,15 +58,15 @@ export async function compareState<T extends Loaded>(
       return { damage: damaged(name, isLeader, `lacks ${countsText(countsOf(lacks))}`) };
     // This may be the last copy of what the leader has lost.
     const what = `the swarm's state on ${name} has ${countsText(countsOf(extra))} that the leader lacks, such as ${extra[0]?.name}`;
-    const fix = `If they should exist, the leader is the damaged one: keep ${name} a manager, and run docker node demote on the leader. Otherwise: ${renew(name)}`;
+    const fix = `If these should exist, the leader's state is the damaged one: keep ${name} a manager, and demote the leader with docker node demote. Otherwise, resync ${name}: ${renew(name)}`;
     return { damage: { name, what, fix } };
   }
 }
 
 function damaged(name: string, isLeader: boolean, how: string): Damage {
   const fix = isLeader
-    ? `Do not restart ${name}: its engine still has the state in memory. Give it to another manager first: belt swarm promote NAME`
-    : `Give it the state anew: ${renew(name)}`;
+    ? `Do not restart ${name}: its engine still has the state in memory. First add a manager, which gets a copy: belt swarm promote NAME`
+    : `Resync its state from the leader: ${renew(name)}`;
   return { name, what: `the swarm's state on ${name} ${how}`, fix };
 }
 
@@ -145,7 +145,9 @@ async function examine(context: EngineContext, machine: Machine, signal: AbortSi
   } catch (error) {
     signal.throwIfAborted();
     const what = `the swarm's state on ${name} cannot be checked (${messageOf(error)})`;
-    return [{ name, what, fix: `Repair that, or make it a worker: belt swarm demote ${name}`, isUnknown: true }];
+    return [
+      { name, what, fix: `Fix that error, or make ${name} a worker: belt swarm demote ${name}`, isUnknown: true },
+    ];
   }
 }
 
@@ -172,7 +174,11 @@ export async function guardElection(
 ): Promise<void> {
   if (!going.some(({ node }) => node?.manager?.leader)) return;
   const damages = await damagedFollowers(context, await readViews(), signal);
-  if (damages.length > 0) throw damageError("a manager that may be elected is not fit to lead", damages);
+  if (damages.length > 0)
+    throw damageError(
+      "refusing to trigger a leader election, which a manager with damaged or unchecked state could win",
+      damages,
+    );
 }
 
 /** The error for damaged managers. */

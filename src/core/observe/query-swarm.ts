@@ -114,7 +114,7 @@ async function queryOnce(
   const trouble = troubleOf(query);
   const why =
     managers.length === 0 && named.size > 0
-      ? `none of the machines that are to be managers answers: ${compressNames([...named])}`
+      ? `none of the managers named in the cluster file answers: ${compressNames([...named])}`
       : whyOf(trouble, query.probes);
   return { kind: "none", why, trouble };
 }
@@ -236,7 +236,7 @@ function noLeader(message: string): BeltError {
 }
 
 function cutOff({ machine }: Probe): BeltError {
-  return noLeader(`${machine.name} is not in touch with a majority of the managers`);
+  return noLeader(`${machine.name} cannot reach a majority of the managers`);
 }
 
 function isWorker(local: LocalSwarm | undefined): local is LocalSwarm {
@@ -246,7 +246,7 @@ function isWorker(local: LocalSwarm | undefined): local is LocalSwarm {
 function whyOf(trouble: SwarmTrouble, [first]: readonly Probe[]): string {
   if (trouble.kind !== "outdated") return messageOf(first?.error);
   const have = trouble.machines.length === 1 ? "has" : "have";
-  return `${compressNames(trouble.machines)} ${have} the swarm from before it was rebuilt; the current one is on ${trouble.current}`;
+  return `${compressNames(trouble.machines)} ${have} outdated state from before the swarm was rebuilt; the current state is on ${trouble.current}`;
 }
 
 function troubleOf({ context, probes, rebuilt }: Query): SwarmTrouble {

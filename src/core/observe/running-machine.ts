@@ -14,7 +14,7 @@ export async function runningMachine(
   signal: AbortSignal,
 ): Promise<Machine> {
   const { plugin } = await fleet.open(machine.provider);
-  const what = `${machine.name} was started, and its provider does not list it as running`;
+  const what = `${machine.name} was started, but its provider does not list it as running`;
   const wait = {
     ms: bootDeadlineMs,
     everyMs: plugin.pace.pollMs,

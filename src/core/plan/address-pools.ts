@@ -52,11 +52,11 @@ function sizeFor(nodes: number): number {
 export function ingressFindings(spec: Machines & Pick<ClusterSpec, "swarm">, actual?: number): readonly Finding[] {
   const [nodes, size] = [nodeCount(spec), actual ?? spec.swarm.addressPools[0]?.size];
   if (size === undefined || nodes < roomIn(size)) return [];
-  const what = `each of ${nodes} nodes needs an address in the ingress network, as does each published service, and a /${size} has ${roomIn(size)}`;
+  const what = `the ingress network is too small: each of ${nodes} nodes and each published service needs an address, and a /${size} has only ${roomIn(size)}`;
   const fix =
     actual === undefined
-      ? `set the size in swarm.addressPools to ${sizeFor(nodes)}, or remove them`
-      : `if it still has that size, create the network ingress anew with --ingress and a --subnet of /${sizeFor(nodes)}; no service can publish ports meanwhile`;
+      ? `set the size in swarm.addressPools to ${sizeFor(nodes)}, or remove swarm.addressPools`
+      : `unless you have already enlarged it, recreate the network ingress with --ingress and a --subnet of /${sizeFor(nodes)}; no service can publish ports meanwhile`;
   return [{ kind: "warning", name: "swarm", what, fix }];
 }
 
@@ -80,14 +80,18 @@ export function poolsForNew(spec: Machines & Pick<ClusterSpec, "swarm" | "engine
     );
     if (clash === undefined) return swarm.addressPools;
     throw new BeltError("spec.invalid", `swarm.addressPools: ${clash}`, {
-      hint: free === undefined ? "Choose a free network." : `This one is free: { base: ${free}, size: ${size} }`,
+      hint: free === undefined ? "Choose a free network." : `This pool is free: { base: ${free}, size: ${size} }`,
     });
   }
   if (overlapping(usual, taken) === undefined) return size === usualSize ? [] : [{ base: usual, size }];
   if (free !== undefined) return [{ base: free, size }];
-  throw new BeltError("spec.invalid", "no usual network is free for the swarm's overlay networks", {
-    hint: "Set swarm.addressPools to networks that no machine uses.",
-  });
+  throw new BeltError(
+    "spec.invalid",
+    "no address range is free for the swarm's overlay networks: every range that belt tries overlaps a network in use",
+    {
+      hint: "Set swarm.addressPools to networks that no machine uses.",
+    },
+  );
 }
 
 /** The first overlap of some pools with the machines' networks, as a sentence; `undefined` if there is none. Pure. */

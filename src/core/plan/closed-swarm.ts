@@ -29,11 +29,11 @@ export function closedSwarm(
   if (!isLoopback(address) && !joining?.addresses.includes(address)) return undefined;
   const name = nameOf?.(only) ?? only.hostname;
   const why = isLoopback(address)
-    ? "which no other host can reach, so the swarm can take no other node"
-    : `which ${joining?.name} has itself, so the swarm cannot take it as a node`;
+    ? "which no other host can reach, so no other node can join the swarm"
+    : `but ${joining?.name} has that address too, so it cannot join the swarm`;
   // Raft keeps a member's address even through --force-new-cluster; a restore renews it.
   const leave = quoteCommand(["belt", "ssh", name, "--", "sudo", "docker", "swarm", "leave", "--force"]);
   return new BeltError("host.unfit", `the manager ${name} advertises ${address}, ${why}`, {
-    hint: `A restore moves the swarm to the host's privateAddress. Its services stop meanwhile; named volumes stay. With no new node in the cluster file: belt up && belt backup --to backups && ${leave} && belt restore backups`,
+    hint: `To move the swarm to the host's privateAddress, back it up and restore it. Services stop meanwhile; named volumes are kept. Leave new nodes out of the cluster file, then run: belt up && belt backup --to backups && ${leave} && belt restore backups`,
   });
 }

@@ -14,7 +14,7 @@ export interface Exposure {
 /** The fix for every exposure. */
 export function closingThem({ firewall }: Pick<ClusterSpec, "firewall">): string {
   if (!firewall) return "add a firewall block to the cluster file";
-  return "close them there: beltkit changes nothing on a host that was adopted as a node, and keeps no firewall on it";
+  return "close these ports on the host yourself: beltkit manages no firewall on a host that was adopted as part of a running swarm";
 }
 
 interface Seen extends Pick<Observed, "filtered"> {

@@ -58,7 +58,7 @@ export function isDead(node: SwarmNode, { machines, words = new Map() }: Observe
 /** Why a stale node has no machine. One that left the swarm by itself still exists. */
 export function whyStale(node: SwarmNode, { machines }: Observed): string {
   const exists = machines.some(({ machine }) => machine !== undefined && machine.id === machineOf(node));
-  return exists ? "a node that its machine has left" : "a node whose machine is gone";
+  return exists ? "a stale node: its machine no longer runs as this node" : "a node whose machine is gone";
 }
 
 /**
@@ -97,7 +97,7 @@ function required({ requirements = [] }: Observed): readonly Finding[] {
     kind: "requirement",
     name: provider,
     what: message,
-    fix: fix ? `belt up does it: ${fix.title}` : hint,
+    fix: fix ? `belt up fixes this: ${fix.title}` : hint,
     ...(fix ? { byUp: true } : {}),
   }));
 }
@@ -124,20 +124,31 @@ function findingOf(
     return {
       kind: "copy",
       name,
-      what: `its engine reports node ID ${copied}, which is ${holderOf(copied, observed)}: one is a copy of the other`,
+      what: `its engine reports node ID ${copied}, which belongs to ${holderOf(copied, observed)}: one machine is a clone of the other`,
       fix: `belt rm ${name}`,
     };
   const { maskedUnits } = machine.given ?? {};
   if (maskedUnits && desired && desired.role !== "bare") return unmasking(name, maskedUnits);
   const inNone = observed.nodes !== undefined && !node;
   if (!desired && mayHoldLastState(view, observed))
-    return { kind: "unnamed", name, what: "not in the cluster file", fix: "add it to the file: it may have the swarm" };
+    return {
+      kind: "unnamed",
+      name,
+      what: "not in the cluster file",
+      fix: "add it to the cluster file: it may hold the only copy of the swarm's state",
+    };
   if (!desired)
     return inNone
       ? { kind: "orphan", name, what: "neither in the swarm nor in the cluster file", fix: `belt rm ${name}` }
       : { kind: "unnamed", name, what: "not in the cluster file", fix: `belt rm ${name}, or add it to the file` };
   if (inNone && isNodeSpec(desired))
-    return { kind: "orphan", name, what: "a machine that is not in the swarm", fix: "belt up joins it", byUp: true };
+    return {
+      kind: "orphan",
+      name,
+      what: "a machine that is not in the swarm",
+      fix: "belt up joins it to the swarm",
+      byUp: true,
+    };
   const drift = driftIn(view, desired, spec, observed);
   if (drift !== undefined) return drift;
   const kept = node && isNodeSpec(desired) ? (availabilityToSet(desired, node) ?? node.availability) : undefined;
@@ -177,7 +188,7 @@ function driftIn(
   if (version !== undefined && runs !== "" && !matchesVersion(runs, version)) {
     const what = `Docker Engine is ${runs}, should be ${version}`;
     const isOlder = !isAtLeast(version, runs);
-    const back = `engines cannot go back: set engine.version to ${runs}, or recreate the machine`;
+    const back = `Docker Engine cannot be downgraded: set engine.version to ${runs}, or recreate the machine`;
     const fix = isOlder ? { fix: back } : { fix: "belt up upgrades it", byUp: true };
     return { kind: "drifted", name, what, ...fix };
   }

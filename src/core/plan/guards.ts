@@ -50,7 +50,7 @@ export function judgeChange(kind: GuardedChange, targets: readonly MachineView[]
 }
 
 /** Why every service stops where the machines that stay take no tasks. */
-export const stopsAll = "no other node takes tasks: this stops all services";
+export const stopsAll = "no other node can run tasks: this stops all services";
 
 /** The verdict on a change that stops every service, for this reason. */
 export function withOutage(report: GuardReport, why: string): GuardReport {
@@ -91,9 +91,9 @@ function outageBy(kind: GuardedChange, targets: readonly MachineView[], observed
   if (!first || !open.every(({ id }) => named.has(id))) return undefined;
   if (kind === "stop") return stopsAll;
   if (kind === "restart" && observed.together && !open.some(isMember))
-    return `only ${compressNames(open.map((node) => nodeName(node, observed)))} ${open.length === 1 ? "takes" : "take"} tasks: every service stops until they are back`;
+    return `only ${compressNames(open.map((node) => nodeName(node, observed)))} can run tasks: every service stops until the restart is over`;
   if (open.length > 1) return undefined;
-  return `only ${nodeName(first, observed)} takes tasks: every service stops until it is back`;
+  return `only ${nodeName(first, observed)} can run tasks: every service stops until that machine is back`;
 }
 
 /** Judges a change to one node of the swarm, with or without a machine. */
@@ -144,7 +144,7 @@ function judgeBlindly(kind: GuardedChange, targets: readonly MachineView[], { sw
 }
 
 function unknown(kind: GuardedChange, names: readonly string[]): GuardReport {
-  const reason = `no manager answers, so it is unknown whether the swarm can afford to ${kind} ${compressNames(names)}`;
+  const reason = `no manager answers, so belt cannot check whether it is safe for the quorum to ${kind} ${compressNames(names)}`;
   return { verdict: "refused", reasons: [reason], offer: "Bring the managers back first; `belt status` shows them." };
 }
 

@@ -49,7 +49,7 @@ export const engineFaults: readonly EngineFault[] = [
     kind: "refused",
     from: "29.0.0",
     before: "29.0.1",
-    what: "on nodes of a swarm, containers on local networks do not find each other by name",
+    what: "on swarm nodes, containers on local networks cannot resolve each other's names",
     better: advised,
     source: "https://github.com/moby/moby/issues/51491",
   },
@@ -65,7 +65,7 @@ export const engineFaults: readonly EngineFault[] = [
     kind: "refused",
     from: "23.0.0",
     before: "23.0.3",
-    what: "encrypted overlay networks may send their traffic in clear",
+    what: "encrypted overlay networks may send their traffic unencrypted",
     better: "23.0.3",
     source: "https://github.com/moby/moby/security/advisories/GHSA-33pg-m6jh-5237",
   },
@@ -115,7 +115,7 @@ export const engineFaults: readonly EngineFault[] = [
     kind: "inherited",
     from: "0",
     before: "29.8.0",
-    what: "service names may stop resolving after a node was briefly away",
+    what: "service names may stop resolving after a node was briefly unreachable",
     better: advised,
     source: "https://github.com/moby/moby/pull/53142",
   },
@@ -219,9 +219,9 @@ export function runningFaults(engine: EngineSpec, { machines }: Pick<Observed, "
 /** What `doctor` says of running engines if it has no warning about them. */
 export function soundEnginesText({ machines }: Pick<Observed, "machines">): string {
   const faults = new Set(machines.flatMap(({ node }) => (node ? faultsOf(node.engineVersion) : [])));
-  if (faults.size === 0) return "all run, and have no known fault";
+  if (faults.size === 0) return "all running, with no known fault";
   const whats = [...faults].map(({ what, before }) => `before ${before}, ${what}`);
-  return `all run, and have only the faults of all older versions: ${whats.join("; ")}`;
+  return `all running; their only known faults are shared by all older versions: ${whats.join("; ")}`;
 }
 
 /** The grave faults of the version that the file pins, or else of those that run. */

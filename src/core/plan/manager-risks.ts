@@ -7,7 +7,7 @@ import type { Finding } from "./planned.ts";
 /** What is wrong with an even number of managers, as text. */
 function evenRisk(count: number): readonly string[] {
   return count > 0 && count % 2 === 0
-    ? [`${count} managers survive no more failures than ${count - 1}: add or demote one`]
+    ? [`${count} managers tolerate no more failures than ${count - 1} would: add or demote a manager`]
     : [];
 }
 
@@ -57,7 +57,7 @@ export function sizeFindings(
     const names = sizeNames[provider];
     const small = some.filter(({ size }) => names && names.cpusOf(size) < cpus).map(({ name }) => name);
     if (!names || small.length === 0) return [];
-    const what = `a manager of ${nodes} nodes should have ${cpus} CPUs, which is more than the size of ${compressNames(small)} has`;
+    const what = `managers of a swarm with ${nodes} nodes should have ${cpus} CPUs, but the size of ${compressNames(small)} has fewer`;
     return [{ kind: "warning", name: "managers", what, fix: `choose the size ${names.sizeWith(cpus)}` }];
   });
 }
@@ -70,7 +70,9 @@ export function managerRisks({ machines, nodes = [] }: Pick<Observed, "machines"
   return [
     ...evenRisk(count),
     ...(count > 1 && zones.size === 1 && zone !== undefined
-      ? [`all managers are in the zone ${zone}, and would fail with it: give their group several zones`]
+      ? [
+          `all managers are in the zone ${zone}, so an outage of that zone stops them all: give their group several zones`,
+        ]
       : []),
   ];
 }

@@ -42,8 +42,8 @@ export function strandedManagers(spec: ClusterSpec, observed: Observed): BeltErr
   const restarts = names.map((name) =>
     quoteCommand(["belt", "ssh", name, "--", "sudo", "systemctl", "restart", "docker"]),
   );
-  return new BeltError("host.unfit", `${were.join(", ")}: no other manager of the swarm can take it back`, {
-    hint: `Give ${compressNames(names)} the former address again, for good, and as the one that it sends from. Then: ${restarts.join("; ")}`,
+  return new BeltError("host.unfit", `${were.join(", ")}, and the swarm has no other working manager to rejoin`, {
+    hint: `Give ${compressNames(names)} the previous address back permanently, also as the source address of outgoing traffic. Then: ${restarts.join("; ")}`,
   });
 }
 

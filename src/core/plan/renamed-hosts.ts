@@ -16,7 +16,7 @@ export function renamedHost(spec: ClusterSpec, observed: Observed): BeltError | 
     if (before)
       return new BeltError("provider.refused", `${name} (${host?.address}) is already ${before.name} in this cluster`, {
         hint: mayHoldLastState(before, observed)
-          ? `Call it ${before.name} again: it may hold the last copy of the swarm's state.`
+          ? `Keep the name ${before.name} in the cluster file: the host may hold the last copy of the swarm's state.`
           : `To rename it, release it first: belt rm ${before.name}, then belt up`,
       });
   }

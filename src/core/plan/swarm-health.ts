@@ -72,7 +72,7 @@ export function healthLine(health: SwarmHealth): string | undefined {
       return `swarm: locked: ${compressNames(health.machines)} waits for the unlock key: belt swarm unlock`;
     case "silent":
       if (health.expired) return `swarm: ${health.why}: belt recover`;
-      return `swarm: no manager answers (${health.why})${movedText(health.moved) ?? lateText(health.late) ?? "; if that stays so: belt recover"}`;
+      return `swarm: no manager answers (${health.why})${movedText(health.moved) ?? lateText(health.late) ?? "; if this persists: belt recover"}`;
   }
 }
 
@@ -90,7 +90,7 @@ function isLate(state: MachineState | undefined): boolean {
 /** Nothing is recovered before it is known whether they are lost. */
 function lateText(names: readonly string[] = []): string | undefined {
   if (names.length === 0) return undefined;
-  return `, but ${compressNames(names)} may only be slow. Ask again first: belt status. If that stays so: belt recover`;
+  return `, but ${compressNames(names)} may only be slow. Check again first: belt status. If this persists: belt recover`;
 }
 
 function healthOf(nodes: NonNullable<Observed["nodes"]>, observed: Observed): SwarmHealth {

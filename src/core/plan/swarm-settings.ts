@@ -5,7 +5,7 @@ import type { Finding } from "./planned.ts";
 /** The settings that the file can change in a running swarm, each with a value as text. */
 const live = {
   certExpiryHours: (value) => `certificates of nodes are valid for ${value}`,
-  taskHistory: (value) => `${value} tasks are kept for each slot`,
+  taskHistory: (value) => `task history keeps ${value} tasks per slot`,
   snapshotInterval: (value) => `managers take a snapshot every ${value} log entries`,
   autolock: (value) => `autolock is ${value}`,
 } satisfies Record<keyof LiveSettings, (value: string) => string>;
@@ -47,12 +47,17 @@ export function swarmFindings(spec: SwarmSpec, actual: SwarmSettings): readonly 
       ? []
       : [
           drifted(
-            `overlay traffic uses port ${dataPathPort}, not ${spec.dataPathPort}: only a new swarm can have another`,
+            `overlay traffic uses port ${dataPathPort}, not ${spec.dataPathPort}: the port of an existing swarm cannot be changed`,
             `set swarm.dataPathPort to ${dataPathPort}`,
           ),
         ]),
     ...(hasOtherPools
-      ? [drifted(`its address pools are ${pools}: only a new swarm can have others`, "set swarm.addressPools to these")]
+      ? [
+          drifted(
+            `the swarm's address pools are ${pools}, not those of the cluster file: the pools of an existing swarm cannot be changed`,
+            "set swarm.addressPools to the swarm's actual pools",
+          ),
+        ]
       : []),
     ...(externalCas.length > 0
       ? [

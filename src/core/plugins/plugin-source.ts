@@ -152,7 +152,7 @@ export async function contentOf(plugin: FoundPlugin): Promise<PluginContent> {
   if (contents.files.has(main)) return { folder: real, entry: main, ...contents };
   throw unusable(
     plugin,
-    `its main module ${inside} is not one of its own files`,
+    `its main module ${inside} is outside the package's own files`,
     "Do not use it, and tell its author.",
   );
 }
@@ -163,7 +163,7 @@ async function namesBelow(plugin: FoundPlugin, folder: string, selection: Select
   } catch (error) {
     if (!(error instanceof LinkOutside)) throw error;
     const hint = `Replace the link ${path.join(folder, error.link)} with a copy, or remove it.`;
-    throw unusable(plugin, `its ${error.link} is a link to something outside its own files`, hint);
+    throw unusable(plugin, `its file ${error.link} is a symbolic link that points outside the provider's folder`, hint);
   }
 }
 

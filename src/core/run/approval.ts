@@ -55,9 +55,9 @@ export function requireApproved(
     ([action, some]) => `${phrases[action] ?? action} ${compressNames(some.map(({ name }) => name))}`,
   );
   if (guard?.verdict === "ask" && !approval.acceptNoSpare)
-    news.push(`leave no spare manager (${guard.reasons.at(-1)})`);
+    news.push(`leave the swarm unable to survive the loss of a manager (${guard.reasons.at(-1)})`);
   if (news.length === 0) return;
-  const message = `the plan has changed: it would now also ${news.join(", and ")}; nothing was done`;
+  const message = `the plan has changed since it was approved: it would now also ${news.join(", and ")}; nothing was done`;
   throw new BeltError("guard.changed", message, { hint: "Run the same command again to see the current plan." });
 }
 

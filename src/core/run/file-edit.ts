@@ -123,7 +123,7 @@ export async function writeEdited(context: Pick<ClusterContext, "deps">, { chang
   const { specs } = context.deps.store;
   if (before === after) return;
   if (((await specs.read(file)) ?? "") !== before)
-    throw new BeltError("usage.invalid", `${file} was changed in the meantime`, {
+    throw new BeltError("usage.invalid", `${file} was changed by something else while this command was running`, {
       hint: "Run the same command again.",
     });
   await specs.write(file, after);

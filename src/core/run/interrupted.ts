@@ -100,7 +100,7 @@ export function refuseHalfRestored({ open }: Pick<JournalState, "open">, name: s
   if (!restore) return;
   throw new BeltError(
     "guard.quorum",
-    `the restore of ${name} was interrupted, and nothing else is done before it ends`,
+    `the restore of ${name} was interrupted, and must finish before the cluster can be changed`,
     {
       hint: `To resume it: ${restore.on}. Or remove the cluster: ${quoteCommand(["belt", "down", name])}`,
     },

@@ -30,7 +30,7 @@ export async function demotionEnds(
     const now = await manager.nodes.get(node.id, inner);
     return !now || (now.role === "worker" && !isMember(now));
   };
-  const what = `${node.hostname} was demoted, but the managers did not notice`;
+  const what = `${node.hostname} was demoted, but the swarm did not finish removing it from the managers`;
   return await until(context, what, signal, isOver, { ms: halfWayDeadlineMs }).then(
     () => true,
     (error: unknown) => {

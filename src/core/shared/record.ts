@@ -99,7 +99,7 @@ async function read({ configs }: Manager, signal: AbortSignal) {
   const parsed = schema.safeParse(config ? parseJson(config.labels[recordLabel] ?? "") : {});
   if (parsed.success) return { config, record: parsed.data };
   throw new BeltError("state.damaged", `the swarm's config ${config?.name} cannot be read`, {
-    hint: `Remove it, and apply the file again: belt docker config rm ${config?.name}`,
+    hint: `Remove the config, then run belt up. To remove it: belt docker config rm ${config?.name}`,
   });
 }
 

@@ -89,9 +89,9 @@ async function keyOf({ folder, vault, id }: Sharing): Promise<Uint8Array> {
   if (privateKey) return new Uint8Array(hkdfSync("sha256", privateKey.trim(), id, "beltkit revision", 32));
   throw new BeltError(
     "state.no-authority",
-    "watching a cluster, or changing its file then, needs the cluster's own key",
+    "watching a cluster, or changing the file of a watched cluster, needs the cluster's own SSH key, which this folder does not have",
     {
-      hint: "Ask for a whole copy: belt export FILE --with-ca",
+      hint: "Ask someone who has the key for a full export: belt export FILE --with-ca",
     },
   );
 }
@@ -101,9 +101,13 @@ function seal(revision: Revision, key: Uint8Array): Buffer {
   const sealing = createCipheriv(cipher.name, key, iv);
   const body = Buffer.concat([sealing.update(gzipSync(JSON.stringify(revision))), sealing.final()]);
   if (body.length < mostBytes - 100) return Buffer.concat([iv, sealing.getAuthTag(), body]);
-  throw new BeltError("spec.invalid", "with watch, the cluster file and its files must compress to under 500 KiB", {
-    hint: "Move large entries of host.files into the image, or fetch them in a hook.",
-  });
+  throw new BeltError(
+    "spec.invalid",
+    'the cluster file and the files that it names are too large for a cluster with "watch": they must compress to under 500 KiB',
+    {
+      hint: "Move large entries of host.files into the image, or fetch them in a hook.",
+    },
+  );
 }
 
 /** The revision with this digest. @throws BeltError `state.damaged` if it is missing, or no operator has made it; `state.newer`. */
@@ -190,9 +194,9 @@ export async function shareRevision(
     if (installed.length > 0)
       throw new BeltError(
         "guard.watcher",
-        `without watch, the watcher on ${compressNames(installed)} would be forgotten with its keys`,
+        `cannot remove "watch" from the cluster file while a watcher is installed on ${compressNames(installed)}: the watcher and its keys would be left behind`,
         {
-          hint: quoteCommand(["belt", "watch", "uninstall", compressNames(installed)]),
+          hint: `Uninstall the watcher first: ${quoteCommand(["belt", "watch", "uninstall", compressNames(installed)])}`,
         },
       );
     await lock.assertHeld();
@@ -209,9 +213,9 @@ export async function shareRevision(
   if (applied && ![own, replaces].includes(applied.digest) && !(await isBasedOn(context, applied.digest)))
     throw new BeltError(
       "guard.changed",
-      `${applied.by} applied another cluster file at ${applied.at}; nothing was done`,
+      `${applied.by} applied a different cluster file at ${applied.at}, and yours is not based on it; nothing was done`,
       {
-        hint: "See the difference, and decide: belt up",
+        hint: "To see the difference and choose whether to replace that file: belt up",
       },
     );
   const stamp = { by: `${deps.username} on ${deps.hostname}`, at: new Date(deps.clock.now()).toISOString() };
@@ -320,7 +324,7 @@ export async function takeBackRevision(context: Sharing, since: string, signal: 
     signal,
   );
   await writeFileAtomic(context.folder.revision, earlier.digest, 0o600);
-  emit(context, { event: "note", message: `the watchers follow the cluster file of ${earlier.at} again` });
+  emit(context, { event: "note", message: `the watchers are back to using the cluster file applied at ${earlier.at}` });
 }
 
 /** Why the watchers do not follow the file that was applied last; `undefined` if they do. Changes nothing. */
@@ -330,6 +334,6 @@ export async function whyWithheld(manager: Pick<Engine, "configs">, signal: Abor
     return { revision: undefined, withheld: undefined };
   });
   if (!revision || !withheld) return undefined;
-  const fate = withheld.why === "undone" ? "was undone" : "has not passed a whole belt up";
-  return `the watchers follow the cluster file of ${revision.at}: the one that ${withheld.by} applied at ${withheld.at} ${fate}`;
+  const fate = withheld.why === "undone" ? "was rolled back" : "has not yet completed a full belt up";
+  return `the watchers still use the cluster file applied at ${revision.at}: the newer file that ${withheld.by} applied at ${withheld.at} ${fate}`;
 }

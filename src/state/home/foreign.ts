@@ -28,7 +28,9 @@ export async function admitted(
   const mayBeEarlier = await isUnmarked(home.path);
   const isProven = mayBeEarlier && (await (await import("./earlier-home.ts")).wasUsedHere(home, env));
   if (!isProven && !(await trust({ ...home, clusters: await clusterNames(home), mayBeEarlier }))) {
-    const origin = mayBeEarlier ? "was made by an earlier release or came from elsewhere," : "came from elsewhere";
+    const origin = mayBeEarlier
+      ? "was made by an earlier release or copied from elsewhere,"
+      : "was copied or cloned from elsewhere";
     throw new BeltError("state.foreign", `${home.path} ${origin} and is not trusted`, {
       hint: "Review its contents, then run the same command with --trust-folder.",
     });

@@ -148,7 +148,7 @@ async function checked(folder: string, uid: number): Promise<Home> {
   throw new BeltError("state.foreign", `${folder} belongs to another user (id ${owner})`, {
     hint:
       owner === 0
-        ? "It was made as root, as local machines need: put sudo before belt."
+        ? "It belongs to root, as it does when a cluster has local machines: run belt with sudo."
         : "Work in a folder of your own, or set BELT_HOME to one.",
   });
 }

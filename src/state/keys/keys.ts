@@ -33,7 +33,7 @@ export async function requireSshKey(folder: ClusterFolder, cluster: string): Pro
   const file = sshKeyFile(folder);
   if ((await ownerOf(file)) !== undefined) return;
   throw new BeltError("state.lost", `the SSH key of cluster ${cluster} is missing: ${file}`, {
-    hint: "Bring it back: belt import FILE, with an export of the cluster. belt down works without it.",
+    hint: "Restore it from an export of the cluster: belt import FILE. belt down works without the key.",
   });
 }
 
@@ -91,9 +91,9 @@ export async function ensureClientCertificates(
   if (!authority.canIssue)
     throw new BeltError(
       "state.no-authority",
-      `your certificate for the engines ${fault ?? "was issued by another authority"}`,
+      `your client certificate for the Docker API ${fault ?? "was issued by another authority"}`,
       {
-        hint: "Ask whoever gave you access for a new one: belt access add NAME. belt docker works without it.",
+        hint: "Ask whoever gave you access for a new certificate: belt access add NAME. belt docker works without one.",
       },
     );
   const client = authority.issueClient("beltkit operator");
@@ -134,7 +134,7 @@ export async function ensureSshKey(folder: ClusterFolder, clusterName: string, v
   if (privateKey && publicKey) return { privateKey: new Secret(privateKey), publicKey: publicKey.trim() };
   if (publicKey && operatorOf(publicKey) !== undefined)
     throw new BeltError("state.lost", `your own SSH key does not exist: ${file}`, {
-      hint: `Check where it points: ls -l ${file}`,
+      hint: `If that is a symbolic link, check where it points: ls -l ${file}`,
     });
   await makeFolder(folder.keys, 0o700);
   const pair = generateKeyPair(`belt-${clusterName}`);

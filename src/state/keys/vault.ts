@@ -129,9 +129,9 @@ export class Vault {
   #wrong(cause: unknown): BeltError {
     const isFromEnv = Boolean(this.#deps.env["BELT_KEYS"]);
     const what = isFromEnv ? "the value of BELT_KEYS" : "this passphrase";
-    const hint = "Try again with the passphrase that they were encrypted with.";
-    return new BeltError("state.locked", `${what} does not open the keys of ${this.#cluster}`, {
-      hint: isFromEnv ? "Unset it, and type the passphrase: unset BELT_KEYS" : hint,
+    const hint = "Try again with the passphrase that the keys were encrypted with.";
+    return new BeltError("state.locked", `${what} does not decrypt the keys of ${this.#cluster}`, {
+      hint: isFromEnv ? "Unset the variable, so that belt asks for the passphrase: unset BELT_KEYS" : hint,
       cause,
     });
   }

@@ -156,7 +156,10 @@ export class ClusterLock implements Lock {
     if (!this.#isFenced || !["share", "create", "power", "remove"].includes(operation)) return;
     await this.#renewing?.catch(() => {});
     await this.#write(this.#ended.signal).catch((error: unknown) => {
-      throw this.#end(`the swarm does not confirm the lock: ${messageOf(error)}`, error);
+      throw this.#end(
+        `cannot confirm that this command still holds the cluster's lock in the swarm: ${messageOf(error)}`,
+        error,
+      );
     });
   }
 
@@ -265,7 +268,7 @@ export class ClusterLock implements Lock {
       if (this.#renewed && !isOwn) throw this.#end(`the lock in the swarm was lost: ${whoHas(seen.holder)}`);
       const { swarm, holder } = await this.#requireFree(manager, seen, signal);
       if (this.#isStrict && !isOwn && seen.swarm.version !== (this.#seenVersion ?? seen.swarm.version))
-        throw this.#end("the swarm has changed since this command looked at it; nothing was changed here");
+        throw this.#end("the swarm has changed since this command read its state; this command changed nothing");
       const began = { nowMs: clock.now(), elapsedMs: clock.elapsed() };
       const fence = Math.max(this.#own.fence, (holder?.fence ?? 0) + (isOwn ? 0 : 1));
       const pause = isOwn ? holder?.pause : undefined;
@@ -304,7 +307,7 @@ export class ClusterLock implements Lock {
     if (!holder || ageMs > swarmLockExpiryMs) return state;
     // Only a holder whose renewal is overdue is worth waiting for.
     if (ageMs < swarmLockExpiryMs / 2) throw new LockHeld(holder);
-    const what = `\`${holder.command}\` of ${holder.user} on ${holder.host} did not renew its lock in the swarm`;
+    const what = `\`${holder.command}\` run by ${holder.user} on ${holder.host} did not renew its lock in the swarm`;
     const wait = { ms: swarmLockExpiryMs - ageMs, everyMs: 1000, what };
     const changed = await poll(this.#requester, wait, signal, async () => {
       const now = await readSwarmLock(manager, signal);
@@ -342,5 +345,5 @@ function isSame(lease: SwarmHolder, other: SwarmHolder | undefined): boolean {
 }
 
 function whoHas(holder: SwarmHolder | undefined): string {
-  return holder ? `\`${holder.command}\` of ${holder.user} on ${holder.host} has it` : "it is gone";
+  return holder ? `\`${holder.command}\` run by ${holder.user} on ${holder.host} holds it now` : "it was removed";
 }

@@ -126,7 +126,9 @@ function keep(file: string, held: HeldFile, { own, requester }: { own: Holder; r
 
 async function lossOf(file: string, { command }: Holder, requester: LockRequester): Promise<BeltError> {
   const now = await readLock(file, requester);
-  const whose = now ? `\`${now.command}\` of ${now.user} on ${now.host} has it` : "it was broken or has expired";
+  const whose = now
+    ? `\`${now.command}\` run by ${now.user} on ${now.host} holds it now`
+    : "it was broken or has expired";
   return new BeltError("guard.lock", `\`${command}\` has lost the cluster's lock: ${whose}; nothing more was done`, {
     hint: "Check with: belt status. Then run the same command again.",
   });
@@ -177,7 +179,7 @@ async function removeAndReplace(
 function reportTakeover({ command, user, host, pid, owner, beatMs }: SeenLock, { emit, clock }: LockRequester): void {
   const why =
     owner === "gone" ? "which ended without releasing it" : `last active at ${new Date(beatMs).toISOString()}`;
-  const message = `took over the lock of \`${command}\` of ${user} on ${host} (process ${pid}), ${why}`;
+  const message = `took over the lock of \`${command}\` run by ${user} on ${host} (process ${pid}), ${why}`;
   emit({ event: "note", at: clock.now(), message });
 }
 
@@ -197,9 +199,9 @@ export class LockHeld extends BeltError {
     const process = holder.pid === undefined ? "" : ` (process ${holder.pid})`;
     super(
       "guard.lock",
-      `\`${holder.command}\` of ${holder.user} on ${holder.host}${process} has been changing this cluster since ${holder.since}`,
+      `the cluster is locked: \`${holder.command}\` run by ${holder.user} on ${holder.host}${process} has been changing this cluster since ${holder.since}`,
       {
-        hint: "Wait until it ends, as --wait-for-lock 10m does, or end it there; nothing was changed here. `belt lock show` shows details.",
+        hint: "Wait for that command to finish (--wait-for-lock 10m waits for you), or stop it on its host; nothing was changed here. Details: belt lock show",
       },
     );
     this.holder = holder;

@@ -95,9 +95,9 @@ function withRoles(machines: readonly Mention[], areChosen: boolean): readonly M
   if (unclear.length > 0)
     throw new BeltError(
       "usage.invalid",
-      `it is not clear whether ${someOf(unclear, unclear.length > 2 ? ", " : " and ")} ${unclear.length === 1 ? "is" : "are"} for managers or workers`,
+      `cannot tell whether ${someOf(unclear, unclear.length > 2 ? ", " : " and ")} ${unclear.length === 1 ? "is" : "are"} for managers or workers`,
       {
-        hint: "Leave out what is not for the swarm, and give the rest a name with manager or worker in it, or name the managers: --managers NAMES",
+        hint: "Remove the entries that are not swarm hosts, and put manager or worker in the names of the rest. Or name the managers: --managers NAMES",
       },
     );
   return sorted;
@@ -160,7 +160,11 @@ function besides(hosts: readonly Mention[], named: readonly Mention[]): readonly
 
 function unpaired(hosts: readonly Mention[], inner: readonly Mention[]): BeltError {
   const [left, right] = [hosts, inner].map((list) => `${list[0]?.where} (${list.length})`);
-  return new BeltError("usage.invalid", `the addresses in ${left} and ${right} do not pair up`, {
-    hint: "Leave one of them out, or write the cluster file by hand: belt template show ha",
-  });
+  return new BeltError(
+    "usage.invalid",
+    `cannot pair the addresses in ${left} with the private addresses in ${right}: the lists differ in length`,
+    {
+      hint: "Remove one of the two lists, or write the cluster file by hand: belt template show ha",
+    },
+  );
 }

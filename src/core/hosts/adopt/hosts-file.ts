@@ -106,15 +106,15 @@ function namedIn(hosts: readonly Named[], names: readonly string[], leftOut: rea
 function beside(leftOut: readonly string[]): string {
   return leftOut.length === 0
     ? ""
-    : `. Left out by their names, as not part of the swarm: ${someOf(leftOut)}. To include them, name all hosts: belt init HOST…`;
+    : `. These were left out because they do not look like swarm hosts: ${someOf(leftOut)}. To include them, name all hosts: belt init HOST…`;
 }
 
 function undecided(hosts: readonly Named[], leftOut: readonly string[]): BeltError {
   const list = someOf(hosts.map(({ name, address }) => (name === address ? name : `${name} (${address})`)));
   const count = usualManagers(hosts);
   const first = quoteArgument(compressNames(hosts.slice(0, count).map(({ name }) => name)));
-  return new BeltError("usage.invalid", `nothing says which of these hosts are managers: ${list}`, {
-    hint: `Add their names, or how many of the first: --managers ${first} or --managers ${count}${beside(leftOut)}`,
+  return new BeltError("usage.invalid", `cannot tell which of these hosts are managers: ${list}`, {
+    hint: `Name the managers, or make the first N hosts managers: --managers ${first} or --managers ${count}${beside(leftOut)}`,
   });
 }
 

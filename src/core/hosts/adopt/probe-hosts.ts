@@ -136,7 +136,8 @@ export async function probeHost(
 }
 
 /** A host that no cluster file lists is no problem yet. */
-const alreadyInSwarm = "is in a swarm, so no other can take it: belt adopt --swarm takes up a whole swarm";
+const alreadyInSwarm =
+  "already belongs to a swarm, so it cannot join another; to manage that whole swarm: belt adopt --swarm";
 
 /** What a host is like, apart from whose it is. */
 interface Examined extends Ahead {
@@ -197,14 +198,16 @@ function noisyLogin(user: string, greeting: string | undefined): readonly string
   if (greeting === undefined) return [];
   const [first = ""] = greeting.split("\n");
   const what = `the login shell of ${user} prints ${JSON.stringify(first.slice(0, 60))} before every command`;
-  return [`${what}: plain scp, rsync and Docker over SSH fail there until only interactive shells print it`];
+  return [
+    `${what}: this breaks scp, rsync and Docker over SSH on that host; print the text only in interactive shells`,
+  ];
 }
 
 /** An engine may still run with live-restore after it was removed from its files. */
 function staleLiveRestore(name: string, known: readonly Finding[]): readonly Finding[] {
   if (known.some(({ what }) => what.includes("live-restore"))) return [];
-  const what = `${name}: the engine runs with live-restore, which swarm mode does not support; its files no longer set it`;
-  return [{ kind: "problem", name, what, fix: "restart it there: sudo systemctl restart docker" }];
+  const what = `${name}: the engine still runs with live-restore, which swarm mode does not support, although its configuration no longer sets it`;
+  return [{ kind: "problem", name, what, fix: "restart Docker on that host: sudo systemctl restart docker" }];
 }
 
 /** The host as a machine, with the fields that affect the engine's configuration. */

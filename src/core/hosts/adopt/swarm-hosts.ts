@@ -117,6 +117,9 @@ function distinct(hosts: readonly ListedHost[]): readonly ListedHost[] {
 function noManager(address: string, managers: readonly string[]): BeltError {
   const known = managers.map((at) => at.replace(/:\d+$/, ""));
   return new BeltError("swarm.no-leader", `${address} is not a swarm manager`, {
-    hint: known.length > 0 ? `Ask a manager: ${known.join(", ")}` : "Name a host on which docker node ls works.",
+    hint:
+      known.length > 0
+        ? `Name one of its managers instead: ${known.join(", ")}`
+        : "Name a host on which docker node ls works.",
   });
 }

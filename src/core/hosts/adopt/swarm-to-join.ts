@@ -49,20 +49,21 @@ export async function joinObstacles(
 }
 
 const unseen = {
-  what: "is in a swarm, but its engine does not answer, so it cannot tell in which one",
-  fix: "start the engine there: sudo systemctl start docker",
+  what: "has swarm state on its disk, but its engine does not answer, so belt cannot tell which swarm it belongs to",
+  fix: "start Docker on that host: sudo systemctl start docker",
 };
 
 /** Only a worker is told to leave: any other may hold the last copy of its swarm's state. */
 function inOtherSwarm(name: string, { state, isManager }: LocalSwarm, reason: string): Finding {
   const problem = (what: string, fix: string): Finding => ({ kind: "problem", name, what: `${name} ${what}`, fix });
-  if (state === "locked") return problem(`is a manager: ${reason}`, "unlock it there: sudo docker swarm unlock");
+  if (state === "locked")
+    return problem(`is a manager: ${reason}`, "unlock it, on that host: sudo docker swarm unlock");
   const what = `is in another swarm: ${reason}`;
   if (state !== "active") return problem(what, `if it may leave that swarm, ${settingAside}`);
-  const leaving = isManager ? "demote it on another manager, then type there" : "type there";
+  const leaving = isManager ? "demote it from another manager, then run on the host" : "run on the host";
   return problem(
     what,
-    `if it may leave that swarm, ${leaving}: sudo docker swarm leave; belt adopt --swarm takes up a whole swarm`,
+    `if it may leave that swarm, ${leaving}: sudo docker swarm leave; to manage that whole swarm instead: belt adopt --swarm`,
   );
 }
 

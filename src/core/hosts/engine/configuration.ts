@@ -145,7 +145,7 @@ function requireUnits({ machine, engineSpec, facts }: Configured, fields: Fields
     const place = facts.engineFlags.find(({ name }) => name === "host")?.place;
     throw new BeltError(
       "engine.unfit",
-      `${machine.name}: docker.service does not get its sockets from systemd (-H fd://)${place === undefined ? "" : `, but by ${place}`}`,
+      `${machine.name}: docker.service does not get its sockets from systemd (-H fd://)${place === undefined ? "" : `, but from the option at ${place}`}`,
       { hint: `put -H fd:// back into its ExecStart, ${why}` },
     );
   }
@@ -159,7 +159,7 @@ function requireNoConflict({ machine, engineSpec }: Configured, current: DaemonK
 }
 
 function conflictHint(conflicts: readonly KeyConflict[]): string {
-  const places = Map.groupBy(conflicts, ({ isOurs }) => (isOurs ? "engine.daemon" : `${daemonJsonFile} there`));
+  const places = Map.groupBy(conflicts, ({ isOurs }) => (isOurs ? "engine.daemon" : `${daemonJsonFile} on that host`));
   const removals = [...places].map(([place, some]) => `${some.map(({ key }) => key).join(", ")} from ${place}`);
   const other = conflicts.every(({ isOfApi }) => isOfApi) ? ', or set "engine.api: off"' : "";
   return `remove ${removals.join(", and ")}${other}`;

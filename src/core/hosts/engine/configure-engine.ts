@@ -102,7 +102,7 @@ export const readCertificatesAnew: Step = inspectingFirst({
     const files = { daemonJson: undefined, owned: undefined, dropIn: keep, proxy: keep };
     return {
       detail,
-      changes: ["let the engine read its certificates anew"],
+      changes: ["have the engine load its new certificates"],
       restarts: context.facts.engineActive,
       act: async (acting, inner) => ({
         effect: await bringUpAll(acting, { ...files, restart: true, hasSocket }, inner),
@@ -118,7 +118,7 @@ function changesOf(
   facts: HostFacts,
 ): readonly string[] {
   const keys = fields.has("daemonJson")
-    ? `set beltkit's keys in ${daemonJsonFile}; yours stay`
+    ? `set beltkit's keys in ${daemonJsonFile} (your own keys are kept)`
     : `write ${daemonJsonFile}`;
   return [
     ...(dropIn.kind === "write" ? [`write ${socketDropInFile}: the engine's TLS endpoint`] : []),
@@ -126,7 +126,7 @@ function changesOf(
     ...(dropIn.kind === "remove" ? [`remove ${socketDropInFile}: engine.api is off`] : []),
     ...(proxy.kind === "keep" ? [] : [`${proxy.kind} ${serviceDropInFile}: the engine's proxy`]),
     ...(daemonJson === undefined ? [] : [keys]),
-    ...(place ? ["tell the engine its present address in the swarm"] : []),
+    ...(place ? ["update the address that the engine advertises to the swarm"] : []),
     ...(facts.engineActive || facts.engineVersion === undefined ? [] : ["start the engine, and enable it at boot"]),
     ...(runsDisabled(fields, facts) ? ["enable the engine at boot"] : []),
   ];

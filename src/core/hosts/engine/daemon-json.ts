@@ -113,7 +113,11 @@ export function conflictsIn(current: DaemonKeys, owned: DaemonKeys, spec: Engine
       .filter((key) => key in spec.daemon)
       .map((key) => conflict(key, `engine.daemon sets ${key}, which engine.api controls`)),
     ...(hasApi ? ownTls.filter((key) => !(key in spec.daemon)) : []).map((key) =>
-      conflict(key, `${key} is already set to ${JSON.stringify(current[key])}`, true),
+      conflict(
+        key,
+        `${key} is already set to ${JSON.stringify(current[key])}, but the engine's TLS endpoint needs another value`,
+        true,
+      ),
     ),
   ];
 }

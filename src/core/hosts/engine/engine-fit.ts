@@ -79,9 +79,13 @@ export function newFit(context: Fitted, fields: Fields, rotatesLogs: boolean): E
   if (isSettled || usualBridgePools.every((pool) => isFree(pool, destinations))) return fit;
   const pools = freeBridgePools(destinations);
   if (pools.length > 0) return { ...fit, pools: [...pools] };
-  throw new BeltError("engine.unfit", `${context.machine.name}: no usual network is free for Docker's bridges`, {
-    hint: "set default-address-pools in engine.daemon to a network that the machines need not reach",
-  });
+  throw new BeltError(
+    "engine.unfit",
+    `${context.machine.name}: no subnet is free for Docker's bridge networks: every default range overlaps a network that the host must reach`,
+    {
+      hint: "set default-address-pools in engine.daemon to a range that your network does not use",
+    },
+  );
 }
 
 /** The keys of daemon.json for a fit, except those that the user has set. */

@@ -87,11 +87,11 @@ export async function requireSameStorage(
   const ssh = (...args: readonly string[]) => quoteCommand(["belt", "ssh", machine.name, "--", "sudo", ...args]);
   const way =
     changed.join() === "data-root"
-      ? `move its data, without the anonymous volumes of tasks, which end with them: ${ssh("systemctl", "stop", "docker.socket", "docker.service")}, then ${ssh("cp", "-aT", from, to)}, then belt bootstrap ${machine.name}`
-      : `let it start empty, with another manager if it is the only one: belt swarm leave ${machine.name}, then belt up`;
+      ? `move its data (the anonymous volumes of its tasks are lost): ${ssh("systemctl", "stop", "docker.socket", "docker.service")}, then ${ssh("cp", "-aT", from, to)}, then belt bootstrap ${machine.name}`
+      : `let it rejoin with empty storage (if it is the only manager, add another first): belt swarm leave ${machine.name}, then belt up`;
   throw new BeltError(
     "engine.unfit",
-    `${machine.name} is a swarm node, and would lose its state by changing ${changes}`,
+    `changing ${changes} would make the swarm node ${machine.name} lose its Docker state`,
     {
       hint: `Keep the setting as it was in engine.daemon. Or, one node at a time, ${way}`,
     },

@@ -114,9 +114,13 @@ export async function findKeptEngine(
   const canChange = differs || hasOtherSettings || isDown;
   const lost = fields.get("lost") ?? (canChange ? [] : staying);
   if (lost.length > 0)
-    throw new BeltError("engine.install", `${connection.name}: apt no longer has ${lost.join(" ")}`, {
-      hint: "Its engine cannot go back. Recreate the machine, or offer apt these packages.",
-    });
+    throw new BeltError(
+      "engine.install",
+      `${connection.name}: cannot roll the engine back: apt no longer has ${lost.join(" ")}`,
+      {
+        hint: "Recreate the machine, or add an apt source that has these packages.",
+      },
+    );
   if (!canChange) return undefined;
   const versionIn = ([first = ""]: readonly string[]): string => upstreamOf(first.replace(/^.*=/, ""));
   return {
@@ -166,7 +170,7 @@ export function restoreEngine(rollout: string): Step {
     phase: "configure",
     title: "Former engine configuration",
     look: async () => ({
-      ...changing("as before the rollout", ["bring back the engine's former settings"], (context, signal) =>
+      ...changing("as before the rollout", ["restore the engine's previous settings"], (context, signal) =>
         configureBy(context, script, signal),
       ),
       restarts: true,

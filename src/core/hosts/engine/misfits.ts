@@ -77,22 +77,30 @@ export function bridgeClashes(context: Fitted): readonly Finding[] {
     if (subnet) taken.push(subnet);
     const fix = subnet
       ? moveOf(context, bridge.name, subnet)
-      : "give the bridge a network that the host need not reach";
-    return [{ kind: "warning", name, what: `Docker's bridge ${bridge.name} on ${name} cuts it off: ${clash}`, fix }];
+      : "move the bridge to a subnet that your network does not use";
+    return [
+      {
+        kind: "warning",
+        name,
+        what: `Docker's bridge ${bridge.name} on ${name} hides addresses that the host must reach: ${clash}`,
+        fix,
+      },
+    ];
   });
 }
 
 /** An engine never moves a bridge by itself, except docker0. */
 function moveOf(context: Fitted, bridge: string, subnet: string): string {
   if (bridge === "docker0") return `set bip: ${subnet.replace(".0/", ".1/")} in engine.daemon, then run belt up`;
-  if (bridge !== gatewayName) return `create the network ${bridge.slice(3)} there anew, with --subnet ${subnet}`;
+  if (bridge !== gatewayName)
+    return `recreate the Docker network ${bridge.slice(3)} on that host, with --subnet ${subnet}`;
   const commands = [
     `docker network disconnect -f ${gatewayName} gateway_ingress-sbox`,
     `docker network rm ${gatewayName} && ${gatewayCommand({ mtu: mtusOf(context).bridgeMtu, subnet })}`,
     "systemctl reset-failed docker",
     "systemctl restart docker",
   ];
-  return `while it has no tasks and all other nodes are ready, run there as root: ${commands.join("; ")}`;
+  return `once the node has no tasks and all other nodes are ready, run on it as root: ${commands.join("; ")}`;
 }
 
 /** What is wrong with a cluster's engines, or at risk. Pure. */
@@ -100,7 +108,7 @@ export function misfitsOf(engines: readonly Fitness[]): readonly Finding[] {
   const namesOf = (isMeant: (engine: Fitness) => boolean | undefined): string =>
     compressNames(engines.filter(isMeant).map(({ name }) => name));
   const mtu = engines.reduce((least, { overlay }) => Math.min(least, overlay?.link ?? least), usualMtu);
-  const narrow = `the network of ${namesOf(({ overlay }) => overlay?.link === mtu)} carries packets of ${mtu} bytes`;
+  const narrow = `the network of ${namesOf(({ overlay }) => overlay?.link === mtu)} has an MTU of ${mtu}`;
   const tooWide = namesOf(({ overlay }) => mtu < usualMtu && (overlay?.assumed ?? 0) > mtu);
   const tooOld = namesOf(({ overlay }) => mtu < usualMtu && overlay && overlay.assumed === undefined);
   const endless = namesOf(({ hasEndlessLogs }) => hasEndlessLogs);
@@ -111,13 +119,13 @@ export function misfitsOf(engines: readonly Fitness[]): readonly Finding[] {
     tooWide && {
       kind: "warning",
       name: "mtu",
-      what: `${narrow}, but overlay networks on ${tooWide} send larger ones: transfers can hang`,
+      what: `${narrow}, but overlay networks on ${tooWide} use a larger MTU: transfers can hang`,
       fix: toSet({ mtu, "default-network-opts": { overlay: options, bridge: options } }),
     },
     tooOld && {
       kind: "warning",
       name: "mtu",
-      what: `${narrow}, and Docker Engine before ${firstWithNetworkDefaults}, as on ${tooOld}, has no default for the MTU of overlay networks: transfers can hang`,
+      what: `${narrow}, but ${tooOld} cannot set a default MTU for overlay networks (that needs Docker Engine ${firstWithNetworkDefaults}): transfers can hang`,
       fix: `create every overlay network, also ingress, with --opt ${mtuOption}=${mtu}`,
     },
     endless && {

@@ -39,7 +39,7 @@ export async function planEngineRelease(connection: Connection, signal: AbortSig
   const logins = `[ ! -e ${ownedLoginsFile} ] || {\n${loginsScript}\n}`;
   const ours = `for ours in ${folder} ${sysctlFile} ${earlyBindFile} ${mountDropInFile}; do [ ! -e "$ours" ] || say ours yes; done`;
   const text = `${configurationScript}\n${logins}\n${ours}`;
-  const fields = await mustRunScript(connection, { title: "read what of beltkit's the engine has", text }, signal);
+  const fields = await mustRunScript(connection, { title: "find beltkit's settings on the engine", text }, signal);
   const current = reportedKeys(connection.name, fields, "daemonJson");
   const owned = reportedKeys(connection.name, fields, "owned");
   // Where docker0's usual network was not free, it must not return there at the next boot: that could lock the host's owner out.
@@ -66,7 +66,11 @@ export async function releaseEngine(
 ): Promise<void> {
   if (!release.isNeeded) return;
   const text = releaseScript(release);
-  await mustRunScript(connection, { title: "give the engine back", text, deadlineMs: 180_000 }, signal);
+  await mustRunScript(
+    connection,
+    { title: "remove beltkit's settings from the engine", text, deadlineMs: 180_000 },
+    signal,
+  );
 }
 
 function releaseScript({ daemonJson, logins, restart }: EngineRelease & { readonly restart: boolean }): string {

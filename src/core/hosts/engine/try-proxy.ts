@@ -16,7 +16,8 @@ export async function tryProxy({ connection, engineSpec, note }: StepContext, si
       signal.throwIfAborted(),
     );
     if (!tried || field(tried.fields, "proxy") !== "silent") continue;
-    const where = host === "localhost" || isLoopback(host) ? `; ${host} is this machine, not your computer` : "";
-    note(`cannot connect to engine.proxy, so pulls through it will fail${where}`);
+    const where =
+      host === "localhost" || isLoopback(host) ? `; ${host} means the machine itself, not your computer` : "";
+    note(`cannot connect to the proxy set in engine.proxy, so image pulls through it will fail${where}`);
   }
 }

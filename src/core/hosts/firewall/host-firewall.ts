@@ -69,7 +69,7 @@ export async function keepFirewallsOf(
   signal.throwIfAborted();
   results.forEach((result, index) => {
     if (result.status === "fulfilled") return;
-    const message = `its firewall was not updated; the next belt up does it: ${messageOf(result.reason)}`;
+    const message = `could not update its firewall; the next belt up tries again: ${messageOf(result.reason)}`;
     emit(context, { event: "note", machine: hosts[index]?.name ?? "", message });
   });
   return results.some((result) => result.status === "fulfilled" && result.value.effect === "changed");

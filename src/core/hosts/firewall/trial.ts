@@ -49,7 +49,10 @@ async function load(connection: Connection, rules: RuleTexts, signal: AbortSigna
     throw new BeltError("host.unfit", `${connection.name}: nft rejects the firewall rules: ${said}`, {
       hint: "The host's kernel needs nf_tables with the modules nft_ct, nft_fib_inet and nft_fib_netdev; nothing was changed.",
     });
-  const what = result.code === trialFailures.noWayBack ? "cannot set the rollback timer" : "cannot load the firewall";
+  const what =
+    result.code === trialFailures.noWayBack
+      ? "cannot start the timer that rolls back unconfirmed firewall rules"
+      : "cannot load the firewall";
   throw new BeltError("host.unfit", `${connection.name}: ${what}: ${said}`, {
     hint: `No rule was loaded. Check the host: belt ssh ${connection.name}`,
   });
@@ -60,7 +63,7 @@ async function confirm(fresh: Connection, signal: AbortSignal): Promise<void> {
   if (field(fields, "late") !== "yes") return;
   throw new BeltError(
     "timeout",
-    `${fresh.name}: the firewall was not confirmed within ${trialSeconds} s and was rolled back`,
+    `${fresh.name}: the new firewall rules were rolled back, because belt could not confirm them over a new connection within ${trialSeconds} s`,
     {
       hint: "Run the same command again.",
       retryable: true,
@@ -97,6 +100,6 @@ function lockedOut({ connection: { name }, arrival, operators }: Trial, cause: u
 
 function wayOut(from: string, isOperator: boolean): string {
   if (isOperator)
-    return "firewall.operators already has that address. Try again, and check whether other connections leave from a different address.";
+    return "firewall.operators already has that address. Try again, and check whether new connections from this computer come from a different address.";
   return `Add ${from}/${from.includes(":") ? 128 : 32} to firewall.operators in the cluster file, then run the same command again.`;
 }

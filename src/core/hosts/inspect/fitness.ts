@@ -37,7 +37,7 @@ export function remarks(facts: HostFacts): readonly string[] {
 
 const consequences: Readonly<Record<string, string>> = {
   ip_vs:
-    "the kernel has no ip_vs: on this machine, services will answer neither on published ports of the routing mesh nor at their virtual IPs",
+    "the kernel has no ip_vs: on this machine, the routing mesh's published ports and the virtual IPs of services will not work",
   vxlan: "the kernel has no vxlan: overlay networks will not reach this machine",
   br_netfilter: "the kernel has no br_netfilter: containers on one bridge are not firewalled from each other",
   esp4: "the kernel has no esp4: encrypted overlay networks will not reach this machine",
@@ -46,7 +46,7 @@ const consequences: Readonly<Record<string, string>> = {
 
 /** The certificates of `engine.api` are for all addresses that the engine listens on. */
 function openEndpoint(address: string, place: string): string {
-  return `the engine also listens on ${address} (${place}): only for clients with the cluster's certificates, or with engine.api: off for anyone, who is root on this machine then`;
+  return `the engine also listens on ${address} (${place}): clients need the cluster's certificates, but with "engine.api: off" anyone who connects there has root on this machine`;
 }
 
 function requireUnmasked(name: string, { maskedUnits }: HostFacts): void {
@@ -56,7 +56,7 @@ function requireUnmasked(name: string, { maskedUnits }: HostFacts): void {
     "engine.unfit",
     `${name}: ${maskedUnits.join(" and ")} ${are} masked: systemd cannot start the engine`,
     {
-      hint: `unmask there: sudo systemctl unmask ${maskedUnits.join(" ")}`,
+      hint: `unmask on that host: sudo systemctl unmask ${maskedUnits.join(" ")}`,
     },
   );
 }
@@ -68,7 +68,7 @@ function requireFlags(name: string, { engineFlags, engineVersion = "" }: HostFac
     "engine.unfit",
     `${name}: docker.service starts the engine with ${conflicts.join("; and with ")}`,
     {
-      hint: "remove it there, then: sudo systemctl daemon-reload && sudo systemctl restart docker",
+      hint: "remove each such option on that host, then run: sudo systemctl daemon-reload && sudo systemctl restart docker",
     },
   );
 }
@@ -76,12 +76,12 @@ function requireFlags(name: string, { engineFlags, engineVersion = "" }: HostFac
 /** What cannot stay beside an engine, and how to remove it. */
 const replacements: Readonly<Record<string, { readonly what: string; readonly hint: string }>> = {
   "podman-docker": {
-    what: "podman-docker, which the engine's packages cannot be installed beside",
-    hint: "remove it there: sudo apt-get remove podman-docker (podman itself can stay)",
+    what: "podman-docker, which conflicts with the Docker Engine packages",
+    hint: "remove it on that host: sudo apt-get remove podman-docker (podman itself can stay)",
   },
   snap: {
     what: "Docker as a snap, whose engine beltkit cannot configure",
-    hint: "save its volumes, then remove it there: sudo snap remove docker",
+    hint: "save its volumes, then remove it on that host: sudo snap remove docker",
   },
 };
 
@@ -106,7 +106,7 @@ function requireInstallable(name: string, facts: HostFacts, spec: EngineSpec): v
   if (facts.freeDiskMiB < leastDiskMiB) {
     throw new BeltError(
       "host.unfit",
-      `${name} has ${facts.freeDiskMiB} MiB of disk left; the engine needs ${leastDiskMiB}`,
+      `${name} has ${facts.freeDiskMiB} MiB of disk left; Docker Engine needs ${leastDiskMiB} MiB`,
       {
         hint: "free space under /var/lib, or choose a larger size",
       },

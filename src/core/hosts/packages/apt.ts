@@ -202,8 +202,8 @@ function refusedRemoval({ fields }: ScriptResult): { readonly message: string; r
     ...(wanted.size > 0 ? [`apt-mark auto ${[...wanted].join(" ")}`] : []),
   ];
   return {
-    message: `apt would have to remove ${all}, and belt removes nothing that others installed`,
-    hint: `If ${all} may go, run there as root: ${ways.join(" && ")}. Then run the same command again.`,
+    message: `apt would have to remove ${all}, and belt never removes packages that it did not install`,
+    hint: `If you do not need ${all}, run on the host as root: ${ways.join(" && ")}. Then run the same command again.`,
   };
 }
 

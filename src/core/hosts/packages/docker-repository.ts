@@ -82,7 +82,7 @@ const unreached = /^curl: |^[WE]: Failed to fetch \S*download\.docker\.com.*(con
 
 function hintFor({ output, fields }: ScriptResult): string | undefined {
   if (unreached.test(output))
-    return `Let it reach the repository, and run the same command again. "engine.install: distro" does without it, whatever faults the distribution's engine has.`;
+    return `Give the host access to download.docker.com, then run the same command again. Or set "engine.install: distro" to use the distribution's package, even if that version has known bugs.`;
   const files = fields.get("source");
   return (
     files &&
@@ -135,7 +135,9 @@ function wrongKey(name: string, result: ScriptResult): BeltError {
   return new BeltError(
     "engine.install",
     `${name}: Docker's repository has the wrong signing key: ${found}, expected ${dockerKeyFingerprint}`,
-    { hint: "nothing was installed; something between that machine and download.docker.com intercepts the connection" },
+    {
+      hint: "nothing was installed; check whether a proxy or firewall intercepts that machine's connections to download.docker.com",
+    },
   );
 }
 

@@ -97,7 +97,7 @@ async function chooseEngine(context: StepContext, signal: AbortSignal): Promise<
   const offer = isOther ? await findEngine(context, cluster, signal) : own;
   const { upstream } = offer.engine;
   if (cluster && cluster.version !== upstream)
-    note(`the archive does not have the cluster's Docker Engine ${cluster.version}: installing ${upstream} instead`);
+    note(`apt does not offer Docker Engine ${cluster.version}, the cluster's version: installing ${upstream} instead`);
   const [fault] = faultsOf(upstream);
   if (fault && !known && !isSound(upstream)) note(`Docker Engine ${upstream} has a known fault: ${fault.what}`);
   return offer;

@@ -58,7 +58,7 @@ export function systemOf(name: string, facts: HostFacts): SupportedSystem {
   if (!architectures.includes(facts.architecture)) {
     throw new BeltError(
       "host.unsupported",
-      `${name} is ${facts.architecture}: beltkit cannot install an engine there`,
+      `${name} has the architecture ${facts.architecture}: beltkit cannot install an engine there`,
       {
         hint,
       },

@@ -28,9 +28,13 @@ export async function findUpgrade(
   if (result.code !== 0) throw installFailed(connection.name, `cannot ${script.title}`, result);
   const [engine, installed] = [field(result.fields, "engine"), field(result.fields, "installed")];
   if (engine === "")
-    throw new BeltError("engine.unfit", `${connection.name} has no Docker Engine that apt installed`, {
-      hint: "Upgrade it the way it was installed, or recreate the machine.",
-    });
+    throw new BeltError(
+      "engine.unfit",
+      `${connection.name}: belt cannot upgrade Docker Engine, because it was not installed with apt`,
+      {
+        hint: "Upgrade it the way it was installed, or recreate the machine.",
+      },
+    );
   const client = field(result.fields, "client") || undefined;
   const candidate = field(result.fields, "candidate");
   const isFormer = field(result.fields, "former") === "yes";

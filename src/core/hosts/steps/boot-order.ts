@@ -20,7 +20,7 @@ export const bootOrder: Step = inspectingFirst({
   look: async (context) => {
     const changes = bootChanges(context);
     const phrases = changes.map(({ phrase }) => phrase);
-    return changing("comes back after a reboot", phrases, async (acting, signal) => {
+    return changing("starts correctly after a reboot", phrases, async (acting, signal) => {
       const text = [stageFunctions, ...changes.flatMap(({ lines }) => lines)].join("\n");
       await mustRunScript(acting.connection, { title: "prepare the engine for a reboot", text }, signal);
       const bindsEarly = acting.facts.bindsEarly || needsEarlyBind(acting);
@@ -68,7 +68,7 @@ ${bindKeys.map((key) => `-${key} = 1`).join("\n")}
 
 /** The file notes which settings were off before, for the release. */
 const earlyBind: BootChange = {
-  phrase: `write ${earlyBindFile}: the node comes back after a reboot even if its address comes late (ip_nonlocal_bind)`,
+  phrase: `write ${earlyBindFile}: the node rejoins after a reboot even if its IP address is assigned after Docker starts (ip_nonlocal_bind)`,
   lines: [
     ...writeLines(earlyBindFile, bindText, "644"),
     `${eachSetting}

@@ -79,7 +79,7 @@ function withoutFirewall(fields: Fields): Inspection {
 
 function detailOf({ operators, publish }: NonNullable<HostFirewallSpec["spec"]>, members: readonly string[]): string {
   const open = publish.length === 0 ? "nothing published" : `${publish.length} published`;
-  return `${members.length} members, ${operators.length} operator networks, ${open}`;
+  return `${members.length} member addresses, ${operators.length} operator networks, ${open}`;
 }
 
 /**

@@ -71,9 +71,9 @@ export async function runHook(
   if (code === 0) return;
   const hide = hidingCredentials(engine.registries?.map(({ password }) => password.reveal()) ?? []);
   const said = hide(output).split("\n").at(-1) || "no output";
-  const how = code === 124 ? `did not end within ${seconds} s` : `ended with code ${code}`;
+  const how = code === 124 ? `timed out after ${seconds} s` : `exited with code ${code}`;
   throw new BeltError("host.unfit", `${connection.name}: the hook ${name} ${how}: ${said}`, {
-    hint: `Correct what it complains about, or host.hooks.${name} of the cluster or of this machine's group.`,
+    hint: `Fix the reported problem on the host, or correct the script host.hooks.${name} in the cluster file (at the top level or in this machine's group).`,
     retryable: true,
   });
 }

@@ -45,7 +45,7 @@ function changesFor({ sysctl, packages }: Tuning = untuned): readonly string[] {
   const keys = Object.keys(sysctl);
   return [
     ...(packages.length > 0 ? [`install ${packages.join(", ")}`] : []),
-    keys.length > 0 ? `set ${keys.join(", ")}` : "give the kernel's settings their former values",
+    keys.length > 0 ? `set ${keys.join(", ")}` : "restore the kernel's previous sysctl values",
   ];
 }
 
@@ -100,10 +100,17 @@ async function setKernel(context: StepContext, digest: string, signal: AbortSign
   const missing = fields.get("unknown") ?? [];
   const unknown = missing.filter((key) => !isOfLargeSwarm(key));
   const skipped = [...(fields.get("skipped") ?? []), ...missing.filter(isOfLargeSwarm)];
-  if (skipped.length > 0) context.note(`is a container, so its host's kernel decides on ${skipped.join(", ")}`, "host");
+  if (skipped.length > 0)
+    context.note(
+      `is a container and cannot set ${skipped.join(", ")}: the values of the container's host apply`,
+      "host",
+    );
   // Some settings exist only outside of containers, so this is no error.
   if (unknown.length > 0)
-    context.note(`has no setting ${unknown.join(", ")}: check the name in host.sysctl of the cluster file`, "host");
+    context.note(
+      `has no kernel setting ${unknown.join(", ")}: check the name in host.sysctl of the cluster file`,
+      "host",
+    );
 }
 
 /** The files of the cluster file that a host lacks, or that differ there in their content, mode or owner. */

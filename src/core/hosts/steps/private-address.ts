@@ -13,7 +13,7 @@ export const privateAddress: Step = {
   phase: "inspect",
   title: "Private address",
   isDue: isAwaited,
-  look: async () => ({ detail: "not there yet", changes: [] }),
+  look: async () => ({ detail: "not assigned yet", changes: [] }),
   run: async (context, signal) => {
     const { machine, connection, clock, note } = context;
     note(`waiting for its private address ${machine.privateAddress}`);
@@ -22,7 +22,10 @@ export const privateAddress: Step = {
       context.facts = await readHostFacts(connection, clock, signal);
       return !isAwaited(context);
     });
-    return { effect: "unchanged", detail: `${machine.privateAddress} ${came ? "is there" : "did not come"}` };
+    return {
+      effect: "unchanged",
+      detail: `${machine.privateAddress} ${came ? "is assigned" : "was not assigned in time"}`,
+    };
   },
 };
 

@@ -26,7 +26,7 @@ export const registryLogins: Step = {
       if (lines.length === 0) return { detail, changes: [] };
       return changing(
         detail,
-        [`set the logins of engine.registries in ${loginsFile}; yours stay`],
+        [`write the logins of engine.registries to ${loginsFile} (your own logins are kept)`],
         async (context, inner) => {
           const text = [stageFunctions, ...lines].join("\n");
           await mustRunScript(context.connection, { title: "set the registry logins", text }, inner);
@@ -99,7 +99,7 @@ function requireOwnStore(name: string, config: DaemonKeys, logins: DaemonKeys): 
     : Object.keys(logins).some((key) => key in helpers) && "credHelpers";
   if (!store) return;
   throw new BeltError("engine.unfit", `${name}: ${store} in ${loginsFile} overrides the logins of engine.registries`, {
-    hint: `remove ${store} there, or the registry from engine.registries`,
+    hint: `remove ${store} from that file, or remove the registry from engine.registries`,
   });
 }
 
@@ -107,7 +107,7 @@ function keysIn(name: string, file: string, text: string | undefined): DaemonKey
   try {
     return parseKeys(text);
   } catch (cause) {
-    throw new BeltError("engine.unfit", `${name}: ${file} is not what docker's client writes`, {
+    throw new BeltError("engine.unfit", `${name}: ${file} is not valid Docker client configuration (JSON)`, {
       hint: "correct the file, or remove it",
       cause,
     });

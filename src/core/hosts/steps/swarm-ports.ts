@@ -35,10 +35,10 @@ export const swarmPorts: Step = {
       if (machine.given || network === undefined)
         throw new BeltError(
           "host.unfit",
-          `${machine.name}: ${program} closes ${closed.join(", ")} to the other machines of the swarm`,
-          { hint: `open them there: ${commands.map((command) => `sudo ${command}`).join(" && ")}` },
+          `${machine.name}: ${program} blocks ${closed.join(", ")}, which the other machines of the swarm must reach`,
+          { hint: `open the ports on that host: ${commands.map((command) => `sudo ${command}`).join(" && ")}` },
         );
-      const detail = `${program} lets the swarm in on ${network}`;
+      const detail = `${program} allows swarm traffic on ${network}`;
       return changing(
         detail,
         [`open the swarm's ports in ${program}, on ${network}`],
@@ -83,8 +83,8 @@ export function closedInput(context: InspectContext): readonly Finding[] {
     {
       kind: "warning",
       name: machine.name,
-      what: `${by} what they do not name, and name no port of the swarm (${neededPorts(dataPathPort).join(", ")})`,
-      fix: `unless they let the other machines in, type there: ${commands.join(" && ")}; and add that to the rules that it loads at boot`,
+      what: `${by} incoming traffic by default, and no rule mentions the swarm's ports (${neededPorts(dataPathPort).join(", ")})`,
+      fix: `unless the other machines are already allowed in, run on the host: ${commands.join(" && ")}; then add the same rules to those loaded at boot`,
     },
   ];
 }

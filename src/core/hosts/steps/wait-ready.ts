@@ -47,7 +47,7 @@ function obstacleIn(found: Obstacles): string | undefined {
 }
 
 function stillBusy(name: string, obstacle: string): BeltError {
-  return new BeltError("host.busy", `${name}: waited ${deadlineMs / 60_000} min for ${obstacle}`, {
+  return new BeltError("host.busy", `${name}: timed out after ${deadlineMs / 60_000} min waiting for ${obstacle}`, {
     hint: `check what the host is doing (belt ssh ${name} -- ps aux), then run the same command again`,
     retryable: true,
   });

@@ -52,8 +52,8 @@ export function readInventory(documents: readonly object[], account: Account): F
   const add = (name: string, value: unknown): void => {
     setVariables(groupOf(inventory, name).vars, membersOf(value, "vars"), account);
     for (const key of Object.keys(mapOf(value)))
-      if (!parts.has(key)) account.refuse(`${name}.${key}`, "a group has only hosts, children and vars");
-    if (typeof mapOf(value)["vars"] === "string") account.refuse(`${name}.vars`, "it is not a map of key: value");
+      if (!parts.has(key)) account.refuse(`${name}.${key}`, "a group may only contain hosts, children and vars");
+    if (typeof mapOf(value)["vars"] === "string") account.refuse(`${name}.vars`, "expected a map of key: value");
     for (const [pattern, vars] of membersOf(value, "hosts")) {
       if (typeof vars === "string") account.refuse(`${name}.${pattern}`, "its variables are not a map");
       addHosts(inventory, { group: name, pattern, place: `group ${name}` }, Object.entries(mapOf(vars)));
@@ -97,14 +97,14 @@ export function readIniInventory(lines: readonly string[], account: Account): Fo
       [group, part] = [title[1] ?? group, title[2] ?? "hosts"];
       groupOf(inventory, group);
     } else if (/^\[(?:[^\]]*|.*\])$/.test(pattern))
-      throw broken("a section is [group], [group:vars] or [group:children]");
+      throw broken("expected a section such as [group], [group:vars] or [group:children]");
     else if (part === "children") groupOf(inventory, pattern).parents.add(group);
     else if (part === "vars") {
-      if (!line.includes("=")) throw broken("a variable is written as key=value");
+      if (!line.includes("=")) throw broken("expected a variable as key=value");
       setVariables(groupOf(inventory, group).vars, [assignment(words.join(" "))], account);
     } else {
       if (pattern.includes("=") || !pairs.every((pair) => /^[^=]+=/.test(pair)))
-        throw broken("a host is a name, followed by variables as key=value");
+        throw broken("expected a host name, followed by variables as key=value");
       addHosts(inventory, { group, pattern, place: `line ${index + 1}` }, pairs.map(assignment));
     }
   }
