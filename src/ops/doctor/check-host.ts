@@ -10,22 +10,22 @@ import { ownDockerCheck } from "./own-docker.ts";
 /** All checks of this host, in the order of their findings. */
 const checks: readonly Check[] = [nodeCheck, stateCheck, clientCheck, ownDockerCheck, localMachinesCheck, kernelCheck];
 
-/** What this host supports, what it lacks, and what is unknown. A check that fails is a finding too. Changes nothing. */
+/** What this host supports, what it lacks, and what is unknown. A check that throws becomes an `unknown` finding. Changes nothing. */
 export async function checkHost(context: CheckContext): Promise<readonly Finding[]> {
   const providers = await context.providers().catch(() => new Set<string>());
-  const hasOnlyOthers = providers.size > 0 && !providers.has("local");
+  const usesNoLocalMachines = providers.size > 0 && !providers.has("local");
   const results = await mapBounded(checks, checks.length, (check) => check.look(context));
   return results.flatMap((result, index): readonly Finding[] => {
     const check = checks[index];
-    if (check?.isLocal && hasOnlyOthers && providers.has("docker")) return [];
+    if (check?.isLocal && usesNoLocalMachines && providers.has("docker")) return [];
     if (result.status === "rejected")
       return [{ kind: "unknown", name: check?.title ?? "", what: messageOf(result.reason) }];
-    return check?.isLocal && hasOnlyOthers ? result.value.map(asNote) : result.value;
+    return check?.isLocal && usesNoLocalMachines ? result.value.map(asAdvice) : result.value;
   });
 }
 
-/** What is missing for machines that nobody has: there is nothing to do. */
-function asNote(finding: Finding): Finding {
+/** Downgrades a finding about local machines to advice, for a host whose clusters all use other providers. */
+function asAdvice(finding: Finding): Finding {
   const { kind, name, what } = finding;
   if (kind === "ok") return finding;
   return { kind: "advice", name, what: `${what} (matters only for local machines; no cluster here has any)` };

@@ -3,23 +3,23 @@ import type { Problem } from "../../providers/provider.ts";
 import type { Home } from "../../state/home/home.ts";
 import type { HostView } from "../../util/process/this-host.ts";
 
-/** What the checks of this host work with. */
+/** The inputs of the checks that `belt doctor` makes on the host where belt runs. */
 export interface CheckContext {
   readonly host: HostView;
   readonly env: Readonly<Record<string, string | undefined>>;
   /** Finds the folder with the state of all clusters. */
   readonly home: () => Promise<Home>;
-  /** The providers of the clusters that are known here; without any, `docker` if a first one would get that. */
+  /** The providers of this host's clusters. With no cluster yet, `docker` if a new cluster would default to it. */
   readonly providers: () => Promise<ReadonlySet<string>>;
-  /** What a provider of machines on this host lacks here. */
+  /** The requirements that this host does not meet for a provider that runs machines on it. */
   readonly problemsOf?: (provider: string) => Promise<readonly Problem[]>;
 }
 
-/** One check. It only reads. */
+/** A read-only check of this host. */
 export interface Check {
-  /** Names it if it fails. */
+  /** The name of the finding that is reported if `look` throws. */
   readonly title: string;
-  /** Whether it is only about machines on this host. */
+  /** Set if the check matters only for the `local` provider. */
   readonly isLocal?: true;
   look(context: CheckContext): Promise<readonly Finding[]>;
 }

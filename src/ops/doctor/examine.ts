@@ -20,7 +20,7 @@ import { outdatedRuntimes } from "./runtimes.ts";
 
 type Context = Diagnosing & Pick<ClusterContext, "folder">;
 
-/** The checks in the order of their findings, each with what it says if it has none. */
+/** The checks in the order of the report, each with the text that it shows when it passes. */
 const checks = {
   nodes: "all are reachable and ready",
   engines: "all are running",
@@ -34,12 +34,12 @@ const checks = {
   outside: "containers reach the ports of other nodes; the internet was not tried",
 };
 
-/** The check under which a rung's faults are listed, unless that is `nodes`. */
+/** The check under which the faults of a rung are listed; `nodes` for all other rungs. */
 const checkOf: Partial<Record<Rung, keyof typeof checks>> = { engine: "engines", paths: "ports" };
 
-/** Examines a swarm from its machines: the whole ladder, and what will fail later. Takes no lock, and leaves nothing behind. */
+/** Runs every check on a swarm's machines: the diagnosis in `ladder/`, and early warnings such as expiring certificates. Takes no lock, and leaves nothing behind. */
 export async function examine(context: Context, observed: Observed, signal: AbortSignal): Promise<readonly Finding[]> {
-  // Without a manager's answer, the file says who the nodes are: closed ports may be the very reason.
+  // If no manager answers, take the nodes from the cluster file: closed ports between them may be the cause.
   const isNode = ({ node, role }: MachineView) => node || (observed.swarmKnown && role);
   const all = observed.machines.filter((view) => view.machine && isNode(view));
   const inFolder = await expiriesInFolder(context.folder);
@@ -55,8 +55,8 @@ export async function examine(context: Context, observed: Observed, signal: Abor
   const isAllOff = all.every(({ machine }) => machine?.state.kind === "stopped");
   const findings = [
     ...climbed.faults.map((one): Finding => {
-      const isMeant = one.cause === byOperator || (one.rung === "provider" && isAllOff);
-      return { ...one, name: checkOf[one.rung] ?? "nodes", ...(isMeant && { kind: "warning" }) };
+      const isIntended = one.cause === byOperator || (one.rung === "provider" && isAllOff);
+      return { ...one, name: checkOf[one.rung] ?? "nodes", ...(isIntended && { kind: "warning" }) };
     }),
     ...judgeSwarm(context, observed),
     ...nodes.flatMap((node) => judgeDisks(node.name, node.disks)),
@@ -89,7 +89,7 @@ export async function examine(context: Context, observed: Observed, signal: Abor
   });
 }
 
-/** What the managers know. Pure. */
+/** The findings that follow from the managers' node list alone. Pure. */
 function judgeSwarm({ spec }: Context, observed: Observed): readonly Finding[] {
   const fix = "belt status";
   if (!observed.nodes) {
@@ -111,7 +111,10 @@ function judgeSwarm({ spec }: Context, observed: Observed): readonly Finding[] {
   ];
 }
 
-/** The top of the ladder. What closed ports explain is not blamed on the overlay, and a node that reaches no manager is not made to wait for one. */
+/**
+ * Tests containers, name resolution and overlay traffic. Failures that closed ports explain are not blamed on the overlay, and a node
+ * that reaches no manager stays off the test network, where it would only wait.
+ */
 async function examineTraffic(
   context: Context,
   observed: Observed,
@@ -126,65 +129,71 @@ async function examineTraffic(
   const failedAt = (...rungs: readonly Rung[]) =>
     new Set(faults.flatMap(({ rung, machines }) => (rungs.includes(rung) ? machines : [])));
   const [engineless, outsiders] = [failedAt("engine"), failedAt("membership")];
-  const noEngine = ({ name }: Node) => (engineless.has(name) ? "the Docker engine is not working" : undefined);
-  const noClient = (node: Node) =>
-    noEngine(node) ?? (node.engine === "no-client" ? "the docker client is not installed there" : undefined);
+  const whyNoEngine = ({ name }: Node) => (engineless.has(name) ? "the Docker engine is not working" : undefined);
+  const whyNoClient = (node: Node) =>
+    whyNoEngine(node) ?? (node.engine === "no-client" ? "the docker client is not installed there" : undefined);
   const onPaths = new Set(paths.flatMap(({ from, to }) => [from, to]));
-  const noPath = (node: Node): string | undefined => {
+  const whyNoPath = (node: Node): string | undefined => {
     if (onPaths.has(node.name) || untried.has(node.name)) return untried.get(node.name);
     if (outsiders.has(node.name)) return "not an active member of the swarm";
-    return noEngine(node) ?? (isIPv4(node.address) ? undefined : "no IPv4 swarm address is known");
+    return whyNoEngine(node) ?? (isIPv4(node.address) ? undefined : "no IPv4 swarm address is known");
   };
 
   emit(context, { event: "note", message: "Testing containers on an overlay network" });
-  const manager = all.find((node) => node.name === observed.by && !noClient(node))?.connection;
+  const manager = all.find((node) => node.name === observed.by && !whyNoClient(node))?.connection;
   const toManagers = Map.groupBy(
     paths.filter(({ use }) => use === "management"),
     ({ from }) => from,
   );
-  // An engine that joins a network waits for the others in it, over TCP.
+  // Joining a network syncs with its other members over TCP gossip, and stalls if that port is closed.
   const stalling = paths.filter(({ use, protocol, isOpen }) => use === "gossip" && protocol === "tcp" && !isOpen);
   const stalled = new Set(stalling.flatMap(({ from, to }) => [from, to]));
-  const noNetwork = (node: Node): string | undefined => {
+  const whyNoNetwork = (node: Node): string | undefined => {
     const isCutOff = node.managerPort === undefined && toManagers.get(node.name)?.every(({ isOpen }) => !isOpen);
     if (!manager) return "no manager is available to create a test network";
     if (stalled.has(node.name)) return "swarm ports between the nodes are closed";
     return (
-      noClient(node) ??
+      whyNoClient(node) ??
       (node.node?.status !== "ready" || isCutOff || outsiders.has(node.name) ? "not connected to a manager" : undefined)
     );
   };
-  const attached = new Set(all.filter((node) => !noNetwork(node)).map(({ name }) => name));
+  const attached = new Set(all.filter((node) => !whyNoNetwork(node)).map(({ name }) => name));
   const exits = new Map(paths.flatMap((path) => (path.isOpen && path.protocol === "tcp" ? [[path.from, path]] : [])));
   const trials = await eachGroup(
-    all.filter((node) => !noClient(node)).map((node) => ({ ...node, outside: portOf(exits.get(node.name)) })),
+    all.filter((node) => !whyNoClient(node)).map((node) => ({ ...node, outside: portOf(exits.get(node.name)) })),
     (group) => tryContainers(context, group, { manager, attached }, signal),
   );
   const tried = trials.flatMap((one) => one.links);
   const isBlocked = blockedBy(paths);
-  // Gossip reaches an engine only some time after its start.
-  const young = new Set(all.filter(({ hasJustStarted }) => hasJustStarted).map(({ name }) => name));
-  const early = new Set(tried.filter(({ from, to, resolves }) => !resolves && (young.has(from) || young.has(to))));
+  // An engine that has just started has not learned the other containers' names yet.
+  const justStarted = new Set(all.filter(({ hasJustStarted }) => hasJustStarted).map(({ name }) => name));
+  const early = new Set(
+    tried.filter(({ from, to, resolves }) => !resolves && (justStarted.has(from) || justStarted.has(to))),
+  );
   const waiting = new Set([...early].map(({ from }) => from));
   const links = tried.filter((link) => !isBlocked(link.from, link.to) && !early.has(link));
   const linked = new Set(links.flatMap(({ from, to }) => [from, to]));
   const unable = new Map(trials.flatMap((one) => [...one.unable]));
   const blocked = new Set(tried.filter(({ from, to }) => isBlocked(from, to)).map(({ from }) => from));
-  const noLink = (node: Node): string | undefined => {
+  const whyNoLink = (node: Node): string | undefined => {
     if (blocked.has(node.name)) return "swarm ports between the nodes are closed";
     if (waiting.has(node.name)) return "an engine has just started; try again in a minute";
     return linked.has(node.name)
       ? undefined
-      : (noNetwork(node) ?? unable.get(node.name) ?? "no second node was available for the test");
+      : (whyNoNetwork(node) ?? unable.get(node.name) ?? "no second node was available for the test");
   };
-  const unnamed = new Set(links.filter(({ resolves, largest }) => !resolves && largest === 0).map(({ from }) => from));
+  const unresolved = new Set(
+    links.filter(({ resolves, largest }) => !resolves && largest === 0).map(({ from }) => from),
+  );
   const setsMtu = all.every(({ node }) => isAtLeast(node?.engineVersion ?? "0", "24"));
   const isAlone = observed.nodes?.length === 1;
   const starts = new Map(trials.flatMap((one) => one.starts).map((start) => [start.name, start]));
   const reached = new Map(trials.flatMap((one) => [...one.reachedOutside]));
-  const shutIn = all.filter((node) => !noEngine(node) && (reached.get(node.name) === false || (isAlone && node.node)));
+  const isolated = all.filter(
+    (node) => !whyNoEngine(node) && (reached.get(node.name) === false || (isAlone && node.node)),
+  );
   const outside = await Promise.all(
-    shutIn.map(({ name, connection }) => {
+    isolated.map(({ name, connection }) => {
       const { to, port } = (reached.get(name) === false && exits.get(name)) || {};
       const failure = to && `a container on ${name} does not reach port ${port} of ${to}, although ${name} itself does`;
       return outsideFault(connection, failure, signal);
@@ -192,24 +201,24 @@ async function examineTraffic(
   );
   const under = (name: string, some: readonly (Finding | undefined)[]) =>
     some.flatMap((one) => (one ? [{ ...one, name }] : []));
-  const ofStart = (node: Node) => {
+  const startFaultOf = (node: Node) => {
     const start = starts.get(node.name);
     return start && startFault(start, node);
   };
   return [
-    ...reasons("ports", noPath),
-    ...under("containers", all.map(ofStart)),
-    ...reasons("containers", noClient),
+    ...reasons("ports", whyNoPath),
+    ...under("containers", all.map(startFaultOf)),
+    ...reasons("containers", whyNoClient),
     ...under("names", nameFaults(links)),
     ...under("overlay", linkFaults(links, setsMtu, await wrongSource(links.filter(isDead), all, signal))),
     ...under("outside", outside),
-    ...(isAlone ? [] : reasons("outside", (node) => (reached.has(node.name) ? undefined : noLink(node)))),
-    ...(isAlone ? [] : reasons("names", noLink)),
+    ...(isAlone ? [] : reasons("outside", (node) => (reached.has(node.name) ? undefined : whyNoLink(node)))),
+    ...(isAlone ? [] : reasons("names", whyNoLink)),
     ...(isAlone
       ? []
       : reasons(
           "overlay",
-          (node) => noLink(node) ?? (unnamed.has(node.name) ? "containers do not find each other" : undefined),
+          (node) => whyNoLink(node) ?? (unresolved.has(node.name) ? "containers do not find each other" : undefined),
         )),
   ];
 }

@@ -14,7 +14,7 @@ import { serviceHealth } from "./services.ts";
 
 type Context = Diagnosing & Pick<ClusterContext, "folder">;
 
-/** How much is asked for a cluster's health. */
+/** How thoroughly a cluster's health is read. */
 export interface HealthOptions {
   /** Whether to read the disks of all nodes, with a connection to each. By default, only where tasks failed for lack of space. */
   readonly allDisks?: boolean;
@@ -34,23 +34,23 @@ export async function healthOf(
     diagnose(context, observed, [], signal),
     serviceHealth(context, observed, signal),
   ]);
-  const disks = await ofDisks(context, observed, allDisks ? undefined : history, signal);
+  const disks = await diskFindingsOf(context, observed, allDisks ? undefined : history, signal);
   // A node whose disks cannot be read has a fault that the swarm does not see.
   const told = new Set(faults.flatMap(({ machines }) => machines));
   const unread = disks.flatMap(({ kind, machines = [] }) => (kind === "unknown" ? machines : []));
-  const isUntold = unread.some((name) => !told.has(name));
-  const found = isUntold ? await diagnose(context, observed, unread, signal) : faults;
+  const hasUndiagnosed = unread.some((name) => !told.has(name));
+  const found = hasUndiagnosed ? await diagnose(context, observed, unread, signal) : faults;
   const closed = new Set(found.flatMap(({ machines }) => machines));
-  const ofOpen = disks.filter(
+  const diskFindings = disks.filter(
     ({ kind, machines = [] }) => kind !== "unknown" || !machines.some((name) => closed.has(name)),
   );
   const expiries = [...(await expiriesInFolder(context.folder)), ...expiriesInLabels(observed)];
   return [
-    ...ofManagers(observed),
+    ...managerConditions(observed),
     ...named("nodes", unfinished(observed, context.journal.state)),
     ...named("nodes", found),
     ...conditions,
-    ...named("disks", ofOpen),
+    ...named("disks", diskFindings),
     ...named("certificates", judgeExpiries(expiries, context.folder, context.deps.clock.now())),
   ];
 }
@@ -63,7 +63,7 @@ function named(name: Condition["name"], findings: readonly Finding[]): readonly 
   }));
 }
 
-function ofManagers(observed: Observed): readonly Condition[] {
+function managerConditions(observed: Observed): readonly Condition[] {
   const health = swarmHealth(observed);
   if (health.kind === "none" || health.kind === "healthy") return [];
   if (health.kind === "degraded" && !health.isShort && health.managers.silent.length === 0) return [];
@@ -71,7 +71,7 @@ function ofManagers(observed: Observed): readonly Condition[] {
 }
 
 /** The swarm remembers failed tasks long after their cause is gone, so `history` only tells which nodes to ask. */
-async function ofDisks(
+async function diskFindingsOf(
   { sessions }: Context,
   { machines, timeoutMs = readingDeadlineMs }: Observed,
   history: readonly TaskRecord[] | undefined,

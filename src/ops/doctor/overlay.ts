@@ -76,7 +76,7 @@ export async function tryContainers(
     const unstoppable = new AbortController().signal;
     await run(
       connection,
-      "clean up the container test",
+      "end the trial",
       'timeout $((4 * slow)) systemctl stop "$1" || [ $? -eq 5 ]',
       [name],
       unstoppable,
@@ -89,14 +89,14 @@ export async function tryContainers(
   };
   try {
     if (maker)
-      await run(maker, "create a test network", networkScript, [id]).catch((error: unknown) => {
+      await run(maker, "make a trial network", networkScript, [id]).catch((error: unknown) => {
         for (const { name } of joining) unable.set(name, messageOf(error));
       });
     signal.throwIfAborted();
     const started = group.map(async (host) => {
       const { name, connection, index } = host;
       const network = maker && attached.has(name) && !unable.has(name) ? id : "none";
-      const fields = await run(connection, "start a test container", containerScript, [
+      const fields = await run(connection, "start a trial container", containerScript, [
         `${id}-${index}`,
         network,
       ]).catch((error: unknown) => new Map([["why", [messageOf(error)]]]));

@@ -40,22 +40,22 @@ export interface PushOptions {
 /** What one machine got. */
 export interface NodePush {
   readonly machine: string;
-  /** The images that it has now. */
+  /** The requested images that the machine has now. */
   readonly images: readonly SentImage[];
-  /** Why it did not get all of them. */
+  /** The first error, if the machine did not get every image. */
   readonly error: BeltError | undefined;
 }
 
-/** How many machines are served at a time; each takes about a megabyte. */
-const mostParallel = 32;
+/** How many machines receive images in parallel; each transfer needs about a megabyte of memory. */
+const maxParallel = 32;
 
-/** What the local engine has of an image for some machines. */
+/** An image of the local engine, matched against the platforms of some machines. */
 export interface Pushable {
   /** The references that {@link pushImages} gives to the image on those machines, without repeats. */
   readonly references: readonly string[];
-  /** The machines' platforms that it has nothing for. */
+  /** The machines' platforms for which the image has no variant. */
   readonly lacking: readonly Platform[];
-  /** The platforms that it has. */
+  /** The platforms that the local engine has the image for. */
   readonly offered: readonly Platform[];
   /** The digest by which its registry knows it, if it was pulled or pushed. */
   readonly digest: string | undefined;
@@ -91,7 +91,7 @@ export async function findPushable(
 }
 
 /**
- * Gives images to machines, under their names and their references. With `input` and no names, those are all images of the tar. It takes
+ * Sends images to machines, tagged with their names and references. With `input` and no names, it sends every image in the tar. It takes
  * no lock. A machine's failure is in its result and in an event, and does not stop the others.
  *
  * @throws BeltError before anything is sent: `usage.invalid`, `usage.no-such-machine`, `engine.unreachable`, `disk.full`.
@@ -116,7 +116,7 @@ export async function pushImages(
     : await fromArchive(context, { staging, names, input: input ?? "" }, signal);
   if (!to) noteUnmanaged(context, observed);
   const manager = observed.leader.engine;
-  const settled = await mapBounded(targets, mostParallel, (view) => pushTo(context, { view, offers, manager }, signal));
+  const settled = await mapBounded(targets, maxParallel, (view) => pushTo(context, { view, offers, manager }, signal));
   return settled.map((result) => {
     if (result.status === "rejected") throw result.reason;
     return result.value;
@@ -191,7 +191,7 @@ async function fromArchive(
   const chunks = chunksOf(typeof input === "string" ? path.resolve(context.deps.cwd, input) : input, signal);
   const chosen = chosenFrom(await staging.read({ title, chunks }), names, title);
   const outgoing = chosen.map(([name, image]) => outgoingAs(name, image, async () => image));
-  // Here a damaged file is one clear error, and not a refusal by each node.
+  // Verify before sending, so that a damaged archive gives one clear error instead of one per node.
   for (const [, { layers }] of chosen) for (const layer of layers) await layer.verify();
   emit(context, { event: "work-finished", work, effect: "unchanged" });
   return [...Map.groupBy(outgoing, ({ name }) => name).values()].map((platforms) => async () => platforms);
@@ -211,7 +211,7 @@ async function* chunksOf(input: string | Readable, signal: AbortSignal): AsyncGe
   }
 }
 
-/** The images of an archive that are meant, with their names. One name may be given to an archive that has none. */
+/** The requested images of an archive, with their names. If its only image is unnamed, that image gets the requested name. */
 function chosenFrom(
   images: readonly ArchivedImage[],
   names: readonly string[],

@@ -23,7 +23,7 @@ export interface NodePruning {
   readonly images: readonly string[];
   readonly containers: readonly string[];
   readonly buildCacheBytes: number;
-  /** In all. A forecast leaves out layers that several images share, so more may be freed. */
+  /** The total. A plan leaves out layers that several images share, so more may be freed. */
   readonly bytes: number;
 }
 
@@ -41,7 +41,7 @@ export interface PruneOutcome extends Outcome {
 
 const maxAtOnce = 16;
 
-/** Measuring volumes takes long. Engines before 23 do it nevertheless. */
+/** Leaves out volumes, which are slow to measure. Engines before 23 ignore the filter. */
 const usagePath = "/system/df?type=image&type=container&type=build-cache";
 
 /** What {@link prune} would remove. Changes nothing. */
@@ -71,7 +71,7 @@ export async function planPrune(
 }
 
 /**
- * Removes stopped containers, unused images and build cache from these nodes, or from all that run. It never removes a volume.
+ * Removes stopped containers, unused images and build cache from these nodes, or from all running nodes. It never removes a volume.
  *
  * @throws BeltError `swarm.no-leader`, `state.damaged`: then it is unknown which images a rollback needs.
  */

@@ -50,7 +50,7 @@ export async function applyStack(context: LiveCluster, applying: Applying, signa
   const { verdicts } = before;
   const writes = writesOf(plan, verdicts);
   const { services, unselected } = plan.desired;
-  const isCalm = services.every((spec) => {
+  const isStable = services.every((spec) => {
     const verdict = verdicts.get(nameOf(spec));
     return (
       isSettled(verdict) && verdict?.failures.every(({ updatedMs }) => context.deps.clock.now() - updatedMs > recentMs)
@@ -60,18 +60,18 @@ export async function applyStack(context: LiveCluster, applying: Applying, signa
   const hasWork = writes.length + plan.creates.length + plan.removes.length > 0;
   const isRecorded = isOnRecord(plan, verdicts);
   const wait = async (): Promise<void> => {
-    const hasWayBack = applying.restores === undefined && !isRecorded && live.services.size > 0;
+    const canRollBack = applying.restores === undefined && !isRecorded && live.services.size > 0;
     const hint = (undone: readonly string[]): string =>
-      `Fix the cause and deploy again${hasWayBack ? wayBack(plan, undone) : ""}. All tasks: belt ps ${live.name}`;
+      `Fix the cause and deploy again${canRollBack ? rollbackHint(plan, undone) : ""}. All tasks: belt ps ${live.name}`;
     const written = new Map(writes.map((write) => [nameOf(write.spec), write]));
     const { credentials } = plan.desired;
-    if (writes.length > 0 || !isCalm)
+    if (writes.length > 0 || !isStable)
       await converge(context, { ...applying, stack: live.name, services, written, credentials, hint }, signal);
     else await concludeSettled(context, applying, verdicts, signal);
   };
   const { findings, misfits } = await compareStack(context, applying, signal);
   refuseFindings(findings);
-  // A rollback restores what it can.
+  // A rollback is not refused for misfits: it restores as much as it can.
   if (applying.restores === undefined) refuseMisfits(live.name, misfits, applying);
   const left = `services that are no longer in the Compose files were kept: ${keeps.join(", ")}; to remove them, deploy with --prune`;
   for (const message of [
@@ -101,13 +101,13 @@ export async function applyStack(context: LiveCluster, applying: Applying, signa
       }
       const read = () => managers.call(signal, (manager) => readStack(manager, live.name, signal));
       let after = await read();
-      // During a long wait, another command may have deployed this stack; what is to go is then its decision.
+      // During a long wait, another command may have deployed this stack; that command then decides what to remove.
       if (after.revisions[0]?.number !== number) return await mark({ state: "good" });
       await removeServices(context, applying, plan.removes, signal);
       if (plan.removes.length > 0) after = await read();
       await mark({
         state: "good",
-        stored: { ...after.revisions[0]?.stored, ...storedOtherwise(context, after, plan) },
+        stored: { ...after.revisions[0]?.stored, ...alteredSpecDigests(context, after, plan) },
       });
       await removeUnneeded(managers, after, signal);
     });
@@ -120,7 +120,7 @@ function isGood({ state }: Revision): boolean {
   return state === "good";
 }
 
-/** Whether the newest revision needs no change. A deploy of some services does not make good what has failed in others. */
+/** Whether the newest revision needs no change. Deploying only some services does not mark a revision good while others fail. */
 function isOnRecord({ live, desired, content, keeps }: StackPlan, verdicts: ReadonlyMap<string, Verdict>): boolean {
   const isWell = live.revisions[0]?.state === "good";
   if (!desired.unselected) return isWell && isSame(live.content, content);
@@ -130,7 +130,7 @@ function isOnRecord({ live, desired, content, keeps }: StackPlan, verdicts: Read
 }
 
 /** The offer of a rollback after a failure, unless Docker has undone all changes by itself. */
-function wayBack({ live, writes }: StackPlan, undone: readonly string[]): string {
+function rollbackHint({ live, writes }: StackPlan, undone: readonly string[]): string {
   const [newest] = live.revisions;
   const good = live.revisions.find(isGood);
   const command = `belt stack rollback ${live.name}`;
@@ -176,7 +176,7 @@ function writesOf({ writes, desired, live }: StackPlan, verdicts: ReadonlyMap<st
   });
 }
 
-/** Stores the plan's revision, or takes up the same one again, and returns its number. */
+/** Stores the plan's revision, or reuses the newest revision if that is identical, and returns its number. */
 async function beginRevision(
   context: LiveCluster,
   {
@@ -204,7 +204,7 @@ async function beginRevision(
     await managers.call(signal, ({ engine }) => addRevision(engine.configs, { stack, data, revision }, signal));
   };
   const data = packed(content);
-  // What plain docker has deployed or changed is what a rollback should return to.
+  // Changes made with plain docker are stored as a revision first, so that a rollback returns to them.
   const found = {
     salt: content.salt,
     networks: [],
@@ -212,8 +212,8 @@ async function beginRevision(
   };
   // Services that were not selected stay as they are, also in the rollback of this deploy.
   const judged = [...verdicts].filter(([name]) => !(desired.unselected && keeps.includes(name)));
-  const isSound = !newest || (isGood(newest) && judged.every(([, verdict]) => isSettled(verdict)));
-  if (isSound && found.services.length > 0 && !isSame(live.content, found) && !isSame(content, found))
+  const isKnownGood = !newest || (isGood(newest) && judged.every(([, verdict]) => isSettled(verdict)));
+  if (isKnownGood && found.services.length > 0 && !isSame(live.content, found) && !isSame(content, found))
     await add(packed(found), { state: "good", by: "" });
   await add(data, { state: "unfinished", by: `${username} on ${hostname}`, restores });
   return number;
@@ -240,19 +240,19 @@ async function write(
       signal,
     ),
   );
-  // What passes from one service to another must be free first.
+  // A port or volume that moves to another service must be released first.
   const holdersFor = ({ spec }: Write): readonly string[] =>
     [...live.services.values()].flatMap(({ name, spec: other }) =>
       name !== nameOf(spec) && sharedClaims(newClaims(live, spec), other).length > 0 ? [name] : [],
     );
-  const inTheWay = new Set(writes.flatMap(holdersFor));
+  const blockers = new Set(writes.flatMap(holdersFor));
   await removeServices(
     context,
     applying,
-    plan.removes.filter((name) => inTheWay.has(name)),
+    plan.removes.filter((name) => blockers.has(name)),
     signal,
   );
-  // Also those that an interrupted command has removed.
+  // This also waits for services that an interrupted command removed.
   if (
     writes.some(({ spec }) => newClaims(live, spec).length > 0) &&
     !(await removedHaveStopped(context, { ...applying, stack: live.name }, signal))
@@ -262,7 +262,7 @@ async function write(
     });
   const { rounds, circle } = inRounds(live, writes);
   for (const [index, round] of [...rounds, circle].entries()) {
-    if (index > 0 && round.length > 0) await portsAreFree(context, { managers, live, round }, signal);
+    if (index > 0 && round.length > 0) await waitForPorts(context, { managers, live, round }, signal);
     await forAll(round, async (one) => {
       emit(context, { event: "work-started", work: one.work });
       await context.lock.assertHeld();
@@ -271,8 +271,8 @@ async function write(
   }
 }
 
-/** The swarm takes a port back a moment after the update that gives it up. If it does not, the next write says so. */
-async function portsAreFree(
+/** Waits for ports, which the swarm frees shortly after the update that drops them. After a timeout, the next write reports the conflict. */
+async function waitForPorts(
   { deps }: Pick<LiveCluster, "deps">,
   {
     managers,
@@ -304,7 +304,7 @@ async function writeService(
   const body = withValue(withValue(linked, force, forced), ["Labels", loginLabel], hash);
   const login = desired.logins.get(name);
   const headers = login ? { "x-registry-auth": login.reveal() } : {};
-  // An attempt whose reply was lost has arrived; another would run a job twice.
+  // An earlier attempt succeeded although its reply was lost; repeating it would run the job twice.
   if (now && now.jobIteration > (live.services.get(name)?.jobIteration ?? -1) && modeOf(portable).endsWith("Job"))
     return;
   const path = now ? `/services/${now.id}/update?version=${now.version}` : "/services/create";
@@ -333,7 +333,7 @@ async function removeServices(
 }
 
 /** The digests of the services that the engine did not store as asked, such as an old one that lacks a setting. */
-function storedOtherwise(
+function alteredSpecDigests(
   context: LiveCluster,
   after: LiveStack,
   { live, desired, keeps }: StackPlan,

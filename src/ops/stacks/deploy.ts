@@ -26,7 +26,7 @@ export async function diffStack(context: LiveCluster, stack: StackFiles, signal:
   return refusals.length > 0 ? { ...diff, refusals } : diff;
 }
 
-/** Deploys a stack, and waits for it. */
+/** Deploys a stack, and waits until its services have converged. */
 export async function deployStack(
   context: LiveCluster,
   stack: StackFiles & StackOptions & Pick<Applying, "aside">,
@@ -36,12 +36,12 @@ export async function deployStack(
 }
 
 async function prepare(context: LiveCluster, stack: StackFiles, signal: AbortSignal): Promise<Applying> {
-  // The client reads the files while belt connects. Their faults come first.
-  const finding = findStack(context, stack.name, signal);
-  finding.catch(() => {});
+  // Connect to the swarm while the docker client reads the Compose files. Errors in the files are reported first.
+  const lookup = findStack(context, stack.name, signal);
+  lookup.catch(() => {});
   const { converted, unselected } = selectServices(await convertStack(context.deps, stack, signal), stack);
   for (const message of converted.warnings) emit(context, { event: "note", message });
-  const { managers, disks, before, nodesOf, live: own } = await finding;
+  const { managers, disks, before, nodesOf, live: own } = await lookup;
   const desired = await desiredStack(context, { stack, converted, live: own, managers }, signal);
   const live = await managers.call(signal, (manager) =>
     withConfigs(manager, { live: own, services: desired.services, stored: desired.stored }, signal),

@@ -13,7 +13,7 @@ import { quoteCommand } from "../../util/process/shell.ts";
 import { naturalCompare } from "../../util/ranges/natural-compare.ts";
 import { nearest } from "../../util/text/nearest.ts";
 
-/** A task with its name, its service and its place. */
+/** A task with its name, service, node and machine. */
 export interface NamedTask extends TaskDetails {
   /** `SERVICE.SLOT`, or `SERVICE.NODE` if it has no slot. The tasks that replace it have the same name. */
   readonly name: string;
@@ -27,8 +27,8 @@ export interface NamedTask extends TaskDetails {
 const stackLabel = "com.docker.stack.namespace";
 const endedStates = new Set(["complete", "failed", "shutdown", "rejected", "orphaned", "remove"]);
 
-/** How many tasks an error names. */
-const mostListed = 12;
+/** The most tasks that an error lists. */
+const maxListed = 12;
 
 /** Whether a task is over, for whatever reason. */
 export function hasEnded({ state }: Pick<TaskDetails, "state">): boolean {
@@ -36,7 +36,7 @@ export function hasEnded({ state }: Pick<TaskDetails, "state">): boolean {
 }
 
 /**
- * The tasks in any state that the names mean, or all for no name; by name, then oldest first. A name is a service, a stack,
+ * The tasks, in any state, that match the names (all without names), sorted by name, then oldest first. A name is a service, a stack,
  * `SERVICE.SLOT`, `SERVICE.NODE`, or else the start of a task's id.
  *
  * @throws BeltError `usage.no-such-task`
@@ -95,12 +95,12 @@ function isAt({ slot, nodeId, nodeName, node }: NamedTask, place: string): boole
 }
 
 /**
- * The one running task among those that a name means.
+ * The only running task among those that match a name.
  *
  * @throws BeltError `usage.ambiguous-task` with the candidates, `task.not-running`
  */
 export function onlyRunning(name: string, tasks: readonly NamedTask[]): NamedTask {
-  // One that waits for its health check is where people look for the reason.
+  // Starting tasks count too: users exec into them to find out why the health check does not pass.
   const live = tasks.filter(({ state, containerId }) => ["running", "starting"].includes(state) && containerId !== "");
   const kept = live.filter(({ desiredState }) => desiredState === "running");
   const candidates = kept.length > 0 ? kept : live;
@@ -108,9 +108,9 @@ export function onlyRunning(name: string, tasks: readonly NamedTask[]): NamedTas
   if (!only) throw new BeltError("task.not-running", `no task of ${name} is running`, { hint: psHint(name) });
   if (others.length === 0) return only;
   const lines = candidates
-    .slice(0, mostListed)
+    .slice(0, maxListed)
     .map((one) => `  ${one.name} on ${one.nodeName} (${one.id.slice(0, 12)})`);
-  const more = candidates.length > mostListed ? [`  and ${candidates.length - mostListed} more`] : [];
+  const more = candidates.length > maxListed ? [`  and ${candidates.length - maxListed} more`] : [];
   const message = [`${name} has ${candidates.length} running tasks:`, ...lines, ...more].join("\n");
   const isUnique = others.every((one) => one.name !== only.name);
   throw new BeltError("usage.ambiguous-task", message, {
@@ -126,7 +126,7 @@ export function machineOfTask({ machine, node, nodeName }: NamedTask): Machine {
   return machine;
 }
 
-/** The one running task that a name means, and the session of its machine. @throws BeltError like the functions above */
+/** The only running task that matches a name, and the session of its machine. @throws BeltError like the functions above */
 export async function enterTask(
   context: EngineContext,
   swarm: SwarmSession,
@@ -160,7 +160,7 @@ const labelledSchema = z.object({ ID: z.string(), Spec: z.object({ Name: z.strin
 /** `usage.no-such-task`, with the nearest of the names that exist. */
 export function noSuchName(name: string, known: readonly string[], kinds = "service, stack or task"): BeltError {
   const [base = ""] = name.split(".");
-  // A stack's file has its services without the stack's name.
+  // Users often type a service's name as in the Compose file, without the stack's prefix.
   const near = known.find((one) => one.endsWith(`_${base}`)) ?? nearest(base, known);
   return new BeltError("usage.no-such-task", `there is no ${kinds} ${name}`, {
     hint: `${near === undefined ? "" : `Did you mean ${near}? `}belt ps lists all tasks.`,

@@ -12,11 +12,11 @@ import { compressNames } from "../../util/ranges/ranges.ts";
 import { inNoSwarm } from "../doctor/ladder/fault.ts";
 import type { Timers } from "./timers.ts";
 
-/** One machine of the file, as the watcher sees it. */
+/** One machine of the cluster file, as the watcher sees it. */
 export interface Watched {
   readonly desired: NodeSpec;
   readonly machine: Machine | undefined;
-  /** Its node; of a machine that is gone or has not joined, the one that is left of its name. */
+  /** Its swarm node. For a machine that is gone or has not joined, the leftover node with the same hostname. */
   readonly node: SwarmNode | undefined;
   /** `held` by an operator; `unclear` while the provider and the swarm disagree, or either does not know. */
   readonly state: "well" | "held" | "unclear" | "down" | "gone" | "unjoined";
@@ -73,9 +73,9 @@ export interface Situation {
 /** What is due, and what people should know. */
 export interface Decision {
   readonly watched: readonly Watched[];
-  /** Those that were tried least come first, and among them workers. */
+  /** The repairs to make, ordered by fewest attempts, then workers before managers. */
   readonly due: readonly Repair[];
-  /** Why nothing is done about the others yet. */
+  /** Why the other unhealthy machines are not repaired yet. */
   readonly waits: readonly string[];
   /** The text of each condition to alert, by its subject and stage. */
   readonly alerts: ReadonlyMap<string, string>;
@@ -83,11 +83,11 @@ export interface Decision {
   readonly lasting: readonly string[];
 }
 
-/** How often a repair is tried. */
-const mostTries = 3;
+/** The most attempts at one repair. */
+const maxAttempts = 3;
 
 /** The part of a group, rounded up, that may be unhealthy. With more, the cause is likely not in the machines. */
-const mostUnhealthy = 0.2;
+const maxUnhealthyShare = 0.2;
 
 /** Decides what to repair. It depends only on the situation, and on how long its parts have lasted. */
 export function decide(situation: Situation, timers: Timers): Decision {
@@ -95,7 +95,7 @@ export function decide(situation: Situation, timers: Timers): Decision {
   const verdicts = [...Map.groupBy(watched, ({ desired }) => desired.group)].flatMap(([group, all]) => {
     const ill = all.filter(({ state }) => state === "down" || state === "gone" || state === "unjoined");
     const unexplained = ill.filter((one) => !hasLeft(one, situation));
-    const isHeld = unexplained.length > Math.ceil(all.length * mostUnhealthy);
+    const isHeld = unexplained.length > Math.ceil(all.length * maxUnhealthyShare);
     const down = unexplained.filter(
       ({ state, machine }) => isHeld && state === "down" && machine?.state.kind !== "stopped",
     );
@@ -141,7 +141,7 @@ function watchedIn({ spec, observed, record }: Situation): readonly Watched[] {
         const isOwn = node && (lostLabel in node.labels || (record.lostData.includes(desired.name) && isDead(node)));
         const isDrained = node && node.availability !== desired.availability && !isOwn;
         if (node && (isDrained || stoppedLabel in node.labels)) return "held";
-        // The swarm must confirm what the provider says.
+        // A machine that the provider does not list counts as gone only once the swarm has lost its node too.
         if (!machine) return !node || isDead(node) ? "gone" : "unclear";
         if (machine.state.kind === "removing") return "unclear";
         if (!own || machineOf(own) !== machine.id) return own && machine.given ? "unclear" : "unjoined";
@@ -161,7 +161,7 @@ export function hasLeft({ desired: { name }, state }: Watched, { faultsOf, recor
   return state === "unjoined" || (state === "down" && faultsOf(name).some(({ cause }) => cause === inNoSwarm));
 }
 
-/** The mildest action that can mend what was found; none for a checked cause that lies elsewhere. */
+/** The least disruptive action that can fix the faults; `undefined` for a verified cause that no restart fixes. */
 function remedyFor({ desired, machine }: Watched, { faultsOf, record }: Situation): Repair["action"] | undefined {
   if (machine?.state.kind === "stopped") return "start";
   const own = faultsOf(desired.name).filter(({ kind }) => kind === "problem");
@@ -189,7 +189,7 @@ function judge(subject: Watched, situation: Situation & { readonly isHeld: boole
   const fact = `${name} ${{ down: "is down", gone: "is gone" }[state as string] ?? "is not in the swarm"}`;
   const isCertain = state === "gone" && node !== undefined;
   const isLasting = timers.ageMs(`ill ${name}`) >= watch.restartAfterMs || isCertain || restarts + creates > 0;
-  // Each try, also another watcher's, begins the time anew.
+  // Each attempt, including another watcher's, restarts the timer.
   const ageMs = timers.ageMs(`${name} ${restarts} ${creates}`);
   const leave = (why: string): Verdict => ({
     key,
@@ -203,7 +203,7 @@ function judge(subject: Watched, situation: Situation & { readonly isHeld: boole
   const backOff = (tries: number): number => watch.restartAfterMs * Math.min(2 ** Math.max(0, tries - 1), 6);
   const givenUp = (): Verdict => ({
     ...leave(
-      `the watcher gave up after ${mostTries} repair attempts. Find the cause with belt doctor, then: belt watch resume`,
+      `the watcher gave up after ${maxAttempts} repair attempts. Find the cause with belt doctor, then: belt watch resume`,
     ),
     key: `${key}: given up`,
   });
@@ -219,7 +219,7 @@ function judge(subject: Watched, situation: Situation & { readonly isHeld: boole
   const isOutside = situation.faultsOf(name).some(({ cause }) => cause === inNoSwarm);
   if (state !== "down" || isOutside) {
     if (host) return leave("to bring it back: belt up");
-    if (creates >= mostTries) return givenUp();
+    if (creates >= maxAttempts) return givenUp();
     return after(isCertain && creates === 0 ? 0 : Math.max(backOff(creates), settleMs), "create");
   }
   const remedy = remedyFor(subject, situation);
@@ -230,8 +230,8 @@ function judge(subject: Watched, situation: Situation & { readonly isHeld: boole
     };
   const mayReplace = heal === "replace" && !host && restarted === machine?.id && !situation.isHeld;
   const isEmpty = node !== undefined && situation.isEmpty(node);
-  if (mayReplace && isEmpty) return creates >= mostTries ? givenUp() : after(watch.replaceAfterMs, "replace");
-  if (restarts >= mostTries) return givenUp();
+  if (mayReplace && isEmpty) return creates >= maxAttempts ? givenUp() : after(watch.replaceAfterMs, "replace");
+  if (restarts >= maxAttempts) return givenUp();
   const verdict = after(backOff(restarts), remedy);
   const kept = `${fact} after a restart; the watcher will not replace it, because it may hold data`;
   return mayReplace ? { ...verdict, key: `${key}: kept`, alert: kept } : verdict;

@@ -39,9 +39,9 @@ import { alertAfterMs, movedServices, wrongIn } from "./wrong.ts";
 
 /** How to watch. */
 export interface WatchOptions {
-  /** Decides and tells, but changes nothing and sends no alert. */
+  /** Decides and reports, but changes nothing and sends no alert. */
   readonly dryRun?: boolean;
-  /** Ends after one round, and after it has seen what came of that round's repair. */
+  /** Exits after one round, once the result of that round's repair is known. */
   readonly once?: boolean;
   /** Where to serve metrics for Prometheus, at `/metrics`: `HOST:PORT`. */
   readonly metrics?: string | undefined;
@@ -59,16 +59,16 @@ export interface Watching extends WatchOptions {
   readonly health: HealthReader;
 }
 
-/** How often things are asked, in milliseconds. The provider is also asked as soon as a node's state changes. */
+/** The polling intervals, in milliseconds. The provider is also asked as soon as a node's state changes. */
 const everyMs = { swarm: 10_000, provider: 120_000, doubt: 30_000, reopen: 3_600_000 };
 
-/** How often in a row the provider lists no machine, while no manager answers, before the cluster counts as removed. */
-const mostEmpties = 4;
+/** After this many empty lists in a row from the provider, while no manager answers, the cluster counts as removed. */
+const maxEmptyLists = 4;
 
 /** After a round this long, the heartbeat URL is no longer called; in milliseconds. */
 const stuckMs = 3_600_000;
 
-/** After a pause this long, the process was suspended, and nothing is known to have lasted; in milliseconds. */
+/** A longer gap between rounds means that the process was suspended, so all timers restart; in milliseconds. */
 const suspendedMs = 60_000;
 
 /** What one round has seen. */
@@ -82,7 +82,7 @@ interface Round {
   readonly busy: string;
 }
 
-/** One more operator: it observes, decides, takes the lock, decides again, and makes one repair. */
+/** The control loop. Each round observes, decides, takes the cluster's lock like an operator, decides again, and makes one repair. */
 export class Watcher implements AsyncDisposable {
   readonly metrics = new Metrics();
   readonly #own: ClusterContext;
@@ -102,10 +102,10 @@ export class Watcher implements AsyncDisposable {
   #openedMs = 0;
   #manager = "";
   #nodeStates = "";
-  /** What the diagnosis found when no manager answered, and when. */
-  #blindness = { atMs: Number.NEGATIVE_INFINITY, faults: [] as readonly Finding[] };
+  /** The last diagnosis made while no manager answered, and its time. */
+  #outageDiagnosis = { atMs: Number.NEGATIVE_INFINITY, faults: [] as readonly Finding[] };
   #roundMs = 0;
-  /** Whether it has made a repair, and whether it waits to see what came of one. */
+  /** For `once`: whether a repair was made, and whether its result is still pending. */
   #progress = { hasRepaired: false, isAwaiting: false };
   #isClusterGone = false;
 
@@ -153,7 +153,7 @@ export class Watcher implements AsyncDisposable {
   async #rounds(signal: AbortSignal): Promise<void> {
     const { clock } = this.#own.deps;
     for (;;) {
-      // Signals that depend on a long-lived one are kept as long as that.
+      // Each round has its own signal: signals derived from a long-lived one stay in memory as long as it does.
       const round = new AbortController();
       const abort = () => round.abort(signal.reason);
       signal.throwIfAborted();
@@ -163,7 +163,7 @@ export class Watcher implements AsyncDisposable {
       } catch (error) {
         if (signal.aborted || this.#options.once) throw error;
         this.#reporter.state("error", [messageOf(error)]);
-        await this.#blind(`the watcher is failing: ${messageOf(error)}`, round.signal);
+        await this.#reportOutage(`the watcher is failing: ${messageOf(error)}`, round.signal);
       } finally {
         signal.removeEventListener("abort", abort);
       }
@@ -192,7 +192,7 @@ export class Watcher implements AsyncDisposable {
     const repair = this.#repairer.next(decision.due);
     const paused = seen.record.pausedBy && `paused by ${seen.record.pausedBy}; to continue: belt watch resume`;
     const hindrance = paused || busy || this.#list.error;
-    const wrong = this.#wrong(decision, seen, hindrance);
+    const wrong = this.#currentProblems(decision, seen, hindrance);
     const seenMs = context.deps.clock.now();
     Object.assign(this.metrics, { seenMs, isBlind: false, watched, conditions: wrong.conditions.size });
     this.#reporter.state("waits", hindrance ? [hindrance] : [...waits, ...this.#faults.map(findingLine)]);
@@ -206,7 +206,7 @@ export class Watcher implements AsyncDisposable {
     const record = await this.#keepRecord(seen, { watched, wrong, isStale: conclusions.length > 0 }, signal);
     await this.#outbox.noteOwn(context, { conditions: new Map(), lasts: () => false });
     await this.#outbox.deliver(context, { manager, record }, signal);
-    if (hindrance || (this.#options.once && this.#progress.hasRepaired)) return this.#await(record, hindrance);
+    if (hindrance || (this.#options.once && this.#progress.hasRepaired)) return this.#noteOpenRepair(record, hindrance);
 
     if (repair) await this.#repair(repair, turn, signal);
     const isWell =
@@ -214,20 +214,20 @@ export class Watcher implements AsyncDisposable {
       watched.every(({ state }) => state === "well") &&
       this.#survey.conditions.every(({ name }) => name !== "services");
     const keeping = { observed, record, isWell, services: this.#survey.workload.services };
-    const isKeeper = livingWatchers(record, nowMs)[0] === this.#id;
-    const news = await this.#upkeep.keepUp(context, isKeeper ? keeping : undefined, signal);
+    const doesUpkeep = livingWatchers(record, nowMs)[0] === this.#id;
+    const news = await this.#upkeep.keepUp(context, doesUpkeep ? keeping : undefined, signal);
     if (!repair && news.length === 0) return;
     const after = await this.#outbox.note(context, manager, () => ({ news }), signal);
     await this.#outbox.deliver(context, { manager, record: after }, signal);
-    this.#await(after, "");
+    this.#noteOpenRepair(after, "");
   }
 
-  #await({ attempts }: SharedRecord, hindrance: string): void {
+  #noteOpenRepair({ attempts }: SharedRecord, hindrance: string): void {
     const isOpen = Object.values(attempts).some(({ by, failure }) => by === this.#id && failure === undefined);
     this.#progress.isAwaiting = isOpen && this.#progress.hasRepaired && !hindrance;
   }
 
-  /** Asks the managers and, if that is due, the provider. `undefined` if there is nothing to go by. */
+  /** Asks the managers and, if that is due, the provider. `undefined` if no manager answers, or no cluster file was applied. */
   async #observe(signal: AbortSignal): Promise<Round | undefined> {
     const [context, list] = [this.#context, this.#list];
     const { clock } = context.deps;
@@ -235,9 +235,10 @@ export class Watcher implements AsyncDisposable {
     this.#timers.advance(beganMs);
     await list.refresh(context, everyMs.provider, signal);
     const answer = await this.#query(signal);
-    if (answer.kind === "none") return void (await this.#blind(await this.#whyBlind(answer, signal), signal));
+    if (answer.kind === "none")
+      return void (await this.#reportOutage(await this.#explainOutage(answer, signal), signal));
     const { nodes, by, swarm, nowMs = clock.now() } = answer;
-    this.#blindness.atMs = Number.NEGATIVE_INFINITY;
+    this.#outageDiagnosis.atMs = Number.NEGATIVE_INFINITY;
     requireKnownLabels(swarm);
     const manager = by.engine;
     const record = await readRecord(manager, signal);
@@ -245,7 +246,7 @@ export class Watcher implements AsyncDisposable {
       return void this.#reporter.state("waits", [
         "no cluster file with a watch section has been applied yet; to apply yours: belt up",
       ]);
-    // Node.js 20 keeps a trace of each call for as long as its connection.
+    // Also reopen periodically: Node.js 20 holds some memory for each call until its connection closes.
     if (record.revision.digest !== this.#digest || beganMs - this.#openedMs >= everyMs.reopen) {
       const opened = await this.#options.open(await readRevision(this.#own, manager, record.revision.digest, signal));
       await this[Symbol.asyncDispose]();
@@ -255,8 +256,8 @@ export class Watcher implements AsyncDisposable {
     }
 
     const states = nodes.map(({ id, status, manager }) => `${id} ${status} ${manager?.reachability}`).join();
-    const isCalm = nodes.every(({ status }) => status === "ready");
-    const mostAgeMs = states !== this.#nodeStates ? everyMs.swarm / 2 : isCalm ? everyMs.provider : everyMs.doubt;
+    const areAllReady = nodes.every(({ status }) => status === "ready");
+    const mostAgeMs = states !== this.#nodeStates ? everyMs.swarm / 2 : areAllReady ? everyMs.provider : everyMs.doubt;
     await list.refresh(context, mostAgeMs, signal);
     if (states !== this.#nodeStates) this.#survey.expire();
     this.#nodeStates = states;
@@ -272,7 +273,7 @@ export class Watcher implements AsyncDisposable {
     const isBusy =
       holder &&
       this.#timers.ageMs(`lease ${holder.owner} ${holder.beatMs}`) < swarmLockExpiryMs + (await this.#settleMs());
-    // With an old list, the key of a lost machine could replace that of its successor.
+    // With a stale list, a lost machine's host key could overwrite the key of its replacement.
     if (!isBusy && list.atMs >= beganMs) await learnHostKeys(context, [...list.machines.values()], nodes);
     await this.#survey.refresh(
       context,
@@ -285,7 +286,7 @@ export class Watcher implements AsyncDisposable {
     return { manager, observed, record, nowMs, busy };
   }
 
-  /** The manager that answered last is enough: before a repair, all are asked again. */
+  /** Asks the manager that answered last, and the others only if it fails. Before a repair, all are asked again. */
   async #query(signal: AbortSignal): Promise<SwarmAnswer> {
     const { machines } = this.#list;
     const last = machines.get(this.#manager);
@@ -296,24 +297,24 @@ export class Watcher implements AsyncDisposable {
     return answer;
   }
 
-  async #whyBlind({ why, trouble }: Extract<SwarmAnswer, { kind: "none" }>, signal: AbortSignal): Promise<string> {
+  async #explainOutage({ why, trouble }: Extract<SwarmAnswer, { kind: "none" }>, signal: AbortSignal): Promise<string> {
     const [context, list] = [this.#context, this.#list];
     await list.refresh(context, 2 * everyMs.doubt, signal); // the managers may have other addresses by now
     // A manager that answers, even without a leader, proves an empty list wrong.
     if (list.empties > 0 && (trouble.kind === "silent" || trouble.kind === "absent")) {
       await list.forget(context);
       await this.#own.journal.reload();
-      // So does a machine of the cluster that still runs this.
-      const isConfirmed = list.empties >= mostEmpties && this.#options.runsOn === undefined;
+      // A watcher that runs on one of the cluster's machines also proves an empty list wrong.
+      const isConfirmed = list.empties >= maxEmptyLists && this.#options.runsOn === undefined;
       this.#isClusterGone = isConfirmed || this.#own.journal.state.clusterId === undefined;
     }
     const seen = await observedFrom(context, list.machines, { nodes: undefined });
     if (list.error) return list.error;
     const observed = { ...seen, swarmError: why, trouble, swarmKnown: true };
     const nowMs = context.deps.clock.elapsed();
-    if (nowMs - this.#blindness.atMs >= everyMs.provider)
-      this.#blindness = { atMs: nowMs, faults: await diagnose(context, observed, [], signal) };
-    return withFindings(healthLine(swarmHealth(observed)) ?? why, this.#blindness.faults);
+    if (nowMs - this.#outageDiagnosis.atMs >= everyMs.provider)
+      this.#outageDiagnosis = { atMs: nowMs, faults: await diagnose(context, observed, [], signal) };
+    return withFindings(healthLine(swarmHealth(observed)) ?? why, this.#outageDiagnosis.faults);
   }
 
   /** What the diagnosis has last found, beyond what the provider says. */
@@ -324,8 +325,8 @@ export class Watcher implements AsyncDisposable {
   readonly #faultsOf = (name: string): readonly Finding[] =>
     this.#faults.filter(({ machines }) => machines?.includes(name));
 
-  /** Without a round, nothing is done and no other condition ends. */
-  async #blind(why: string, signal: AbortSignal): Promise<void> {
+  /** Reports a round that failed or could not observe the swarm. Nothing is repaired, and no other alert is resolved. */
+  async #reportOutage(why: string, signal: AbortSignal): Promise<void> {
     this.metrics.isBlind = true;
     this.#reporter.state("waits", [why]);
     const gone = "the cluster was removed, so the watcher exits";
@@ -347,8 +348,8 @@ export class Watcher implements AsyncDisposable {
     return Math.max(...open.map(({ plugin }) => plugin.pace.settleMs ?? 0));
   }
 
-  /** The cluster with the extras that exist, have left a node or were requested, and with those of a repair. */
-  #described({ machines, nodes = [] }: Observed, { attempts }: SharedRecord, more: readonly string[] = []) {
+  /** The spec plus the extras that exist, still have a node, were requested, or are named in `more`. */
+  #specWithExtras({ machines, nodes = [] }: Observed, { attempts }: SharedRecord, more: readonly string[] = []) {
     const requested = Object.entries(attempts).flatMap(([name, { action }]) => (isCreation(action) ? name : []));
     const there = machines.flatMap(({ name, machine }) => (machine ? name : []));
     const names = new Set([...there, ...nodes.map(({ hostname }) => hostname), ...requested, ...more]);
@@ -362,7 +363,7 @@ export class Watcher implements AsyncDisposable {
     if (!watch) return { watched: [], due: [], waits: [], alerts: new Map(), lasting: [] };
     const { workload } = this.#survey;
     const situation = {
-      ...this.#described(observed, record),
+      ...this.#specWithExtras(observed, record),
       watch,
       observed,
       record,
@@ -389,11 +390,11 @@ export class Watcher implements AsyncDisposable {
     };
   }
 
-  #wrong(decision: Decision, { observed, record, nowMs, busy }: Round, hindrance: string): Wrong {
+  #currentProblems(decision: Decision, { observed, record, nowMs, busy }: Round, hindrance: string): Wrong {
     const flapping = this.#flapping;
     flapping.see(decision.watched, this.#roundMs, busy !== "");
     const living = livingWatchers(record, nowMs);
-    // Watchers ask at different times, so each ends what it has begun. All see the same of a machine.
+    // Watchers poll at different times, so each resolves only its own alerts. Machine alerts are shared: all see the same state.
     const ofOthers = Object.entries(record.owners).flatMap(([subject, id]) =>
       id !== this.#id && living.includes(id) && !subject.startsWith("machine ") ? subject : [],
     );
@@ -414,7 +415,7 @@ export class Watcher implements AsyncDisposable {
     return wrongIn(decision, known, this.#timers);
   }
 
-  /** Notes the heartbeat and what is wrong, and forgets what no longer holds. An operator's own work is no news. */
+  /** Records the heartbeat and the alerts, and drops outdated entries. No alert is raised while an operator holds the lock. */
   async #keepRecord(
     { manager, record, nowMs, busy }: Round,
     { watched, wrong, isStale }: Pick<Decision, "watched"> & { readonly wrong: Wrong; readonly isStale: boolean },
@@ -428,7 +429,7 @@ export class Watcher implements AsyncDisposable {
     }
     const forgetMs = 2 * (spec.watch?.restartAfterMs ?? 0);
     const change = (before: SharedRecord) => {
-      // What has been noted since the machines were observed is not outdated by that observation.
+      // If the record's attempts changed after this round's observation, the observation is too old to act on.
       const isCurrent = !busy && isDeepStrictEqual([before.tries, before.attempts], [record.tries, record.attempts]);
       return {
         ...withHeartbeat(before, { id: this.#id, who: `${deps.username} on ${deps.hostname}`, nowMs }),
@@ -447,7 +448,7 @@ export class Watcher implements AsyncDisposable {
       await this.#survey.readWorkload(manager, signal);
       const { workload } = this.#survey;
       const { machine, node } = seen.machines.find(({ name }) => name === decided.desired.name) ?? {};
-      // What an extra holds and runs is asked once more before it goes.
+      // Check an extra's data and containers once more before removing it.
       const isAsked = decided.action === "remove" && machine && node;
       const now = isAsked && (await noteData(turn.context, { machine, node, manager, ...workload }, signal));
       const observed = !now
@@ -459,7 +460,11 @@ export class Watcher implements AsyncDisposable {
           };
       const isCurrent = record.revision?.digest === this.#digest && !record.pausedBy;
       const { due } = await this.#decide(observed, record, signal);
-      return { due: isCurrent ? due : [], workload, spec: this.#described(observed, record, namesOf(decided)).spec };
+      return {
+        due: isCurrent ? due : [],
+        workload,
+        spec: this.#specWithExtras(observed, record, namesOf(decided)).spec,
+      };
     };
     this.#progress.hasRepaired = true;
     try {

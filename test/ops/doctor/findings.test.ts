@@ -47,7 +47,7 @@ it("blames the clock that differs from the others, and no slow connection", () =
 it("tells a dead overlay from a narrow one, and offers old engines no setting that they lack", () => {
   const link = { from: "a", to: "b", mtu: 1450, resolves: true };
   expect(linkFaults([{ ...link, largest: 0 }], true)).toMatchObject([
-    { what: expect.stringContaining("carry nothing") },
+    { what: expect.stringContaining("pass no traffic") },
   ]);
   expect(linkFaults([{ ...link, largest: 1350 }], false)).toMatchObject([
     { fix: expect.stringMatching(/--opt .*mtu=1400$/) },

@@ -51,7 +51,7 @@ describe("an engine that does not load the image", () => {
   it.each([
     ['{"errorDetail":{"message":"invalid diffID"}}', "engine.refused", "invalid diffID"],
     ['{"stream":"Error unpacking image x: no space left on device"}', "disk.full", "no room for web:1"],
-    ['{"stream":"Loaded image ID: sha256:1"}', "engine.refused", "does not have the image after loading"],
+    ['{"stream":"Loaded image ID: sha256:1"}', "engine.refused", "the expected image is missing after the load"],
   ])("is a failure, and gets no name: %s", async (body, code, message) => {
     const { daemon, done } = pushTo(() => ({ body }), { input: input(image) });
     expect(await done).toMatchObject([{ images: [], error: { code, message: expect.stringContaining(message) } }]);
@@ -64,7 +64,10 @@ describe("an engine that does not load the image", () => {
     const { done } = pushTo(onLoad, { input: input(image) }, { clock });
     await vi.waitFor(() => expect(onLoad).toHaveBeenCalled());
     await clock.advance(61_000);
-    expect((await done)[0].error).toMatchObject({ code: "timeout", message: "node1 took nothing of web:1 for 60 s" });
+    expect((await done)[0].error).toMatchObject({
+      code: "timeout",
+      message: "sending web:1 to node1 made no progress for 60 s",
+    });
   });
 });
 
@@ -74,7 +77,7 @@ describe("the images of a tar", () => {
 
   it.each([
     [[image], ["api"], "the input has no image api"],
-    [[image], ["Web"], '"Web" is not the name of an image'],
+    [[image], ["Web"], '"Web" is not a valid image name'],
     [[unnamed], [], "the input has an image without a name"],
     [[image, other], [], "the input has an image without a name"],
     [[unnamed, other], ["web"], "the input has an image without a name"],
@@ -124,7 +127,7 @@ describe("the local engine", () => {
 
     await expect(pushTo(vi.fn(), { images: ["web.tar"] }, envFor("own.sock")).done).rejects.toMatchObject({
       message: "the local engine has no image web.tar",
-      hint: "For a file: belt push --input web.tar",
+      hint: "To push an image archive: belt push --input web.tar",
     });
   });
 

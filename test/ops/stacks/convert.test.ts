@@ -45,7 +45,7 @@ describe("Docker's converter", () => {
     [web("deploy: { resources: { limits: { cpus: 0.5 } } }"), "in quotes"],
     [web("imgae: x"), "remove imgae"],
     [web("", "secrets: { s: { file: gone.txt } }"), "relative to the first file"],
-    ['version: "3.9"\nservices: { web: { build: . } }', "builds nothing"],
+    ['version: "3.9"\nservices: { web: { build: . } }', "does not build images"],
     ['version: "3.9"\nservices: {}', "belt stack rm shop"],
   ])("refuses %j with a way out", async (text, hint) => {
     await expect(convert({ "a.yml": text })).rejects.toMatchObject({

@@ -71,10 +71,10 @@ describe("a plan", () => {
 
   it.each([
     [aStack([aSpec("web")]), aSpec("web", {}, { Mode: { Global: {} } }), "cannot change the mode"],
-    [aStack([], { otherServices: [aService(aSpec("web"))] }), aSpec("web"), "not of this stack"],
+    [aStack([], { otherServices: [aService(aSpec("web"))] }), aSpec("web"), "does not belong to this stack"],
     [aStack([]), aSpec("web", { Secrets: [{ SecretName: "key" }] }), "needs the secret key"],
-    [aStack([aSpec("old", {}, port)]), aSpec("web", {}, port), "port 80/tcp: old has it"],
-    [aStack([aSpec("db", data)]), aSpec("pg", data), "volume data: db has it"],
+    [aStack([aSpec("old", {}, port)]), aSpec("web", {}, port), "port 80/tcp: old still mounts it"],
+    [aStack([aSpec("db", data)]), aSpec("pg", data), "volume data: db still mounts it"],
   ])("refuses what would fail halfway (%#)", (live, spec, message) => {
     expect(() => planStack(live, desired([spec]), () => false)).toThrow(message);
   });

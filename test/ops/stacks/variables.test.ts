@@ -21,7 +21,7 @@ describe("the variables of a stack file", () => {
     const converted = await convert(files, { files: ["a.yml", "b.yml"] }, { SET: "", HOME: "/home/me" });
     expect(envOf(converted)).toEqual(["NESTED=${HOME}", "PASSWORD="]);
     expect(converted.warnings).toEqual([
-      "a.yml:5, b.yml:7: DB_PASSWORD is not set, so it is replaced by nothing.",
+      "a.yml:5, b.yml:7: DB_PASSWORD is not set, so it is replaced by an empty string.",
       expect.stringMatching(/^a\.yml:5: .*NOT_SET.*does not replace HOME/),
     ]);
   });

@@ -3,11 +3,11 @@ import { subject } from "../../../util/ranges/ranges.ts";
 import { doubt, type Fault } from "./fault.ts";
 import { type Diagnosing, managersFirst, mayBeAsked, seenFaults, symptomOf } from "./symptoms.ts";
 
-/** How many machines are asked after a failure. More mostly share one cause, and `doctor` asks all. */
-const mostSuspects = 16;
+/** The most machines to diagnose after a failure. Larger numbers usually share one cause, and `doctor` checks them all. */
+const maxSuspects = 16;
 
 /**
- * Finds out why machines fail, the same way for every command. Only those are asked that the observation shows to fail, and those in
+ * Finds out why machines fail, the same way for every command. It connects only to the machines that show a symptom and to those in
  * `also`, so a healthy cluster costs nothing. Changes nothing.
  */
 export async function diagnose(
@@ -24,9 +24,9 @@ export async function diagnose(
     .toSorted(managersFirst);
   if (suspects.length === 0) return seenFaults(observed, state);
   const { climb } = await import("./climb.ts");
-  const views = suspects.slice(0, mostSuspects);
+  const views = suspects.slice(0, maxSuspects);
   const { faults } = await climb(context, observed, { views, isThorough: false }, signal);
-  const rest = suspects.slice(mostSuspects).map(({ name }) => name);
+  const rest = suspects.slice(maxSuspects).map(({ name }) => name);
   if (rest.length === 0) return faults;
   const more = `${subject(rest, "is also failing, and was", "are also failing, and were")} not diagnosed`;
   return [...faults, { ...doubt("address", rest, more, { fix: "belt doctor" }), kind: "problem" }];

@@ -4,7 +4,7 @@ import { quoteCommand } from "../../../util/process/shell.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
 import { visibleLine } from "../../../util/text/visible.ts";
 
-/** A finding of the diagnosis. It is `unknown` if the machine may only be slow. */
+/** A finding of the diagnosis, which checks a machine layer by layer; each layer is a "rung". `unknown` if it may just be slow. */
 export interface Fault extends Finding {
   readonly kind: "problem" | "unknown";
   readonly rung: Rung;
@@ -16,29 +16,29 @@ export interface Fault extends Finding {
 /** A fix, and who carries it out. */
 export type Remedy = Pick<Fault, "byHand" | "byUp" | "fix">;
 
-/** Why a rung has failed, and what to do. `cause` is only for what was checked. */
+/** Why a rung failed, and the fix. Set `cause` only if belt has verified it. */
 export type Explanation = Remedy & { readonly cause?: string | undefined };
 
-/** `belt up` repairs it, and nothing is lost. */
+/** The remedy for a fault that `belt up` repairs without losing anything. */
 export const byUp: Remedy = { fix: "belt up", byUp: true };
 
-/** Nothing is known to be broken yet. Only `--check` logs in to every node. */
+/** The remedy for an inconclusive result: retry with more time. Only `--check` logs in to every node. */
 export const askAgain: Remedy = { fix: "belt status --check --answer-timeout 60s" };
 
 /** The cause of a machine that has left the swarm, or has never joined it. */
 export const inNoSwarm = "its engine is in no swarm";
 
-/** Advice for a fault that no command can mend. */
+/** The remedy for a fault that no command can fix. */
 export function byHand(advice: string): Remedy {
   return { fix: `By hand: ${advice}`, byHand: true };
 }
 
-/** A restart of engines that passes the guards. */
+/** The remedy that restarts engines with `belt restart`, so that its safety checks apply. */
 export function byRestart(names: readonly string[]): Remedy {
   return { fix: quoteCommand(["belt", "restart", "--engine", compressNames(names)]) };
 }
 
-/** Joins nodes anew through the guards, so that they get the addresses of the cluster file. */
+/** The remedy that makes nodes leave and rejoin, with the safety checks, so that they advertise the cluster file's addresses. */
 export function byRejoining(names: readonly string[]): Remedy {
   return { fix: `${quoteCommand(["belt", "swarm", "leave", compressNames(names)])} && belt up` };
 }
@@ -48,7 +48,7 @@ export function engineLog(names: readonly string[]): string {
   return onMachines(names, "journalctl", "-u", "docker", "-n", "30", "--no-pager");
 }
 
-/** A rung that has failed. The first of the machines is the one to mend. */
+/** The fault for a failed rung. `machines` starts with the machine to fix; `found` is the symptom that was measured. */
 export function fault(
   rung: Rung,
   machines: readonly string[],
@@ -62,7 +62,7 @@ export function fault(
   return { kind: "problem", name, what, machines, rung, measured, ...(checked && { cause: checked }), ...remedy };
 }
 
-/** A rung of which it is unknown whether it holds. */
+/** The `unknown` fault for a rung whose check was inconclusive. */
 export function doubt(rung: Rung, machines: readonly string[], found: string, remedy = askAgain): Fault {
   const what = visibleLine(found);
   return { kind: "unknown", name: machines[0] ?? "swarm", what, machines, rung, measured: what, ...remedy };
