@@ -28,7 +28,7 @@ export interface EngineInfo {
   readonly version: string;
   readonly swarm: LocalSwarm;
   readonly containersRunning: number;
-  /** The folder with all of the engine's data, if it tells. */
+  /** The engine's data root, if it reports one. */
   readonly rootFolder?: string;
   /** Such as `overlay2`. */
   readonly storageDriver?: string;
@@ -36,7 +36,7 @@ export interface EngineInfo {
   readonly hasSnapshotter?: boolean;
   /** Whether it runs with `userns-remap`. */
   readonly remapsUsers?: boolean;
-  /** Where containerd keeps its containers; engines tell from 27 on. */
+  /** Where containerd keeps its containers; reported by Docker Engine 27 and later. */
   readonly containerdNamespace?: string;
   /** Whether it runs with live-restore, which swarm mode does not support. */
   readonly liveRestore?: boolean;
@@ -68,7 +68,7 @@ export interface SwarmNode {
   readonly engineVersion: string;
   /** The public key that has signed its certificate, once it has reported. */
   readonly issuer?: string;
-  /** What the machine has; `undefined` until it has reported for the first time. */
+  /** The node's CPUs and memory; `undefined` until the node has reported for the first time. */
   readonly resources?: Resources;
   readonly manager:
     | {
@@ -117,9 +117,9 @@ export interface TaskRecord extends Pick<SwarmTask, "nodeId" | "serviceId" | "sl
 export interface SwarmService {
   readonly id: string;
   readonly name: string;
-  /** Whether it has a fixed number of tasks that may run anywhere. */
+  /** Whether it is in replicated mode: a fixed number of tasks. */
   readonly isReplicated: boolean;
-  /** Whether it has one task on each suitable node; if it has neither, it is a job. */
+  /** Whether it has one task on each suitable node. A service that is neither replicated nor global is a job. */
   readonly isGlobal: boolean;
   /** What its spec asks of its tasks. */
   readonly goal: ServiceGoal;
@@ -132,13 +132,13 @@ export interface SwarmService {
   readonly maxPerNode: number;
   /** The node labels over whose values its tasks are spread, the most important first. */
   readonly spreadOver: readonly string[];
-  /** What each of its tasks needs to itself. */
+  /** The resource reservations of each task. */
   readonly reserves: Resources;
   /** The ports that each of its tasks takes on its own node, each `80/tcp`. */
   readonly hostPorts: readonly string[];
   /** Whether an update of its tasks is running, or stopped after a failure. */
   readonly update: "none" | "running" | "paused";
-  /** How long an update rests between two batches of tasks, in milliseconds; absent for not at all. */
+  /** The update delay between two batches of tasks, in milliseconds; absent if there is none. */
   readonly updateDelayMs?: number;
   /** Whether that update, or the last one, is a rollback. */
   readonly isRollback?: boolean;
@@ -210,7 +210,7 @@ export interface ServiceSpecs {
   readonly previous: RawObject | undefined;
 }
 
-/** The settings of a swarm, from whoever they are. */
+/** The settings of a swarm, whether or not beltkit set them. */
 export interface SwarmSettings extends LiveSettings {
   /** The UDP port of overlay traffic between nodes. */
   readonly dataPathPort: number;
@@ -243,14 +243,14 @@ export interface SwarmObject {
   /** When it was last changed, by the clock of the leader of that time, in milliseconds since the epoch. */
   readonly updatedMs?: number | undefined;
   readonly labels: Readonly<Record<string, string>>;
-  /** The public key of the new root certificate, while the swarm changes over to it. */
+  /** The public key of the new root certificate, during a root CA rotation. */
   readonly comingIssuer?: string;
   readonly workerToken: Secret;
   readonly managerToken: Secret;
   readonly settings: SwarmSettings;
 }
 
-/** What is absent is up to the engine. */
+/** The request to start a swarm. Absent settings get the engine's defaults. */
 export interface InitRequest extends LiveChange {
   readonly advertiseAddress: string;
   readonly dataPathAddress: string;
@@ -279,7 +279,7 @@ export interface StoredObject {
   readonly name: string;
 }
 
-/** Every address of a manager that starts anew. */
+/** The addresses with which a manager starts a swarm. */
 export type ManagerAddresses = Pick<InitRequest, "advertiseAddress" | "dataPathAddress" | "listenAddress">;
 
 /** The swarm as a whole, and this engine's membership in it. */
@@ -295,9 +295,9 @@ export interface EngineSwarm {
   join(request: JoinRequest, signal: AbortSignal): Promise<void>;
   /** Also succeeds if the node is no longer in a swarm. */
   leave(force: boolean, signal: AbortSignal): Promise<void>;
-  /** Whether it runs as a manager, answered at once even without a leader. Engines before 23 do not tell, and give `false`. */
+  /** Whether it runs as a manager, answered at once even without a leader. Always `false` before Docker Engine 23. */
   isActiveManager?(signal: AbortSignal): Promise<boolean>;
-  /** Needs a manager, like all that follows. */
+  /** Needs a manager, as do the methods below. */
   inspect(signal: AbortSignal): Promise<SwarmObject>;
   /**
    * Sets the labels of the swarm's cluster object, if it still has this version.

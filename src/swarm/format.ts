@@ -24,7 +24,7 @@ export function requireKnownFormat(
   const format = labels[formatLabel] ?? "1";
   if (/^\d+$/.test(format) && Number(format) <= newest) return;
   throw new BeltError("state.newer", `a newer version of beltkit wrote ${what} (format ${format.slice(0, 20)})`, {
-    hint: "Use that version, or a newer one, also for watchers. This one leaves it as it is.",
+    hint: "Upgrade beltkit to that version or a newer one, also on the watchers. This version does not modify data in that format.",
   });
 }
 

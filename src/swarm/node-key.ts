@@ -25,7 +25,7 @@ export async function unlockedNodeKey(pem: string, unlockKeys: readonly Secret[]
     const opened = openWith(key, pem, secretbox);
     if (opened !== undefined) return opened;
   }
-  throw new BeltError("swarm.locked", "the manager's key is locked, and no unlock key that is known here opens it");
+  throw new BeltError("swarm.locked", "the manager is locked, and belt has no unlock key that fits");
 }
 
 /** `undefined` if the key does not fit. */

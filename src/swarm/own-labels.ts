@@ -3,7 +3,7 @@ import type { Engine } from "./engine.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
-/** Takes beltkit's labels off the nodes of a swarm that goes on without it. Labels that the user chose stay. */
+/** Takes beltkit's labels off the nodes of a swarm that keeps running without beltkit. Labels that the user chose stay. */
 export async function unlabelNodes({ nodes }: Pick<Engine, "nodes">, signal: AbortSignal): Promise<void> {
   for (const { id } of await nodes.list(signal))
     await despiteConflicts(async () => {

@@ -139,7 +139,7 @@ function reasonFor(
     return `with ${name} ${past[kind]} the swarm loses its quorum: ${now}${silent.length > 0 ? ` (not ${silent.join(", ")})` : ""}`;
   if (kind === "upgrade" && silent.some((one) => one !== name))
     return `${name} can only be upgraded while all other managers answer: ${now} (not ${silent.join(", ")})`;
-  return `managers that may fail: ${tolerance.before} now, ${tolerance.after} with ${name} ${past[kind]}`;
+  return `manager failures that the swarm can tolerate: ${tolerance.before} now, ${tolerance.after} with ${name} ${past[kind]}`;
 }
 
 /** What to do first: bring back an unreachable manager, or add a new one before removing one. */
@@ -152,5 +152,5 @@ function offerFor({ kind, manager }: ManagerChange, managers: readonly ManagerSt
   if (kind === "restart-engine" || kind === "pause-engine" || kind === "upgrade") return undefined;
   const isAway = kind === "stop" || kind === "restart"; // it still counts
   if (isAway && managers.length > 2) return undefined;
-  return `${isAway ? "Have three managers" : "Add another manager"} first, then ${kind} this one.`;
+  return `${isAway ? "Scale to three managers" : "Add another manager"} first, then ${kind} ${manager.name}.`;
 }

@@ -103,7 +103,7 @@ export async function measureLease(
   return { ...state, ageMs: leaseAgeMs(state, await manager.nodes.list(signal)) }; // there may have been an election
 }
 
-/** Asks the lock's owner to pause its rollout; `by` is told to it. Nothing happens if it has released the lock meanwhile. */
+/** Asks the lock's owner to pause its rollout; `by` names who asked. Nothing happens if it has released the lock meanwhile. */
 export async function askToPause(
   manager: ManagerClient,
   { owner, by }: { readonly owner: string; readonly by: string },

@@ -55,8 +55,8 @@ describe("the quorum guard", () => {
   });
 
   it.each([
-    ["stop", "Have three managers first, then stop this one."],
-    ["remove", "Add another manager first, then remove this one."],
+    ["stop", "Scale to three managers first, then stop m1."],
+    ["remove", "Add another manager first, then remove m1."],
   ] as const)("offers what makes the %s of the only manager possible", (kind, offer) => {
     expect(judge(managers("m1*"), { kind, manager: named("m1") })).toMatchObject({ offer });
   });

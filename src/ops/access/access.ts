@@ -60,9 +60,13 @@ export function accessOn(context: ClusterContext): Access {
       const made = await ensureClientCertificates(context.folder, (await context.keys()).authority);
       if (!(await context.vault.isLocked())) return made;
       await removePath(made.folder); // the keys were encrypted in the meantime
-      throw new BeltError("state.locked", `the keys of ${context.spec.name} have just been encrypted`, {
-        hint: "Use belt docker, or decrypt the keys: belt keys decrypt",
-      });
+      throw new BeltError(
+        "state.locked",
+        `the keys of ${context.spec.name} were encrypted in the meantime, so the docker command cannot use them`,
+        {
+          hint: "Use belt docker, or decrypt the keys: belt keys decrypt",
+        },
+      );
     },
     end: async (name, outer) => {
       const { endAccess } = await import("./change-access.ts");

@@ -101,12 +101,15 @@ async function keepOn(
   if (left.length > 0)
     throw new BeltError(
       "partial",
-      `the key of ${name} is also on ${machine.name} in a line that belt access add did not write`,
+      `${name} can still log in to ${machine.name}: authorized_keys has the same key in a line that belt access add did not write`,
       {
-        hint: `Remove it from ssh.authorizedKeys in the cluster file, if it is there, and from the machine's own file: belt ssh ${machine.name}`,
+        hint: `Remove the key from ssh.authorizedKeys in the cluster file, if it is there, and from ~/.ssh/authorized_keys on the machine: belt ssh ${machine.name}`,
       },
     );
-  return { effect: differs ? "changed" : "unchanged", detail: operator.ended ? `not for ${name}` : `for ${name}` };
+  return {
+    effect: differs ? "changed" : "unchanged",
+    detail: operator.ended ? `revoked for ${name}` : `granted to ${name}`,
+  };
 }
 
 function keysFor({ name, publicKey }: WantedAccess): { readonly publicKey: string; readonly privateKey?: Secret } {

@@ -38,7 +38,7 @@ export async function noteLacks(context: Exporting, bundle: Bundle): Promise<voi
   const builtIn = Object.keys(deps.providers).filter((name) => !plugins.some((one) => one.name === name));
   const lacks = lacksOf(bundle, builtIn);
   const broken =
-    "the cluster file cannot be read now, and is included as it is: see why with belt plan, then run this again";
+    "the cluster file cannot be loaded, and was included unchecked: see why with belt plan, fix it, then run this command again";
   for (const message of context.stale ? [broken, ...lacks] : lacks) emit(context, { event: "note", message });
 }
 

@@ -112,7 +112,7 @@ async function refuseKnown(
   { clock }: Dependencies,
 ): Promise<void> {
   const names = await clusterNames(home);
-  const hint = "Import into another folder, or move the existing one away.";
+  const hint = "Import into another folder, or move the existing cluster's folder away.";
   if (names.includes(name))
     throw new BeltError("usage.invalid", `cluster ${name} already exists in ${home.path}`, { hint });
   const { path: folder, ownFile, journal, keys } = clusterFolder(home, name);
@@ -123,7 +123,11 @@ async function refuseKnown(
   for (const other of names) {
     const journal = await openJournal(journalFile(clusterFolder(home, other).journal), clock).catch(() => undefined);
     if (journal?.state.clusterId === id)
-      throw new BeltError("usage.invalid", `its machines already belong to cluster ${other} in ${home.path}`, { hint });
+      throw new BeltError(
+        "usage.invalid",
+        `the machines of ${name} already belong to cluster ${other} in ${home.path}`,
+        { hint },
+      );
   }
 }
 
@@ -184,9 +188,13 @@ async function ownKeyFor(
   const publicKey = parsePublicKey(keys["ssh.pub"] ?? "");
   if (!publicKey || keys.ssh !== undefined) return undefined;
   if (identity === undefined)
-    throw new BeltError("usage.invalid", "this access needs your own SSH key, which is not in the file", {
-      hint: "Pass the key's path: belt import FILE --key ~/.ssh/id_ed25519",
-    });
+    throw new BeltError(
+      "usage.invalid",
+      "this file grants access to your own SSH key, and does not contain the private key",
+      {
+        hint: "Pass the key's path: belt import FILE --key ~/.ssh/id_ed25519",
+      },
+    );
   const file = path.resolve(cwd, identity);
   const beside = parsePublicKey((await readTextIfThere(`${file}.pub`)) ?? "");
   if ((await readPrivateFile(file)) !== undefined && (!beside || beside.blob.equals(publicKey.blob))) return file;
@@ -209,7 +217,8 @@ async function skeletonIfLacking(
   const skeleton = await skeletonOf(file, `the file of ${bundle.name}`, deps).catch((error: unknown) => {
     if (unset.length > 0 && isBeltError(error, "spec.invalid")) return undefined; // the value can still be given
     if (!isBeltError(error, "usage.plugin") || !error.message.includes("does not exist")) throw error;
-    const hint = "An export has no code in it: put the provider at that path, or import in the folder that has it.";
+    const hint =
+      "An export does not include provider plug-ins: copy the plug-in to that path, or run the import in the folder that contains it.";
     throw new BeltError(error.code, error.message, { hint, cause: error });
   });
   const stored = paramsOf(file.given, {}).env;

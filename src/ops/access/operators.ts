@@ -30,7 +30,7 @@ export async function readOperators({ operators }: ClusterFolder, nowMs: number)
       .parse(JSON.parse(text))
       .operators.filter(({ until, certifiedUntil }) => Math.max(Date.parse(until), Date.parse(certifiedUntil)) > nowMs);
   } catch (cause) {
-    throw new BeltError("state.damaged", `${operators} cannot be read`, {
+    throw new BeltError("state.damaged", `the list of operators in ${operators} is damaged`, {
       hint: "Restore it from a copy, or move it away: machines created later will then accept only the cluster's key.",
       cause,
     });

@@ -118,7 +118,7 @@ export function lacksOf(bundle: Bundle, builtIn: readonly string[]): readonly st
   const packages = providers.filter((name) => !builtIn.includes(name) && !(name in providerPaths));
   return [
     ...lackingValues(bundle, file),
-    ...files.map((name) => `${name} is not included: have it at that path when you import or restore`),
+    ...files.map((name) => `${name} is not included: the file must exist at that path when you import or restore`),
     ...packages.map((name) => `the provider ${name} is not included: npm install beltkit-provider-${name}`),
   ];
 }
@@ -134,6 +134,9 @@ export function lackingValues({ credentials = {}, references = [] }: Bundle, fil
       const otherwise = unset.includes(name) ? "" : ", or its default is used";
       return `the value of ${name} is not included: set that variable where the cluster is used${otherwise}`;
     }),
-    ...sets.map((set) => `a credential is allowed only by you: give --set ${quoteArgument(set)} to restore or up`),
+    ...sets.map(
+      (set) =>
+        `a --set value that reads a credential from the environment is not applied automatically: pass --set ${quoteArgument(set)} to belt restore or belt up`,
+    ),
   ];
 }

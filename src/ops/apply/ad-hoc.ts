@@ -112,7 +112,7 @@ async function refuseOtherSize(
     const { plugin } = await fleet.open(provider);
     if (has === "" || has === (plugin.sizeOf?.(size) ?? size) || state.kind === "failed") continue;
     throw new BeltError("usage.invalid", `${name} already exists, with size ${has} instead of ${size}`, {
-      hint: quoteCommand(["belt", "resize", name, size]),
+      hint: `To change its size: ${quoteCommand(["belt", "resize", name, size])}`,
     });
   }
 }

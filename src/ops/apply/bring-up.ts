@@ -47,13 +47,13 @@ export interface BroughtUp {
   readonly formation: Formation;
   /** The networks of every machine that was inspected. */
   readonly networks: NetworksByMachine;
-  /** The engines that were not restarted for new settings, if that was paused. */
+  /** Set if the settings rollout was paused, with the machines that it has not changed yet. */
   readonly paused: Paused | undefined;
 }
 
 /**
  * How many machines are brought up at a time, which limits memory and sockets. Existing hosts and jump hosts are reached with OpenSSH,
- * a process for each.
+ * which takes one process per machine.
  */
 const maxPipelines = { direct: 256, withOpenSsh: 64 };
 
@@ -73,21 +73,21 @@ export async function bringUp(
     tasks.flatMap(({ name, existed }) => (existed ? name : [])),
     signal,
   );
-  const { lacking } = context.journal.state; // those are repaired first, managers too
+  const { lacking } = context.journal.state; // machines that an earlier change left unhealthy go first, even managers
   const early = tasks.filter(
     (task) => task.existed && (task.node?.role === "worker" || (task.node && lacking.has(task.name))),
   );
   const formation = new Formation({
     managers: managers.map(({ name }) => name),
     existing: new Set(managers.filter(({ existed }) => existed).map(({ name }) => name)),
-    mayNotFound: whyNoSwarm(context, leader),
+    whyNoNewSwarm: whyNoSwarm(context, leader),
     leader: through,
-    stillLeading:
+    findLeader:
       leader === undefined && context.journal.state.swarmId !== undefined
         ? async () => await leaderToJoin(context, await machinesByName(context, signal), signal)
         : undefined,
   });
-  // A swarm that this command starts has no snapshot yet. One on adopted hosts may be years old.
+  // A swarm that this command starts has no Raft snapshot yet, but a swarm on adopted hosts may be years old.
   const hadSwarm =
     context.journal.state.swarmId !== undefined || managers.some(({ existed, node }) => existed || node?.host);
   let digests: ReturnType<typeof settingsDigests> | undefined;
@@ -155,8 +155,8 @@ function whyNoSwarm(
     return { why: `${leader} is not a swarm manager`, hint: `Start a swarm: belt swarm init ${leader}` };
   if (journal.state.swarmId === undefined) return undefined;
   return {
-    why: `none of the managers of ${spec.name} is in its swarm any more`,
-    hint: "If they are lost, also if a restore was interrupted: belt restore BACKUP. Otherwise: belt recover",
+    why: `no manager of cluster ${spec.name} is in the swarm any more`,
+    hint: "If all managers are lost, or a restore was interrupted: belt restore BACKUP. Otherwise: belt recover",
   };
 }
 
@@ -188,7 +188,7 @@ async function runPipeline(shared: Shared, task: Task, signal: AbortSignal): Pro
     if (!(await faultSinceChange(context, machine, signal))) await results.ready(task.name);
     return { machine, membership };
   } catch (error) {
-    // What fails between two phases, such as a manager that stays locked, is the machine's failure, too.
+    // An error between two phases, such as a manager that stays locked, also counts as this machine's failure.
     if (!signal.aborted && !results.failed.has(task.name)) await results.fail(task.name, "join", error);
     if (signal.aborted) formation.abort(signal.reason);
     else formation.failed(task.name, error);
@@ -198,7 +198,7 @@ async function runPipeline(shared: Shared, task: Task, signal: AbortSignal): Pro
   }
 }
 
-/** Whether a swarm state on a machine can only be of this cluster's swarm. A host of the user's may have been in another. */
+/** Whether any swarm state on a machine must belong to this cluster's swarm. An adopted host may have been in another swarm. */
 function wasInSwarm({ journal }: Pick<ClusterContext, "journal">, { name, given }: Machine): boolean {
   const hasJoined = journal.records.some(
     (one) => one.kind === "intent" && (one.operation === "join" || one.operation === "init") && one.on === name,
@@ -206,7 +206,7 @@ function wasInSwarm({ journal }: Pick<ClusterContext, "journal">, { name, given 
   return journal.state.swarmId !== undefined && (!given || hasJoined);
 }
 
-/** For a host that may have moved. */
+/** Stores the current address of an adopted host, which may have changed. */
 async function rememberAddress({ fleet }: Pick<ClusterContext, "fleet">, machine: Machine): Promise<void> {
   if (machine.given?.taken) await (await fleet.open(machine.provider)).provider.remember?.(machine);
 }
@@ -234,14 +234,14 @@ async function reachBooting(
   return changed ? { ...reached, effect: "changed" } : reached;
 }
 
-interface Bootstrapped extends Pick<HostAtWork, "session" | "before" | "canRecover"> {
+interface BootstrapTarget extends Pick<HostAtWork, "session" | "before" | "canRecover"> {
   readonly isNew: boolean;
   readonly role: Role | undefined;
 }
 
 async function bootstrap(
   { context, results, firewalls, restarts, copies, networks, engineChoice, rotatesLogs }: Shared,
-  { session, isNew, role, canRecover, before }: Bootstrapped,
+  { session, isNew, role, canRecover, before }: BootstrapTarget,
   signal: AbortSignal,
 ): Promise<HostFacts> {
   const { machine } = session;
@@ -260,18 +260,18 @@ async function bootstrap(
     engineChoice,
     rotatesLogs,
     beforeRestart: () => {
-      if (wasActive) restarts.requireApproved(machine); // one that this command has started ran nothing before
+      if (wasActive) restarts.requireApproved(machine); // an engine that this command started had no containers to interrupt
     },
     rolling: (work) => restarts.restart(machine, work),
     inPlace: async (work) => {
       await restarts.inPlace(machine, work);
-      isPostponed = !restarts.isInStep(machine.name);
+      isPostponed = !restarts.hasOpenStep(machine.name);
     },
     through: (step, work) =>
       results.phase(machine.name, step.phase, async () => {
         isPostponed = false;
         const result = await work();
-        return isPostponed ? { effect: "unchanged", detail: "left as it is: the rollout is paused" } : result;
+        return isPostponed ? { effect: "unchanged", detail: "not changed: the rollout is paused" } : result;
       }),
     learned: (facts) => {
       wasActive ??= facts.engineActive;
@@ -283,7 +283,7 @@ async function bootstrap(
   const engine = (await restarts.keepsVersion(machine)) ? { ...spec.engine, version: undefined } : spec.engine;
   const steps = hostFirewall ? stepsWithFirewall : bootstrapSteps;
   const { facts } = await runSteps({ ...context, spec: { ...spec, engine } }, host, steps, signal);
-  if (restarts.isInStep(machine.name))
+  if (restarts.hasOpenStep(machine.name))
     await results.phase(machine.name, "host", async () => {
       await restarts.finish(machine.name);
       return { effect: "unchanged", detail: "all services run as before" };

@@ -69,7 +69,7 @@ async function provenGone(
   // The file still names hosts that were nodes before; they have nothing of ours on them.
   const left = machines.filter(({ given }) => given?.taken !== false).map(({ name }) => name);
   if (left.length === 0) return;
-  throw new BeltError("machine.failed", `not removed yet: ${compressNames(left)}`, {
+  throw new BeltError("machine.failed", `the provider still lists ${compressNames(left)} after the removal`, {
     hint: `Run \`belt down ${context.spec.name}\` again.`,
   });
 }

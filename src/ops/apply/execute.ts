@@ -30,19 +30,19 @@ import { upgradeIn } from "../rollout/upgrade.ts";
 import { bringUpAll, type Work } from "./bring-up-all.ts";
 import { replaceRolling } from "./replace.ts";
 
-/** What the executor needs beside the proposal. */
+/** The options for executing a proposal. */
 export interface Execution extends Saving, Pick<Selection, "only"> {
   readonly approval: Approval;
   readonly results: RunResults;
-  /** What was read from hosts a moment ago, by machine id: it is not read again. */
+  /** Recent host inspections, by machine id. These hosts are not inspected again. */
   readonly readings?: ReadonlyMap<string, HostReading> | undefined;
 }
 
 /** The machines that a run has changed or verified. */
 interface Executed {
-  /** Those that were started or brought up. */
+  /** The machines that were started or brought up. */
   running: readonly Machine[];
-  /** Those that were taken out of the swarm to be destroyed. */
+  /** The machines that were taken out of the swarm to be destroyed. */
   removed: readonly Machine[];
 }
 
@@ -53,15 +53,15 @@ interface Run extends Proposal, Executed, Pick<Execution, "readings" | "results"
   readonly through: Leader | undefined;
 }
 
-/** Failures go to the results, and no step follows a failure: nothing is removed unless everything before it succeeded. */
+/** The steps of a run, in order. A failure is recorded in the results and ends the run, so nothing is removed after a failure. */
 const steps: readonly ((run: Run, signal: AbortSignal) => Promise<void>)[] = [
   reportExposed,
   configureProviders,
-  demoteMoved,
-  startAlone,
+  demoteMovedManagers,
+  startWithoutPipeline,
   upgradeEngines,
   runPipelines,
-  changeSwarmAlone,
+  updateSwarmWithoutPipelines,
   removeMachines,
   replaceMachines,
   rebalance,
@@ -117,13 +117,16 @@ async function configureProviders({ context, observed, changes, results }: Run, 
   await keepShared(context, due, results, signal);
 }
 
-async function demoteMoved({ context, observed, machines, scope, results }: Run, signal: AbortSignal): Promise<void> {
+async function demoteMovedManagers(
+  { context, observed, machines, scope, results }: Run,
+  signal: AbortSignal,
+): Promise<void> {
   const names = scope && machines.map(({ name }) => name);
   await standDown(context, { observed, names }, results, signal);
 }
 
-/** Machines without a pipeline in this run only get their power. */
-async function startAlone(run: Run, signal: AbortSignal): Promise<void> {
+/** Powers on the stopped machines that have no pipeline in this run. */
+async function startWithoutPipeline(run: Run, signal: AbortSignal): Promise<void> {
   const { context, observed, changes, machines, results } = run;
   const names = namesWith(changes, "start").difference(new Set(machines.map(({ name }) => name)));
   const targets = observed.machines.filter(isPresent).filter(({ name }) => names.has(name));
@@ -132,8 +135,8 @@ async function startAlone(run: Run, signal: AbortSignal): Promise<void> {
 }
 
 /**
- * The names of nodes that are to get the pinned version of the engine: those due now, and those whose window is closed. Machines
- * that need replacing are neither: their apt may not have it.
+ * The nodes to upgrade to the pinned engine version: `due` now, or `waiting` for their maintenance window. Machines that need
+ * replacing are left out, because their apt sources may not have that version.
  */
 function upgradesIn({ context: { deps, spec }, observed, machines, outdated, overrides }: Run) {
   const behind = machines.filter(
@@ -151,8 +154,8 @@ async function upgradeEngines(run: Run, signal: AbortSignal): Promise<void> {
   const cordoned = observed.machines.filter(
     ({ name, node }) => node && wasCordoned(node) && isInScope(overrides, name),
   );
-  const names = [...new Set([...cordoned.map(({ name }) => name), ...due])]; // those of a failed upgrade first
-  const accepted = { ...overrides, acceptNoSpare: overrides.acceptPause ?? false }; // these engines restart
+  const names = [...new Set([...cordoned.map(({ name }) => name), ...due])]; // nodes that a failed upgrade left cordoned go first
+  const accepted = { ...overrides, acceptNoSpare: overrides.acceptPause ?? false }; // an upgrade restarts the engines
   await upgradeIn(context, { ...accepted, what: "engine", names, results }, signal);
 }
 
@@ -161,14 +164,20 @@ async function runPipelines(run: Run, signal: AbortSignal): Promise<void> {
   const { context, observed, machines, outdated, overrides, results, through, readings } = run;
   if (run.scope && machines.length === 0) return;
   const { waiting } = upgradesIn(run);
-  const found = { existing: machinesIn(observed), through, readings, unasked: unapproved(run), replaced: outdated };
+  const found = {
+    existing: machinesIn(observed),
+    through,
+    readings,
+    unasked: unapprovedRestarts(run),
+    replaced: outdated,
+  };
   run.running = run.running.concat(
     await bringUpAll(context, machines, { ...found, waiting, results, overrides }, signal),
   );
 }
 
-/** The ids of running machines whose engines must not restart. The bootstrap of one that has yet to enter the cluster is in the plan. */
-function unapproved({ context, observed: { nodes, machines }, overrides }: Run): ReadonlySet<string> {
+/** The ids of running machines whose engine restart was not approved. Machines that have yet to join are exempt: the plan has their bootstrap. */
+function unapprovedRestarts({ context, observed: { nodes, machines }, overrides }: Run): ReadonlySet<string> {
   const { swarmId, bootstrapped } = context.journal.state;
   const entered = machines.filter(isPresent).filter(({ name, machine, node, role }) => {
     const mayBeNode = nodes ? node !== undefined : swarmId !== undefined;
@@ -178,8 +187,11 @@ function unapproved({ context, observed: { nodes, machines }, overrides }: Run):
   return new Set(ids.filter((id) => !isApproved(overrides, { action: "restart-engine", id })));
 }
 
-/** What follows the pipelines of nodes, in a run that has none. A dead manager counts against the majority until it is removed. */
-async function changeSwarmAlone(run: Run, signal: AbortSignal): Promise<void> {
+/**
+ * Removes stale nodes and applies the swarm's settings in a run without node pipelines, which would otherwise do both. A dead manager
+ * counts against the quorum until it is removed.
+ */
+async function updateSwarmWithoutPipelines(run: Run, signal: AbortSignal): Promise<void> {
   const { context, observed, changes, overrides, results } = run;
   const hasStaleNodes = changes.some(({ action, group }) => action === "remove" && group === "");
   const hasSettings = namesWith(changes, "configure").has("swarm");
@@ -192,7 +204,7 @@ async function changeSwarmAlone(run: Run, signal: AbortSignal): Promise<void> {
 
 async function removeMachines(run: Run, signal: AbortSignal): Promise<void> {
   const { context, changes, results, overrides } = run;
-  // Surge machines that an interrupted command left resume their work, and are removed with it.
+  // Surge machines left by an interrupted command are reused by the replacement step, which removes them at its end.
   const surges = new Set(surgesFor(context.spec, changes).map(({ name }) => name));
   const leaving = machinesTo("destroy", run).filter(({ name }) => !surges.has(name));
   if (leaving.length > 0) run.removed = await removeObserved(context, leaving, { results, overrides }, signal);
@@ -202,7 +214,7 @@ async function replaceMachines(run: Run, signal: AbortSignal): Promise<void> {
   const { context, changes, results, overrides } = run;
   const replaced = machinesTo("replace", run);
   if (replaced.length === 0) return;
-  const names = newManagers(destructive(changes)); // before the first one goes: it might not get back in
+  const names = newManagers(destructive(changes)); // checked before any manager is removed: its replacement might be unable to join
   if (names.length > 0)
     await guardNewManagers(context, { names, swarm: await managerNow(context, signal) }, overrides, signal);
   await replaceRolling(context, replaced, { results, overrides }, signal);
@@ -215,7 +227,7 @@ async function rebalance({ context, observed, changes, results }: Run, signal: A
   if (observed.nodes && namesWith(changes, "join", "replace").size > 0) await spreadAfterJoin(context, results, signal);
 }
 
-/** Closes what earlier commands left open, as far as this run has completed it. */
+/** Closes the journal's open intents and rollouts that this run has completed. */
 async function finish(run: Run, signal: AbortSignal): Promise<void> {
   const { context, scope, machines, changes, observed, outdated, overrides } = run;
   if (scope) {
@@ -227,7 +239,7 @@ async function finish(run: Run, signal: AbortSignal): Promise<void> {
     await closeRollout(context, "apply", signal, (name) => selected.has(name) && isOver(name));
     return;
   }
-  await releaseAddresses(context, signal); // a command may have been killed between a machine's end and that of its address
+  await releaseAddresses(context, signal); // a killed command may have removed a machine, but not its address
   await context.journal.closeOpen();
   await allCurrent(context);
   await closeRollout(context, "apply", signal);

@@ -46,7 +46,7 @@ export async function proveOverlay(
     const { deaf, narrow, unable } = await tryOverlay(peers, port, signal);
     const [first] = unable.values();
     if (first !== undefined) {
-      const message = `overlay networks were not tried on ${compressNames([...unable.keys()])}, which lack ${first}`;
+      const message = `the overlay network test was skipped on ${compressNames([...unable.keys()])}: it needs ${first}`;
       emit(context, { event: "note", message });
     }
     if (deaf.size > 0) throw cut(deaf, port);
@@ -70,7 +70,7 @@ function pathsText(lost: ReadonlyMap<string, readonly string[]>): string {
 
 function cut(deaf: ReadonlyMap<string, readonly string[]>, port: number): BeltError {
   return new BeltError("swarm.unverified", `packets of overlay networks do not reach ${pathsText(deaf)}`, {
-    hint: `They need ${port}/udp. To find where the packets are lost: belt doctor. If the machines are only slow, add --answer-timeout 60s.`,
+    hint: `Overlay networks need port ${port}/udp open between the nodes. To find where the packets are lost: belt doctor. If the machines are only slow, add --answer-timeout 60s.`,
   });
 }
 

@@ -171,7 +171,7 @@ async function unreserved(
     isReplicated && reserves.nanoCpus + reserves.memoryBytes + maxPerNode + hostPorts.length === 0 ? name : [],
   );
   if (names.length === 0) return [];
-  const what = `without reservations, these services never cause growth: ${names.join(", ")}`;
+  const what = `these services reserve no CPU or memory, so the watcher never adds machines for them: ${names.join(", ")}`;
   return [{ kind: "advice", name: "watch", what, fix: "belt docker service update --reserve-memory 256m SERVICE" }];
 }
 
@@ -186,7 +186,9 @@ async function supersedes(
   const { otherRevision, whyWithheld } = await import("../../core/shared/revision.ts");
   const { engine } = await reach(context, manager, signal);
   const [other, withheld] = await Promise.all([otherRevision(context, signal), whyWithheld(engine, signal)]);
-  const ofOther = other && `${other.by} applied another cluster file at ${other.at}, and this one is not based on it`;
+  const ofOther =
+    other &&
+    `${other.by} applied a different cluster file at ${other.at}, and your cluster file is not based on that version`;
   return [withheld, ofOther].flatMap((what) =>
     what ? [{ kind: "warning", name: "watch", what, fix: "belt up" }] : [],
   );

@@ -36,15 +36,15 @@ import { refuseUnhealthy } from "../rollout/health.ts";
 import { closedWindow, requireWindow, rollOrder, withinLimit } from "../rollout/order.ts";
 import { rolloutStatus, unprovenElsewhere } from "../rollout/status.ts";
 
-/** What the checks judge: the desired state, the observed one with the changes between them, and the guards that were lifted. */
+/** The input of the checks: the desired and the observed state, the planned changes, and the guards that the user overrode. */
 export interface Subject extends Proposal {
   readonly context: ClusterContext;
   readonly approval: Approval;
-  /** Other clusters of the same name, if the providers were asked already. */
+  /** Other clusters of the same name, if they were already looked up. */
   readonly namesakes?: readonly Finding[];
 }
 
-/** One precondition. It changes nothing, and asks machines only about changes that are planned. @throws BeltError its refusal. */
+/** One precondition. It changes nothing, and queries machines only about planned changes. @throws BeltError if it does not hold. */
 type Check = (subject: Subject, signal: AbortSignal) => Promise<void> | void;
 
 /** Everything that must hold before a cluster is changed, in the order in which it is reported. */
@@ -53,19 +53,19 @@ const preflight: readonly Check[] = [
   restoreIsComplete,
   nameIsFree,
   swarmIsCurrent,
-  overlayPortStays,
-  swarmTakesNodes,
+  overlayPortIsUnchanged,
+  swarmAcceptsNodes,
   ({ context, observed }) => refuse(renamedHost(context.spec, observed)),
   removalIsAllowed,
   ({ context, changes, approval }) => refuseBadPin(context.spec, changes, approval),
-  keysAreThere,
-  machinesAreSeen,
+  keysExist,
+  providerListsMachines,
   providersAccept,
   withinLimits,
-  filesAreEnough,
+  openFileLimitSuffices,
   warnOfScale,
-  quorumBearsRemovals,
-  quorumBearsRestarts,
+  quorumSurvivesRemovals,
+  quorumSurvivesRestarts,
   removalsKeepData,
   restartsKeepData,
   drainsKeepData,
@@ -108,7 +108,7 @@ function viewsOf({ observed }: Subject, names: ReadonlySet<string>): readonly Ma
   return observed.machines.filter(({ name }) => names.has(name));
 }
 
-/** While a command holds the lock, its restore is running. The lock itself keeps other commands out of an interrupted one. */
+/** Refuses a cluster whose restore was interrupted. Skipped while a live command holds the lock: taking the lock makes the same check. */
 async function restoreIsComplete({ context: { journal, lock, spec } }: Subject): Promise<void> {
   if (journal.state.open.length > 0 && (await lock.place.read())?.owner !== "alive")
     refuseHalfRestored(journal.state, spec.name);
@@ -118,23 +118,27 @@ async function nameIsFree({ context, approval, namesakes: known }: Subject, sign
   if (!approval.allowSameName) refuse(secondOfName(known ?? (await namesakes(context, signal))));
 }
 
-/** Whatever the swarm from before a rebuild is told is lost with it. */
+/** Refuses to change the old swarm from before a rebuild: those changes would be lost. */
 function swarmIsCurrent({ observed: { trouble, swarmError } }: Subject): void {
   if (trouble?.kind !== "outdated") return;
-  throw new BeltError("guard.quorum", swarmError ?? "only the swarm from before it was rebuilt answers", {
-    hint: "Bring the current one back: belt recover",
-  });
+  throw new BeltError(
+    "guard.quorum",
+    swarmError ?? "only managers of the old swarm, from before the recovery or restore, are reachable",
+    {
+      hint: "Bring the current swarm back: belt recover",
+    },
+  );
 }
 
-/** A firewall would follow the file, and close the port that the swarm uses. */
-function overlayPortStays({ context, observed }: Subject): void {
+/** Refuses a different `dataPathPort`: the firewalls would open the file's port, and close the port that the swarm uses. */
+function overlayPortIsUnchanged({ context, observed }: Subject): void {
   const [port, desired] = [observed.swarm?.dataPathPort, context.spec.swarm.dataPathPort];
   if (port === undefined || desired === undefined || desired === port) return;
-  const message = `the swarm's overlay traffic uses port ${port}, the file says ${desired}; only a new swarm can have another port`;
+  const message = `the swarm's overlay traffic uses port ${port}, but the cluster file says ${desired}; the port of an existing swarm cannot be changed`;
   throw new BeltError("spec.invalid", message, { hint: `Set swarm.dataPathPort to ${port}, or remove it.` });
 }
 
-function swarmTakesNodes({ changes, observed: { nodes = [], machines } }: Subject): void {
+function swarmAcceptsNodes({ changes, observed: { nodes = [], machines } }: Subject): void {
   if (namesWith(changes, "join").size === 0) return;
   refuse(closedSwarm(nodes, { nameOf: ({ id }) => machines.find(({ node }) => node?.id === id)?.name }));
 }
@@ -155,15 +159,15 @@ function removalIsAllowed({ changes, approval }: Subject): void {
   });
 }
 
-/** Reports a missing key now, not after an image was built. A cluster without an authority gets one that can issue. */
-async function keysAreThere(subject: Subject): Promise<void> {
+/** Reports a missing key now, not after an image was built. A cluster without a certificate authority gets a new one later. */
+async function keysExist(subject: Subject): Promise<void> {
   const { folder, keys, operatorsKeys } = subject.context;
   if (!creates(subject)) return;
   if ((await readTextIfThere(authorityFile(folder))) !== undefined) await requireAuthority(keys);
   await operatorsKeys();
 }
 
-async function machinesAreSeen(subject: Subject): Promise<void> {
+async function providerListsMachines(subject: Subject): Promise<void> {
   const { spec, fleet, journal } = subject.context;
   if (!creates(subject)) return;
   const { plugin } = await fleet.open(spec.provider);
@@ -184,29 +188,29 @@ async function withinLimits(subject: Subject, signal: AbortSignal): Promise<void
   const existing = machinesIn(observed);
   const names = machines.map(({ name }) => name);
   if (names.length > 0) guardCount(context.spec, existing, names);
-  // Its notes come when the machines are requested.
+  // The price guard is silenced here, because it emits its notes again when the machines are created.
   if (creates(subject)) await guardPrice({ ...context, deps: { ...context.deps, emit: () => {} } }, existing, signal);
 }
 
-/** Node.js has raised its limit as far as it may. A connection through OpenSSH takes several files. */
-async function filesAreEnough({ context: { spec } }: Subject): Promise<void> {
+/** Checks the open-file limit, which Node.js has already raised to the hard limit. An OpenSSH connection takes several files. */
+async function openFileLimitSuffices({ context: { spec } }: Subject): Promise<void> {
   const each = spec.ssh.jump ? 3 : 1;
   const needed = each * Math.min(spec.machines.length, mostKeptConnections) + ownFiles;
   const most = needed > 2 * ownFiles ? await mostOpenFiles() : undefined;
   if (most === undefined || most >= needed) return;
   throw new BeltError(
     "host.unfit",
-    `${spec.machines.length} machines need ${needed} open files on this host, and belt may open ${most}`,
+    `${spec.machines.length} machines need ${needed} open files on this computer, but the limit is ${most}`,
     {
       hint: `Raise the hard limit: as root, ulimit -n ${needed}; in a systemd unit, LimitNOFILE=${needed}.`,
     },
   );
 }
 
-/** What belt opens beside its connections to machines. */
+/** How many files belt keeps open besides its connections to machines. */
 const ownFiles = 100;
 
-/** Says where the swarm outgrows its ingress network or its managers. That refuses nothing. */
+/** Warns if the swarm outgrows its ingress network or its managers. Never refuses. */
 async function warnOfScale(subject: Subject): Promise<void> {
   for (const { name, what, fix } of await scaleFindings(subject))
     emit(subject.context, { event: "note", message: `${name}: ${what}; ${fix}` });
@@ -231,14 +235,14 @@ async function scaleFindings({
   return [...ingress, ...sizeFindings(await Promise.all(managers), nodes)];
 }
 
-/** A run for the whole cluster repairs managers first, and is judged again at each removal. A part of it cannot count on that. */
-function quorumBearsRemovals(subject: Subject): void {
+/** Checks the quorum up front only for a partial run. A full run repairs managers first, and checks again before each removal. */
+function quorumSurvivesRemovals(subject: Subject): void {
   const { context, scope, approval } = subject;
   if (scope) enforce(disruptionsIn(context.spec, subject).guard, approval.acceptNoSpare);
 }
 
-/** Managers that the run starts, adds or repairs come before any restart, and may change the verdict. */
-function quorumBearsRestarts(subject: Subject): void {
+/** Checks the quorum for engine restarts, unless the run first starts, adds or repairs managers, which may change the verdict. */
+function quorumSurvivesRestarts(subject: Subject): void {
   const { changes, observed, machines } = subject;
   const restarted = viewsOf(subject, namesWith(changes, "restart-engine"));
   if (restarted.length === 0) return;
@@ -277,14 +281,17 @@ async function poolsAreFree({ context, observed }: Subject, signal: AbortSignal)
   if (!observed.nodes) refuse(await takenPools(context, [...machinesIn(observed).values()], signal));
 }
 
-/** What only a host knows is checked there, before its engine gets the settings. */
+/** Checks a new cluster's bridge subnets against the known networks. Each host's own routes are checked during its bootstrap. */
 function bridgesAreFree({ context: { spec }, observed }: Subject): void {
   if (machinesIn(observed).size > 0) return;
   const where = { place: "engine.daemon", code: "spec.invalid" } as const;
   refuse(takenBridgePools(spec.engine.daemon, surroundingsOf(spec).destinations, where));
 }
 
-/** An upgrade comes first, and may remove the fault; a restore resumes with its workers. Each manager is guarded again as it joins. */
+/**
+ * Refuses new managers that would get a damaged snapshot. Skipped if the run first upgrades engines, which may fix the bug, or only
+ * adds machines, as a restore does. Each manager is checked again when it joins.
+ */
 async function newManagersAreSafe(subject: Subject, signal: AbortSignal): Promise<void> {
   const { context, observed, changes, machines, onlyAdds, approval } = subject;
   if (onlyAdds || machines.some(({ name }) => observed.settings?.get(name)?.includes("version"))) return;
@@ -292,10 +299,10 @@ async function newManagersAreSafe(subject: Subject, signal: AbortSignal): Promis
 }
 
 /**
- * The nodes that the run would roll, in their order. None if it also brings nodes into service, or starts their engines: that may be
- * the repair, so the rollout decides at its first step.
+ * The nodes that the run would change in a rollout, in order. Empty if the run also brings nodes into service or starts their engines:
+ * that may repair the cluster, so the checks are left to the rollout's first step.
  */
-function rolled(subject: Subject): readonly PresentView[] {
+function nodesToRoll(subject: Subject): readonly PresentView[] {
   const { changes, machines } = subject;
   const pipelines = viewsOf(subject, new Set(machines.map(({ name }) => name)));
   const repairs =
@@ -305,10 +312,13 @@ function rolled(subject: Subject): readonly PresentView[] {
   return rollOrder(views.filter(isPresent).filter(({ node }) => node));
 }
 
-/** A machine that is changed again may need just that. One in the middle of another command's step is not to be probed. */
+/**
+ * Refuses a rollout while an earlier change has left a machine unhealthy. Skipped if this run changes that machine, which may be the
+ * fix, or if another command's rollout is still under way.
+ */
 async function earlierChangesAreHealthy(subject: Subject, signal: AbortSignal): Promise<void> {
   const { context, changes } = subject;
-  if (rolled(subject).length === 0) return;
+  if (nodesToRoll(subject).length === 0) return;
   const unproven = await unprovenElsewhere(context, signal);
   const suspects = [...context.journal.state.lacking.keys(), ...unproven];
   if (suspects.length === 0 || changes.some(({ machine }) => suspects.includes(machine))) return;
@@ -316,17 +326,17 @@ async function earlierChangesAreHealthy(subject: Subject, signal: AbortSignal): 
 }
 
 function enoughStayAvailable(subject: Subject): void {
-  const [first] = rolled(subject);
+  const [first] = nodesToRoll(subject);
   if (first) withinLimit([first], subject.observed.machines, rolloutOf(subject.context.spec, first.group));
 }
 
-/** Restarts pause until their window opens, and other changes are made before a replacement is refused. */
+/** Refuses a closed maintenance window only if the run consists of replacements. Any other run does what it can, and stops at the window. */
 function windowIsOpen(subject: Subject): void {
   const {
     context: { deps, spec },
     changes,
     approval,
   } = subject;
-  const [first] = changes.every(({ action }) => action === "replace") ? rolled(subject) : [];
+  const [first] = changes.every(({ action }) => action === "replace") ? nodesToRoll(subject) : [];
   if (first) requireWindow(first.name, closedWindow(first.group, { spec, atMs: deps.clock.now() }, approval));
 }

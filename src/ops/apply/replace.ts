@@ -15,9 +15,9 @@ import { type RolloutKind, Runner } from "../rollout/runner.ts";
 import { bringUpAll, type Work } from "./bring-up-all.ts";
 
 /**
- * Replaces machines by new ones of the same names, as a rollout. A surge machine joins first and takes
- * the work of each, so that services keep all their tasks, and managers their number; it is removed at the end, or if someone pauses.
- * After a failure it stays, and the next command resumes with it.
+ * Replaces machines with new machines of the same names, as a rollout. A temporary surge machine joins first and stands in for each
+ * machine in turn, so that services keep all their tasks and the number of managers stays the same. The surge machine is removed at
+ * the end, or when the rollout is paused. After a failure it stays, and the next command reuses it.
  */
 export async function replaceRolling(
   context: ClusterContext,
@@ -33,7 +33,7 @@ export async function replaceRolling(
       return surge ? [[group, surge] as const] : [];
     }),
   );
-  const dismiss = (group?: string) => removeSurges(context, [...surges.values()], { work, except: group }, signal);
+  const dismissSurges = (except?: string) => removeSurges(context, [...surges.values()], { work, except }, signal);
   const former = Object.fromEntries(
     targets.flatMap(({ name, machine }) => {
       const make = wanted?.get(name);
@@ -45,7 +45,7 @@ export async function replaceRolling(
     phase: "verify",
     former,
     method: () => "replace",
-    prepare: ([view]) => dismiss(view?.group),
+    prepare: ([view]) => dismissSurges(view?.group),
     apply: async (view) => {
       await replaceOne(context, view, { work, surge: surges.get(view.group) }, signal);
       return "replaced";
@@ -54,10 +54,10 @@ export async function replaceRolling(
   try {
     await new Runner(context, kind, work.overrides, work.results).run(targets, signal);
   } catch (error) {
-    if (isBeltError(error, "partial")) await dismiss();
+    if (isBeltError(error, "partial")) await dismissSurges();
     throw error;
   }
-  if (work.results.failures.length === 0) await dismiss();
+  if (work.results.failures.length === 0) await dismissSurges();
 }
 
 async function replaceOne(
@@ -70,23 +70,28 @@ async function replaceOne(
   const desired = specOf(context, name);
   const beside = surge ? withMachine(context, surge) : context;
   if (surge) {
-    await bring(beside, surge, work, signal);
+    await createAndJoin(beside, surge, work, signal);
     if (node && isManager(node)) await handOver(beside, { from: name, to: surge.name }, work, signal);
   }
   await removeObserved(beside, [view.machine], work, signal);
-  refuseFailed(work);
-  if (desired) await bring(beside, desired, work, signal); // a surge machine that leads is demoted once this one does
+  throwFirstFailure(work);
+  if (desired) await createAndJoin(beside, desired, work, signal); // a surge manager is demoted once the new machine is a manager
 }
 
 /** Creates one machine, or finds it, and joins it to the swarm. */
-async function bring(context: ClusterContext, desired: MachineSpec, work: Work, signal: AbortSignal): Promise<void> {
+async function createAndJoin(
+  context: ClusterContext,
+  desired: MachineSpec,
+  work: Work,
+  signal: AbortSignal,
+): Promise<void> {
   const existing = await machinesByName(context, signal);
   const through = isNodeSpec(desired) ? await leaderToJoin(context, existing, signal) : undefined;
   await bringUpAll(context, [desired], { ...work, existing, through }, signal);
-  refuseFailed(work);
+  throwFirstFailure(work);
 }
 
-/** Makes the surge machine a manager, then a worker of the one that it stands in for. */
+/** Promotes the surge machine, then demotes the manager that it stands in for. */
 async function handOver(
   context: ClusterContext,
   { from, to }: { readonly from: string; readonly to: string },
@@ -101,10 +106,10 @@ async function handOver(
   });
   const swapped = { ...context, spec: { ...context.spec, machines: roles } };
   await reconcileRoles(swapped, { results, leader, machines, overrides }, signal);
-  refuseFailed({ results });
+  throwFirstFailure({ results });
 }
 
-/** Removes the surge machines that exist, but not that of the group whose step it is. */
+/** Removes the existing surge machines, except for the surge machine of the group `except`. */
 async function removeSurges(
   context: ClusterContext,
   surges: readonly NodeSpec[],
@@ -124,8 +129,8 @@ function specOf({ spec }: Pick<ClusterContext, "spec">, name: string): MachineSp
   return spec.machines.find((machine) => machine.name === name);
 }
 
-/** Ends a machine's step once something has failed, which is in the results. */
-function refuseFailed({ results }: Pick<Work, "results">): void {
+/** Ends a machine's step by throwing the first failure in the results, if there is one. */
+function throwFirstFailure({ results }: Pick<Work, "results">): void {
   const [first] = results.failures;
   if (first) throw first.error;
 }

@@ -346,17 +346,17 @@ function leadership({ node }: MachineView): number {
 /** What sets a healthy machine apart from those that stay. `next` of those would be removed first. */
 function reason({ view, tasks, isNamed }: Candidate, next: Candidate | undefined, highest: string): string {
   if (!isNamed) return "not in the file";
-  if (!next) return view.node?.manager?.leader ? "the leader, always last" : "none of the group stays";
+  if (!next) return view.node?.manager?.leader ? "the leader, always last" : "the whole group is removed";
   if (leadership(next.view) > leadership(view)) return "not the leader";
   const isHighest = naturalCompare(highest, view.name) < 0;
   const byNumber = isHighest ? "highest number" : `higher number than ${next.view.name}`;
   if (tasks === undefined) return byNumber;
   const running = `${tasks} ${tasks === 1 ? "task" : "tasks"}`;
-  return `${running}, ${tasks < (next.tasks ?? 0) ? "fewer than those that stay" : byNumber}`;
+  return `${running}, ${tasks < (next.tasks ?? 0) ? "fewer than the machines that stay" : byNumber}`;
 }
 
 function unnumbered(group: string, last: string | undefined): BeltError {
-  const why = last === undefined ? "it is empty" : `${last} does not end in a number`;
+  const why = last === undefined ? "the group is empty" : `${last} does not end in a number`;
   return new BeltError("usage.invalid", `cannot derive names for new machines of the group ${group}: ${why}`, {
     hint: `Name them: belt scale '${group}=node[1:3]'`,
   });

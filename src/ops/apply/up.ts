@@ -27,15 +27,15 @@ import { diagnoseFailures } from "./diagnose-failures.ts";
 import { execute } from "./execute.ts";
 import { enforcePreflight } from "./preflight.ts";
 
-/** What a plan read a moment ago. It serves a run without changes; no change is ever planned from it. */
+/** The reads of a plan that was just shown. A run without changes reuses them; a run with changes observes again. */
 export interface RecentReads {
   readonly machines?: ReadonlyMap<string, Machine>;
-  /** What the hosts answered, by machine id. */
+  /** The result of inspecting each host, by machine id. */
   readonly readings: ReadonlyMap<string, HostReading> | undefined;
 }
 
-/** What `up` gets under the lock. */
-interface Applying extends Approval, Selection, Saving {
+/** The options of `up`, which runs while the cluster's lock is held. */
+interface UpOptions extends Approval, Selection, Saving {
   readonly recent?: RecentReads | undefined;
 }
 
@@ -45,21 +45,21 @@ interface Applying extends Approval, Selection, Saving {
  * @throws BeltError before anything is done: `guard.changed` if more would change than was approved, and whatever the preflight
  *   checks refuse.
  */
-export async function up(context: ClusterContext, options: Applying, signal: AbortSignal): Promise<Outcome> {
+export async function up(context: ClusterContext, options: UpOptions, signal: AbortSignal): Promise<Outcome> {
   const results = new RunResults(context, stoppedInstead(context, signal));
   const machines = await applyFile(context, options, results, signal);
   await diagnoseFailures(context, results, signal);
   const { journal } = context;
   const isRolling = journal.state.rollouts.last?.fence !== journal.earlierRollouts.last?.fence;
-  const whole = `${upCommand(context)}${options.allowRemove && !options.only ? " --allow-remove" : ""}`;
-  const outcome = conclude(context, results, machines, options.only && isRolling ? "belt rollout resume" : whole);
+  const upAgain = `${upCommand(context)}${options.allowRemove && !options.only ? " --allow-remove" : ""}`;
+  const outcome = conclude(context, results, machines, options.only && isRolling ? "belt rollout resume" : upAgain);
   return { ...outcome, back: wayBackAfter(outcome.failures, journal) };
 }
 
 /** Does the work of {@link up} as a part of another command. Resolves with the machines that were brought up. */
 export async function applyFile(
   context: ClusterContext,
-  { only, onlyAdds, recent, save, ...approval }: Applying,
+  { only, onlyAdds, recent, save, ...approval }: UpOptions,
   results: RunResults,
   signal: AbortSignal,
 ): Promise<readonly Machine[]> {
@@ -67,85 +67,89 @@ export async function applyFile(
   const { actions, guard } = disruptionsIn(context.spec, proposal);
   requireApproved(approval, actions, guard);
   await enforcePreflight({ ...proposal, context, approval }, signal);
-  await requireGone(context, proposal, signal);
+  await requireNodesDown(context, proposal, signal);
   return (await execute(context, proposal, { approval, results, readings, only, save }, signal)).running;
 }
 
-/** How long the swarm may take to see that a node is down, in milliseconds: three heartbeats, and twice that after an election. */
+/** How long the swarm may take to mark a node as down, in milliseconds: three heartbeats, and twice that after an election. */
 const downWithinMs = 45_000;
 
-/** A provider's list may lack a machine that runs. None is made anew while its node answers. @throws BeltError `guard.unseen` */
-async function requireGone(
+/**
+ * Refuses to recreate a machine while its node is still ready: a provider's list can omit a machine that is running.
+ *
+ * @throws BeltError `guard.unseen`
+ */
+async function requireNodesDown(
   context: ClusterContext,
   { changes, observed }: Proposal,
   signal: AbortSignal,
 ): Promise<void> {
-  const made = new Set(
+  const toCreate = new Set(
     changes.flatMap(({ action, adopts, machine }) => (action === "create" && !adopts ? machine : [])),
   );
-  let alive = looseNodes(observed).filter(
-    (node) => made.has(node.hostname) && machineOf(node) && node.status === "ready" && !isDead(node, observed),
+  let stillReady = looseNodes(observed).filter(
+    (node) => toCreate.has(node.hostname) && machineOf(node) && node.status === "ready" && !isDead(node, observed),
   );
-  if (alive.length === 0) return;
-  const names = () => compressNames(alive.map(({ hostname }) => hostname));
+  if (stillReady.length === 0) return;
+  const names = () => compressNames(stillReady.map(({ hostname }) => hostname));
   emit(context, {
     event: "note",
-    message: `the provider does not list ${names()}; waiting until the swarm sees that too`,
+    message: `the provider does not list ${names()}; waiting for the swarm to report the same machines as down`,
   });
   const { engine } = await leaderAmong(context, machinesIn(observed), signal);
   const wait = { ms: downWithinMs, everyMs: 500, what: "no manager has answered", retryIf: mayPass };
   const isDown = await poll(context.deps, wait, signal, async (inner) => {
     const ready = new Set((await engine.nodes.list(inner)).flatMap(({ id, status }) => (status === "ready" ? id : [])));
-    alive = alive.filter(({ id }) => ready.has(id));
-    return alive.length === 0;
+    stillReady = stillReady.filter(({ id }) => ready.has(id));
+    return stillReady.length === 0;
   });
   if (isDown) return;
   throw new BeltError(
     "guard.unseen",
-    `the provider does not list ${names()}, but the swarm still hears from there; nothing was done`,
+    `the provider does not list ${names()}, but the swarm still reports ${stillReady.length === 1 ? "that node" : "those nodes"} as ready; nothing was done`,
     {
-      hint: `Check the account and region, and try again later. To make a second machine anyway: belt docker node rm --force ${alive.map(({ id }) => id).join(" ")}`,
+      hint: `Check the provider account and region, and try again later. To create a second machine anyway: belt docker node rm --force ${stillReady.map(({ id }) => id).join(" ")}`,
     },
   );
 }
 
-interface Planning extends Selection, Pick<Applying, "recent"> {
+interface PlanOptions extends Selection, Pick<UpOptions, "recent"> {
   readonly approval: Approval;
-  /** Whether to wait for a manager through an election. */
+  /** Whether to wait for a leader election to finish. */
   readonly waits?: boolean;
 }
 
-/** Plans from the state under the lock. It takes the cheapest observation that is good enough for the changes that it finds. */
+/** Observes the cluster and plans the changes. Starts with a quick observation, and repeats it in full if the changes require that. */
 async function observeAndPlan(
   context: ClusterContext,
-  planning: Planning,
+  planning: PlanOptions,
   signal: AbortSignal,
 ): Promise<{ readonly proposal: Proposal; readonly readings: RecentReads["readings"] }> {
   const { only, recent, approval, waits = only !== undefined } = planning;
   const seen = waits ? await observe(context, true, signal) : await observeBriefly(context, recent, signal);
   const hasShared = only?.some(({ machine }) => providerNames(context.spec).includes(machine)) ?? true;
-  // An approved plan also has the restarts that only an inspection finds.
+  // Some engine restarts are found only by inspecting hosts, so they are taken from the approved plan.
   const approved = (approval.actions ?? []).flatMap(({ action, name, id }) =>
     action === "restart-engine" && machinesIn(seen).get(name)?.id === id ? [[name, "engine"] as const] : [],
   );
   const observed: Observed = {
     ...seen,
     settings: withRestarts(await settingsDrift(context, seen), approved),
-    // The first machine brings the shared resources with it.
+    // Shared resources are created with the first machine, so an empty cluster has none to inspect.
     shared: hasShared && seen.machines.some(({ machine }) => machine) ? await inspectShared(context, signal) : [],
-    // Whoever approved a plan has seen the requirements with it.
+    // The providers' requirements were already checked and shown with the approved plan.
     ...(approval.actions && { requirements: [] }),
   };
   const proposal = propose(context.spec, observed, planning);
   if (recent && (proposal.changes.length > 0 || seen.trouble))
     return await observeAndPlan(context, { ...planning, recent: undefined }, signal);
-  // Only a manager can tell whether tasks keep data on machines that are to go.
+  // The data guard needs a manager to tell whether tasks keep data on the machines to remove.
   if (!waits && !seen.nodes && approval.allowRemove && destructive(proposal.changes).length > 0)
     return await observeAndPlan(context, { ...planning, waits: true }, signal);
   return { proposal, readings: recent?.readings };
 }
 
-/** Gives the managers only a few seconds, because this run may be what repairs them. A new cluster's are not asked at all. */
+/** Observes with a short timeout for the managers, because this run may be what repairs them. A new cluster has no managers to query. */
 async function observeBriefly(
   context: ClusterContext,
   recent: RecentReads | undefined,

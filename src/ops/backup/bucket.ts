@@ -57,7 +57,7 @@ export function bucketStore(
       signal.throwIfAborted();
       if (isBeltError(cause)) throw cause;
       throw new BeltError("provider.refused", `cannot ${what} ${name}: ${reasonOf(cause)}`, {
-        hint: "Credentials, region and AWS_ENDPOINT_URL_S3 are used as by the aws command: aws s3 ls",
+        hint: "belt finds credentials, region and AWS_ENDPOINT_URL_S3 as the aws command does. Test them: aws s3 ls",
       });
     }
   };
@@ -131,7 +131,7 @@ async function regionOfProfile(): Promise<string> {
 /** A server need not announce the size of what it sends. */
 async function textOf(body: IncomingMessage): Promise<string> {
   const bytes = new BoundedBytes(mostBytes);
-  for await (const chunk of body) if (!bytes.push(chunk)) throw new Error("it is too large for a backup");
+  for await (const chunk of body) if (!bytes.push(chunk)) throw new Error("the file is too large to be a backup");
   return bytes.toString();
 }
 
@@ -151,7 +151,7 @@ async function listAll(
       return [...sizes].map(([name, size]) => ({ name, size }));
     ContinuationToken = page.NextContinuationToken;
   }
-  throw new Error(`its listing has more than ${pages} pages; give the backups a folder of their own`);
+  throw new Error(`the listing has more than ${pages} pages; give the backups a folder of their own`);
 }
 
 /** The server's code and message, such as `NoSuchBucket`. */

@@ -34,8 +34,8 @@ export async function isRestoredHere(home: Home, { backup, as }: Restored, deps:
   const { state } = await openJournal(deps.store.journal(clusterFolder(home, name).journal), deps.clock);
   const isOurs = as === undefined ? state.clusterId === backup.id : state.swarmId === backup.swarmId;
   if (isOurs && (as === undefined || state.clusterId !== backup.id)) return true;
-  throw new BeltError("usage.invalid", `${name} in ${home.path} is another cluster than the one in the backup`, {
-    hint: "Restore it under another name with --as NAME, or work in another folder.",
+  throw new BeltError("usage.invalid", `a different cluster named ${name} already exists in ${home.path}`, {
+    hint: "Restore the backup under another name with --as NAME, or work in another folder.",
   });
 }
 
@@ -47,7 +47,7 @@ export function bundleFor({ backup: { swarm: _, ...bundle }, as, clusterFile }: 
 /** The same cluster without its machines, under another name and id. Another file has nothing to do with what the first one named. */
 function copyOf(bundle: Bundle, name: string, clusterFile: string | undefined): Bundle {
   if (!namePattern.test(name))
-    throw new BeltError("usage.invalid", `"${name}" is not a name for a cluster`, {
+    throw new BeltError("usage.invalid", `"${name}" is not a valid cluster name`, {
       hint: "Use lower-case letters, digits and dashes, such as drill.",
     });
   const { activeNode: _, takenHosts: __, ...rest } = bundle;

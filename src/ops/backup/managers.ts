@@ -28,9 +28,9 @@ export async function possibleHolders(
   const left = [...managersAt(former)].filter((provider) => !now.has(provider));
   if (left.length === 0)
     return [...managers, ...managersOf(former).filter((name) => spec.machines.every((one) => one.name !== name))];
-  const message = `the managers in the backup are at ${left.join(", ")}, where the cluster file has none now`;
+  const message = `the managers in the backup use the provider ${left.join(", ")}, but no manager in the cluster file does, so belt cannot check whether they still run`;
   throw new BeltError("guard.quorum", message, {
-    hint: "To restore a copy onto other machines, give the file another name: and run belt restore BACKUP --onto FILE",
+    hint: "To restore a copy onto other machines, change the name key in the cluster file, then run: belt restore BACKUP --onto FILE",
   });
 }
 
@@ -42,7 +42,7 @@ export function managersOf({ machines }: ClusterSpec): readonly string[] {
 /** The error for a restore without a machine to restore on. */
 export function noManagerLeft(): BeltError {
   return new BeltError("usage.invalid", "the cluster file has no manager to restore the swarm on", {
-    hint: "Add one that is not lost to the file, under a new name.",
+    hint: "Add a manager with a new name to the cluster file.",
   });
 }
 

@@ -49,10 +49,14 @@ async function openWith(identity: Secret, sealed: string): Promise<string> {
   try {
     return await openFor(identity, sealed);
   } catch (cause) {
-    throw new BeltError("usage.invalid", "cannot open it: it was not encrypted for this identity, or it is damaged", {
-      hint: "Use the identity file of one of its recipients, or its passphrase.",
-      cause,
-    });
+    throw new BeltError(
+      "usage.invalid",
+      "cannot decrypt the backup: it was not encrypted for this identity, or it is damaged",
+      {
+        hint: "Use the identity file of one of its recipients, or its passphrase.",
+        cause,
+      },
+    );
   }
 }
 

@@ -27,7 +27,8 @@ export async function proveBackup(
   { id, swarm }: Backup,
   signal: AbortSignal,
 ): Promise<BackupProof | { readonly untried: string }> {
-  if (id !== context.id) return { untried: `${context.spec.name} here is another cluster than the one in the backup` };
+  if (id !== context.id)
+    return { untried: `the backup is of a different cluster than the local cluster ${context.spec.name}` };
   const { clock } = context.deps;
   const archive = Buffer.from(swarm.archive, "base64");
   const unlockKeys = swarm.unlockKey === undefined ? [] : [new Secret(swarm.unlockKey)];
@@ -58,6 +59,6 @@ export async function proveBackup(
 
 function damaged(how: string): BeltError {
   return new BeltError("swarm.damaged", `the swarm's state in this backup ${how}`, {
-    hint: "Make a new one with belt backup, or try an older one: belt backup ls",
+    hint: "Make a new backup with belt backup, or try an older backup: belt backup ls",
   });
 }

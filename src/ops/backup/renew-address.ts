@@ -34,14 +34,14 @@ export async function renewAddress(context: EngineContext, moved: Moved, signal:
   const wait = (what: string, isSo: (inner: AbortSignal) => Promise<boolean>): Promise<void> =>
     until(context, `${machine.name}: ${what}`, signal, isSo);
   if (!(await hasSecondEngine(connection, rootFolder, signal))) {
-    await wait("it does not lead its swarm", (inner) => isReachable(engine, own, inner));
+    await wait("the restored manager did not become the swarm's leader", (inner) => isReachable(engine, own, inner));
     if (!(await isElsewhere(engine, own, addresses, signal))) return;
   }
   const redirection = { former: [former], to: addresses.advertiseAddress };
   await redirectManagers(connection, redirection, signal);
   await using second = await startSecondEngine(connection, { rootFolder, clock: context.deps.clock }, signal);
   const secondId = await joinSecond(engine, second, addresses, signal);
-  await wait("its second engine did not become a manager", async (inner) => {
+  await wait("the temporary second engine did not become a manager", async (inner) => {
     if (await isReachable(second, secondId, inner)) return true;
     // An interrupted renewal may have demoted it already.
     if ((await engine.info(inner)).swarm.isManager) await setRole(engine, secondId, "manager", inner);
@@ -51,7 +51,7 @@ export async function renewAddress(context: EngineContext, moved: Moved, signal:
   await redirectManagers(connection, { ...redirection, arriving: secondPort }, signal);
   if (await isElsewhere(second, own, addresses, signal)) {
     await setRole(second, own, "worker", signal);
-    await wait("it was not demoted", async (inner) => {
+    await wait("the restored manager was not demoted to rejoin at its new address", async (inner) => {
       const { swarm } = await engine.info(inner);
       return !swarm.isManager && (await second.nodes.get(own, inner))?.manager === undefined;
     });
@@ -60,12 +60,15 @@ export async function renewAddress(context: EngineContext, moved: Moved, signal:
   if ((await second.nodes.get(own, signal))?.role === "worker")
     await untilCertified(context, { machine, name: machine.name }, signal);
   await setRole(second, own, "manager", signal);
-  await wait("it did not become a manager again", (inner) => isReachable(engine, own, inner));
+  await wait("the node did not become a manager again at its new address", (inner) => isReachable(engine, own, inner));
   await endRedirection(connection, signal);
   await setRole(engine, secondId, "worker", signal);
-  await wait("its second engine was not demoted", async (inner) => !(await second.info(inner)).swarm.isManager);
+  await wait(
+    "the temporary second engine was not demoted",
+    async (inner) => !(await second.info(inner)).swarm.isManager,
+  );
   await second.swarm.leave(true, signal);
-  await wait("its second engine stays in the list", async (inner) => {
+  await wait("the temporary second engine could not be removed from the node list", async (inner) => {
     await engine.nodes.remove(secondId, true, inner);
     return true;
   });

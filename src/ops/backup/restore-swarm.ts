@@ -67,7 +67,7 @@ export interface RestoreOutcome extends Outcome {
 
 /**
  * Brings back the swarm of a cluster that has no manager left: creates the missing machines, starts the swarm on one manager from
- * the backup, leads the workers that still run to it, and brings up the rest of the cluster as `up` does. Finds out anew what is
+ * the backup, leads the workers that still run to it, and brings up the rest of the cluster as `up` does. Each run checks what is
  * left to do, so an interrupted restore continues with the same command.
  *
  * @throws BeltError `guard.quorum` before anything is done, if a manager may still have the swarm; `guard.lock` if somebody else
@@ -156,7 +156,7 @@ async function bringUpRest(
   const mayReturn = lost.filter((name) => machines.has(name));
   if (machine && mayReturn.length > 0) {
     await markRebuilt(context, { machine, lost: mayReturn, restored: true }, signal);
-    const message = `keep ${compressNames(mayReturn)} off until it is removed or wiped: it would run the swarm from before`;
+    const message = `keep ${compressNames(mayReturn)} powered off until removed or wiped: a lost manager that starts again would run the old swarm beside the restored one`;
     emit(context, { event: "note", message });
   }
   const watch = { ...watching, results: end, givenUp: new Set(lost), kept: backup.swarm.stored };
@@ -230,7 +230,7 @@ async function findBegun(
   const others = inspected.filter((one) => one !== ours && one.isIn).map(({ machine }) => machine.name);
   if (ours) return { machine: ours.machine, hasOthers: others.length > 0 };
   if (others.length === 0) return undefined;
-  const message = `${subject(others, "still has", "still have")} the swarm; a restore would start a second one`;
+  const message = `${subject(others, "is still", "are still")} in a swarm; a restore would start a second swarm`;
   throw new BeltError("guard.quorum", message, {
     hint: "See what is wrong with belt status. To try the backup beside this cluster: belt restore FILE --as NAME",
   });
@@ -243,9 +243,13 @@ function mayHaveSwarm(off: readonly Machine[], again: string): BeltError {
   // An adopted host has no provider that could start it.
   const canStart = off.every(({ given, state }) => !given && state.kind !== "running");
   const start = canStart ? `Start ${it}: ${quoteCommand(["belt", "start", names])}.` : `Switch ${it} on.`;
-  return new BeltError("guard.quorum", `${subject(all, "is", "are")} off and may still have the swarm`, {
-    hint: `${start} If ${itIs} lost, make sure that ${itStays} off, and then: ${again} ${quoteCommand(["--lost", names])}`,
-  });
+  return new BeltError(
+    "guard.quorum",
+    `${subject(all, "is", "are")} off or unreachable, and may still hold the swarm's state`,
+    {
+      hint: `${start} If ${itIs} lost for good, make sure that ${itStays} off, then run: ${again} ${quoteCommand(["--lost", names])}`,
+    },
+  );
 }
 
 /** The machine with the address of the backup's manager, else the one with its name, else the first. */

@@ -18,7 +18,7 @@ export function parseKeep(text: string): readonly KeepRule[] {
   return text.split(",").map((part) => {
     const [, count, unit = ""] = /^([1-9][0-9]{0,3})([hdw])$/.exec(part.trim()) ?? [];
     if (count !== undefined) return { count: Number(count), periodMs: periods[unit] ?? 0 };
-    throw new BeltError("usage.invalid", `"${part}" does not say which backups to keep`, {
+    throw new BeltError("usage.invalid", `"${part}" is not a valid rule for which backups to keep`, {
       hint: "For example 7d,4w: one a day for seven days, and one a week for four weeks.",
     });
   });

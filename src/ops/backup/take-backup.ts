@@ -69,7 +69,7 @@ function sourcesIn(observed: Observed): readonly [BackupSource, ...BackupSource[
       : [],
   );
   if (first) return [first, ...others];
-  const why = observed.swarmError ?? "the swarm's managers are no machines of this cluster";
+  const why = observed.swarmError ?? "none of the swarm's managers is a machine of this cluster";
   throw new BeltError("swarm.no-leader", `there is no manager to back up: ${why}`, {
     hint: "See what is wrong: belt status",
   });
@@ -89,7 +89,7 @@ export async function takeBackup(
   const { place, name: given, readers } = options;
   const bundle = { ...(await bundleOf(context, true)), credentials: credentialsOf(context) };
   const observed = await observe(context, true, signal);
-  const { swarm, ...found } = await soundCopy(context, sourcesIn(observed), options, signal);
+  const { swarm, ...found } = await firstProvenCopy(context, sourcesIn(observed), options, signal);
   // The journal may lack a machine whose creation was interrupted.
   const made = [...machinesIn(observed).keys()];
   const text = JSON.stringify({ ...bundle, made, version: 3, swarm } satisfies Backup);
@@ -109,7 +109,7 @@ export async function takeBackup(
 type Copy = Pick<TakenBackup, "proof"> & { readonly swarm: Backup["swarm"] };
 
 /** Copies one manager after the other, until a copy is proven. */
-async function soundCopy(
+async function firstProvenCopy(
   context: ClusterContext,
   sources: readonly BackupSource[],
   { acceptPause, skipProof = false }: BackupOptions,
@@ -169,7 +169,7 @@ async function copySwarm(
     const loading = { archive, unlockKeys: unlockKey ? [unlockKey] : [], clock };
     const loaded = await loadState(connection, loading, signal).catch((error: unknown) => {
       if (!isBeltError(error, "ssh.command-failed")) throw error;
-      const hint = "To store a backup that no engine has opened: belt backup --skip-proof";
+      const hint = "To store the backup without testing that it loads: belt backup --skip-proof";
       throw new BeltError(error.code, error.message, { hint, cause: error });
     });
     return { ...loaded, archive };

@@ -64,7 +64,7 @@ export async function bringBack(
   const { machines } = await observe(context, true, signal);
   const read = () => retry(election, context.deps, signal, () => readEvidence(manager, signal));
   const dueIn = ({ tasks }: Workload) => lastTasks(tasks).filter(({ id }) => due.has(id));
-  const wait = { ms: reportMs, everyMs: 500, what: () => "the managers' report of the tasks that were stopped" };
+  const wait = { ms: reportMs, everyMs: 500, what: () => "the managers have not reported on the stopped tasks" };
   const survivors = new Set<string>();
   await poll(context.deps, wait, signal, async () => {
     const work = await read();
@@ -127,19 +127,22 @@ async function startAgain(
   const places = nodes.filter((node) => isOpen(node) && constraints.every((one) => fits(one, node)));
   const mayMove = service.isReplicated && running > 0 && places.length > 1 && !service.waitsFor;
   const hindrance =
-    (isOwnerUpdating(service) && running > 0 && "an update by someone else has not ended") ||
-    (hasData && mayMove && "its other tasks might come back on nodes without their volumes");
+    (isOwnerUpdating(service) && running > 0 && "an update by someone else has not finished") ||
+    (hasData && mayMove && "a forced update could move its other tasks to nodes without their volumes");
   if (hindrance) {
     const command = quoteCommand(["belt", "docker", "service", "update", "--force", name]);
     emit(context, {
       event: "note",
-      message: `${name} lost a task and is not started again: ${hindrance}. To do it anyway: ${command}`,
+      message: `${name} lost a task, and belt did not restart the service: ${hindrance}. To restart it anyway: ${command}`,
     });
     return false;
   }
   const force = (now: ServiceSpecs) =>
     now.version === service.version ? forcingSpec(keepingPrevious(now)) : undefined;
   if ((await rewriteAll(context, { manager, services: [service] }, force, signal)).length === 0) return false;
-  emit(context, { event: "note", message: `starting ${name} again: its restart policy left it down` });
+  emit(context, {
+    event: "note",
+    message: `starting ${name} again: its restart policy did not replace the stopped tasks`,
+  });
   return true;
 }

@@ -104,7 +104,7 @@ async function findRefusals(
   const manager = await managerOf(context, observed, signal);
   const nodes = targets.filter(({ role }) => role !== undefined).map(({ name }) => name);
   if (!manager && nodes.length > 0 && context.journal.state.swarmId !== undefined) {
-    const message = `no manager answers, so it is unknown whether tasks keep data on ${compressNames(nodes)}; bring one back first`;
+    const message = `no manager answers, so it is unknown whether tasks keep data on ${compressNames(nodes)}; bring a manager back first`;
     return [{ kind: "unknown", message }];
   }
   const work = manager ? await readWorkload(context, manager, signal) : { services: [], tasks: [], nodes: [] };
@@ -175,16 +175,16 @@ export function refuseDataLoss(refusals: readonly DataRefusal[]): void {
   if (refusals.length === 0) return;
   const kinds = new Set(refusals.map(({ kind }) => kind));
   const waysOut = [
-    ...(kinds.has("unknown") ? ["Start or repair what does not answer, so that it can be asked."] : []),
+    ...(kinds.has("unknown") ? ["Start or repair the unreachable machines, so that belt can check for data."] : []),
     ...(kinds.has("left")
       ? [
-          "If the machine comes back, a task with a constraint on its node waits for it, and keeps named volumes and bind mounts.",
+          "If the machine will come back, pin the service to its node with a constraint: the task then waits for the node, and keeps its named volumes and bind mounts.",
         ]
       : []),
     ...(kinds.has("left") || kinds.has("destroyed")
-      ? ["To move the data, copy it elsewhere, then delete it there."]
+      ? ["To keep the data, copy it elsewhere, then delete it from this machine."]
       : []),
-    "To go on and accept the loss: --allow-data-loss",
+    "To continue and accept the loss: --allow-data-loss",
   ];
   const hint = [waysOut.join(" "), ...labelCommands(refusals)].join("\n");
   throw new BeltError("guard.data", refusals.map(({ message }) => message).join("; "), { hint });
@@ -333,7 +333,7 @@ async function risksOf(context: SwarmContext, question: Question, signal: AbortS
     if (isSafe) return { ...target, isDestroyed, data: [] };
     const found = machine
       ? await dataOn(context, { machine, node, services, only, measures, stops }, signal)
-      : { data: [], unknown: `${name} is no machine of this cluster` };
+      : { data: [], unknown: `${name} is not a machine of this cluster` };
     const mayLose = isDestroyed ? !neverAnswered(context, target) : moving !== undefined;
     const isHarmless = !isDestroyed && !services.some((service) => moving?.has(service.id) && mayKeepData(service));
     return { ...target, isDestroyed, isHarmless, ...(mayLose ? found : { data: found.data }) };
@@ -383,7 +383,7 @@ function refusalsOf(risks: readonly Risk[], { services }: Pick<SwarmWork, "servi
     });
     return isDestroyed
       ? { kind: "destroyed", message: `data on ${name} would be destroyed: ${list}`, mounts }
-      : { kind: "left", message: `tasks on ${name} keep data there: ${list}`, mounts };
+      : { kind: "left", message: `tasks on ${name} would leave their local data behind: ${list}`, mounts };
   });
 }
 

@@ -153,7 +153,7 @@ export function movedIn({ nodes, ...work }: Placements): readonly Moved[] {
 export function strandedText({ vacant }: Stranded): string {
   const stateOf = ({ status, availability }: SwarmNode): string => {
     if (status !== "ready") return "down";
-    return { active: "without room for it", pause: "paused", drain: "drained" }[availability];
+    return { active: "active, but not running the service", pause: "paused", drain: "drained" }[availability];
   };
   const places = [...Map.groupBy(vacant, stateOf)].map(
     ([state, some]) =>

@@ -65,10 +65,10 @@ export async function untilIdle(
   if (left.length === 0) return;
   const names = await retry(election, context.deps, signal, () => serviceNames(manager, signal));
   for (const id of new Set(left.map(({ serviceId }) => serviceId))) {
-    const message = `the job ${names.get(id) ?? id} runs to its end; waiting up to an hour. To end it now: belt docker service rm ${names.get(id) ?? id}`;
+    const message = `waiting up to an hour for the job ${names.get(id) ?? id} to finish. To stop the job now: belt docker service rm ${names.get(id) ?? id}`;
     emit(context, { event: "note", machine: hostname, message });
   }
-  await wait(`the jobs on ${hostname} did not end`, jobMs, () => true);
+  await wait(`the jobs on ${hostname} did not finish`, jobMs, () => true);
 }
 
 /** The names of all services, by their ids. */
@@ -82,7 +82,7 @@ export async function serviceNames(
 /** The state of a task that does not stop, and the reason, if known. */
 function whyLeft({ state, isEnding, isJob, error, stopGraceMs = 0 }: SwarmTask): string {
   const reasons = [
-    isJob ? "a job runs to its end" : isEnding ? "was told to stop" : "was not told to stop yet",
+    isJob ? "a drain does not stop jobs" : isEnding ? "shutdown requested" : "shutdown not requested yet",
     ...(stopGraceMs >= stopMs ? [`its stop grace period is ${stopGraceMs / 1000} s`] : []),
     ...(error === "" ? [] : [error]),
   ];

@@ -33,9 +33,13 @@ export async function holdServices(context: Recorder, { manager, holds }: Holds,
     const changing = { manager, services: [service] };
     const written = await rewriteAll(context, changing, (now) => holdingSpec(keepingPrevious(now), hold), signal);
     if (written.length === 0)
-      throw new BeltError("guard.changed", `${service.name} has just been changed, so no machine was stopped`, {
-        hint: "Run the same command again.",
-      });
+      throw new BeltError(
+        "guard.changed",
+        `${service.name} was just updated by someone else, so no machine was stopped`,
+        {
+          hint: "Run the same command again.",
+        },
+      );
     const message = `${service.name} keeps data on ${compressNames(hold.homes)}, and will start again only there`;
     emit(context, { event: "note", message });
   }
@@ -91,7 +95,8 @@ export async function releaseReturned(context: LiveCluster, manager: Manager, si
     held = await listHeld();
     return held.every((service) => homesOf(service).some(isAway));
   };
-  const what = () => `not back on their data yet: ${held.map(({ name }) => name).join(", ")}`;
+  const what = () =>
+    `these services are not running on the nodes with their data yet: ${held.map(({ name }) => name).join(", ")}`;
   if (!(await poll(context.deps, { ms: returnMs, everyMs: 1000, what }, signal, () => releaseDue(false))))
     await releaseDue(true);
   for (const service of held) emit(context, { event: "note", message: waitingText(service, homesOf(service)) });
@@ -133,7 +138,7 @@ function waitingText({ name, waitsFor = [] }: SwarmService, homes: readonly Home
   const off = homes.flatMap(({ machine }) => (machine?.state.kind === "stopped" ? machine.name : []));
   const next =
     off.length > 0
-      ? `To bring it back: ${quoteCommand(["belt", "start", compressNames(off)])}`
-      : "Once it runs there, belt up removes that constraint";
+      ? `To bring the service back: ${quoteCommand(["belt", "start", compressNames(off)])}`
+      : "Once the service runs there, belt up removes this temporary constraint";
   return `${name} may start only on ${compressNames(waitsFor)}, where its data is. ${next}`;
 }

@@ -186,10 +186,10 @@ export async function localVolumes(context: LiveCluster, signal: AbortSignal): P
   const { nodes, services } = await swarmIfAny(context, byName, signal);
   const nodeOf = nodesByMachine(machines, nodes, new Map());
   if (machines.length > maxQueriesAtOnce)
-    emit(context, { event: "note", message: `asking ${machines.length} machines for their data` });
+    emit(context, { event: "note", message: `listing the volumes and bind mounts on ${machines.length} machines` });
   const end = clock.elapsed() + listingMs;
   const results = await mapBounded(machines, maxQueriesAtOnce, async (machine): Promise<FoundData> => {
-    if (clock.elapsed() >= end) return { data: [], unknown: "there was no time to ask it" };
+    if (clock.elapsed() >= end) return { data: [], unknown: "the listing timed out before this machine was checked" };
     const query = { machine, node: nodeOf.get(machine.id), services, deadlineMs: 2 * readingDeadlineMs };
     return await dataOn(context, query, signal);
   });

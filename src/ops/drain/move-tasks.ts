@@ -29,7 +29,7 @@ import {
 const startDeadlineMs = 300_000;
 /** How long a task may find no suitable node before it counts as stuck: nodes may have just joined. */
 const pendingMs = 15_000;
-/** How long after its delay an update may do nothing, until it is begun anew. */
+/** How long after its delay an update may do nothing, before it is restarted. */
 const overdueMs = 5_000;
 
 /** The nodes to evacuate, and a manager to ask. */
@@ -70,7 +70,9 @@ export async function evacuate(context: Recorder, evacuation: Evacuation, signal
       await reopen(context, { manager, nodes }, signal).catch(() => signal.throwIfAborted());
       throw error;
     }
-    const consequence = evacuation.returns ? "they stop until their machine is back" : "continuing anyway";
+    const consequence = evacuation.returns
+      ? "the old tasks are stopped until their machine is back"
+      : "continuing anyway";
     emit(context, { event: "note", message: `${error.message}; ${consequence}` });
     await drain();
     await restoreSpecs(context, { manager }, signal);
@@ -178,7 +180,7 @@ async function moveTasks(
   const failure = (services: readonly SwarmService[], what: string) =>
     notStarted(evacuation, { before: first ?? work, now: work, services, what }, signal);
 
-  /** Whether a service needs a write now: its first, or one that begins our update anew. */
+  /** Whether a service needs a write now: its first, or one that restarts our update. */
   const isDue = (service: SwarmService): boolean => {
     const { id, note, update, version, isOwnersUpdate, updateDelayMs = 0 } = service;
     const tasks = work.tasks.filter(({ serviceId, isEnding }) => serviceId === id && !isEnding);
@@ -208,7 +210,7 @@ async function moveTasks(
       const isPending = lasted(`pending ${id}`, waits && !isOwnerUpdating(service)) >= pendingMs;
       return sent.has(id) && (update === "paused" || (note === "current" ? isPending : isRollback));
     });
-    if (stuck.length > 0) throw await failure(stuck, "do not start elsewhere");
+    if (stuck.length > 0) throw await failure(stuck, "fail to start on other nodes");
     const due = moving.filter(isDue);
     // On an active node, the managers stop a task at once that its service's constraints no longer allow there.
     if (!isPaused && due.length > 0) await changeEach(context, { manager, nodes }, paused, signal);
@@ -224,14 +226,14 @@ async function moveTasks(
     return left.values().reduce((sum, tasks) => sum + tasks, 0);
   };
 
-  const what = () => `new tasks do not run elsewhere yet: ${moving.map(({ name }) => name).join(", ")}`;
-  // Services move at their own pace, so each task that has left starts the deadline anew.
+  const what = () => `new tasks are not running on other nodes yet: ${moving.map(({ name }) => name).join(", ")}`;
+  // Services move at their own pace, so each task that has left resets the deadline.
   for (let left = await step(); left > 0; ) {
     const fewer = await poll(context.deps, { ms: deadlineMs, everyMs: 250, what }, signal, async () => {
       const now = await step();
       return now < left ? now : undefined;
     });
-    if (fewer === undefined) throw await failure(moving, `did not start elsewhere within ${deadlineMs / 1000} s`);
+    if (fewer === undefined) throw await failure(moving, `did not start on other nodes within ${deadlineMs / 1000} s`);
     left = fewer;
   }
 }
@@ -285,15 +287,18 @@ async function notStarted(
   const running = before.tasks.filter(({ state, isEnding }) => state === "running" && !isEnding);
   const ran = [...Map.groupBy(running, ({ serviceId }) => serviceId)].map(([id, own]) => [id, own.length] as const);
   const lacks = lackingSince(new Map(ran), judgeAll(await readEvidence(manager, signal)));
-  const intact = there(now) < there(before) ? "Some tasks have left; no service lacks any." : "No task was stopped.";
+  const intact =
+    there(now) < there(before)
+      ? "Some tasks have already moved; no service is missing replicas."
+      : "No task was stopped.";
   const broken = services.find((one) => one.update === "paused" && one.isOwnersUpdate);
   const names = compressNames(nodes.map(({ hostname }) => hostname));
   // Tasks that only change their place gain nothing if they stop first.
   const wayOut = broken
     ? `To undo that update: belt rollback ${broken.name}`
     : only
-      ? "Repair the service, or rebalance others: belt rebalance SERVICE"
-      : `To stop the old ones anyway: ${quoteCommand(["belt", "evacuate", names, "--force"])}`;
+      ? "Repair the service, or rebalance only other services: belt rebalance SERVICE"
+      : `To stop the old tasks anyway: ${quoteCommand(["belt", "evacuate", names, "--force"])}`;
   return new BeltError("timeout", `new tasks ${what}: ${(await Promise.all(reasons)).join(", ")}`, {
     hint: `${lacks.length > 0 ? `Now ${lackText(lacks)}.` : intact} ${wayOut}`,
   });

@@ -22,7 +22,7 @@ export interface RebalanceOptions {
 
 /**
  * Spreads services' tasks evenly over the nodes that may run them, each new one running before its old one stops. The plan is made
- * anew after each step, because the scheduler chooses the nodes.
+ * again after each step, because the scheduler chooses the nodes.
  *
  * @throws BeltError `timeout` if a new task does not start: its old one runs on.
  */
@@ -81,7 +81,10 @@ async function spread(
       const only = { id, tasks: same.length };
       await evacuate(context, { manager, nodes, only, data, force: false, drain: async () => {} }, signal);
       await reopen(context, { manager, nodes }, signal);
-      return { effect: "changed", detail: `${same.length} of ${service} moved` };
+      return {
+        effect: "changed",
+        detail: `moved ${same.length} ${same.length === 1 ? "task" : "tasks"} of ${service}`,
+      };
     });
     done.push(...same);
     next = (await planNow(context, { manager, services, data }, signal)).shifts.filter(isOpen);
@@ -101,7 +104,7 @@ export async function movesFor(
 /** What nodes have told about their data so far. */
 type KnownData = Map<string, NonNullable<ReturnType<TaskData["get"]>>>;
 
-/** Plans until every node that is to lose a task has been asked for its data; the first of them is asked anew. */
+/** Plans until every node that is to lose a task has been asked for its data; the first of them is always asked again. */
 async function planNow(
   context: LiveCluster,
   {
@@ -139,10 +142,10 @@ function stayingOf(work: SwarmWork, data: TaskData, only: ReadonlySet<string> | 
     const reasons = work.nodes.flatMap(({ id, hostname }) => {
       const own = data.get(id)?.filter(({ serviceId }) => serviceId === service.id) ?? [];
       return own.map(({ name }) =>
-        name === "" ? `${hostname} cannot be asked for its data` : `it keeps data on ${hostname}: ${name}`,
+        name === "" ? `${hostname} could not be checked for local data` : `it keeps data on ${hostname}: ${name}`,
       );
     });
     const why = whyNeverTwice(service) ?? (service.dataLabel === "disposable" ? "" : [...new Set(reasons)].join("; "));
-    return why === "" ? [] : [`${service.name} stays where it is: ${why}`];
+    return why === "" ? [] : [`${service.name} is not rebalanced: ${why}`];
   });
 }

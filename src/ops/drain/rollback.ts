@@ -17,12 +17,12 @@ import { beginMs, ofService, serviceNamed, stopwatch } from "./service-specs.ts"
 
 /** How to roll a service back. */
 export interface RollbackOptions {
-  /** How long to wait for the result, in milliseconds; 5 minutes by default. The swarm goes on after that. */
+  /** How long to wait for the result, in milliseconds; 5 minutes by default. The swarm continues the rollback after that. */
   readonly timeoutMs?: number | undefined;
 }
 
 /**
- * Returns a service to the spec before its owner's last update, and waits until its tasks run. A second call goes forth again.
+ * Returns a service to the spec before its owner's last update, and waits until its tasks run. A second call reapplies the update.
  *
  * @throws BeltError `usage.invalid` before anything is done; `swarm.rollback-failed`, `timeout`.
  */
@@ -41,14 +41,14 @@ export async function rollBack(
   const previous = first && ownersPrevious(first);
   if (!first || !previous)
     throw new BeltError("usage.invalid", `${name} has no previous spec`, {
-      hint: "It was never updated, or Docker has rolled it back already, or belt 0.1.0 has moved it since. Deploy the spec that you want.",
+      hint: "The service was never updated, or Docker has already rolled it back, or belt 0.1.0 has moved its tasks since the update. Deploy the spec that you want.",
     });
   // Docker's own rollback has the service's rollback settings, and the former registry login.
   const isNative = isOwnersUpdate(first) && !hasNote(first);
   await context.journal.around("update", `${ofService}${name}`, () =>
     answered(async () => {
       const now = await read();
-      // Also if our write arrived and its answer did not: a second one would go forth again.
+      // Also if our write arrived and its answer did not: a second write would reapply the update.
       if (!now || !isSameSpec(now.spec, first.spec)) return;
       await manager.services.replaceSpec(now, isNative ? "previous" : previous, signal);
     }),
@@ -56,7 +56,7 @@ export async function rollBack(
   const now = await read();
   if (!now || !isSameSpec(ownersSpec(now.spec), previous))
     throw new BeltError("swarm.rollback-failed", `${name} was changed by someone else at the same time`, {
-      hint: `See what it is now: belt docker service inspect --pretty ${name}`,
+      hint: `See its current spec: belt docker service inspect --pretty ${name}`,
     });
   results.changed = true;
   emit(context, { event: "note", message: `${name} has its previous spec again` });
@@ -86,13 +86,13 @@ async function untilRolledBack(
     if (!judged || !now) throw new BeltError("swarm.rollback-failed", `${name} was removed during its rollback`);
     if (now.update === "paused" || (now.isRollback && !isNative)) {
       const error = await manager.tasks.lastError(id, inner);
-      const end = now.update === "paused" ? "the rollback is paused" : "Docker returns to the newer one";
+      const end = now.update === "paused" ? "the rollback is paused" : "Docker is reverting to the newer spec";
       const message = `tasks of ${name} fail with its previous spec${error && ` (${error})`}, so ${end}`;
       throw new BeltError("swarm.rollback-failed", message, { hint: `Details: ${details}` });
     }
     const runs = ["done", "unclear"].includes(judged.state) || judged.desired === 0 || now.goal.isJob;
     return lasted(id, runs && now.update === "none") >= beginMs;
   };
-  const hint = `The swarm goes on with it; a second rollback would undo it. To watch it: ${details}`;
-  await until(context, `the rollback of ${name} did not end`, signal, isOver, { ms: timeoutMs, hint });
+  const hint = `The rollback continues in the swarm; running belt rollback again would undo it. To watch its progress: ${details}`;
+  await until(context, `the rollback of ${name} did not finish`, signal, isOver, { ms: timeoutMs, hint });
 }

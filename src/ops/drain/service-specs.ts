@@ -77,7 +77,7 @@ export async function excludeNodes(
     const way = ownersPrevious({ id: now.id, spec, previous: undefined })
       ? `use belt rollback ${now.name}`
       : "its previous spec is too large to keep";
-    const message = `after this move, docker service rollback cannot undo the last update of ${now.name}; ${way}`;
+    const message = `after its tasks are moved, docker service rollback cannot undo the last update of ${now.name}; ${way}`;
     emit(context, { event: "note", message });
     return spec;
   };
@@ -105,7 +105,7 @@ export interface Restored {
 /**
  * Gives every service its own spec back, including those that an interrupted command left. While the new task of a service is
  * still starting, this waits: its old one would stop. It also waits for an update of the owner's, and leaves a service as it is, with
- * a note, if that has failed or takes too long: a write would start the update anew.
+ * a note, if that has failed or takes too long: a write would restart the update.
  *
  * @throws BeltError `timeout` if new tasks take longer than the deadline; the tasks run on.
  */
@@ -148,15 +148,15 @@ export async function restoreSpecs(
   });
   if (starting.length > 0) {
     const message = `new tasks are still starting, so these services keep a temporary spec: ${namesOf(starting)}`;
-    throw new BeltError("timeout", message, { hint: "Run the same command again to restore them." });
+    throw new BeltError("timeout", message, { hint: "Run the same command again to restore their original specs." });
   }
   await context.journal.closeOpen(({ on }) => on.startsWith(ofService)); // of interrupted commands
   const excluded = new Set<string>();
   for (const { id, name, update } of noted) {
     const ids = nodesLeft((await answered(() => manager.services.specs(id, signal)))?.spec ?? {});
     for (const nodeId of ids) excluded.add(nodeId);
-    const [state, next] = update === "paused" ? ["failed", `belt rollback ${name}`] : ["has not ended", "belt up"];
-    const message = `${name} keeps the constraint and update order of its move, because an update by someone else ${state}. To restore it: ${next}`;
+    const [state, next] = update === "paused" ? ["failed", `belt rollback ${name}`] : ["has not finished", "belt up"];
+    const message = `${name} still has the temporary constraint and update order that belt set to move its tasks, because an update by someone else ${state}. To restore its spec: ${next}`;
     if (ids.length > 0) emit(context, { event: "note", message });
   }
   return { isChanged, excluded, hasHolds };
@@ -172,9 +172,9 @@ export async function restoreSpecsFor(
   if ((await retry(election, context.deps, signal, () => manager.tasks.list(node.id, signal))).length === 0) return;
   throw new BeltError(
     "timeout",
-    `${node.hostname} cannot become active: a service with an unfinished update excludes it`,
+    `${node.hostname} cannot become active: a service with an unfinished update still has a constraint that excludes this node`,
     {
-      hint: "Let that update end, or undo it with belt rollback SERVICE. Then run the same command again.",
+      hint: "Wait for that update to finish, or undo it with belt rollback SERVICE. Then run the same command again.",
     },
   );
 }

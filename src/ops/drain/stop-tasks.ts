@@ -93,13 +93,13 @@ export async function withTasksStopped<T>(
     if (nodes.length > 0 && losesQuorum)
       emit(context, {
         event: "note",
-        message: `drained until belt start, recover or up brings the quorum back: ${names}`,
+        message: `these nodes stay drained until belt start, belt recover or belt up restores the quorum: ${names}`,
       });
     else if (nodes.length > 0 && !signal.aborted)
       // The manager of before may have been restarted, and have another address.
       await retry(election, context.deps, signal, () => managerNow(context, signal))
         .then((manager) => changeEach(context, { manager, nodes }, restore, signal))
-        .catch(warn(`drained until belt up: ${names}`));
+        .catch(warn(`these nodes stay drained until you run belt up: ${names}`));
   }
 }
 

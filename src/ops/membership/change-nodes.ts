@@ -189,7 +189,7 @@ export async function promote(
   const report = await queryOwnNode(context, view.machine, signal);
   if (report.kind === "none" || (report.kind === "node" && report.nodeId !== node.id))
     throw new BeltError("swarm.not-in", `${view.name} has left the swarm on its own: it is no longer node ${node.id}`, {
-      hint: "belt up joins it again.",
+      hint: "To join the machine to the swarm again: belt up",
     });
   // A manager without a vote cannot be demoted; its engine rejoins the managers by itself.
   const now = node.role === "manager" ? await settled(context, { manager, node, view }, signal) : node;

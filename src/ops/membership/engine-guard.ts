@@ -48,7 +48,7 @@ async function snapshotAtRisk(
   const machines = [...(await machinesByName(context, signal)).values()];
   const own = nodesByMachine(machines, nodes, new Map());
   const leader = machines.find(({ id }) => own.get(id)?.manager?.leader);
-  if (!leader) return "the size of the swarm's snapshot is unknown, because the leader is no machine of the cluster";
+  if (!leader) return "the size of the swarm's snapshot is unknown, because the leader is not a machine of the cluster";
   const bytes = await largeSnapshotOn(await reach(context, leader, signal), signal);
   return bytes === undefined ? undefined : `the snapshot on ${leader.name} has ${(bytes / 2 ** 20).toFixed(1)} MiB`;
 }
@@ -79,7 +79,7 @@ export async function guardNewManagers(
   if (!fault || snapshot === undefined) return;
   const why = `the leader's Docker Engine ${version} damages Raft snapshots over 4 MiB on their way to a new manager, and ${snapshot}`;
   throw new BeltError("guard.bad-engine", `${compressNames(names)} cannot be added to the managers: ${why}`, {
-    hint: `Upgrade first, then run the same command again: ${wayOut(context.spec.engine, fault)}. --allow-bad-engine risks the swarm's secrets and configs instead. Source: ${fault.source}`,
+    hint: `Upgrade first, then run the same command again: ${wayOut(context.spec.engine, fault)}. --allow-bad-engine continues without the upgrade, and risks losing the swarm's secrets and configs. Source: ${fault.source}`,
   });
 }
 

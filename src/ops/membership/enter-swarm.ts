@@ -67,7 +67,7 @@ export interface Entry {
   readonly existed: boolean;
   /** Whether it is a manager that `belt recover` brings back if its swarm state is damaged. */
   readonly canRecover: boolean;
-  /** What the engine of an existing host said when it was adopted, if it was in no swarm. */
+  /** The swarm state that an existing host reported when it was adopted, if it was in no swarm. */
   readonly before?: LocalSwarm | undefined;
 }
 
@@ -88,7 +88,8 @@ export async function enterSwarm(entry: Entry, signal: AbortSignal): Promise<Exp
 }
 
 async function enterAsWorker(entry: Entry, signal: AbortSignal): Promise<Joined> {
-  const swarm = entry.before ?? (await afresh(entry, (await entry.session.engine.info(signal)).swarm, signal));
+  const swarm =
+    entry.before ?? (await restartIfSwarmFailed(entry, (await entry.session.engine.info(signal)).swarm, signal));
   // The file may demote this manager: until then it can act for the swarm like any other.
   if (swarm.state === "active" && swarm.isManager)
     return await entry.results.phase(entry.node.name, "join", () => lead(entry, swarm, signal));
@@ -103,13 +104,14 @@ async function enterAsWorker(entry: Entry, signal: AbortSignal): Promise<Joined>
 async function enterAsManager(entry: Entry, signal: AbortSignal): Promise<Joined> {
   const { formation, results, session, node } = entry;
   await untilDemoted(entry, signal);
-  const local = await afresh(entry, await unlocked(entry.context, session.engine, signal), signal);
-  const swarm = await sinceItMoved(entry, local, signal);
-  if (isNoMore(entry, swarm)) {
+  const local = await restartIfSwarmFailed(entry, await unlocked(entry.context, session.engine, signal), signal);
+  const swarm = await settledAfterMove(entry, local, signal);
+  if (isNoLongerManager(entry, swarm)) {
     formation.failed(node.name); // it cannot act for its swarm
     return await enterAsWorker(entry, signal);
   }
-  if (swarm.state !== "inactive") return await results.phase(node.name, "join", () => leadAgain(entry, swarm, signal));
+  if (swarm.state !== "inactive")
+    return await results.phase(node.name, "join", () => resumeAsManager(entry, swarm, signal));
   const decision = await formation.decide(node.name).catch((error: unknown) => ({ kind: "refused" as const, error }));
   // Like the wait for a leader, the wait for its turn is not this machine's own work: it stays outside its phase.
   if (decision.kind === "join") {
@@ -125,10 +127,10 @@ async function enterAsManager(entry: Entry, signal: AbortSignal): Promise<Joined
 }
 
 /**
- * Restarts an engine whose swarm part has failed: it never tries again by itself, although the cause may have passed, such as an address
- * that came late. It has no tasks and no vote, so the swarm loses nothing.
+ * Restarts an engine whose swarm state is `error`. Such an engine never retries by itself, even if the cause was temporary, such as an
+ * address that was assigned late. It has no tasks and no vote, so the restart costs the swarm nothing.
  */
-async function afresh(
+async function restartIfSwarmFailed(
   { context, session, results, existed }: Entry,
   local: LocalSwarm,
   signal: AbortSignal,
@@ -137,29 +139,29 @@ async function afresh(
   const isJoining = context.journal.state.open.some(({ operation, on }) => operation === "join" && on === name);
   if (local.state !== "error" || hasExpired(local) || !existed || isJoining) return local;
   await results.phase(name, "configure", async () => {
-    emit(context, { event: "note", machine: name, message: "restarting its engine, which takes no part in the swarm" });
+    emit(context, { event: "note", machine: name, message: 'restarting its engine, whose swarm state is "error"' });
     await restartEngine(session.connection, signal);
-    return { effect: "changed", detail: "its engine runs again" };
+    return { effect: "changed", detail: "its engine was restarted" };
   });
   return await unlocked(context, session.engine, signal);
 }
 
 /**
- * Waits until a manager that an interrupted command has just demoted knows that itself: it cannot act for its swarm much longer.
+ * If an interrupted command has just demoted this manager, waits until its engine has noticed, so that no machine joins through it.
  */
 async function untilDemoted({ context, node, session: { engine } }: Entry, signal: AbortSignal): Promise<void> {
   if (!context.journal.state.open.some(({ operation, on }) => operation === "update" && on === node.name)) return;
-  const isNow = async (inner: AbortSignal): Promise<boolean> => {
+  const hasNoticed = async (inner: AbortSignal): Promise<boolean> => {
     const { swarm } = await engine.info(inner);
     const nodes = swarm.isManager ? await engine.nodes.list(inner).catch(() => []) : [];
     return nodes.every(({ id, role }) => id !== swarm.nodeId || role === "manager");
   };
-  const what = `${node.name} was demoted, but its own engine did not notice`;
-  await until(context, what, signal, isNow).catch(() => signal.throwIfAborted());
+  const what = `${node.name} was demoted, but its engine still reports that it is a manager`;
+  await until(context, what, signal, hasNoticed).catch(() => signal.throwIfAborted());
 }
 
-/** An engine's own swarm. A manager that moved was demoted before, and learns that only some seconds after its start. */
-async function sinceItMoved(
+/** The engine's swarm state once it has settled. A manager whose address changed was demoted, and notices that seconds after it starts. */
+async function settledAfterMove(
   { context, node, session: { engine, machine } }: Entry,
   local: LocalSwarm,
   signal: AbortSignal,
@@ -174,21 +176,21 @@ async function sinceItMoved(
 }
 
 /** Whether an engine is no longer a manager: it says so itself, or it was off while it was removed from the swarm. */
-function isNoMore(entry: Entry, { state, isManager }: LocalSwarm): boolean {
-  return state === "active" ? !isManager : state === "pending" && wasTakenOut(entry);
+function isNoLongerManager(entry: Entry, { state, isManager }: LocalSwarm): boolean {
+  return state === "active" ? !isManager : state === "pending" && wasRemoved(entry);
 }
 
 /** Whether this machine's removal from the swarm was started or completed, and it has not joined again. */
-function wasTakenOut({ context, node }: Entry): boolean {
+function wasRemoved({ context, node }: Entry): boolean {
   const { left, open } = context.journal.state;
   return left.has(node.name) || open.some(({ operation, on }) => operation === "leave" && on === node.name);
 }
 
 /**
- * Finds the swarm on a manager that was in one. Its engine may only now learn that the others demoted it; or it looks for a
- * leader forever, because the others no longer list it.
+ * Resumes with a manager that is already in a swarm. Falls back to joining through another manager if this one turns out to have been
+ * demoted, or removed from the node list, in which case its engine would look for a leader forever.
  */
-async function leadAgain(entry: Entry, local: LocalSwarm, signal: AbortSignal): Promise<Joined> {
+async function resumeAsManager(entry: Entry, local: LocalSwarm, signal: AbortSignal): Promise<Joined> {
   try {
     return await lead(entry, local, signal);
   } catch (error) {
@@ -244,8 +246,10 @@ async function knownSwarm(entry: Entry, local: LocalSwarm, signal: AbortSignal):
 }
 
 /**
- * @param before what the engine said before the wait for a leader. It is asked again if it was on its way into a swarm; one that was in
- *   none still is, because only this command may change that.
+ * Joins the machine to the leader's swarm.
+ *
+ * @param before the engine's swarm state before the wait for a leader. It is read again unless it was `active` or `inactive`, which
+ *   only this command may change.
  */
 async function join(entry: Entry, leader: Leader, signal: AbortSignal, before?: LocalSwarm): Promise<Joined> {
   const { context, session, node } = entry;
@@ -255,7 +259,7 @@ async function join(entry: Entry, leader: Leader, signal: AbortSignal, before?: 
   const local = isSettled ? before : (await session.engine.info(signal)).swarm;
   if (node.role === "manager" && local.state === "inactive") requireRoom(node.name, entry.facts.freeDiskMiB);
   if (node.role === "manager" && local.state !== "active") await entry.guardManager(node.name, leader.engine);
-  // Otherwise tasks would start on it before it takes over the availability of the node that was lost.
+  // The successor of a lost, drained node joins drained, or tasks would start on it before it inherits that availability.
   const nodes =
     context.spec.watch && local.state === "inactive" ? await entry.earlier.of(leader.engine, session, signal) : [];
   const isAfterLoss = nodes.some(
@@ -277,7 +281,7 @@ async function join(entry: Entry, leader: Leader, signal: AbortSignal, before?: 
         swarmId: state.swarmId,
         canRecover: entry.canRecover,
         isExpiredWorker: async () => (await expiredAs(context, session.machine, signal)) === "worker",
-        repair: begun || !entry.existed || wasTakenOut(entry),
+        repair: begun || !entry.existed || wasRemoved(entry),
         clock: context.deps.clock,
         emit: context.deps.emit,
       },
@@ -308,7 +312,7 @@ async function label(entry: Entry, leader: Leader, nodeId: string, signal: Abort
   const availability = before
     ? (availabilityToSet(node, before) ?? before.availability)
     : present && availabilityToSet(node, present);
-  // On an active node, tasks that an interrupted command was moving would stop.
+  // Restore the services first: activating the node would stop tasks that an interrupted command was still moving.
   if (availability === "active" && present?.availability !== "active")
     await restoreSpecsFor(context, { manager: leader.engine, node: { id: nodeId, hostname: node.name } }, signal);
   const { zone } = session.machine;
@@ -324,9 +328,9 @@ async function label(entry: Entry, leader: Leader, nodeId: string, signal: Abort
   const ownedLabelKeys = present ? [...keysToDrop(node, present), cordonLabel, stoppedLabel] : [];
   const settings = { machineId, labels, ownedLabelKeys, availability };
   const apply = () => applyNodeSettings(leader.engine, nodeId, settings, signal);
-  const isSo = present !== undefined && hasNodeSettings(present, settings);
-  const effect = isSo ? "unchanged" : await context.journal.around("update", node.name, apply);
-  // Only now: until the new node has their labels, they are the only copy.
+  const isUpToDate = present !== undefined && hasNodeSettings(present, settings);
+  const effect = isUpToDate ? "unchanged" : await context.journal.around("update", node.name, apply);
+  // The former nodes are removed last: until the new node has their labels, they hold the only copy.
   for (const { id } of former)
     await context.journal.around("update", node.name, () => leader.engine.nodes.remove(id, true, signal));
   return { effect: former.length > 0 ? "changed" : effect, detail: node.availability };

@@ -15,12 +15,12 @@ interface FormationOptions {
   readonly managers: readonly string[];
   /** Managers that existed before this command: they may already be in a swarm. */
   readonly existing: ReadonlySet<string>;
-  /** Why no swarm may be started, if so, and what to type instead: there is one already, or none was requested. */
-  readonly mayNotFound: Why | undefined;
+  /** Why no swarm may be started, if so, and what to type instead: a swarm already exists, or none was requested. */
+  readonly whyNoNewSwarm: Why | undefined;
   /** A manager of the existing swarm: there is nothing to decide then. */
   readonly leader?: Leader | undefined;
-  /** Finds a manager of the existing swarm once all managers have failed: what failed may have been a change to them. */
-  readonly stillLeading?: (() => Promise<Leader>) | undefined;
+  /** Looks for a working manager after all managers' pipelines have failed: a failed change may have left the swarm running. */
+  readonly findLeader?: (() => Promise<Leader>) | undefined;
 }
 
 /**
@@ -29,7 +29,7 @@ interface FormationOptions {
  *
  * - a manager that is already in the swarm ends all waiting;
  * - otherwise the first manager of the file starts it, but only once every manager that existed before has reported that it is
- *   not in a swarm: one that does not answer might be in it, and a second swarm would be worse than none.
+ *   not in a swarm: an unreachable manager might be in one, and a second swarm would be worse than none.
  */
 export class Formation {
   readonly #options: FormationOptions;
@@ -85,14 +85,14 @@ export class Formation {
 
   #evaluate(): void {
     if (this.#settled) return;
-    const { managers, existing, mayNotFound } = this.#options;
+    const { managers, existing, whyNoNewSwarm } = this.#options;
     if (this.#founder !== undefined) {
       if (this.#failed.has(this.#founder)) this.#reject({ why: `${this.#founder} could not start the swarm` });
       return;
     }
     const lost = managers.filter((name) => existing.has(name) && this.#failed.has(name));
     const pending = managers.filter((name) => !this.#idle.has(name) && !this.#failed.has(name));
-    if (mayNotFound !== undefined || lost.length > 0) {
+    if (whyNoNewSwarm !== undefined || lost.length > 0) {
       if (pending.length === 0) this.#askAgain(this.#whyNone(lost));
       return;
     }
@@ -105,10 +105,10 @@ export class Formation {
   }
 
   #askAgain(why: Why): void {
-    const { stillLeading } = this.#options;
-    if (!stillLeading) this.#reject(why);
+    const { findLeader } = this.#options;
+    if (!findLeader) this.#reject(why);
     else if (!this.#asked)
-      stillLeading().then(
+      findLeader().then(
         (leader) => this.offer(leader),
         () => this.#reject(why),
       );
@@ -120,10 +120,10 @@ export class Formation {
     if (locked) return { why: locked.message, hint: locked.hint };
     if (lost.length > 0)
       return {
-        why: `${lost.join(", ")} may be in the swarm, but failed`,
-        hint: `See what ${lost.join(", ")} needs first; then run the same command again.`,
+        why: `${lost.join(", ")} failed, and may already be in a swarm, so no new swarm is started`,
+        hint: `Fix the failure on ${lost.join(", ")} first, then run the same command again.`,
       };
-    return this.#options.mayNotFound ?? { why: "no manager became ready" };
+    return this.#options.whyNoNewSwarm ?? { why: "no manager became ready" };
   }
 
   #reject({ why, hint = "Run the same command again once the managers answer; `belt status` shows them." }: Why): void {

@@ -27,7 +27,7 @@ import { setRole } from "./set-role.ts";
 
 /**
  * Lets go of the swarm, before all of its machines leave the cluster. It ends with them, unless the cluster file only named its nodes:
- * then it goes on without beltkit, with its services and nodes as they were before an interrupted command, and without our labels. The
+ * then it keeps running without beltkit, with its services and nodes as they were before an interrupted command, and without our labels. The
  * machines that beltkit had joined to it leave it first, and keep its quorum; failures go to the results.
  *
  * @returns whether the machines may leave the cluster now.
@@ -60,7 +60,10 @@ export async function leaveAll(
     const engine = manager;
     await context.journal.around("update", engine.name, () => unlabelNodes(engine, signal));
   } else if (staying.size > 0 && answer)
-    emit(context, { event: "note", message: "no manager answers, so labels that begin with belt. stay on the nodes" });
+    emit(context, {
+      event: "note",
+      message: "no manager answers, so the belt.* labels were not removed from the nodes",
+    });
   context.lock.leaveSwarm();
   if (manager) await unlabelSwarm(manager, signal);
   return true;
@@ -234,10 +237,15 @@ export async function demote(context: EngineContext, at: NodeAtHand, signal: Abo
  */
 async function untilWorker(context: EngineContext, view: PresentView, signal: AbortSignal): Promise<Engine> {
   const { engine } = await reach(context, view.machine, signal);
-  await until(context, `${view.name} was demoted, but its own engine did not notice`, signal, async (inner) => {
-    const { swarm } = await engine.info(inner);
-    return !swarm.isManager;
-  });
+  await until(
+    context,
+    `${view.name} was demoted, but its engine still reports that it is a manager`,
+    signal,
+    async (inner) => {
+      const { swarm } = await engine.info(inner);
+      return !swarm.isManager;
+    },
+  );
   return engine;
 }
 
@@ -253,7 +261,7 @@ export async function makeWorker(
   };
   const giveRole = (role: SwarmNode["role"]) =>
     retry(election, context.deps, signal, () => setRole(manager, node.id, role, signal));
-  const what = `${name} was demoted, but the managers did not notice`;
+  const what = `${name} was demoted, but the swarm still lists it as a manager`;
   const now = await nodeNow(manager, node, signal);
   if (now.role === "worker" && isMember(now)) {
     if (await demotionEnds(context, { manager, node }, signal)) return;
@@ -276,7 +284,8 @@ export async function settled(
   if (!isNode(await queryOwnNode(context, view.machine, signal), node)) return node;
 
   if (!isMember(node)) {
-    const message = "role is manager, but it has no vote: waiting until its engine joins the managers";
+    const message =
+      "has the manager role, but is not a Raft member yet: waiting for its engine to join the other managers";
     emit(context, { event: "note", machine: view.name, message });
   }
   await untilItLeads(context, view, signal).catch((error: unknown) => {
@@ -296,10 +305,10 @@ async function idle(
     if (signal.aborted || !isBeltError(error, "timeout")) throw error;
     if (!force)
       throw new BeltError("timeout", error.message, {
-        hint: `${error.hint ?? ""} Nothing was removed. Run the same command again to continue, or remove it anyway: belt rm ${node.hostname} --force`,
+        hint: `${error.hint ?? ""} Nothing was removed. Run the same command again to continue, or remove the machine anyway: belt rm ${node.hostname} --force`,
         cause: error,
       });
-    emit(context, { event: "note", machine: node.hostname, message: `${error.message}; removing it anyway` });
+    emit(context, { event: "note", machine: node.hostname, message: `${error.message}; removing the node anyway` });
   });
   await bringBackOn(context, { manager, nodes: [node] }, signal); // its notes go with the node
 }
@@ -312,7 +321,7 @@ async function idle(
 async function depart(context: EngineContext, { manager, node, view }: NodeAtHand, signal: AbortSignal): Promise<void> {
   let report = await queryOwnNode(context, view.machine, signal);
   if (report.kind === "silent" && !report.hasOtherKey && isOn(view)) {
-    const what = `${view.name} does not answer, but the managers did not see it go down`;
+    const what = `${view.name} is unreachable, but the swarm does not list its node as down`;
     await until(context, what, signal, async (inner) => {
       if ((await nodeNow(manager, node, inner)).status === "down") return true;
       report = await queryOwnNode(context, view.machine, inner);
@@ -321,7 +330,8 @@ async function depart(context: EngineContext, { manager, node, view }: NodeAtHan
   }
   if (isNode(report, node)) await (await untilWorker(context, view, signal)).swarm.leave(false, signal);
   else if (report.kind === "silent" && report.hasOtherKey) {
-    const message = "its host key is not the one pinned here, so only the managers were told that it leaves";
+    const message =
+      "its SSH host key differs from the pinned key, so belt removes its node through the managers without connecting to the machine";
     emit(context, { event: "note", machine: view.name, message });
   }
   // The managers see a node that has left as down only some heartbeats later; its own answer is enough.

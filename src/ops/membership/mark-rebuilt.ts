@@ -25,7 +25,7 @@ export async function markRebuilt(
   signal: AbortSignal,
 ): Promise<void> {
   const { engine } = await reach(context, machine, signal);
-  await until(context, `${machine.name} does not lead the swarm`, signal, (inner) => canLead(engine, inner));
+  await until(context, `${machine.name} did not become the swarm's leader`, signal, (inner) => canLead(engine, inner));
   const mark = new Date(context.deps.clock.now()).toISOString();
   await despiteConflicts(async () => {
     const { labels, version } = await engine.swarm.inspect(signal);
@@ -63,8 +63,8 @@ export async function strayManagers(
         (await reach(context, machine, inner)).engine.swarm.inspect(inner),
       );
       if ((labels[rebuiltLabel] ?? "") >= rebuilt.mark) return [];
-      const what = `${name} was given up, but is back and runs the swarm from before, with copies of its services`;
-      const fix = `It may hold changes that the present swarm lacks. Once you have those: belt ssh ${name} -- docker swarm leave --force`;
+      const what = `${name} was declared lost, but is back and runs the old swarm, with duplicates of the services`;
+      const fix = `The old swarm may hold changes that the current swarm lacks. Save what you need, then run: belt ssh ${name} -- docker swarm leave --force`;
       return [{ name, what, fix }];
     }),
   );
@@ -86,9 +86,13 @@ export async function secondSwarm(
   const machines = observed.machines.filter(({ name, role }) => role !== undefined && rebuilt.outdated.has(name));
   const off = compressNames(machines.flatMap(({ name, machine }) => (machine?.state.kind === "stopped" ? [name] : [])));
   if (off !== "")
-    return new BeltError("guard.quorum", `${off} was given up by a restore, and would start the swarm from before`, {
-      hint: `To replace it, with the loss of its disk: ${quoteCommand(["belt", "rm", off, "--no-file", "--allow-data-loss"])}, then belt up`,
-    });
+    return new BeltError(
+      "guard.quorum",
+      `${off} was declared lost in a restore; starting it would run the old swarm beside the restored one`,
+      {
+        hint: `To replace the machine, losing the data on its disk: ${quoteCommand(["belt", "rm", off, "--no-file", "--allow-data-loss"])}, then belt up`,
+      },
+    );
   const [stray] = await strayManagers(context, { ...observed, machines }, signal);
   return stray && new BeltError("guard.quorum", stray.what, { hint: stray.fix });
 }

@@ -208,7 +208,7 @@ async function switchPower(
     // A machine that was never set up has no engine yet.
     if (context.journal.state.bootstrapped.has(machine.name) || !isBeltError(error, "engine.unreachable")) throw error;
   });
-  return { effect: "changed", detail: "runs and answers", certified };
+  return { effect: "changed", detail: "is running and reachable", certified };
 }
 
 function powerless({ name, provider }: PresentView["machine"], action: PowerAction): BeltError {

@@ -54,15 +54,15 @@ async function certify(context: Returning, session: Session, signal: AbortSignal
   const { machine } = session;
   const { name, publicAddress } = machine;
   const tell = (what: string): void =>
-    emit(context, { event: "note", machine: name, message: `has another public address, ${publicAddress}; ${what}` });
+    emit(context, { event: "note", machine: name, message: `has a new public address, ${publicAddress}; ${what}` });
   try {
     const steps = [readHost, certificates, readCertificatesAnew];
     const { facts, last } = await runSteps(context, { session, operation: "bootstrap" }, steps, signal);
-    if (last.effect === "changed") tell("its engine got a certificate for it");
+    if (last.effect === "changed") tell("its engine got a certificate for that address");
     return { machine, renewal: facts.certificateRenewal };
   } catch (error) {
     signal.throwIfAborted();
-    tell(`its engine's certificate is for the former one until the next belt up: ${messageOf(error)}`);
+    tell(`its engine's certificate stays valid only for the old address until the next belt up: ${messageOf(error)}`);
     return undefined;
   }
 }

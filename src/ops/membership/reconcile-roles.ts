@@ -25,18 +25,18 @@ export interface Reconciling {
   readonly leader: Leader;
   readonly machines: ReadonlyMap<string, Machine>;
   readonly overrides: Approval;
-  /** What engines have just reported about themselves, by machine id; other machines are asked if in doubt. */
+  /** What engines have just reported about themselves, by machine id; other machines are queried if their node is unclear. */
   readonly words?: ReadonlyMap<string, OwnWord>;
 }
 
 /** How long a node may still be listed as ready after its machine is gone, and as `unknown` after a change of leader. */
-const lateMs = { ready: 20_000, unclear: 90_000 };
+const listLagMs = { ready: 20_000, unclear: 90_000 };
 
 /**
  * Sets the nodes' roles and removes nodes whose machines are gone, according to the leader's list of nodes: one request if
  * everything matches the file. Promotions come first, so that managers are added before any is removed; failures go to the results.
  *
- * @returns the state from before.
+ * @returns the state that was observed before these changes.
  */
 export async function reconcileRoles(
   context: LiveCluster,
@@ -45,7 +45,7 @@ export async function reconcileRoles(
 ): Promise<Observed> {
   const observed = await observeThrough(context, reconciling, signal);
   await changeRoles(context, observed, { reconciling, kind: "promote" }, signal);
-  await forgetAll(context, observed, reconciling, signal);
+  await removeDeadNodes(context, observed, reconciling, signal);
   await changeRoles(context, observed, { reconciling, kind: "demote" }, signal);
   return observed;
 }
@@ -56,7 +56,7 @@ export async function removeStaleNodes(
   reconciling: Reconciling,
   signal: AbortSignal,
 ): Promise<void> {
-  await forgetAll(context, await observeThrough(context, reconciling, signal), reconciling, signal);
+  await removeDeadNodes(context, await observeThrough(context, reconciling, signal), reconciling, signal);
 }
 
 async function observeThrough(
@@ -102,7 +102,7 @@ function namesFor(
 }
 
 /** Removes dead nodes whose machines no provider lists any more. */
-async function forgetAll(
+async function removeDeadNodes(
   context: Pick<ClusterContext, "deps" | "fleet" | "journal" | "spec">,
   observed: Observed,
   reconciling: Reconciling,
@@ -111,21 +111,23 @@ async function forgetAll(
   for (const stale of staleNodesIn(context.spec, observed))
     if ([stale.hostname, nodeName(stale, observed)].some((name) => isInScope(reconciling.overrides, name)))
       await reconciling.results
-        .phase(nodeName(stale, observed), "leave", () => forget(context, { stale, observed }, reconciling, signal))
+        .phase(nodeName(stale, observed), "leave", () =>
+          removeDeadNode(context, { stale, observed }, reconciling, signal),
+        )
         .catch(() => signal.throwIfAborted());
 }
 
-async function forget(
+async function removeDeadNode(
   context: Pick<ClusterContext, "deps" | "fleet" | "journal" | "spec">,
   { stale, observed }: { readonly stale: SwarmNode; readonly observed: Observed },
   { leader: { engine }, machines }: Reconciling,
   signal: AbortSignal,
 ): Promise<PhaseResult> {
   const name = nodeName(stale, observed);
-  const node = isDead(stale, observed) ? stale : await untilClear(context, { engine, stale, name }, signal);
+  const node = isDead(stale, observed) ? stale : await untilDown(context, { engine, stale, name }, signal);
   if (!node) return { effect: "unchanged", detail: "is no longer listed" };
   if (node.status === "ready" && !isDead(node, observed))
-    return { effect: "unchanged", detail: "is still running elsewhere: left alone" };
+    return { effect: "unchanged", detail: "has no machine in this cluster, but is still ready: not removed" };
   if (isMember(node)) {
     const nodes = await throughElection(context.deps.clock, signal, () => engine.nodes.list(signal));
     const now = { nodes, words: observed.words };
@@ -138,8 +140,8 @@ async function forget(
   });
 }
 
-/** Waits until the managers know whether a node is dead: their list is late after a failure and after a change of leader. */
-async function untilClear(
+/** Waits until the swarm lists a node as down, or the time is up. The node list lags after a failure and after a change of leader. */
+async function untilDown(
   context: Pick<ClusterContext, "deps">,
   { engine, stale, name }: { readonly engine: Leader["engine"]; readonly stale: SwarmNode; readonly name: string },
   signal: AbortSignal,
@@ -147,7 +149,7 @@ async function untilClear(
   const { clock } = context.deps;
   const message = `waiting to remove a node that has no machine in this cluster: the swarm lists it as ${stale.status}, not yet as down`;
   emit(context, { event: "note", machine: name, message });
-  const ms = stale.status === "ready" ? lateMs.ready : lateMs.unclear;
+  const ms = stale.status === "ready" ? listLagMs.ready : listLagMs.unclear;
   let node: SwarmNode | undefined;
   await poll(context.deps, { ms, everyMs: 1000, what: `the swarm does not list ${name} as down` }, signal, async () => {
     node = await throughElection(clock, signal, () => engine.nodes.get(stale.id, signal));

@@ -18,7 +18,7 @@ const maxAtOnce = 16;
 const initMs = 30_000;
 
 const leftBehind =
-  "nothing was undone there: if the host comes back, it still has the cluster's SSH key, certificates, registry logins and firewall";
+  "the host was not cleaned up: if it comes back, it still has the cluster's SSH key, certificates, registry logins and firewall";
 
 /**
  * Undoes beltkit's changes on machines that continue to exist without the cluster: they leave the cluster's swarm, if they are
@@ -75,7 +75,7 @@ async function release(
 function wayOut({ name, user, clusterName }: Machine, error: unknown): unknown {
   if (isBeltError(error, "ssh.host-key"))
     return new BeltError(error.code, error.message, {
-      hint: `If the host was reinstalled, or another operator adopted it anew: belt release ${name} --force, which leaves the host as it is`,
+      hint: `If the host was reinstalled, or another operator adopted it again: belt release ${name} --force, which leaves the host as it is`,
       cause: error,
     });
   if (!isBeltError(error, "ssh.unreachable")) return error;
@@ -123,7 +123,7 @@ async function unrecordedSwarm(
   if (!isBegun) return undefined;
   const local = await poll(
     { clock },
-    { ms: initMs, what: `${engine.name} did not found its swarm` },
+    { ms: initMs, what: `${engine.name} did not finish creating its swarm` },
     signal,
     async () => {
       const { swarm } = await engine.info(signal);

@@ -59,13 +59,13 @@ async function closeRemovals(
   await journal.closeOpen(({ operation, on }) => names.includes(on) || (operation === "remove" && !there.has(on)));
 }
 
-/** What the user accepted, and where failures go. */
+/** The guards that the user overrode, and the results that collect failures. */
 interface Work {
   readonly overrides: Overrides;
   readonly results: RunResults;
 }
 
-/** Removes machines as a step of another command, by their state at this moment. @throws BeltError `guard.data` */
+/** Removes machines as a step of another command, after observing them again. @throws BeltError `guard.data` */
 export async function removeObserved(
   context: LiveCluster & Pick<ClusterContext, "keys">,
   machines: readonly Pick<Machine, "id">[],
@@ -87,7 +87,7 @@ interface Removal extends Partial<Saving> {
 }
 
 /**
- * The one removal, from the data guard to the firewalls; failures go to the results. Returns the machines that had left the swarm, or
+ * The removal that all commands share, from the data guard to the firewall update; failures go to the results. Returns the machines that had left the swarm, or
  * all if the whole swarm ends.
  */
 async function remove(
@@ -104,7 +104,7 @@ async function remove(
     ? targets
     : await leaveInOrder(context, targets, { overrides: { ...overrides, among, removes: true }, results }, signal);
   signal.throwIfAborted();
-  // Nodes were asked again after their drains; the other machines have waited for those.
+  // Nodes were checked for data again after their drain. Machines outside the swarm waited meanwhile, so check them again too.
   const views = left.filter(({ node }) => !node);
   if (!whole && views.length > 0 && targets.some(({ node }) => node))
     await guardDrained(context, { manager: await managerNow(context, signal), views }, overrides, signal);
@@ -112,7 +112,7 @@ async function remove(
   const machines = left.map(({ machine }) => (overrides.force ? abandoned(machine) : machine));
   await removeMachines(context, machines, results, signal);
   await releaseAddresses(context, signal);
-  if (!whole) await shutOut(context, signal);
+  if (!whole) await updateFirewalls(context, signal);
   return machines;
 }
 
@@ -132,15 +132,18 @@ async function refuseBusy(context: LiveCluster, targets: readonly PresentView[],
   const busy = answers.flatMap((answer) => (answer.status === "fulfilled" ? answer.value : []));
   if (busy.length > 0)
     throw new BeltError("guard.quorum", `no manager answers, so the tasks on ${compressNames(busy)} cannot move`, {
-      hint: `Bring the managers back first. To end those tasks without their grace periods: ${quoteCommand(["belt", "rm", compressNames(busy), "--allow-data-loss", "--force"])}`,
+      hint: `Bring the managers back first. To kill those tasks without their grace periods: ${quoteCommand(["belt", "rm", compressNames(busy), "--allow-data-loss", "--force"])}`,
     });
 }
 
 /** Removes the addresses of removed machines from the firewalls of the remaining hosts. */
-async function shutOut(context: FirewallKeeper & Pick<ClusterContext, "id">, signal: AbortSignal): Promise<void> {
+async function updateFirewalls(
+  context: FirewallKeeper & Pick<ClusterContext, "id">,
+  signal: AbortSignal,
+): Promise<void> {
   if (!context.spec.firewall) return;
   const { keepFirewallsOf } = await import("../../core/hosts/firewall/host-firewall.ts");
-  // Asked again: a machine whose removal failed must keep its access.
+  // Listed again: a machine whose removal failed must keep its access.
   const left = [...(await machinesByName(context, signal)).values()];
   await keepFirewallsOf(context, { members: left, hosts: left }, signal);
 }

@@ -13,5 +13,5 @@ export async function restartEngineOn(
   const { connection, engine } = await reach(context, machine, signal);
   await context.journal.around("power", machine.name, () => restartEngine(connection, signal));
   await unlockAgain(context, engine, signal);
-  return { effect: "changed", detail: "its engine runs again" };
+  return { effect: "changed", detail: "its engine was restarted" };
 }

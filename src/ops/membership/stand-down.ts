@@ -25,6 +25,6 @@ export async function standDown(
     if (isMember(node))
       await results.phase(name, "node", async () => {
         await context.journal.around("update", name, () => makeWorker(context, { manager, node, name }, signal));
-        return { effect: "changed", detail: "no manager until its engine is back at its new address" };
+        return { effect: "changed", detail: "demoted until its engine is back at its new address" };
       });
 }

@@ -65,7 +65,7 @@ export function reportClash(
 ): void {
   const clash = clashOf(addressPools, networks);
   if (clash === undefined) return;
-  const message = `the swarm's address pool ${clash}: give new overlay networks a free --subnet; only a new swarm can have another pool`;
+  const message = `the swarm's address pool ${clash}: give new overlay networks a free --subnet; the pool of an existing swarm cannot be changed`;
   emit(context, { event: "note", message });
 }
 
@@ -79,8 +79,8 @@ export function choosePools(
     const chosen = pools.map(({ base, size }) => `${base} in subnets of /${size}`).join(", ");
     const isUsual = pools[0]?.base === "10.0.0.0/8";
     const why = isUsual
-      ? "the usual /24 is too small for the nodes"
-      : "the usual 10.0.0.0/8 overlaps the machines' networks";
+      ? "Docker's default /24 is too small for this many nodes"
+      : "Docker's default 10.0.0.0/8 overlaps the machines' networks";
     const message = `overlay networks get their addresses from ${chosen}: ${why}`;
     emit(context, { event: "note", message });
   }

@@ -56,6 +56,6 @@ export async function keepSwarmSettings(
     await context.journal.around("update", name, () => patiently(() => engine.swarm.configure(change, signal)));
   if (change.autolock ?? settings.autolock) await rememberUnlockKey(context, engine, signal);
   if (changes.length === 0) return { swarm, isChanged: false };
-  emit(context, { event: "note", message: `the swarm is changed: ${changes.join("; ")}` });
+  emit(context, { event: "note", message: `changed the swarm's settings: ${changes.join("; ")}` });
   return { swarm, isChanged: true };
 }

@@ -12,7 +12,7 @@ import { compressNames } from "../../util/ranges/ranges.ts";
 import type { Secret } from "../../util/secret.ts";
 import { rememberUnlockKey, unlocked } from "./unlock.ts";
 
-/** Unlocks managers that wait for the unlock key, side by side: they may need each other to go on. */
+/** Unlocks managers that wait for the unlock key, side by side: they may need each other to form a quorum. */
 export async function unlockNamed(
   context: LiveCluster,
   names: readonly string[],

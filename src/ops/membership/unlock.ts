@@ -25,7 +25,7 @@ export async function unlocked(context: KeyHolder, engine: Engine, signal: Abort
     } catch (error) {
       if (!isBeltError(error, "swarm.locked")) throw error; // it needs the key before this one
     }
-  throw new BeltError("swarm.locked", `${engine.name} is locked, and waits for an unlock key that is not known here`, {
+  throw new BeltError("swarm.locked", `${engine.name} is locked, and belt does not have the swarm's unlock key`, {
     hint: `Type the key yourself: belt ssh ${engine.name} -- docker swarm unlock`,
   });
 }
@@ -77,9 +77,9 @@ export async function holdUnlockKey(
     if (isBeltError(cause, "engine.unreachable", "ssh.closed", "ssh.unreachable")) return;
     const key = await readNodeKey(connection, root, signal);
     await unlockedNodeKey(key, await context.unlockKeys.read()).catch(() => {
-      const message = `${name} would wait for an unlock key that is not known here, and cannot be fetched`;
+      const message = `${name} would stay locked after a restart: belt does not have the swarm's unlock key, and cannot fetch it`;
       throw new BeltError("swarm.locked", `${message}: ${messageOf(cause)}`, {
-        hint: `${name} was not stopped. Once most managers answer, fetch the key with belt swarm unlock-key, then run the same command again.`,
+        hint: `${name} was not stopped. Once a majority of the managers is reachable, fetch the key with belt swarm unlock-key, then run the same command again.`,
         cause,
       });
     });

@@ -17,12 +17,12 @@ import { diagnose } from "../doctor/ladder/diagnose.ts";
 /** How long the swarm may take to list every node as ready after the last join. */
 const verifyDeadlineMs = 90_000;
 
-/** After this part of that time, the paths of late nodes are tried: waiting opens none. */
-const soonMs = 15_000;
+/** After this long, the network paths of late nodes are diagnosed, because more waiting does not open a blocked port. */
+const diagnoseAfterMs = 15_000;
 
 /**
  * Verifies with a manager every node that was brought up, by its id, and reports all nodes of the swarm. Nodes that are not
- * confirmed count as failed, and so do those with a service that waits for their former id.
+ * confirmed count as failed, and so do nodes whose former id a stuck service is still constrained to.
  */
 export async function verify(
   context: LiveCluster,
@@ -39,10 +39,10 @@ export async function verify(
   const confirm = async (): Promise<PhaseResult> => {
     const within = (deadlineMs: number, waitedMs = 0) =>
       verifySwarm(leader.engine, members, { ...limits, deadlineMs, waitedMs }, signal);
-    nodes = await within(soonMs).catch(async (error: unknown) => {
+    nodes = await within(diagnoseAfterMs).catch(async (error: unknown) => {
       if (!isBeltError(error, "swarm.unverified")) throw error;
-      await refuseCutOff(context, signal);
-      return await within(verifyDeadlineMs, soonMs);
+      await refuseBlockedPaths(context, signal);
+      return await within(verifyDeadlineMs, diagnoseAfterMs);
     });
     emit(context, {
       event: "verified",
@@ -68,8 +68,8 @@ export async function verify(
   }
 }
 
-/** @throws BeltError `swarm.unverified` if a machine is known to lose the swarm's packets. */
-async function refuseCutOff(context: LiveCluster, signal: AbortSignal): Promise<void> {
+/** @throws BeltError `swarm.unverified` if the diagnosis finds a blocked network path between nodes. */
+async function refuseBlockedPaths(context: LiveCluster, signal: AbortSignal): Promise<void> {
   const faults = await diagnose(context, await observe(context, true, signal, readingDeadlineMs), [], signal);
   const closed = faults.find(({ rung, cause }) => rung === "paths" && cause !== undefined);
   if (closed) throw new BeltError("swarm.unverified", closed.what, { hint: closed.fix });
@@ -93,8 +93,11 @@ function deadVoters(
 
 function deadVoter({ hostname, id }: SwarmNode, nodes: readonly SwarmNode[]): BeltError {
   const spare = faultToleranceOf(membersOf(nodes));
-  const left = spare > 0 ? `managers that may still fail: ${spare}` : "no failure to spare";
+  const left =
+    spare > 0
+      ? `further manager failures that the swarm can tolerate: ${spare}`
+      : "the swarm cannot lose another manager";
   return new BeltError("swarm.unverified", `${hostname} (${id}) is still a manager and does not answer; ${left}`, {
-    hint: "Run the same command again once belt status shows it as down.",
+    hint: "Run the same command again once belt status shows that node as down.",
   });
 }

@@ -26,7 +26,7 @@ say holder "\${held#* }"`;
 const endScript = { title: "end the claim of the machine", text: `systemctl stop ${unit}.service 2>/dev/null || true` };
 
 /** How long the end of a claim may take: it would also end by itself. */
-const ending = { ms: 10_000, what: "the claim did not end" };
+const ending = { ms: 10_000, what: "the recovery lock was not released" };
 /** How many machines are reached at a time. */
 const atOnce = 16;
 
@@ -71,7 +71,11 @@ async function claimMachine(connection: Connection, args: readonly string[], sig
   const fields = await mustRunScript(connection, { title: "claim the machine", text: claimScript, args }, signal);
   const holder = field(fields, "holder");
   if (holder === "") return;
-  throw new BeltError("guard.lock", `${holder} is bringing this swarm back, says ${connection.name}`, {
-    hint: `Wait until it ends; nothing was changed here. If it was killed, it blocks others for ${longest / 60} minutes at most.`,
-  });
+  throw new BeltError(
+    "guard.lock",
+    `${holder} is already recovering or restoring this swarm, and holds the recovery lock on ${connection.name}`,
+    {
+      hint: `Wait for that command to finish; this one changed nothing. If that command was killed, its lock expires within ${longest / 60} minutes.`,
+    },
+  );
 }

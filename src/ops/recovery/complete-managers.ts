@@ -35,7 +35,7 @@ export interface Incomplete extends Allowing {
  *
  * The nodes of lost managers whose machines still exist stay in the list. When such a machine is switched on, the leader tells it
  * that it was removed, and it becomes a manager again by itself. Without its node in the list nobody would tell it: two of them
- * would go on as a second swarm.
+ * would continue as a second swarm.
  *
  * @throws BeltError `swarm.no-leader` if no manager answers.
  */

@@ -78,7 +78,7 @@ export async function findRecovery(
   }
   let managers: readonly ManagerProbe[] = [];
   let unsettled: Found | undefined;
-  const wait = { ms: electionMs, everyMs: 1000, what: "the managers have not settled" };
+  const wait = { ms: electionMs, everyMs: 1000, what: "the managers' state is still changing" };
   const settled = await poll(context.deps, wait, signal, async () => {
     observed = await observe(context, true, signal, readingDeadlineMs);
     unsettled = undefined;
@@ -165,7 +165,7 @@ function damageOf(probe: ManagerProbe): string | undefined {
   if (probe.isExpired) return "has an expired swarm certificate";
   if (probe.damage) return `cannot use its swarm state: ${probe.damage}`;
   if (swarm?.state === "error") return `cannot use its swarm state: ${swarm.error}`;
-  return hasStopped(probe) ? "runs, but its engine does not" : undefined;
+  return hasStopped(probe) ? "is up, but its Docker Engine is not running" : undefined;
 }
 
 /** Whether a host runs without its engine. */
@@ -185,7 +185,7 @@ function managersIn(observed: Observed): readonly string[] {
 
 function cutOff(alive: readonly ManagerProbe[]): BeltError {
   const who = alive.map(({ name }) => name).join(", ");
-  return new BeltError("swarm.no-leader", `${who} run, but cannot agree on a leader`, {
+  return new BeltError("swarm.no-leader", `the managers ${who} are running, but cannot elect a leader`, {
     hint: "They probably cannot reach each other. Check the network between them, and TCP port 2377; then run the same command again.",
   });
 }

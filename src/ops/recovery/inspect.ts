@@ -154,7 +154,7 @@ function addressesOf({ privateAddress, publicAddress }: Machine): readonly strin
 const unagreed = 5;
 
 /**
- * The managers of a swarm without a leader, of which those with a damaged state no longer count as survivors. Sound states differ by what one has seen and
+ * The managers of a swarm without a leader, of which those with a damaged state no longer count as survivors. Intact states differ by what one has seen and
  * another has not, but by no more objects than their logs differ in entries.
  */
 export async function withDamage(

@@ -25,7 +25,7 @@ export interface Restored {
 
 /**
  * Leads the workers of a restored swarm to its manager, if they know only managers that are gone. Their engines and containers keep
- * running, and their nodes keep their ids. Those that joined after the backup leave, since no manager knows them; they can join anew.
+ * running, and their nodes keep their ids. Those that joined after the backup leave, since no manager knows them; they can join again.
  * Failures go to the results.
  */
 export async function leadWorkers(
@@ -98,7 +98,7 @@ async function leadWorker(
   const isListed = swarm.nodeId === "" || nodes.some(({ id }) => id === swarm.nodeId);
   if (!isListed && (await readNodeCertificate(connection, rootFolder, signal))?.swarmId === swarmId) {
     await context.journal.around("leave", machine.name, () => engine.swarm.leave(true, signal));
-    return { effect: "changed", detail: "joined after the backup, and joins again" };
+    return { effect: "changed", detail: "is not in the backup: left the swarm, and will join again" };
   }
   if (!isWorker(swarm) || swarm.managers.includes(manager)) return { effect: "unchanged", detail: "" };
   await pointWorker(connection, swarm, manager, signal);

@@ -152,7 +152,7 @@ export function recoverQuorum({ managers, givenUp, desired, goesBack = false }: 
       {
         action: "lead",
         name: best.name,
-        how: `${renewal}becomes the only manager, and keeps everything that it knows`,
+        how: `${renewal}becomes the only manager, and keeps its copy of the swarm's state`,
       },
       ...missing.filter(({ machine, isUnmanaged }) => !machine && !isUnmanaged).map(({ name }) => forgetStep(name)),
       ...joining.map(joinStep),
@@ -177,7 +177,7 @@ export function requireManagers(givenUp: ReadonlySet<string>, managers: readonly
   const others = [...givenUp].filter((name) => !isIP(name) && !managers.includes(name));
   if (others.length === 0) return;
   throw new BeltError("usage.invalid", `not managers of this swarm: ${compressNames(others)}`, {
-    hint: `Name only managers that are lost: ${compressNames(new Set(managers))}`,
+    hint: `--lost takes only managers. The managers are: ${compressNames(new Set(managers))}`,
   });
 }
 
@@ -245,7 +245,7 @@ function lossOf({
 }: ManagerProbe): string {
   if (isUnmanaged) return `a manager at ${name}, which beltkit did not create, does not answer`;
   if (!machine) return `${name} no longer exists`;
-  if (isOutdated) return `${name} has only the swarm from before it was rebuilt`;
+  if (isOutdated) return `${name} has only the old swarm state, from before the swarm was rebuilt`;
   if (log?.index === 0) return `${name} has lost its Raft log`;
   if (isExpired) return `the swarm certificate of ${name} has expired`;
   if (machine.state.kind === "stopped") return `${name} is off`;
@@ -253,7 +253,7 @@ function lossOf({
   if (swarm)
     return `${name} is not a manager any more (its engine is ${swarm.state}${swarm.error && `: ${swarm.error}`})`;
   if (damage) return `${name} cannot use its swarm state: ${damage}`;
-  return answers ? `${name} runs, but its engine does not answer` : `${name} runs, but does not answer`;
+  return answers ? `${name} is up, but its engine does not answer` : `${name} is running, but unreachable`;
 }
 
 /** Whether a host answers whose engine does not run, hangs, or has failed to start its swarm part: nothing says yet that its state is lost. */
@@ -274,10 +274,10 @@ export function unlockStep(name: string): RecoveryStep {
 }
 
 const fenceText: Readonly<Record<Fence, string>> = {
-  none: "cannot act for the swarm: it is off, gone, or has left",
+  none: "cannot interfere with the recovery: it is off, gone, or has left the swarm",
   clear: "its swarm state is set aside",
   "switch-off": "is switched off until the swarm is rebuilt",
-  trust: "is off, as you say",
+  trust: "is assumed to be off, because --lost names it",
 };
 
 function fenceStep(probe: ManagerProbe): RecoveryStep {
@@ -296,29 +296,37 @@ export function laterText(names: readonly string[]): string {
 function shutOut(closed: readonly ManagerProbe[]): BeltError {
   const names = compressNames(closed.map(({ name }) => name));
   const why = closed[0]?.refusal;
-  return new BeltError("ssh.auth-refused", `beltkit cannot log in to ${names}, so the swarm may be fine: ${why}`, {
-    hint: "Nothing was changed. Use the folder that the cluster was created in, or bring its keys back: belt import FILE",
-  });
+  return new BeltError(
+    "ssh.auth-refused",
+    `beltkit cannot log in to ${names}, so it cannot tell whether the swarm needs recovery: ${why}`,
+    {
+      hint: "Nothing was changed. Use the folder that the cluster was created in, or import the cluster's keys: belt import FILE",
+    },
+  );
 }
 
 function nothingLeft(missing: readonly ManagerProbe[]): BeltError {
   const current = missing.filter(({ isOutdated }) => !isOutdated).map(({ name }) => name);
   if (current.length < missing.length) {
     const names = compressNames(current);
-    return new BeltError("swarm.no-leader", `the current swarm is on ${names}: ${missing.map(lossOf).join("; ")}`, {
-      hint: `Bring ${names} back. If that is impossible, go on with the swarm from before: ${quoteCommand(["belt", "recover", "--lost", names])}`,
-    });
+    return new BeltError(
+      "swarm.no-leader",
+      `no manager with the current swarm state (${names}) is available: ${missing.map(lossOf).join("; ")}`,
+      {
+        hint: `Bring ${names} back. If that is impossible, fall back to the older state from before the swarm was rebuilt: ${quoteCommand(["belt", "recover", "--lost", names])}`,
+      },
+    );
   }
   return new BeltError("swarm.no-leader", `no manager is left to recover from: ${missing.map(lossOf).join("; ")}`, {
-    hint: "If one of them can be repaired, do that first. Otherwise restore a backup: belt restore BACKUP",
+    hint: "If any of these managers can be repaired, do that first. Otherwise restore a backup: belt restore BACKUP",
   });
 }
 
 function allGivenUp(alive: readonly ManagerProbe[]): BeltError {
   const names = alive.map(({ name }) => name);
-  const message = `${subject(names, "runs and has", "run and have")} the swarm, but --lost gives ${names.length === 1 ? "it" : "them"} up`;
+  const message = `${subject(names, "is running and holds", "are running and hold")} the swarm's state, but --lost declares ${names.length === 1 ? "it" : "them"} lost`;
   return new BeltError("usage.invalid", message, {
-    hint: "Name only managers that are lost.",
+    hint: "Pass only managers that are really lost to --lost.",
   });
 }
 

@@ -80,9 +80,13 @@ async function keepOff({ context, results }: Work, names: ReadonlySet<string>, s
     const running = all.filter(({ name, state, given }) => names.has(name) && state.kind === "running" && !given);
     if (running.length === 0) return;
     if (attempt > attempts)
-      throw new BeltError("guard.quorum", `${compressNames(running.map(({ name }) => name))}: runs again each time`, {
-        hint: "Something else switches it on. Stop that first, then run the same command again.",
-      });
+      throw new BeltError(
+        "guard.quorum",
+        `${compressNames(running.map(({ name }) => name))} must stay off during the recovery, but came back on after each of ${attempts} stops`,
+        {
+          hint: "Find and disable whatever restarts machines, then run the same command again.",
+        },
+      );
     for (const machine of running)
       await results.phase(machine.name, "power", () => applyPower(context, "stop", { machine }, signal));
   }

@@ -41,7 +41,7 @@ export interface RecoverOptions extends Watching, Pick<Approval, "actions" | "al
 
 /**
  * Brings a swarm back: starts machines that are off, rebuilds the swarm if the majority of its managers is lost, and gives it all
- * managers of the file again. Finds out anew what to do each time, so an interrupted recovery continues with the same command.
+ * managers of the file again. Each run plans from the current state, so an interrupted recovery continues with the same command.
  *
  * @throws BeltError `guard.changed` if there is more to do than was shown, `guard.lock` if somebody else recovers it, and everything
  *   that `findRecovery` throws.
@@ -118,7 +118,7 @@ async function machinesFor(
   return names.flatMap((name) => machines.get(name) ?? []);
 }
 
-/** Starts machines and unlocks managers, all at once: they may need each other to go on. Failures go to the results. */
+/** Starts machines and unlocks managers, all at once: they may need each other to form a quorum. Failures go to the results. */
 async function switchOn(work: Work, signal: AbortSignal): Promise<void> {
   const { context, results } = work;
   const [locked, off] = [await machinesFor(work, "unlock", signal), await machinesFor(work, "start", signal)];
@@ -142,20 +142,24 @@ async function switchOn(work: Work, signal: AbortSignal): Promise<void> {
 }
 
 /**
- * Restarts a manager's engine. The journal keeps a failure, so the next recovery goes on without this engine.
+ * Restarts a manager's engine. The journal keeps a failure, so the next recovery continues without this engine.
  *
  * @throws BeltError `engine.unreachable` if it does not start, `swarm.half-joined` if its swarm part fails again.
  */
 async function revive(context: ClusterContext, machine: Machine, signal: AbortSignal): Promise<PhaseResult> {
   const { name } = machine;
-  const hint = "Mend that, or run the same command again to go on without it.";
+  const hint = `Repair the engine on ${name}, or run the same command again to recover without it.`;
   const result = await restartEngineOn(context, machine, signal).catch((cause: unknown) => {
     if (!isBeltError(cause, "ssh.command-failed")) throw cause;
     throw new BeltError("engine.unreachable", `the engine on ${name} does not start`, { hint, cause });
   });
   const { swarm } = await readMembership(await reach(context, machine, signal), signal);
   if (swarm.state !== "error") return result;
-  throw new BeltError("swarm.half-joined", `the engine on ${name} has failed again: ${swarm.error}`, { hint });
+  throw new BeltError(
+    "swarm.half-joined",
+    `the engine on ${name} still reports a swarm error after a restart: ${swarm.error}`,
+    { hint },
+  );
 }
 
 /**
@@ -188,7 +192,7 @@ async function clearDamaged(work: Work, signal: AbortSignal): Promise<void> {
   for (const machine of await machinesFor(work, "clear", signal))
     await work.results.phase(machine.name, "leave", async () =>
       (await canStart(context, machine, signal))
-        ? { effect: "changed", detail: "its engine runs again" }
+        ? { effect: "changed", detail: "its engine was restarted" }
         : await wipeSwarmState(context, machine, "remove", signal),
     );
 }
@@ -204,7 +208,9 @@ async function canStart(context: ClusterContext, machine: Machine, signal: Abort
     await restartEngine(await context.sessions.connect(machine, answerDeadlineMs, signal), signal);
     await unlockManager(context, machine, signal);
     const { engine } = await reach(context, machine, signal);
-    await until(context, `${machine.name} did not return to the managers`, signal, (inner) => canLead(engine, inner));
+    await until(context, `${machine.name} did not rejoin the other managers`, signal, (inner) =>
+      canLead(engine, inner),
+    );
     return true;
   } catch (error) {
     signal.throwIfAborted();

@@ -43,7 +43,7 @@ export function repairSwarm(
         ({
           action: "clear",
           name,
-          how: "its engine is started; a damaged swarm state is removed, since others have it",
+          how: "its engine is restarted; if its swarm state is damaged, that is deleted, since the other managers have a copy",
         }) as const,
     ),
     ...missing.map(joinStep),
@@ -134,7 +134,9 @@ export function faultsAfter(spec: ClusterSpec, observed: Observed, givenUp: Read
     const view = views.get(name);
     if (!isWell(view)) return [`${name} is not a working manager`];
     return view?.node && view.machine && isElsewhere(view.node, view.machine)
-      ? [`the managers look for ${name} at ${view.node.manager?.address}, which is not its address`]
+      ? [
+          `the swarm lists the manager ${name} at ${view.node.manager?.address}, but the machine has a different address`,
+        ]
       : [];
   });
   const nodes = observed.machines.filter(({ machine, node }) => machine?.state.kind === "running" && node);
@@ -143,7 +145,7 @@ export function faultsAfter(spec: ClusterSpec, observed: Observed, givenUp: Read
   const late = nodes.filter(({ node }) => node?.status !== "ready");
   return [
     ...managers,
-    ...voteless.map(({ name }) => `${name} has the role of a manager, but no vote`),
+    ...voteless.map(({ name }) => `${name} has the manager role, but is not a Raft member`),
     ...late.map(({ name, node }) => `${name} is ${node?.status}`),
   ];
 }

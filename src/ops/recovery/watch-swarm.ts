@@ -58,7 +58,7 @@ export async function probeManager(
     const hasRun = await probeContainer((await reach(context, machine, signal)).connection, signal);
     return {
       effect: "unchanged",
-      detail: hasRun ? "runs containers" : "has no docker command to try a container with",
+      detail: hasRun ? "runs containers" : "has no docker command, so no test container was run",
     };
   };
   await results.phase(machine.name, "verify", probe).catch(() => signal.throwIfAborted());
@@ -159,7 +159,9 @@ async function check(context: LiveCluster, givenUp: ReadonlySet<string>, signal:
   try {
     const observed = await observe(context, true, signal);
     if (observed.trouble?.kind === "expired")
-      throw new BeltError("swarm.half-joined", observed.swarmError ?? "", { hint: "To renew it: belt recover" });
+      throw new BeltError("swarm.half-joined", observed.swarmError ?? "", {
+        hint: "To renew the certificate: belt recover",
+      });
     const machine = machinesIn(observed).get(observed.by ?? "");
     if (!machine) throw noManager(observed.swarmError ?? "");
     const { engine } = await reach(context, machine, signal);

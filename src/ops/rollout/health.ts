@@ -123,7 +123,7 @@ async function checkContainer(context: LiveCluster, machine: Machine, signal: Ab
   const { connection, engine } = await reach(context, machine, signal);
   await engine.version(signal);
   if (!(await probeContainer(connection, signal)))
-    emit(context, { event: "note", machine: name, message: "has no docker command, so no container was tried there" });
+    emit(context, { event: "note", machine: name, message: "has no docker command, so no test container was run" });
 }
 
 async function checkHook(context: LiveCluster, machine: Machine, signal: AbortSignal): Promise<void> {
@@ -216,7 +216,7 @@ async function checkFailing(context: LiveCluster, { name }: Machine, signal: Abo
   const service = (await manager.services.list(signal)).find(({ id }) => id === failing.serviceId);
   const tasks = await manager.tasks.list(failing.nodeId, signal);
   if (!service || tasks.some(({ serviceId, state }) => serviceId === service.id && state === "running")) return;
-  const message = `tasks of ${service.name} failed there, and none runs there now (to try it again: belt restart ${name})`;
+  const message = `tasks of ${service.name} failed on ${name}, and none is running there now (to test the machine again: belt restart ${name})`;
   throw new BeltError("guard.unhealthy", message);
 }
 
@@ -266,7 +266,7 @@ export async function untilConverged(
     return clock.elapsed() - since >= holdMs;
   };
   const lacking = (): string => `${name} is back, but ${lacks.length > 0 ? lackText(lacks) : "no manager answers"}`;
-  const what = (): string => (Number.isFinite(since) ? `services must run for ${holdMs / 1000} s` : lacking());
+  const what = (): string => (Number.isFinite(since) ? `services must stay up for ${holdMs / 1000} s` : lacking());
   const wait = { ms: recoveryMs + holdMs, everyMs: 1_000, retryIf: mayPass, what };
   if (await poll(context.deps, wait, signal, hasHeld)) return await forgetLost(context);
   await record();
@@ -308,7 +308,7 @@ export async function refuseUnhealthy(
     const fault = machine?.state.kind === "running" && (await faultOn(context, machine, signal));
     if (fault)
       throw new BeltError("guard.unhealthy", `${name} has not been healthy since it was changed: ${fault.message}`, {
-        hint: "Repair it, or correct the cluster file, then run the same command again. To go back: belt rollout undo",
+        hint: "Repair the machine, or correct the cluster file, then run the same command again. To revert the change: belt rollout undo",
       });
   }
   if (lacking.values().every(({ tasks }) => Object.keys(tasks).length === 0)) return;

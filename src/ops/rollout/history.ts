@@ -57,20 +57,20 @@ export function rolloutToUndo(rollouts: Rollouts, existing: ReadonlyMap<string, 
   if (wasHosts && !series?.unfinished.size)
     throw new BeltError(
       "usage.invalid",
-      "`belt upgrade hosts` cannot be undone: packages and kernels of hosts do not go back",
+      "`belt upgrade hosts` cannot be undone: belt does not downgrade packages or kernels",
       { hint: "Resume it with `belt rollout resume`, or recreate the machines." },
     );
   if (!series)
-    throw new BeltError("usage.invalid", "there was no rollout here that could be undone", {
+    throw new BeltError("usage.invalid", "this folder has no record of a rollout that can be undone", {
       hint:
         (planned ?? power)
           ? "See what was done: belt rollout status"
-          : "One that was started from another folder is undone from there. To take back settings of the engine, correct the cluster file, then run: belt up",
+          : "If the rollout was started from another folder, undo it there. To revert engine settings, correct the cluster file, then run: belt up",
     });
   if (series.unfinished.size === 0 && last?.isLive && last.unfinished.length > 0)
     throw new BeltError(
       "usage.invalid",
-      "the last rollout changes only settings of hosts, which undo does not take back",
+      "the last rollout changes only host settings, which belt rollout undo does not revert",
       {
         hint: "Change `host` back in the cluster file, then run: belt up",
       },
@@ -79,7 +79,10 @@ export function rolloutToUndo(rollouts: Rollouts, existing: ReadonlyMap<string, 
   const different = differentNow(replaced, existing);
   if (replaced.size > 0 && machines.length === 0)
     throw new BeltError("usage.invalid", `\`${command}\` cannot be undone: ${wereReplaced(replaced)}`, {
-      hint: different.size > 0 ? wayBack(different) : "Nothing is left to put back: they are as before.",
+      hint:
+        different.size > 0
+          ? wayBack(different)
+          : "Nothing is left to revert: the new machines already match the old ones.",
     });
   if (machines.length === 0)
     throw new BeltError("usage.invalid", `\`${command}\` has changed no engine, so there is nothing to undo`, {
@@ -108,6 +111,6 @@ export function wayBack(replaced: Undoable["replaced"]): string {
     const names = [...replaced].flatMap(([name, one]) => (one === make ? [name] : []));
     return `${make} for ${compressNames(names)}`;
   });
-  const ones = replaced.size === 1 ? "a new one as it was" : "new ones as they were";
-  return `To have ${ones}, put this back into the cluster file: ${makes.join(", ")}. Then run: belt up --allow-remove`;
+  const machines = replaced.size === 1 ? "the machine as it was" : "the machines as they were";
+  return `To recreate ${machines}, put this back into the cluster file: ${makes.join(", ")}. Then run: belt up --allow-remove`;
 }

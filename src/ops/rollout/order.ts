@@ -53,7 +53,7 @@ export function withinLimit(
   const names = compressNames(unavailable.map(({ name }) => name));
   throw new BeltError(
     "guard.unhealthy",
-    `${first.name} has to wait: of ${first.group}, ${names} ${unavailable.length === 1 ? "is" : "are"} unavailable, and rollout.maxUnavailable is ${maxUnavailable}`,
+    `${first.name} cannot be changed yet: ${names} in the group ${first.group} ${unavailable.length === 1 ? "is" : "are"} already unavailable, and rollout.maxUnavailable is ${maxUnavailable}`,
     { hint: "See why with `belt status`, then run the same command again.", retryable: true },
   );
 }
@@ -73,14 +73,14 @@ export function closedWindow(
 /** Refuses to change a machine while its window is closed. @throws BeltError `guard.window` with the time at which it opens. */
 export function requireWindow(name: string, closed: ReturnType<typeof closedWindow>): void {
   if (!closed) return;
-  throw new BeltError("guard.window", `${name} may only be changed in its window, ${closed.window}`, {
-    hint: `${whenItOpens(closed.opensAtMs)} To change it anyway, use --now with belt up or belt upgrade.`,
+  throw new BeltError("guard.window", `${name} may only be changed in its maintenance window, ${closed.window}`, {
+    hint: `${whenItOpens(closed.opensAtMs)} To change the machine anyway, use --now with belt up or belt upgrade.`,
   });
 }
 
 /** Says when a window opens, to the minute. */
 export function whenItOpens(opensAtMs: number): string {
-  return `It opens at ${new Date(opensAtMs).toISOString().slice(0, 16).replace("T", " ")} UTC.`;
+  return `The window opens at ${new Date(opensAtMs).toISOString().slice(0, 16).replace("T", " ")} UTC.`;
 }
 
 /** Whether a worker does not take tasks, although the cluster file wants it to. */
@@ -100,7 +100,7 @@ function isCordoned({ node }: PresentView): boolean {
 
 /**
  * As many of the next machines, at least one, as the swarm's services can spare together: all tasks start elsewhere first that
- * would do so if the machines were emptied one after another, and no service stops as a whole that would otherwise go on.
+ * would do so if the machines were emptied one after another, and no service stops as a whole that would otherwise keep running.
  */
 export function safeTogether<T extends Pick<MachineView, "node">>(
   next: readonly T[],

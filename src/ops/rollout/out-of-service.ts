@@ -49,7 +49,11 @@ export async function moveTasksOff(
   for (const { id, hostname } of nodes)
     for (const { service, how, why } of movesOf(work, new Set([id])))
       if (how !== "starts-first")
-        emit(context, { event: "note", machine: hostname, message: `${service} stops there until it is back: ${why}` });
+        emit(context, {
+          event: "note",
+          machine: hostname,
+          message: `${service} stops on this node until the node is back: ${why}`,
+        });
   await evacuate(context, { manager, nodes, data, force: false, drain: async () => {} }, signal);
 }
 
@@ -180,7 +184,7 @@ export async function whileCordoned(
 
 function staysMessage(managers: number): string {
   const pause = managers === 2 ? "; the swarm cannot make changes until it is back" : "";
-  return `stays a manager meanwhile, because the leader's engine would send it a damaged snapshot${pause}`;
+  return `is not demoted for this step, because the leader's engine could send it a damaged snapshot when it is promoted again${pause}`;
 }
 
 /** Finds a manager that answers now: an earlier one may have been off in the meantime. */

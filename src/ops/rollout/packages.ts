@@ -63,14 +63,14 @@ export function enginesIn(upgrades: readonly (Upgrade | undefined)[]): readonly 
 /**
  * Upgrades of Docker Engine, containerd and runc.
  *
- * @param to such as `29.1`. Absent: `engine.version` of the cluster file, else the newest sound one on each machine.
+ * @param to such as `29.1`. Absent: `engine.version` of the cluster file, else the newest known-good version on each machine.
  * @throws BeltError `usage.invalid` for another version than the file's.
  */
 export function engineUpgrades(context: ClusterContext, to: string | undefined): UpgradeKind {
   const { version } = context.spec.engine;
   if (to !== undefined && version !== undefined && !matchesVersion(to, version))
     throw new BeltError("usage.invalid", `the cluster file wants Docker Engine ${version}, not ${to}`, {
-      hint: quoteCommand(["belt", "cluster", "update", `engine.version=${to}`]),
+      hint: `To change the pinned version: ${quoteCommand(["belt", "cluster", "update", `engine.version=${to}`])}`,
     });
   const found = new Map<Machine["id"], EngineUpgrade>();
   return {
@@ -116,7 +116,7 @@ async function install(
 }
 
 /**
- * Gives a machine a sound engine before this state is restored there, if its own would damage the snapshot by sending it. The cluster
+ * Gives a machine a known-good engine before this state is restored there, if its own would damage the snapshot by sending it. The cluster
  * file is not asked: the manager cannot take its new address otherwise.
  *
  * @throws BeltError `engine.install`, `engine.unfit`
@@ -134,8 +134,11 @@ export async function upgradeSender(
   const engineSpec = { ...context.spec.engine, install: "auto", version: undefined } as const;
   const upgrade = await findUpgrade({ connection, engineSpec }, undefined, signal);
   if (faultOf(upgrade.to, "snapshots"))
-    throw new BeltError("engine.install", `${machine.name}: apt has no engine without this fault: ${fault.what}`);
-  const message = `Docker Engine ${version} would damage the large snapshot when this manager takes its new address, so it gets ${upgrade.to}. For the other machines: ${wayOut(context.spec.engine, { ...fault, better: upgrade.to })}`;
+    throw new BeltError(
+      "engine.install",
+      `${machine.name}: apt offers no Docker Engine version without this bug: ${fault.what}`,
+    );
+  const message = `Docker Engine ${version} would damage the large Raft snapshot when this manager moves to its new address, so it is upgraded to ${upgrade.to} first. For the other machines: ${wayOut(context.spec.engine, { ...fault, better: upgrade.to })}`;
   emit(context, { event: "note", machine: machine.name, message });
   const host = { session, operation: "bootstrap", isNew: false, isNode: true } as const;
   await runSteps({ ...context, spec: { ...context.spec, engine: engineSpec } }, host, upgradeSteps(upgrade), signal);

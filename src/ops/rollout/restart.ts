@@ -94,7 +94,7 @@ export async function restartMachines(
       }
       const result = await applyPower(context, "restart", { machine }, signal);
       if (result.certified) certified.push(result.certified);
-      return "runs and answers";
+      return "is running and reachable";
     },
   };
   const options = { ...cautious, ...overrides };

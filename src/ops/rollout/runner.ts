@@ -169,12 +169,16 @@ export class Runner {
   pausedError(left: readonly string[]): BeltError {
     const { by, opensAtMs } = this.#pause ?? {};
     const after = this.done.size === 0 ? "before the first machine" : `after ${compressNames([...this.done.keys()])}`;
-    return new BeltError("partial", `paused ${after}, as ${by} asked; still to do: ${compressNames(left)}`, {
-      hint:
-        opensAtMs === undefined
-          ? "Resume with: belt rollout resume"
-          : `${whenItOpens(opensAtMs)} Resume then with: belt rollout resume. Or let belt wait for it: belt rollout resume --wait-for-window --yes`,
-    });
+    return new BeltError(
+      "partial",
+      `the rollout was paused ${after}, as requested by ${by}; still to do: ${compressNames(left)}`,
+      {
+        hint:
+          opensAtMs === undefined
+            ? "Resume with: belt rollout resume"
+            : `${whenItOpens(opensAtMs)} Resume then with: belt rollout resume. Or let belt wait for it: belt rollout resume --wait-for-window --yes`,
+      },
+    );
   }
 
   /**
@@ -355,7 +359,10 @@ export class Runner {
       if (task && culprit) throw await recordFailing(context, culprit.hostname, task, baseline);
       if (method === "cordon") throw error;
       // No changed machine is to blame, and these tasks start again where they are.
-      emit(context, { event: "note", message: `${error.message}; they stop until their machine is back` });
+      emit(context, {
+        event: "note",
+        message: `${error.message}; the old tasks are stopped until their machine is back`,
+      });
     }
   }
 
@@ -436,7 +443,7 @@ function changedSoFar({ journal }: LiveCluster): readonly string[] {
 
 function throwGone(name: string): never {
   throw new BeltError("machine.missing", `${name} no longer exists, according to its provider`, {
-    hint: "No further machine is changed now. Create it again: belt up",
+    hint: "The rollout has stopped. To recreate the machine: belt up",
   });
 }
 

@@ -169,7 +169,7 @@ export class SettingsRollout {
   }
 
   /** Whether a machine is in a step that {@link finish} has to end. */
-  isInStep(name: string): boolean {
+  hasOpenStep(name: string): boolean {
     return this.#live.has(name);
   }
 

@@ -264,7 +264,7 @@ export function requireResumable(cluster: string, rollout: RolloutStatus | undef
     });
   const what = rollout.state === "under way" ? "is still under way" : "has nothing left to do";
   throw new BeltError("usage.invalid", `the last rollout of ${cluster} ${what}`, {
-    hint: "See it with: belt rollout status",
+    hint: "See its progress: belt rollout status",
   });
 }
 
@@ -279,7 +279,7 @@ export async function pauseRollout(
 ): Promise<{ readonly command: string; readonly user: string; readonly host: string }> {
   const answer = await querySwarm(context, await machinesByName(context, signal), signal);
   if (answer.kind === "none")
-    throw new BeltError("swarm.no-leader", `cannot ask for a pause: ${answer.why}`, {
+    throw new BeltError("swarm.no-leader", `cannot pause the rollout: ${answer.why}`, {
       hint: "Try again in a moment, or press Ctrl-C where the rollout runs. Either way, continue with: belt rollout resume",
       retryable: true,
     });
@@ -288,7 +288,7 @@ export async function pauseRollout(
     throw new BeltError(
       "usage.invalid",
       `no rollout of ${context.spec.name} is under way`,
-      lastRollout(context.journal.state.rollouts) ? { hint: "See the last one: belt rollout status" } : {},
+      lastRollout(context.journal.state.rollouts) ? { hint: "See the last rollout: belt rollout status" } : {},
     );
   const { username, hostname } = context.deps;
   await askToPause(answer.by.engine, { owner: holder.owner, by: `${username} on ${hostname}` }, signal);

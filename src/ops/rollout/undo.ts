@@ -89,7 +89,7 @@ export async function restoreBroken(context: ClusterContext, request: Undoing, s
     for (const view of nodes ? machines : []) await noteSettings(context, view, broken.get(view.name)?.label, signal);
     return nodes !== undefined;
   });
-  if (!isNoted) emit(context, { event: "note", message: `${wait.what}. Once one does, run: belt up` });
+  if (!isNoted) emit(context, { event: "note", message: `${wait.what}. Once a manager answers, run: belt up` });
   else for (const { machine } of runner.done.values()) await admitTasks(context, machine, undefined, signal);
   return true;
 }
@@ -112,7 +112,7 @@ function describe(kept: KeptEngine): string {
   const { to, packages, staying, hasOtherSettings } = kept;
   return [
     packages.length > 0 ? upgradeText(kept) : to,
-    ...(hasOtherSettings ? ["former settings"] : []),
+    ...(hasOtherSettings ? ["previous settings"] : []),
     ...staying.map((one) => `but not ${one}, which apt no longer has`),
   ].join(", ");
 }

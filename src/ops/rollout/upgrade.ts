@@ -149,7 +149,7 @@ export async function upgradeMachines(
         if (isBeltError(error, "guard.lock")) throw error;
         emit(context, {
           event: "note",
-          message: `the watchers may still follow the file that is undone (${messageOf(error)}); correct it, then run: belt up`,
+          message: `the watchers may still use the cluster file of the rollout being undone (${messageOf(error)}); correct the file, then run: belt up`,
         });
       });
   };

@@ -187,7 +187,7 @@ export class EngineCalls implements AsyncDisposable {
   }
 
   get #lookThere(): string {
-    return `Check what answers there: belt ssh ${this.name} -- docker version`;
+    return `Check what is listening on the Docker socket: belt ssh ${this.name} -- docker version`;
   }
 }
 

@@ -16,7 +16,7 @@ export function openEngine(options: EngineOptions): Engine {
   return openCalls(options).engine;
 }
 
-/** The same with its plain calls, for the subjects that few commands load. */
+/** Like {@link openEngine}, and also returns the raw calls, for the parts of the API that only a few commands load. */
 export function openCalls(options: EngineOptions): { readonly engine: Engine; readonly calls: EngineCalls } {
   const calls = new EngineCalls(options);
   const engine: Engine = {

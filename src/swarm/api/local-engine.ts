@@ -47,7 +47,7 @@ export function localEngineAt(
   };
   const overClient: Dial = async () =>
     new ProcessStream(startPiped({ argv: ["docker", "system", "dial-stdio"], env: host.env }), (code, said) =>
-      code === 0 ? undefined : new Error(said || `docker ended with ${code}`),
+      code === 0 ? undefined : new Error(said || `docker exited with code ${code}`),
     );
   return new EngineCalls({
     ...limits,
@@ -81,7 +81,7 @@ async function addressOfContext({ clock, env, run }: Host, signal: AbortSignal):
 
 function unreachable(message: string, cause?: unknown): BeltError {
   return new BeltError("engine.unreachable", message, {
-    hint: "Check it with docker version; DOCKER_HOST or the docker context chooses it. A saved image needs no engine: belt push --input FILE",
+    hint: "Check the local engine with docker version; DOCKER_HOST or the docker context selects it. A saved image needs no engine: belt push --input FILE",
     cause,
   });
 }

@@ -31,11 +31,11 @@ export function refusal(answer: EngineAnswer): BeltError {
   const known = casesOf(call).find(({ pattern }) => pattern.test(said));
   if (known === undefined && answer.status === 404)
     return new BeltError("engine.missing", `${machine}: ${said}`, {
-      hint: "It was probably removed in the meantime. Run the same command again.",
+      hint: "The object was probably removed in the meantime. Run the same command again.",
     });
   return new BeltError(known?.code ?? "engine.refused", `${machine}: the engine refused ${call}: ${said}`, {
     retryable: known?.retryable ?? false,
-    hint: known?.hint(machine) ?? `Its log may say more: belt ssh ${machine} -- journalctl -u docker -n 50`,
+    hint: known?.hint(machine) ?? `The engine's log may say more: belt ssh ${machine} -- journalctl -u docker -n 50`,
   });
 }
 
@@ -99,7 +99,7 @@ const cases: readonly Known[] = [
     pattern: /update out of sequence/i,
     code: "engine.conflict",
     retryable: true,
-    hint: () => "Something else changed it at the same time. Run the same command again.",
+    hint: () => "Something else changed the same swarm object at the same time. Run the same command again.",
   },
   {
     pattern: /does not have a leader|no elected primary cluster manager|raft: no leader/i,
@@ -110,12 +110,12 @@ const cases: readonly Known[] = [
   {
     pattern: /needs to be unlocked|encrypted and locked|invalid key provided/i,
     code: "swarm.locked",
-    hint: (machine) => `Unlock it: belt swarm unlock ${machine}`,
+    hint: (machine) => `Unlock the manager: belt swarm unlock ${machine}`,
   },
   {
     pattern: expiredPattern,
     code: "swarm.half-joined",
-    hint: () => "Its swarm certificate has expired. To renew it: belt recover",
+    hint: () => "The node's swarm certificate has expired. To renew it: belt recover",
   },
   {
     pattern: /already part of a swarm/i,
@@ -125,17 +125,17 @@ const cases: readonly Known[] = [
   {
     pattern: /^This node is not part of a swarm\.?$/i,
     code: "swarm.not-in",
-    hint: () => "It left the swarm by itself, or never joined; belt status shows the nodes.",
+    hint: () => "The machine left the swarm by itself, or never joined; belt status shows the nodes.",
   },
   {
     pattern: /not a swarm manager/i,
     code: "engine.refused",
-    hint: () => "Ask a manager; belt status shows which machines are managers.",
+    hint: () => "Only a manager can do this; belt status shows which machines are managers.",
   },
   {
     pattern: /is not down and can't be removed/i,
     code: "engine.refused",
-    hint: () => "It must leave the swarm first, and be listed as down.",
+    hint: () => "The node must leave the swarm first, and be listed as down.",
   },
   {
     pattern: /live-restore/i,

@@ -48,7 +48,7 @@ export async function initSwarm(engine: Engine, init: SwarmInit, signal: AbortSi
 /** The engine's swarm state, once it is settled: after a restart, the engine needs a moment to find its swarm again. */
 async function settled(engine: Engine, init: SwarmInit, signal: AbortSignal): Promise<LocalSwarm> {
   let last: LocalSwarm | undefined;
-  const wait = { ms: init.deadlineMs ?? 30_000, what: `${engine.name} did not find its swarm` };
+  const wait = { ms: init.deadlineMs ?? 30_000, what: `${engine.name} did not reconnect to its swarm` };
   const found = await poll(init, wait, signal, async () => {
     last = (last ? undefined : init.local) ?? (await engine.info(signal)).swarm;
     return last.state === "pending" || last.state === "error" ? undefined : last;
@@ -61,5 +61,5 @@ function inBetween(machine: string, local: LocalSwarm | undefined, canRecover?: 
   const nothingKnown = { swarmId: undefined, nodes: undefined, managers: [] };
   const membership = local === undefined ? undefined : membershipOf(local, nothingKnown);
   if (membership?.kind === "half-joined") return halfJoined(machine, membership, canRecover);
-  return new BeltError("swarm.half-joined", `${machine} does not report its swarm`);
+  return new BeltError("swarm.half-joined", `${machine} does not report its swarm state`);
 }

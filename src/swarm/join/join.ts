@@ -109,7 +109,7 @@ async function enter(join: SwarmJoin, signal: AbortSignal): Promise<string> {
 
 /**
  * Removes the node of an engine that has given up joining as a manager. It gets its certificate and reports as ready before the other
- * managers try to reach it, so the swarm would go on listing a manager that does not exist.
+ * managers try to reach it, so the swarm would keep listing a manager that does not exist.
  */
 export async function removeFailedManager(engine: Engine, manager: Engine, signal: AbortSignal): Promise<void> {
   const { swarm, hostname } = await engine.info(signal);
@@ -190,7 +190,7 @@ async function authorityHint({ managers }: WatchedJoin, signal: AbortSignal): Pr
   );
   const { externalCas = [] } = swarm?.settings ?? {};
   if (externalCas.length === 0) return undefined;
-  return `The certificate of a new node comes from ${externalCas.join(", ")}: check that the managers reach it and that it signs.`;
+  return `The certificate of a new node comes from ${externalCas.join(", ")}: check that the managers can reach this CA, and that it signs certificates.`;
 }
 
 function reachHint(join: WatchedJoin): string {

@@ -46,7 +46,7 @@ async function findNode(manager: NodesClient, nodeId: string, signal: AbortSigna
   const node = await manager.nodes.get(nodeId, signal);
   if (node === undefined)
     throw new BeltError("engine.missing", `${manager.name}'s swarm has no node ${nodeId}`, {
-      hint: "It may have been removed in the meantime. Run the same command again.",
+      hint: "The node may have been removed in the meantime. Run the same command again.",
     });
   return node;
 }

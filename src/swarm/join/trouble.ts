@@ -4,7 +4,7 @@ import { expiredPattern, type Membership } from "./membership.ts";
 /** The error for a machine that is in another swarm than the expected one. */
 export function foreign(machine: string, reason: string): BeltError {
   return new BeltError("swarm.foreign", `${machine} is not in this cluster's swarm: ${reason}`, {
-    hint: `belt does not change it. ${leavingHint(machine)}`,
+    hint: `belt does not take machines out of another swarm. ${leavingHint(machine)}`,
   });
 }
 
@@ -20,7 +20,7 @@ export function halfJoined(
 ): BeltError {
   if (found.cause === "locked")
     return new BeltError("swarm.locked", `${machine} is a locked manager: ${found.reason}`, {
-      hint: `belt swarm unlock ${machine}`,
+      hint: `Unlock the manager: belt swarm unlock ${machine}`,
     });
   if (expiredPattern.test(found.reason))
     return new BeltError("swarm.half-joined", `the swarm certificate of ${machine} has expired`, {
@@ -33,16 +33,16 @@ export function halfJoined(
   // Only managers that answer can tell that a node was dropped, and they have the swarm's state.
   const hint =
     found.cause === "dropped"
-      ? `To let it join anew: belt ssh ${machine} -- docker swarm leave --force`
+      ? `To let the machine join again: belt ssh ${machine} -- docker swarm leave --force`
       : `If it is a manager of this cluster: belt recover. Otherwise, on ${machine}, ${settingAside}`;
   return new BeltError("swarm.half-joined", `${machine} has an incomplete swarm membership: ${found.reason}`, { hint });
 }
 
 /** Without `--force`, an engine refuses to leave as a manager, whose state may be the last copy of its swarm's. */
 export function leavingHint(machine: string): string {
-  return `If it may leave that swarm, and is a worker there or was demoted: belt ssh ${machine} -- docker swarm leave`;
+  return `If the machine may leave that swarm, and is a worker there (demote a manager first): belt ssh ${machine} -- docker swarm leave`;
 }
 
 /** The way out for an engine that cannot tell whether it is a manager: leaving would delete its state. */
 export const settingAside =
-  "stop the engine, rename the folder swarm in its data-root, which may be the last copy of a swarm's state, and start it again";
+  "stop the engine, rename the folder swarm in its data-root (keep it: it may be the last copy of a swarm's state), and start the engine again";

@@ -160,7 +160,7 @@ export function whyDown({ state }: TaskDetails): string {
 
 /** Why a task is among {@link Verdict.unclear}. */
 export const whyUnclear =
-  "it exited with 0, and nothing tells whether it is a finished one-shot or a server that is down";
+  "it exited with 0, and belt cannot tell whether it is a finished one-shot or a server that is down";
 
 /** What to say of a service with {@link Verdict.unclear} tasks. */
 export function unclearText(name: string): string {

@@ -73,7 +73,7 @@ function judge(one: Moving, startsFirst: boolean): Pick<Shortage, "kind" | "says
   const where = one.names.join(" and ");
   const what = moving === 1 ? "its task" : `its ${moving} tasks`;
   if (fitting === 0) {
-    const why = constraints.length > 0 ? ` fits ${constraints.join(", ")}` : " takes tasks";
+    const why = constraints.length > 0 ? ` satisfies ${constraints.join(", ")}` : " accepts tasks";
     return { kind: "stuck", says: `cannot move ${what} from ${where}: no remaining node${why}` };
   }
   const room = maxPerNode === 0 ? Number.POSITIVE_INFINITY : fitting * maxPerNode;

@@ -102,7 +102,7 @@ function hindranceOf(
   const volumes = [...new Set(moving.flatMap(({ localVolumes }) => localVolumes))];
   if (!service.isReplicated) return service.isGlobal ? "it runs on every node" : jobReason;
   if (fitting.length === 0)
-    return constraints.length > 0 ? `no other node fits ${constraints.join(", ")}` : "no other node takes tasks";
+    return constraints.length > 0 ? `no other node satisfies ${constraints.join(", ")}` : "no other node accepts tasks";
   if (volumes.length > 0 && service.dataLabel !== "disposable") return `it keeps data there: ${volumes.join(", ")}`;
   if (service.waitsFor) return `it keeps data on ${service.waitsFor.join(", ")}`;
   if (whyNeverTwice(service)) return whyNeverTwice(service);
@@ -143,7 +143,7 @@ export function roomOn(
   return Math.max(0, Math.min(most, ports, free("nanoCpus"), free("memoryBytes")));
 }
 
-/** Whether an update that is not beltkit's runs, or has failed and waits for its owner. Any write would begin it anew. */
+/** Whether an update that is not beltkit's runs, or has failed and waits for its owner. Any write would restart that update. */
 export function isOwnerUpdating({ update, isOwnersUpdate = false, isRollback = false }: SwarmService): boolean {
   return update === "running" ? isOwnersUpdate || isRollback : update === "paused" && isOwnersUpdate;
 }

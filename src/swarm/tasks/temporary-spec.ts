@@ -37,7 +37,7 @@ export interface Exclusion {
   readonly nodeIds: readonly string[];
   /** How many tasks move before the update rests, so that the spec can be restored. 0 for all. */
   readonly tasks: number;
-  /** How often the same was asked for before. The engine begins an update anew only for another spec. */
+  /** How often the same was asked for before. The engine restarts an update only for a different spec. */
   readonly again?: number;
 }
 
@@ -105,7 +105,7 @@ export function homesIn(labels: RawObject): Pick<SwarmService, "waitsFor"> {
   return note ? { waitsFor: note.homes } : {};
 }
 
-/** Which of a service's specs must be written anew, by their labels: one that sends tasks away, or a hold that has ended. */
+/** Which of a service's specs must be rewritten, by their labels: one that sends tasks away, or a hold that has ended. */
 export function noteIn(labels: RawObject, previous: RawObject): SwarmService["note"] {
   if (noteLabel in labels) return "current";
   return noteLabel in previous || (holdLabel in previous && !(holdLabel in labels)) ? "previous" : "none";
@@ -203,7 +203,7 @@ function partExcluded({ before, nodeIds, tasks, keepsPace }: Note): RawObject {
   const update = startingFirst(keepsPace ? before["UpdateConfig"] : { ...usualSettings, Parallelism: 0 });
   const Delay = keepsPace ? Math.max(restNs, Number(update["Delay"]) || 0) : 24 * 3600e9;
   const UpdateConfig = tasks === 0 ? update : { ...update, Parallelism: tasks, Delay };
-  // A failed update rolls back to this spec, and so goes on with the move.
+  // A failed update rolls back to this spec, and so continues the move.
   return { Placement, UpdateConfig, ...(keepsPace && { RollbackConfig: startingFirst(before["RollbackConfig"]) }) };
 }
 

@@ -45,16 +45,18 @@ describe("who goes when a group shrinks", () => {
       "node6 does not exist",
       "node5 creation failed: no capacity",
       "node4 not ready: down",
-      "node3 none of the group stays",
-      "node1 none of the group stays",
-      "node2 none of the group stays",
+      "node3 the whole group is removed",
+      "node1 the whole group is removed",
+      "node2 the whole group is removed",
     ]);
   });
 
   it("is told by what sets it apart from those that stay", () => {
     const all = [candidate("node1", 4), candidate("node2", 3), candidate("node3", 3), candidate("node4", 7)];
     expect(chosen(all, 1)).toEqual(["node3 3 tasks, higher number than node2"]);
-    expect(chosen(all, 2)).toEqual(["node3", "node2"].map((name) => `${name} 3 tasks, fewer than those that stay`));
+    expect(chosen(all, 2)).toEqual(
+      ["node3", "node2"].map((name) => `${name} 3 tasks, fewer than the machines that stay`),
+    );
     expect(chosen([candidate("node1", 1), candidate("node2", 1)], 1)).toEqual(["node2 1 task, highest number"]);
   });
 
@@ -65,8 +67,8 @@ describe("who goes when a group shrinks", () => {
 
   it("is the leader only after every other manager", () => {
     expect(chosen([manager("mg1", false), manager("mg2", false), manager("mg3", true)], 3)).toEqual([
-      "mg2 none of the group stays",
-      "mg1 none of the group stays",
+      "mg2 the whole group is removed",
+      "mg1 the whole group is removed",
       "mg3 the leader, always last",
     ]);
     expect(chosen([manager("mg1", true), manager("mg2", false)], 1)).toEqual(["mg2 not the leader"]);
@@ -129,7 +131,7 @@ describe("how new machines are called", () => {
   });
 
   it("is asked for where the names tell nothing", () => {
-    expect(() => nextNames("workers", [], 1, new Set())).toThrow(/it is empty/);
+    expect(() => nextNames("workers", [], 1, new Set())).toThrow(/the group is empty/);
     expect(() => nextNames("workers", ["alpha"], 1, new Set())).toThrow(/alpha does not end in a number/);
   });
 });

@@ -86,7 +86,7 @@ it("refuses a listing that never ends", async () => {
   signAs("AKTEST");
   const lastPage = "<IsTruncated>true</IsTruncated><NextContinuationToken>0</NextContinuationToken>";
   await using server = await openFakeBucket("backups", "AKTEST", { lastPage });
-  await expect(placeAt(server.url).list(signal)).rejects.toThrow("its listing has more than 10 pages");
+  await expect(placeAt(server.url).list(signal)).rejects.toThrow("the listing has more than 10 pages");
 });
 
 it.each(["at once", "in the body"] as const)("gives up on a server that falls silent %s", async (silent) => {

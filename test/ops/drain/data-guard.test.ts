@@ -12,7 +12,7 @@ describe("the guard of data", () => {
   });
 
   it("chooses the ways out by the kind of a refusal, whatever its sentence says", () => {
-    const hint = expect.stringMatching(/^Start or repair[^.]*\. To go on/);
+    const hint = expect.stringMatching(/^Start or repair[^.]*\. To continue/);
     expect(() => refuseDataLoss([{ kind: "unknown", message: "tasks on a" }])).toThrow(
       expect.objectContaining({ hint }),
     );
@@ -50,7 +50,9 @@ describe("before anything is done, the guard of data", () => {
     all.change(() => ({ tasks: data }));
     const bound = () =>
       all.with(async (cluster) => (await cluster.nodes.planEvacuation(["node1", "node3"], signal)).bound);
-    expect(await bound()).toEqual(["tasks on node1 keep data there: volume pgdata (service db, 1.0 MiB)"]);
+    expect(await bound()).toEqual([
+      "tasks on node1 would leave their local data behind: volume pgdata (service db, 1.0 MiB)",
+    ]);
     await all.describe(`${groupsOf("mg1", "node[1:3]")}drain: { localVolumes: move }\n`);
     expect(await bound()).toEqual([]);
   });
@@ -97,7 +99,7 @@ describe("before anything is done, the guard of data", () => {
       all.with((cluster) => cluster.machines.remove(["node2"], { ...accepting, moveLocalVolumes }, signal));
     await expect(remove(false)).rejects.toMatchObject({
       code: "guard.data",
-      message: "no manager answers, so it is unknown whether tasks keep data on node2; bring one back first",
+      message: "no manager answers, so it is unknown whether tasks keep data on node2; bring a manager back first",
     });
     expect(all.news()).toEqual([]);
     expect(await remove(true)).toMatchObject({ kind: "done" });

@@ -54,12 +54,12 @@ describe("waiting for a drained node", () => {
   });
 
   it.for<[string, Partial<Task>, string]>([
-    ["was told to stop", { desired: "shutdown" }, "web is running (was told to stop)"],
-    ["was not told to stop", {}, "web is running (was not told to stop yet)"],
+    ["was told to stop", { desired: "shutdown" }, "web is running (shutdown requested)"],
+    ["was not told to stop", {}, "web is running (shutdown not requested yet)"],
     [
       "failed in some way",
       { state: "starting", error: "no such image" },
-      "web is starting (was not told to stop yet, no such image)",
+      "web is starting (shutdown not requested yet, no such image)",
     ],
   ])("gives up after two minutes, and tells of a task that %s", async ([, change, words]) => {
     const { clock, context, manager } = scene(change);
@@ -80,7 +80,7 @@ describe("waiting for a drained node", () => {
       630_000,
       "its stop grace period is 600 s",
     ],
-    ["a job", { desired: "complete" }, 3_600_000, "a job runs to its end"],
+    ["a job", { desired: "complete" }, 3_600_000, "a drain does not stop jobs"],
   ])("waits longer for %s, but not for ever", async ([, change, ms, text]) => {
     const { manager, clock, context } = scene(change);
     const waiting = untilIdle(context, { manager, node: aNode("node1") }, signal);

@@ -118,8 +118,8 @@ describe("evacuating nodes", () => {
     swarm.behave({ serviceId: "id-one", error: "No such image: web:2" });
     await expect(go(["node1"])).rejects.toMatchObject({
       code: "timeout",
-      message: "new tasks do not start elsewhere: one (No such image: web:2)",
-      hint: "Some tasks have left; no service lacks any. To stop the old ones anyway: belt evacuate node1 --force",
+      message: "new tasks fail to start on other nodes: one (No such image: web:2)",
+      hint: "Some tasks have already moved; no service is missing replicas. To stop the old tasks anyway: belt evacuate node1 --force",
     });
     expect(now()).toMatchObject({ nodes: ["active", "active", "active"], fewest: whole });
     expect(now().on).toContain("one n-node1 running");
@@ -130,7 +130,7 @@ describe("evacuating nodes", () => {
     const { go, swarm } = await scene();
     swarm.behave({ serviceId: "id-one", error: "No such image: web:2" });
     await expect(go(["node1"], false, { id: "id-one", tasks: 1 })).rejects.toMatchObject({
-      hint: "No task was stopped. Repair the service, or rebalance others: belt rebalance SERVICE",
+      hint: "No task was stopped. Repair the service, or rebalance only other services: belt rebalance SERVICE",
     });
   });
 

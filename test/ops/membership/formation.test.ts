@@ -4,8 +4,8 @@ import { Formation } from "../../../src/ops/membership/formation.ts";
 import type { Engine } from "../../../src/swarm/engine.ts";
 
 const leaderNamed = (name: string): Leader => ({ name, engine: {} as unknown as Engine, address: `${name}:2377` });
-const formation = (managers: string[], existing: string[] = [], mayNotFound?: { why: string; hint: string }) =>
-  new Formation({ managers, existing: new Set(existing), mayNotFound });
+const formation = (managers: string[], existing: string[] = [], whyNoNewSwarm?: { why: string; hint: string }) =>
+  new Formation({ managers, existing: new Set(existing), whyNoNewSwarm });
 
 describe("Formation", () => {
   it("lets the first manager of the file found the swarm, whoever is ready first", async () => {

@@ -95,7 +95,7 @@ it("finds managers that are not reached, or are looked for elsewhere, and nodes 
   const moved = view("mg2", aManagerNode("mg2", { manager: elsewhere, ...links("mg2") }));
   const observed = seen([mg1, moved, view("mg3"), view("node1", aNode("node1", { status: "down" }))]);
   expect(faultsAfter(spec, observed, new Set())).toEqual([
-    "the managers look for mg2 at 192.0.2.9:2377, which is not its address",
+    "the swarm lists the manager mg2 at 192.0.2.9:2377, but the machine has a different address",
     "mg3 is not a working manager",
     "node1 is down",
   ]);

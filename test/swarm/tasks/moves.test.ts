@@ -28,7 +28,7 @@ describe("when node1 is evacuated, a service", () => {
       "that fits only there",
       { constraints: ["node.labels.disk==ssd"] },
       ["node1"],
-      ["1/1 ends: no other node fits node.labels.disk==ssd"],
+      ["1/1 ends: no other node satisfies node.labels.disk==ssd"],
     ],
     ["with room under its maximum", { maxPerNode: 1 }, ["node1", "node2"], ["1/2 starts-first"]],
     [

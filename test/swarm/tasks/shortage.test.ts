@@ -18,7 +18,7 @@ function told(one: SwarmService, on: readonly string[], among: readonly SwarmNod
   return found.map(({ service: name, kind, says }) => `${kind}: ${name} ${says}`);
 }
 
-const stuck = (why: string) => [`stuck: db cannot move its task from node1: no remaining node fits ${why}`];
+const stuck = (why: string) => [`stuck: db cannot move its task from node1: no remaining node satisfies ${why}`];
 const away = ["away: db is down until it has started elsewhere: its only replica runs on node1"];
 
 describe("when node1 goes, a service", () => {
@@ -74,7 +74,7 @@ describe("when node1 goes, a service", () => {
   it("goes nowhere where the others are drained, paused or down", () => {
     const closed = [aNode("node1"), aNode("node2", { availability: "drain" }), aManagerNode("mg1", { status: "down" })];
     expect(told(service(), ["node1"], closed)).toEqual([
-      "stuck: db cannot move its task from node1: no remaining node takes tasks",
+      "stuck: db cannot move its task from node1: no remaining node accepts tasks",
     ]);
   });
 
