@@ -14,7 +14,7 @@ import type { Fleet } from "./fleet.ts";
 import { settleDefaults } from "./kept-defaults.ts";
 import type { Session, Sessions } from "./sessions.ts";
 
-/** The shared state of one open cluster. */
+/** Everything that operations share about one open cluster. Most take only a part of it: see the types below. */
 export interface ClusterContext {
   readonly deps: Dependencies;
   readonly id: string;
@@ -22,54 +22,56 @@ export interface ClusterContext {
   readonly source: SpecSource;
   /** The `--set` values and variables that the file was read with. */
   readonly given: Given;
-  /** Why the cluster file could not be read, if the journal's copy is used instead. */
+  /** The error from reading the cluster file. If set, `spec` is the journal's copy of the last applied file. */
   readonly stale: Error | undefined;
   readonly home: Home;
   readonly folder: ClusterFolder;
   readonly journal: Journal;
-  /** The files of its private keys. */
+  /** The cluster's private key files, which may be encrypted. */
   readonly vault: Vault;
-  /** What locked managers are unlocked with after a restart. */
+  /** The keys that unlock the managers of an autolocked swarm after a restart. */
   readonly unlockKeys: UnlockKeys;
   /** The cluster's keys; created at first use if there are none. */
   readonly keys: () => Promise<ClusterKeys>;
   /** The public keys that may log in on every machine: the cluster's own, then the operators'. */
   readonly authorizedKeys: () => Promise<readonly string[]>;
-  /** The operators' public keys alone: reading them creates nothing. @throws BeltError `usage.invalid` */
+  /** Only the operators' public keys. Unlike `authorizedKeys`, this creates no key. @throws BeltError `usage.invalid` */
   readonly operatorsKeys: () => Promise<readonly string[]>;
   /** The pinned host keys of machines, by machine name. */
   readonly knownHosts: KnownHosts;
+  /** The cluster's providers. */
   readonly fleet: Fleet;
+  /** The SSH connections, one per machine. */
   readonly sessions: Sessions;
   readonly lock: HeldLock;
-  /** Runs right before a machine joins the swarm, and may refuse that. */
+  /** Called right before a machine joins the swarm; throws to prevent the join. */
   readonly beforeJoin?: (machine: NodeSpec, signal: AbortSignal) => Promise<void>;
 }
 
-/** Asks machines and their engines. */
+/** The context for querying machines and their engines. */
 export type EngineContext = Pick<ClusterContext, "deps" | "sessions">;
 
-/** Asks the managers of the cluster file. */
+/** The context for querying the swarm through the managers named in the cluster file. */
 export type SwarmContext = EngineContext & Pick<ClusterContext, "journal" | "spec">;
 
-/** Changes the swarm through a manager: under the cluster's lock, and recorded in the journal. */
+/** The context for changing the swarm through a manager: under the cluster's lock, and recorded in the journal. */
 export type SwarmChanger = SwarmContext & Pick<ClusterContext, "journal" | "lock" | "unlockKeys">;
 
-/** Sees the whole cluster and changes what runs: the machines at their providers, and the swarm. */
+/** The context for observing and changing both the swarm and the machines at their providers. */
 export type LiveCluster = SwarmChanger & Pick<ClusterContext, "fleet" | "id" | "knownHosts">;
 
-/** Asks providers about the machines of the cluster file, in their own terms. */
+/** The context for turning the machines of the cluster file into requests to their providers. */
 export type ProviderScope = Pick<ClusterContext, "authorizedKeys" | "deps" | "fleet" | "id" | "journal" | "spec">;
 
-/** Issues the certificates of hosts, and knows what their settings should be. */
+/** The context for issuing the certificates of hosts and computing their expected settings. */
 export type HostKeeper = Pick<ClusterContext, "folder" | "keys" | "vault">;
 
 /** An event without its time, which is added when it is emitted. */
 export type Happening = BeltEvent extends infer E ? (E extends { at: number } ? Omit<E, "at"> : never) : never;
 
 /** Emits an event. */
-export function emit(context: Pick<ClusterContext, "deps">, happening: Happening): void {
-  context.deps.emit({ ...happening, at: context.deps.clock.now() });
+export function emit(context: Pick<ClusterContext, "deps">, event: Happening): void {
+  context.deps.emit({ ...event, at: context.deps.clock.now() });
 }
 
 /** The names of the cluster's providers. */
@@ -77,21 +79,21 @@ export function providerNames(spec: ClusterSpec): readonly string[] {
   return [...new Set([spec.provider, ...spec.machines.map((machine) => machine.provider)])];
 }
 
-/** All existing machines of the cluster by name, according to their providers. From then on, the cluster's defaults are known. */
+/** All existing machines of the cluster by name, as their providers list them. Also settles the cluster's provider defaults. */
 export async function machinesByName(
   context: Pick<ClusterContext, "fleet" | "journal" | "spec" | "id">,
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, Machine>> {
   const machines = await context.fleet.list(providerNames(context.spec), context.id, signal);
   settleDefaults(context, machines);
-  // Someone else has started it, so what it held when it was stopped no longer counts.
+  // A machine that had no data when it was stopped may have some now, if someone else has started it.
   for (const { name, state } of machines)
     if (state.kind === "running" && context.journal.state.emptyStops.has(name))
       context.journal.assume({ kind: "met", machine: name });
   return new Map(machines.map((machine) => [machine.name, machine]));
 }
 
-/** How long to wait for a running machine to answer; a booting one gets {@link bootDeadlineMs}. */
+/** How long to wait for a running machine to answer; a booting machine gets {@link bootDeadlineMs}. */
 export const answerDeadlineMs = 20_000;
 
 /** How long a machine may take from power on to a working SSH login. */

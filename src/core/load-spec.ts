@@ -19,15 +19,15 @@ export interface SpecText {
   readonly folder?: string;
   /** Whether the file is only checked: variables for the engines then need no permission from the user. */
   readonly onlyChecked?: boolean;
-  /** Whether belt has just written it from a command's arguments: then they are wrong, and there is no file to show. */
+  /** Whether belt generated the text from a command's arguments. Problems are then reported as invalid arguments. */
   readonly isOurs?: boolean;
   /** What the user should know about the text, one sentence each. */
   readonly notes?: readonly string[];
-  /** Reads a file that it names, in place of the one beside it. */
+  /** Reads a file that the cluster file refers to. By default, such files are read from `folder`. */
   readonly readCopied?: (name: string) => Promise<string | undefined>;
 }
 
-/** What reading a cluster file takes. */
+/** The dependencies for reading a cluster file. */
 export type Reading = Pick<Dependencies, "env" | "cwd" | "clock" | "emit" | "providers" | "plugins" | "store">;
 
 /**
@@ -49,7 +49,7 @@ export async function nameOf(
   return nameIn({ ...(await readSpecText(source, deps)), env: deps.env, sets });
 }
 
-/** Reads a cluster file's text; emits what the user should know as notes. @throws BeltError `spec.invalid`, `usage.invalid` for text of ours */
+/** Reads a cluster file's text; emits what the user should know as notes. @throws BeltError `spec.invalid`, `usage.invalid` if belt generated the text */
 export async function parseText(text: SpecText, sets: readonly string[], deps: Reading): Promise<ClusterSpec> {
   return (await readWith(text, sets, deps)).spec;
 }
@@ -62,7 +62,7 @@ export async function readWith(
 ): Promise<ValidSpec> {
   const findProviders = (paths: Readonly<Record<string, string>>): Promise<ProviderRegistry> =>
     registryFor(deps, { folder: folder ?? deps.cwd, paths });
-  // A file that comes from elsewhere is only checked, and what it copies is not here.
+  // A cluster file that is only checked comes from elsewhere, so the files that it refers to are not on this disk.
   const readBeside = onlyChecked ? undefined : (readCopied ?? copiedFrom(folder ?? deps.cwd, deps));
   const own = { file, text, onlyChecked, readBeside };
   const parsed = await parseSpec({ ...own, env: deps.env, sets, providers: deps.providers, findProviders });
@@ -77,7 +77,7 @@ export function copiedFrom(folder: string, { store }: Pick<Reading, "store">): N
   return async (name) => (await read(importedCopy(name))) ?? (await read(name));
 }
 
-/** Where an import puts a file that the cluster file names, relative to that. The name itself may lead anywhere, also to belt's keys. */
+/** The path, relative to the cluster file, of an imported copy of `name`. `name` itself is unsafe: it could point at belt's keys. */
 export function importedCopy(name: string): string {
   return `imported-files/${digest(name)}-${path
     .basename(name)
@@ -93,7 +93,7 @@ export async function fullSchema(providers: ProviderRegistry, names?: readonly s
 }
 
 /**
- * The text of a cluster file or template; if there is none, the configuration of an earlier belt next to it, converted.
+ * The text of a cluster file or template; if the file is missing, the converted legacy belt configuration in the same folder.
  *
  * @throws BeltError `usage.invalid` if there is no such file.
  */

@@ -1,4 +1,4 @@
-/** The phases of a machine: joining the cluster, in order, then later changes; the last two remove it. */
+/** The phases of a machine: first those of joining the cluster, in order, then those of later changes; the last two remove it. */
 export const phases = [
   "create",
   "reach",
@@ -58,7 +58,7 @@ export type BeltEvent =
     }
   /** The new state of a machine; emitted when it changes. */
   | { readonly event: "machine-state"; readonly at: number; readonly machine: string; readonly state: NodeState }
-  /** A machine takes long; `owes` completes the sentence "has yet to …", and belt gives up at `until` at the latest. */
+  /** belt is waiting for a slow machine; `owes` completes the sentence "has yet to …", and belt gives up at `until` at the latest. */
   | {
       readonly event: "waiting";
       readonly at: number;
@@ -66,7 +66,7 @@ export type BeltEvent =
       readonly owes: string;
       readonly until: number;
     }
-  /** How much of an image's layers a machine has got: every second, and when it has all. */
+  /** The progress of sending an image's layers to a machine; emitted every second, and at the end. */
   | {
       readonly event: "sending";
       readonly at: number;
@@ -81,7 +81,7 @@ export type BeltEvent =
   | { readonly event: "work-started"; readonly at: number; readonly work: string }
   | { readonly event: "work-finished"; readonly at: number; readonly work: string; readonly effect: Effect }
   | { readonly event: "file-changed"; readonly at: number; readonly path: string }
-  /** `about` the host for what is true of it before and after the command; absent for what happens. */
+  /** `about` is `host` for a lasting fact about a host, and absent for a note on the command's progress. */
   | {
       readonly event: "note";
       readonly at: number;
@@ -107,7 +107,7 @@ export type BeltEvent =
       readonly next?: string;
     };
 
-/** Takes events; must not throw. */
+/** An event listener; must not throw. */
 export type Emit = (event: BeltEvent) => void;
 
 /** The state of a machine while it joins or leaves the cluster. */

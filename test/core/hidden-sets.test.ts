@@ -14,7 +14,7 @@ test("a key that was set to a credential is not dropped without a word", async (
   await readVariables(source, { sets }, given, deps);
   expect(notes).toEqual([]);
   await readVariables(source, { sets: [] }, given, deps);
-  expect(notes).toEqual([expect.stringContaining("--set engine.proxy.http had a credential")]);
+  expect(notes).toEqual([expect.stringContaining("--set engine.proxy.http held a credential")]);
 });
 
 test("a registry's password is not stored, whatever its variable is called, and may change", async () => {

@@ -67,7 +67,7 @@ describe("what a cluster was brought up with", () => {
     await works("up --yes", { SIZE: "2gb" });
     for (const line of ["plan", "up --yes", "scale hosts=2 --yes", "up --dry-run"]) {
       const output = await works(line, { SIZE: "4gb" });
-      expect(output).toContain("SIZE is 4gb here, but the cluster was brought up with 2gb");
+      expect(output).toContain("ignoring SIZE=4gb from this shell: the cluster was brought up with 2gb");
       expect(output).toContain("belt up --set SIZE=4gb");
       expect(output).not.toContain("replace");
     }
@@ -77,7 +77,7 @@ describe("what a cluster was brought up with", () => {
   it("a variable that was not set stays so", async () => {
     await works("up --yes");
     expect(await works("plan", { SIZE: "4gb" })).toContain(
-      "SIZE is 4gb here, but the cluster was brought up without it",
+      "ignoring SIZE=4gb from this shell: the cluster was brought up without it",
     );
   });
 

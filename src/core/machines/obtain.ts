@@ -20,8 +20,8 @@ import { Poller } from "./poller.ts";
 import { withReservedAddress } from "./provider-resources.ts";
 import type { ObtainedMachine } from "./task.ts";
 
-/** Among many machines, some always fail at their provider. Up to this share is requested again; more would be a fault to look into. */
-const repeatedShare = 0.05;
+/** The share of failed creations that is retried. In a large batch a few always fail; more than this points to a real fault. */
+const maxRetriedShare = 0.05;
 
 /** One requested machine. */
 export interface Obtained {
@@ -90,21 +90,21 @@ async function obtainFrom(
     return answer.kind === "answered" ? answer.nodes : undefined;
   };
   const readings: Making["readings"] = new Map();
-  const mayGo = await expendable(context, { existing, taken }, signal);
-  const making = { open, breaker, taken, expendable: mayGo, nodes, readings };
+  const expendableIds = await expendable(context, { existing, taken }, signal);
+  const making = { open, breaker, taken, expendable: expendableIds, nodes, readings };
   const request = (some: readonly DesiredMachine[]) => createMachines(context, making, some, signal);
   const isNewSwarm = existing.size === 0 && missing.some(({ role }) => role === "manager");
   const made = isNewSwarm ? limitedFirst(missing, request) : request(missing);
   const poller = new Poller(open, context.id, context.deps);
-  const atItsAddress = (one: DesiredMachine, machine: Machine): Promise<Machine> =>
+  const attachReservedAddress = (one: DesiredMachine, machine: Machine): Promise<Machine> =>
     withReservedAddress(context, open, { desired: one, machine }, signal);
-  let repeatsLeft = Math.floor(missing.length * repeatedShare);
+  let retriesLeft = Math.floor(missing.length * maxRetriedShare);
   const untilAddressed = (one: DesiredMachine, machine: Machine): Promise<Machine> =>
     poller.untilAddressed(machine, signal).catch(async (error: unknown) => {
       const failed = { ...machine, state: { kind: "failed", reason: messageOf(error) } } as const;
       const isLost = isBeltError(error, "machine.missing", "machine.failed") && neverAnswered(context, failed);
-      if (!isLost || repeatsLeft === 0) throw error;
-      repeatsLeft -= 1;
+      if (!isLost || retriesLeft === 0) throw error;
+      retriesLeft -= 1;
       emit(context, {
         event: "note",
         machine: one.name,
@@ -117,12 +117,13 @@ async function obtainFrom(
     const { name } = one;
     const there = existing.get(name);
     if (there?.state.kind === "stopped") return await startStopped(context, there, signal);
-    if (there?.state.kind === "running") return { effect: "unchanged", machine: await atItsAddress(one, there) };
+    if (there?.state.kind === "running")
+      return { effect: "unchanged", machine: await attachReservedAddress(one, there) };
     const machine = isMissing(there) ? await made.get(name) : there;
     if (!machine) throw neverRequested(name);
     await noteImage(one, machine);
-    const addressed = await atItsAddress(one, await untilAddressed(one, machine));
-    // An existing host that was only late for the list is the one that it was.
+    const addressed = await attachReservedAddress(one, await untilAddressed(one, machine));
+    // An existing host that merely answered too slowly when it was listed has not changed.
     const wasLate = there?.given && there.state.kind === "failed" && there.state.waitedMs !== undefined;
     const effect = wasLate && there.id === addressed.id ? "unchanged" : "changed";
     return { effect, machine: addressed, reading: readings.get(name) };
@@ -171,8 +172,8 @@ export async function startStopped(
 }
 
 /**
- * The existing machines, completed by a second list if the first lacked one that was created here according to the journal: a list
- * of several pages can miss a machine while others come and go, and this one would then be requested a second time.
+ * The existing machines, listed a second time if a machine that the journal records as created is missing. A paginated list can
+ * skip a machine while others come and go, and that machine would then be created twice.
  */
 export async function listAgain(
   { id, journal }: Pick<ClusterContext, "id" | "journal">,
@@ -181,9 +182,9 @@ export async function listAgain(
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, Machine>> {
   const made = new Set(journal.state.made);
-  const doubtful = new Set(names.filter((name) => !existing.has(name) && made.has(name)));
-  if (doubtful.size === 0) return existing;
-  const listed = (await provider.list(id, signal)).filter(({ name }) => doubtful.has(name));
+  const possiblyMissed = new Set(names.filter((name) => !existing.has(name) && made.has(name)));
+  if (possiblyMissed.size === 0) return existing;
+  const listed = (await provider.list(id, signal)).filter(({ name }) => possiblyMissed.has(name));
   return new Map([...existing, ...listed.map((machine) => [machine.name, machine] as const)]);
 }
 
@@ -200,8 +201,8 @@ export interface ExistingMachines {
  * node on them, and according to this journal they were created here and never answered. Any other machine may hold data and must
  * be removed by the user.
  *
- * A machine that was not created according to this journal is recorded as such, because the following request would look like its
- * creation.
+ * A machine that was not created according to this journal is recorded as attached. Otherwise the request that follows
+ * would make it look created here, and so safe to remove.
  */
 export async function expendable(
   context: SwarmContext & Pick<ClusterContext, "id" | "journal">,
@@ -213,7 +214,7 @@ export async function expendable(
   const candidates = taken.filter((machine) => neverAnswered(context, machine));
   if (candidates.length === 0) return new Set();
   const answer = await querySwarm(context, existing, signal);
-  // If the swarm does not answer, it is unknown what is on them.
+  // Without the swarm's answer, any of these machines might be a node with data.
   if (answer.kind === "none" && journal.state.swarmId !== undefined) return new Set();
   const nodes = answer.kind === "answered" ? answer.nodes : [];
   const known = nodesByMachine([...existing.values()], nodes, new Map());
@@ -226,7 +227,7 @@ function neverAnswered(
 ): boolean {
   if (state.kind !== "failed" || clusterId !== id) return false;
   const desired = spec.machines.find((machine) => machine.name === name);
-  // Whether a machine outside the swarm is in use is unknown here.
+  // belt cannot tell whether a machine outside the swarm is in use.
   if (desired === undefined || !isNodeSpec(desired)) return false;
   if (desired.host !== undefined) return false; // not created by beltkit
   return sawMade(journal.state, name) && !journal.state.met.has(name);

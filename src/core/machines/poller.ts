@@ -70,7 +70,7 @@ export class Poller {
           failures = 0;
         } catch (error) {
           failures += 1;
-          if (signal.aborted || failures === maxFailures || !mayPass(error)) throw error;
+          if (signal.aborted || failures === maxFailures || !isTransient(error)) throw error;
         }
       }
     } catch (error) {
@@ -108,7 +108,7 @@ export class Poller {
   }
 }
 
-function mayPass(error: unknown): boolean {
+function isTransient(error: unknown): boolean {
   return !isBeltError(error) || error.retryable;
 }
 

@@ -22,7 +22,7 @@ export async function observe(
   return (await observeWithAnswer(context, withSwarm, signal, deadlineMs)).observed;
 }
 
-/** The observed state, with the manager that reported it for further calls. */
+/** The observed state, and the manager that reported it, which can take further calls. */
 export interface ObservedSwarm extends Observed {
   readonly nodes: readonly SwarmNode[];
   readonly leader: Leader;
@@ -47,7 +47,7 @@ async function observeWithAnswer(
     : { kind: "none", why: notAsked, trouble: { kind: "silent" } };
   if (answer.kind === "answered") await context.lock.meet(answer.by.engine, signal, answer.swarm);
   const nodes = answer.kind === "answered" ? answer.nodes : undefined;
-  if (context.spec.watch) await shareHostKeys(context, machines, withSwarm ? (nodes ?? []) : undefined, signal);
+  if (context.spec.watch) await pinSharedHostKeys(context, machines, withSwarm ? (nodes ?? []) : undefined, signal);
   const words = nodes ? await queryDoubtful(context, [...machines.values()], nodes, signal, deadlineMs) : undefined;
   const seen = { ...(await observedFrom(context, machines, { nodes, words })), at, timeoutMs: deadlineMs };
   const swarmKnown = context.journal.state.swarmId !== undefined;
@@ -59,8 +59,8 @@ async function observeWithAnswer(
   return { answer, observed: { ...seen, swarmError: answer.why, trouble: answer.trouble, swarmKnown, swarmless } };
 }
 
-/** Pins the keys of machines that others have made. Without `nodes`, the managers are asked only if a key is missing here. */
-async function shareHostKeys(
+/** Pins the host keys of machines that other operators or watchers created. Without `nodes`, the swarm is queried only if a key is missing. */
+async function pinSharedHostKeys(
   context: LiveCluster,
   machines: ReadonlyMap<string, Machine>,
   nodes: readonly SwarmNode[] | undefined,
@@ -69,14 +69,14 @@ async function shareHostKeys(
   const { learnHostKeys, unpinned } = await import("../shared/host-keys.ts");
   const all = [...machines.values()];
   if (nodes) return await learnHostKeys(context, all, nodes);
-  const strangers = await unpinned(context, all);
-  if (strangers.length === 0) return;
-  const known = new Map([...machines].filter(([, machine]) => !strangers.includes(machine)));
+  const withoutHostKey = await unpinned(context, all);
+  if (withoutHostKey.length === 0) return;
+  const known = new Map([...machines].filter(([, machine]) => !withoutHostKey.includes(machine)));
   const answer = await querySwarm(context, known, signal, readingDeadlineMs);
   if (answer.kind === "answered") await learnHostKeys(context, all, answer.nodes);
 }
 
-/** {@link observe}, once the managers know the state of all running machines' nodes again: for choosing among them. */
+/** {@link observe}, after waiting until no running machine's node is `unknown`, as happens after a change of leader. */
 export async function observeKnownNodes(context: LiveCluster, signal: AbortSignal): Promise<Observed> {
   const nodesOf = ({ machines }: Observed) =>
     machines.flatMap(({ machine, node }) => (machine?.state.kind === "running" && node ? [node] : []));
@@ -89,24 +89,26 @@ export interface Seen {
   readonly words?: ReadonlyMap<string, OwnWord> | undefined;
 }
 
-/** Joins machines and nodes from existing lists. */
+/** Matches machines with their nodes, from lists that were already fetched. */
 export async function observedFrom(
   context: Pick<ClusterContext, "fleet" | "journal" | "spec">,
   machines: ReadonlyMap<string, Machine>,
   { nodes: listed, words = new Map() }: Seen,
 ): Promise<Observed> {
   const [desired, walled] = await Promise.all([desiredMakes(context), hostFirewallProviders(context)]);
-  const nodes = listed && withoutPower(machines, listed, words);
+  const nodes = listed && markStoppedAsDown(machines, listed, words);
   const own = nodesByMachine([...machines.values()], nodes ?? [], words);
   const copies = copiesAmong(words, own);
   const taken = new Set([...own.values()].map(({ id }) => id));
-  const untaken = Map.groupBy(nodes?.filter(({ id }) => !taken.has(id)) ?? [], machineOf);
-  const views = viewsOf(context, machines, own).map((view) => withFormer(view, { machines, untaken, words }));
+  const unmatchedNodes = Map.groupBy(nodes?.filter(({ id }) => !taken.has(id)) ?? [], machineOf);
+  const views = viewsOf(context, machines, own).map((view) =>
+    withFormerNodes(view, { machines, unmatchedNodes, words }),
+  );
   return { machines: views, nodes, swarmError: undefined, words, copies, wanted: desired, walled };
 }
 
-/** Marks nodes of stopped machines as down, because the list of nodes is late. */
-function withoutPower(
+/** Marks nodes of stopped machines as down, because the swarm takes a while to notice. */
+function markStoppedAsDown(
   machines: ReadonlyMap<string, Machine>,
   nodes: readonly SwarmNode[],
   words: NonNullable<Seen["words"]>,
@@ -130,18 +132,18 @@ async function desiredMakes(
   return new Map(await Promise.all(makes));
 }
 
-interface Joined {
+interface NodeMatching {
   readonly machines: ReadonlyMap<string, Machine>;
-  /** The nodes that no machine runs as, by the id of the machine that they are linked to. */
-  readonly untaken: ReadonlyMap<string | undefined, readonly SwarmNode[]>;
+  /** The nodes that belong to no current machine, by the machine id in their label. */
+  readonly unmatchedNodes: ReadonlyMap<string | undefined, readonly SwarmNode[]>;
   readonly words: ReadonlyMap<string, OwnWord>;
 }
 
-/** Adds a machine's old nodes that are still listed and that no engine runs as. */
-function withFormer(view: MachineView, { machines, untaken, words }: Joined): MachineView {
+/** Adds a machine's stale nodes: the swarm still lists them, but no engine uses their ids any more. */
+function withFormerNodes(view: MachineView, { machines, unmatchedNodes, words }: NodeMatching): MachineView {
   const report = view.machine && words.get(view.machine.id);
   if (!report || report.kind === "silent") return view;
-  const former = (untaken.get(view.machine?.id) ?? []).filter(
+  const former = (unmatchedNodes.get(view.machine?.id) ?? []).filter(
     (node) => node.status === "down" || isLeftBehind(node, [...machines.values()], words),
   );
   return former.length > 0 ? { ...view, former } : view;

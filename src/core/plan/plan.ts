@@ -43,11 +43,11 @@ export function plan(spec: ClusterSpec, observed: Observed): readonly Change[] {
     ...(observed.shared ?? []).map(configuring),
     ...swarmText(spec, observed).map((what) => configuring({ provider: "swarm", what })),
     ...spec.machines.flatMap((desired) => changesFor(desired, views.get(desired.name), observed)),
-    ...staleNodesIn(spec, observed).flatMap((node) => forgetting(node, observed)),
+    ...staleNodesIn(spec, observed).flatMap((node) => staleNodeRemoval(node, observed)),
     ...observed.machines.filter(({ name, machine }) => machine && !named.has(name)).flatMap((view) => removal(view)),
   ];
   return changes
-    .map((change) => ({ change, rank: changeActions.indexOf(change.action) * 2 + lateness(change) }))
+    .map((change) => ({ change, rank: changeActions.indexOf(change.action) * 2 + roleOrder(change) }))
     .sort((left, right) => left.rank - right.rank)
     .map(({ change }) => change);
 }
@@ -85,7 +85,7 @@ function swarmText({ swarm: desired }: ClusterSpec, { swarm }: Observed): readon
 }
 
 /** Managers join before workers, and leave after them. */
-function lateness({ action, role }: Change): number {
+function roleOrder({ action, role }: Change): number {
   const early = changeActions.indexOf(action) <= changeActions.indexOf("join") ? "manager" : "worker";
   return role === undefined || role === early ? 0 : 1;
 }
@@ -156,7 +156,7 @@ function withoutVersion({ settings = new Map(), ...observed }: Observed): Observ
 }
 
 /** The settings that an engine reads when it starts. */
-const startingText: Readonly<Partial<Record<SettingsPart, string>>> = {
+const restartReasons: Readonly<Partial<Record<SettingsPart, string>>> = {
   version: "the file pins another version of Docker Engine",
   engine: "its engine's configuration differs from the file",
   daemon: "its daemon.json changes",
@@ -167,10 +167,10 @@ const startingText: Readonly<Partial<Record<SettingsPart, string>>> = {
 
 /** Whether the engine restarts for a change of this setting. */
 export function needsRestart(part: SettingsPart): boolean {
-  return part === "address" || part in startingText;
+  return part === "address" || part in restartReasons;
 }
 
-/** Those that follow from the machine's addresses. */
+/** The settings that are derived from the machine's addresses. */
 const ofAddresses: ReadonlySet<SettingsPart> = new Set(["api", "certificates"]);
 
 /** New firewall rules, logins and settings of the host take effect immediately; everything else needs an engine restart. */
@@ -183,7 +183,7 @@ function settingsChanges(
   const moved = parts.includes("address");
   const reasons = [
     ...(moved ? [movedText(view, nodes)] : []),
-    ...parts.flatMap((part) => (moved && ofAddresses.has(part) ? [] : (startingText[part] ?? []))),
+    ...parts.flatMap((part) => (moved && ofAddresses.has(part) ? [] : (restartReasons[part] ?? []))),
   ];
   return [
     ...(parts.includes("firewall") ? [change("firewall", "the firewall rules in the cluster file changed")] : []),
@@ -201,7 +201,7 @@ function movedText(view: MachineView | undefined, nodes: readonly SwarmNode[]): 
   return `its address changed from ${given?.formerAddress} to ${privateAddress}, and the swarm still uses the old address${again}`;
 }
 
-/** The image that it gets, and the provider's name for a size of the file, if it differs. */
+/** Text on a new machine's image, and on the provider's name for its size if the cluster file uses another. */
 function makeText({ name, size }: MachineSpec, { wanted: desired }: Observed): string {
   const { image = "", size: called } = desired?.get(name) ?? {};
   const isSame = size === undefined || called === undefined || called === size;
@@ -251,7 +251,7 @@ function roleChange(desired: NodeSpec, node: SwarmNode, change: MakeChange): rea
 }
 
 /** Removes a node without a machine for good; a Raft member is demoted first. */
-function forgetting(node: SwarmNode, observed: Observed): readonly Change[] {
+function staleNodeRemoval(node: SwarmNode, observed: Observed): readonly Change[] {
   const reason = whyStale(node, observed);
   const common = { machine: nodeName(node, observed), group: "", role: node.role, reason };
   const demoted = { ...common, action: "demote", risk: "quorum" } as const;

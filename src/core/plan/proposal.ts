@@ -11,13 +11,13 @@ import { surgesFor } from "./surge.ts";
 export interface Proposal {
   readonly observed: Observed;
   readonly changes: readonly Change[];
-  /** The machines that go through their pipelines, which make their changes in place and verify them. */
+  /** The machines whose pipeline runs. A pipeline applies one machine's in-place changes and verifies them. */
   readonly machines: readonly MachineSpec[];
   /** The names that may be changed: of machines, stale nodes, providers, and `swarm`. Absent for the whole cluster. */
   readonly scope?: readonly string[];
   /** The names of machines that need replacing, in this run or a later one. */
   readonly outdated: ReadonlySet<string>;
-  /** Whether machines stay that are not in the file or do not match it. */
+  /** Whether removals and replacements are skipped, so that extra and outdated machines stay. */
   readonly onlyAdds?: boolean;
 }
 
@@ -48,21 +48,21 @@ export function partOf(
   const changes = whole.changes.filter(isSelected);
   const machines = spec.machines.filter(({ name }) => pipelines.has(name));
   const names = [...machines, ...surgesFor(spec, changes)].map(({ name }) => name);
-  // Whoever founds the swarm gives it the settings of the file.
-  const founded = whole.observed.swarmKnown ? [] : ["swarm"];
-  return { ...whole, changes, machines, scope: [...names, ...changes.map(({ machine }) => machine), ...founded] };
+  // A run that creates the swarm also applies the file's swarm settings, so `swarm` is in its scope.
+  const newSwarm = whole.observed.swarmKnown ? [] : ["swarm"];
+  return { ...whole, changes, machines, scope: [...names, ...changes.map(({ machine }) => machine), ...newSwarm] };
 }
 
-/** A machine can be started alone, its pipeline makes all changes in place at once, and a replacement comes after those. */
+/** The stage of an action: 0 starts the machine, 1 is its pipeline (all in-place changes together), 2 replaces it. */
 function stageOf(action: ChangeAction): number {
   if (action === "start") return 0;
   return action === "replace" ? 2 : 1;
 }
 
-/** The selected changes, with those that cannot be separated from them. */
+/** The selected changes, plus the changes that they depend on or that run together with them. */
 function select(spec: ClusterSpec, { changes, observed }: Proposal, selector: ChangeSelector): readonly Change[] {
   const { machine: name, action } = selector;
-  // A stale node has its id after its name if another node has that name too.
+  // A stale node is listed as `name (id)` if another node has the same name.
   const own = changes.filter(({ machine }) => machine === name || machine.startsWith(`${name} (`));
   const known = ["swarm", ...providerNames(spec), ...observed.machines.map((view) => view.name)];
   if (own.length === 0 && !known.includes(name))

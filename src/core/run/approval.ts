@@ -4,7 +4,7 @@ import type { MachineView } from "../observe/observed.ts";
 import type { GuardReport } from "../plan/planned.ts";
 import type { Overrides } from "./overrides.ts";
 
-/** One action on one machine or node. The id says which one it is: names may repeat. */
+/** One action on one machine or node. The id identifies the target, because names may be reused. */
 export interface Action {
   /** A verb, such as `destroy` or `upgrade`. */
   readonly action: string;
@@ -14,7 +14,7 @@ export interface Action {
 
 /** The consent of a person or a policy: the actions that may be taken, and the guards that are lifted. */
 export interface Approval extends Overrides {
-  /** Nothing beyond them is done, though fewer may be needed by then. If absent, whatever the operation plans is approved. */
+  /** The approved actions: an operation may take fewer, never others. If absent, whatever the operation plans is approved. */
   readonly actions?: readonly Action[] | undefined;
   /** The names that may be changed at all: of machines, stale nodes, providers, and `swarm`. Absent for the whole cluster. */
   readonly scope?: readonly string[] | undefined;
@@ -40,7 +40,7 @@ export function isApproved({ actions }: Pick<Approval, "actions">, { action, id 
 }
 
 /**
- * Refuses what goes beyond an approval: other actions, and a loss of fault tolerance that `guard` now asks about.
+ * Refuses a plan that exceeds its approval: by further actions, or by a loss of fault tolerance that was not accepted.
  *
  * @throws BeltError `guard.changed`, naming what is new.
  */
@@ -51,13 +51,13 @@ export function requireApproved(
 ): void {
   if (!approval.actions) return;
   const beyond = planned.filter((one) => !isApproved(approval, one));
-  const news = [...Map.groupBy(beyond, ({ action }) => action)].map(
+  const additions = [...Map.groupBy(beyond, ({ action }) => action)].map(
     ([action, some]) => `${phrases[action] ?? action} ${compressNames(some.map(({ name }) => name))}`,
   );
   if (guard?.verdict === "ask" && !approval.acceptNoSpare)
-    news.push(`leave the swarm unable to survive the loss of a manager (${guard.reasons.at(-1)})`);
-  if (news.length === 0) return;
-  const message = `the plan has changed since it was approved: it would now also ${news.join(", and ")}; nothing was done`;
+    additions.push(`leave the swarm unable to survive the loss of a manager (${guard.reasons.at(-1)})`);
+  if (additions.length === 0) return;
+  const message = `the plan has changed since it was approved: it would now also ${additions.join(", and ")}; nothing was done`;
   throw new BeltError("guard.changed", message, { hint: "Run the same command again to see the current plan." });
 }
 

@@ -79,7 +79,7 @@ it.each([
   [
     "a running engine",
     look(running, { ...packaged, daemonJson: base64('{"debug":true}') }),
-    [certificates, endpoint, "set beltkit's keys in /etc/docker/daemon.json; yours stay"],
+    [certificates, endpoint, "set beltkit's keys in /etc/docker/daemon.json (your own keys are kept)"],
     true,
   ],
   [
@@ -104,14 +104,14 @@ it.each<[string, Said & { readonly option?: string }, Said, string, string]>([
     { ...running, start, option: `${unit}\nbelt.option=/etc/default/docker:7:DOCKER_OPTS="--debug --live-restore"` },
     packaged,
     "with --live-restore (/etc/default/docker:7), which swarm mode does not support",
-    "remove it there, then: sudo systemctl daemon-reload",
+    "remove each such option on that host, then run: sudo systemctl daemon-reload",
   ],
   [
     "live-restore by a variable of a drop-in",
     { ...running, start, option: `${unit}\nbelt.option=${dropIn}:2:Environment="DOCKER_OPTS=--live-restore=true"` },
     packaged,
     `with --live-restore (${dropIn}:2)`,
-    "remove it there",
+    "remove each such option on that host",
   ],
   [
     "TLS by a drop-in",
@@ -122,7 +122,7 @@ it.each<[string, Said & { readonly option?: string }, Said, string, string]>([
     },
     packaged,
     `with --tlsverify (${dropIn}:3), but tlsverify belongs in /etc/docker/daemon.json`,
-    "remove it there",
+    "remove each such option on that host",
   ],
   [
     "an endpoint on our port",
@@ -133,13 +133,13 @@ it.each<[string, Said & { readonly option?: string }, Said, string, string]>([
     },
     packaged,
     `with --host (${dropIn}:3), which takes the port of beltkit's TLS endpoint`,
-    "remove it there",
+    "remove each such option on that host",
   ],
   [
     "no socket of systemd",
     { ...running, start: "/usr/bin/dockerd -H unix://", option: `${dropIn}:3:ExecStart=/usr/bin/dockerd -H unix://` },
     { ...packaged, activated: "no" },
-    `does not get its sockets from systemd (-H fd://), but by ${dropIn}:3`,
+    `does not get its sockets from systemd (-H fd://), but from the option at ${dropIn}:3`,
     "put -H fd:// back",
   ],
   [
@@ -226,7 +226,7 @@ it("knows a copied host by its machine ID", () => {
     {
       kind: "warning",
       name: "box3",
-      what: expect.stringContaining("it has the machine ID of box1, "),
+      what: expect.stringContaining("the same /etc/machine-id as box1, "),
       fix: expect.stringContaining("sudo systemd-machine-id-setup"),
     },
   ]);

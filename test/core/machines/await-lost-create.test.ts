@@ -42,7 +42,9 @@ describe("machines that an interrupted command asked for", () => {
     await interrupted(all);
     const askedAt = await askedAtMs(all);
     expect(await all.up()).toMatchObject({ kind: "done" });
-    expect(looks(all)).toEqual([expect.stringMatching(/may have created node\[1:3\]: looking for up to \d+ s$/)]);
+    expect(looks(all)).toEqual([
+      expect.stringMatching(/may have created node\[1:3\]: checking the provider's list for up to \d+ s$/),
+    ]);
     expect(all.clock.now() - askedAt).toBeGreaterThanOrEqual(settleMs);
     expect([asked(all.provider), madeTwice(all.provider)]).toEqual([3, []]);
   });

@@ -22,8 +22,8 @@ test("later machines get the image that the cluster was made with, until its fil
   expect(findings).toContainEqual({
     kind: "advice",
     name: "world",
-    what: "new machines get release-1, which the cluster was made with; the default is release-2 now",
-    fix: "to move on, set image: release-2 for a group, or in the world block for all machines",
+    what: "new machines get the image release-1, which the cluster was created with; the current default is release-2",
+    fix: "to switch, set image: release-2 for a group, or in the world block for all machines",
   });
   await all.up();
   expect(imagesIn(all)).toEqual(["node1 release-1", "node2 release-1"]);

@@ -37,7 +37,7 @@ describe("a cluster on a provider that says its prices", () => {
     await using all = await scene({ small: 0.25, large: 0.5 }, "limits: { maxHourlyPrice: 1.99 }\n");
     await expect(all.up()).rejects.toMatchObject({
       code: "guard.budget",
-      message: "2 USD an hour is more than limits.maxHourlyPrice allows (1.99)",
+      message: "the cluster would cost 2 USD an hour, more than limits.maxHourlyPrice allows (1.99)",
     });
     expect(all.provider.creates).toEqual([]);
   });

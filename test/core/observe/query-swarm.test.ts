@@ -91,7 +91,7 @@ it("says that the managers do not answer where only workers run", async () => {
   const off = aMachine("mg1", { kind: "stopped" });
   const machines = new Map([off, aMachine("node1")].map((machine) => [machine.name, machine]));
   expect(await querySwarm(context, machines, new AbortController().signal, readingDeadlineMs)).toMatchObject({
-    why: "none of the machines that are to be managers answers: mg1",
+    why: "none of the managers named in the cluster file answers: mg1",
   });
 });
 

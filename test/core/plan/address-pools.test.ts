@@ -37,7 +37,7 @@ describe("a new swarm", () => {
       expect.objectContaining({
         code: "spec.invalid",
         message: "swarm.addressPools: 10.20.0.0/16 overlaps 10.20.3.0/24, a network of mg1",
-        hint: "This one is free: { base: 10.240.0.0/12, size: 24 }",
+        hint: "This pool is free: { base: 10.240.0.0/12, size: 24 }",
       }),
     );
   });

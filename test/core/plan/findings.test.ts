@@ -47,7 +47,7 @@ describe("what does not fit", () => {
       [aNode("theirs")],
       ["stranger theirs: keep it, or remove it: belt docker node rm n-theirs"],
     ],
-    ["an orphan of the file is joined by up", [view("node1")], [], ["orphan node1: belt up joins it"]],
+    ["an orphan of the file is joined by up", [view("node1")], [], ["orphan node1: belt up joins it to the swarm"]],
     ["an orphan that no file names can go", [view("node9")], [], ["orphan node9: belt rm node9"]],
     [
       "an unnamed machine is a node that the file does not name",
@@ -95,7 +95,7 @@ describe("what does not fit", () => {
       {
         kind: "copy",
         name: "node2",
-        what: "its engine reports node ID n-node1, which is node1: one is a copy of the other",
+        what: "its engine reports node ID n-node1, which belongs to node1: one machine is a clone of the other",
         fix: "belt rm node2",
       },
     ]);
@@ -135,7 +135,7 @@ describe("what does not fit", () => {
         kind: "requirement",
         name: "local",
         what: "this host lacks kmod",
-        fix: "belt up does it: Install kmod",
+        fix: "belt up fixes this: Install kmod",
         byUp: true,
       },
       { kind: "requirement", name: "local", what: '"9tb" is no size', fix: "Write 1gb." },
@@ -149,7 +149,7 @@ describe("what does not fit", () => {
     [
       "25",
       [
-        "Docker Engine is 26.1.5, should be 25; engines cannot go back: set engine.version to 26.1.5, or recreate the machine",
+        "Docker Engine is 26.1.5, should be 25; Docker Engine cannot be downgraded: set engine.version to 26.1.5, or recreate the machine",
       ],
     ],
   ])("is also an engine of another version than %s, which the file pins", ([version, expected]) => {

@@ -104,7 +104,7 @@ describe("the table of faults", () => {
     expect(["26.1.5", "29.7.2", "29.10.1"].map((version) => warningsFor(version).length)).toEqual([0, 2, 0]);
     const on = (engineVersion: string) => soundEnginesText({ machines: [{ node: { engineVersion } }] });
     expect(on("26.1.5+dfsg1")).toMatch(/before 29\.8\.2, .*forge frames.*before 29\.8\.0, service names/);
-    expect(on("29.10.1")).toBe("all run, and have no known fault");
+    expect(on("29.10.1")).toBe("all running, with no known fault");
   });
 
   it("suggests only sound versions that follow the faulty ones, since engines cannot go back", () => {

@@ -17,7 +17,7 @@ it.each([
   ["says nothing of three managers in three zones", ["a", "b", "c"], []],
   ["says nothing of zones where there are none", [undefined, undefined, undefined], []],
   ["warns of a single zone", ["a", "a", "a"], [expect.stringContaining("in the zone a")]],
-  ["warns of an even number", ["a", "b", "b", "c"], [expect.stringContaining("survive no more failures than 3")]],
+  ["warns of an even number", ["a", "b", "b", "c"], [expect.stringContaining("tolerate no more failures than 3")]],
   ["leaves a single manager alone", ["a"], []],
 ])("%s", (_, zones, expected) => {
   expect(managerRisks(managersIn(...zones))).toEqual(expected);
@@ -29,7 +29,7 @@ it("is in a plan that leads to an even number, and not in one of a cluster that 
     all.with(async (cluster) =>
       (await cluster.plan({}, new AbortController().signal)).findings.filter(({ kind }) => kind === "warning"),
     );
-  expect(await warnings()).toMatchObject([{ name: "managers", what: expect.stringContaining("2 managers survive") }]);
+  expect(await warnings()).toMatchObject([{ name: "managers", what: expect.stringContaining("2 managers tolerate") }]);
   await all.up();
   expect(await warnings()).toEqual([]);
   await all.describe(groupsOf("mg[1:3]", "node1"));

@@ -40,7 +40,7 @@ it.each<[string, Observed]>([
 ])("tells the way out for an only manager that moved and %s", (_, seen) => {
   expect(strandedManagers(spec, seen)).toMatchObject({
     code: "host.unfit",
-    message: "mg1 no longer has the address 10.0.0.1: no other manager of the swarm can take it back",
-    hint: "Give mg1 the former address again, for good, and as the one that it sends from. Then: belt ssh mg1 -- sudo systemctl restart docker",
+    message: "mg1 no longer has the address 10.0.0.1, and the swarm has no other working manager to rejoin",
+    hint: "Give mg1 the previous address back permanently, also as the source address of outgoing traffic. Then: belt ssh mg1 -- sudo systemctl restart docker",
   });
 });

@@ -89,7 +89,7 @@ describe("the line about the swarm", () => {
     [
       "asks for another look before a recovery if managers may only be slow",
       unseen({ kind: "no-quorum", machines: ["mg1"], managers: 3 }, view("mg1"), late("mg2"), late("mg3")),
-      "swarm: quorum lost (1 of 3 managers answer, 2 are needed), but mg[2:3] may only be slow. Ask again first: belt status. If that stays so: belt recover",
+      "swarm: quorum lost (1 of 3 managers answer, 2 are needed), but mg[2:3] may only be slow. Check again first: belt status. If this persists: belt recover",
       false,
     ],
     [
@@ -101,19 +101,19 @@ describe("the line about the swarm", () => {
     [
       "does not take managers that were too slow for a lost quorum",
       unseen({ kind: "slow" }, view("mg1"), view("mg2"), view("mg3")),
-      "swarm: no manager answers (mg1 did not answer within 4 s); if that stays so: belt recover",
+      "swarm: no manager answers (mg1 did not answer within 4 s); if this persists: belt recover",
       false,
     ],
     [
       "does not take managers that are electing a leader for a lost quorum",
       unseen({ kind: "no-quorum", machines: ["mg1", "mg3"], managers: 3 }, view("mg1"), view("mg2"), view("mg3")),
-      "swarm: no manager answers (no leader yet on mg[1,3]); if that stays so: belt recover",
+      "swarm: no manager answers (no leader yet on mg[1,3]); if this persists: belt recover",
       false,
     ],
     [
       "says that nobody answers where the machines run",
       unseen({ kind: "silent" }, view("mg1"), view("node1")),
-      "swarm: no manager answers (mg1 did not answer within 4 s); if that stays so: belt recover",
+      "swarm: no manager answers (mg1 did not answer within 4 s); if this persists: belt recover",
       false,
     ],
     [

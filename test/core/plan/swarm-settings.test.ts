@@ -24,7 +24,7 @@ it.each<[string, Partial<SwarmSpec>, Partial<SwarmSettings>, readonly string[]]>
     {},
     [
       "configure swarm: certificates of nodes are valid for 2160h, should be 48h",
-      "configure swarm: 5 tasks are kept for each slot, should be 0",
+      "configure swarm: task history keeps 5 tasks per slot, should be 0",
       "configure swarm: autolock is off, should be on",
     ],
   ],
@@ -33,8 +33,8 @@ it.each<[string, Partial<SwarmSpec>, Partial<SwarmSettings>, readonly string[]]>
     { dataPathPort: 7789, addressPools: [{ base: "10.20.0.0/16", size: 24 }] },
     {},
     [
-      "drifted swarm: overlay traffic uses port 4789, not 7789: only a new swarm can have another; set swarm.dataPathPort to 4789",
-      "drifted swarm: its address pools are 10.0.0.0/8 in subnets of /24: only a new swarm can have others; set swarm.addressPools to these",
+      "drifted swarm: overlay traffic uses port 4789, not 7789: the port of an existing swarm cannot be changed; set swarm.dataPathPort to 4789",
+      "drifted swarm: the swarm's address pools are 10.0.0.0/8 in subnets of /24, not those of the cluster file: the pools of an existing swarm cannot be changed; set swarm.addressPools to the swarm's actual pools",
     ],
   ],
   [

@@ -35,7 +35,7 @@ describe("up does what was agreed to", () => {
     all.news();
     await expect(upAsAgreed(all, plan)).rejects.toMatchObject({
       code: "guard.changed",
-      message: "the plan has changed: it would now also remove node2; nothing was done",
+      message: "the plan has changed since it was approved: it would now also remove node2; nothing was done",
     });
     expect(all.news()).toEqual([]);
   });
@@ -74,7 +74,9 @@ describe("up does what was agreed to", () => {
     all.news();
     await expect(upAsAgreed(all, plan, false)).rejects.toMatchObject({
       code: "guard.changed",
-      message: expect.stringContaining("leave no spare manager (managers that may fail: 1 now, 0 with mg3 demoted)"),
+      message: expect.stringContaining(
+        "leave the swarm unable to survive the loss of a manager (managers that may fail: 1 now, 0 with mg3 demoted)",
+      ),
     });
     expect(taking(all)).toEqual([]);
     expect(await upAsAgreed(all, plan)).toMatchObject({ kind: "done" });

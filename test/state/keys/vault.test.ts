@@ -79,7 +79,7 @@ describe("encrypted keys", () => {
     const wrong = await belt("up --yes", { BELT_KEYS: "another one entirely" });
     expect(wrong).toEqual({
       code: 1,
-      output: expect.stringContaining("the value of BELT_KEYS does not open the keys"),
+      output: expect.stringContaining("the value of BELT_KEYS does not decrypt the keys"),
     });
     for (const line of ["ssh-config", "inventory"])
       expect(await belt(line, { BELT_KEYS: passphrase })).toEqual({
@@ -112,7 +112,7 @@ describe("encrypted keys", () => {
     await done("keys encrypt", { BELT_PASSPHRASE: passphrase });
     await writeFile(keyFile("ssh"), clear); // as a run leaves it that ends after the first file
     const other = await belt("keys encrypt", { BELT_PASSPHRASE: "another one entirely" });
-    expect(other).toEqual({ code: 1, output: expect.stringContaining("does not open the keys of shop") });
+    expect(other).toEqual({ code: 1, output: expect.stringContaining("does not decrypt the keys of shop") });
     await done("keys encrypt", { BELT_PASSPHRASE: passphrase });
     expect(await inClear()).toEqual([]);
   });
@@ -123,7 +123,7 @@ describe("encrypted keys", () => {
     const other = await belt("keys unlock", { BELT_KEYS: await otherIdentity() });
     expect(other).toEqual({
       code: 1,
-      output: expect.stringMatching(/does not open the keys of shop\n.*unset BELT_KEYS/),
+      output: expect.stringMatching(/does not decrypt the keys of shop\n.*unset BELT_KEYS/),
     });
     await done("keys encrypt", { BELT_PASSPHRASE: passphrase });
     expect(await inClear()).toEqual([]);

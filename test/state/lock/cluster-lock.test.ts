@@ -79,7 +79,7 @@ describe("the lock in the swarm", () => {
     await using bob = await all.take("bob");
     await expect(bob.meet(all.mg2, signal)).rejects.toMatchObject({
       code: "guard.lock",
-      message: expect.stringContaining("`belt up` of ann on ann-host"),
+      message: expect.stringContaining("`belt up` run by ann on ann-host"),
     });
   });
 
@@ -154,8 +154,8 @@ describe("the lock in the swarm", () => {
   });
 
   it.for([
-    ["has it", false, /`belt up` of bob on .* has it/],
-    ["had it and is done", true, /it is gone/],
+    ["has it", false, /`belt up` run by bob on .* holds it now/],
+    ["had it and is done", true, /it was removed/],
   ] as const)("lets an owner that slept change nothing more once another %s", async ([, isDone, why]) => {
     await using all = await setting();
     await using space = await temporaryFolder();
@@ -221,7 +221,7 @@ describe("the lock in the swarm", () => {
     await bob.meet(all.mg2, signal);
     await bob.assertHeld();
     await bob[Symbol.asyncDispose]();
-    await expect(ann.assertHeld()).rejects.toThrow("the swarm has changed since this command looked at it");
+    await expect(ann.assertHeld()).rejects.toThrow("the swarm has changed since this command read its state");
     expect(ann.lost.aborted).toBe(true);
     expect(label(all.swarm)).toBeUndefined();
   });
@@ -435,7 +435,7 @@ describe("the lock of a command that was killed", () => {
     await using all = await killed();
     await using bob = await all.take("bob");
     all.mg2.next.set("swarm.setLabels", [new Error("cut off")]);
-    await expect(bob.meet(all.mg2, signal)).rejects.toThrow("`belt up` of ann on desk");
+    await expect(bob.meet(all.mg2, signal)).rejects.toThrow("`belt up` run by ann on desk");
   });
 
   it("is watched for the rest of a minute if another change of the swarm hides its age", async () => {

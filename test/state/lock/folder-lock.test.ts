@@ -22,7 +22,7 @@ describe("the cluster's lock", () => {
     await using _held = await takeLock(file, claim("belt up"), deps);
     await expect(takeLock(file, claim("belt down"), deps)).rejects.toMatchObject({
       code: "guard.lock",
-      message: expect.stringMatching(/`belt up` of tester on operator \(process \d+\).*since 2/),
+      message: expect.stringMatching(/`belt up` run by tester on operator \(process \d+\).*since 2/),
     });
   });
 
@@ -143,7 +143,9 @@ describe("the cluster's lock", () => {
     expect(next.events).toMatchObject([
       {
         event: "note",
-        message: expect.stringMatching(/took over the lock of `belt up` of tester on operator .*last active at 2026/),
+        message: expect.stringMatching(
+          /took over the lock of `belt up` run by tester on operator .*last active at 2026/,
+        ),
       },
     ]);
   });
@@ -180,7 +182,7 @@ describe("the cluster's lock", () => {
     const mine = await takeLock(file, claim("belt down"), testDependencies(folder.path, { clock }));
     await expect(slept.assertHeld()).rejects.toMatchObject({
       code: "guard.lock",
-      message: expect.stringMatching(/`belt up` has lost the cluster's lock: `belt down` of tester/),
+      message: expect.stringMatching(/`belt up` has lost the cluster's lock: `belt down` run by tester/),
     });
     await slept[Symbol.asyncDispose]();
     await mine.assertHeld(); // the former owner's end does not free what is another's

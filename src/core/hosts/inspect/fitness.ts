@@ -37,7 +37,7 @@ export function remarks(facts: HostFacts): readonly string[] {
 
 const consequences: Readonly<Record<string, string>> = {
   ip_vs:
-    "the kernel has no ip_vs: on this machine, the routing mesh's published ports and the virtual IPs of services will not work",
+    "the kernel has no ip_vs: on this machine, services will answer neither on published ports of the routing mesh nor at their virtual IPs",
   vxlan: "the kernel has no vxlan: overlay networks will not reach this machine",
   br_netfilter: "the kernel has no br_netfilter: containers on one bridge are not firewalled from each other",
   esp4: "the kernel has no esp4: encrypted overlay networks will not reach this machine",

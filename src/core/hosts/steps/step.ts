@@ -14,7 +14,7 @@ import type { Script } from "./script.ts";
 
 /** The firewall of a host that only beltkit protects. */
 export interface HostFirewallSpec {
-  /** The firewall of the cluster file; absent if it has none: then ours is removed. */
+  /** The firewall of the cluster file; if it has none, beltkit's firewall is removed from the host. */
   readonly spec: FirewallSpec | undefined;
   /** The source addresses of the cluster's machines. Resolves once every new machine has one. */
   members(signal: AbortSignal): Promise<readonly string[]>;
@@ -22,14 +22,14 @@ export interface HostFirewallSpec {
   reconnect(signal: AbortSignal): Promise<Connection>;
 }
 
-/** What a step needs to look at a connected machine. */
+/** What a step needs to inspect a connected machine without changing it. */
 export interface InspectContext {
   readonly machine: Machine;
   readonly connection: Connection;
   readonly engineSpec: EngineSpec;
   /** `host` of the cluster file. */
   readonly hostSpec?: HostSpec | undefined;
-  /** The cluster's certificate authority. Without one, as before the first `up`, any intact certificate is good. */
+  /** The cluster's certificate authority. Without one, as before the first `up`, any intact certificate is accepted. */
   readonly authority?: Authority;
   /** What the first step found. A step that learns or changes one of these facts updates it. */
   facts: HostFacts;
@@ -37,15 +37,15 @@ export interface InspectContext {
   readonly isNode?: boolean | undefined;
   /** Whether it is a manager that `belt recover` brings back if its swarm state is damaged. */
   readonly canRecover?: boolean | undefined;
-  /** The UDP port of the swarm's overlay traffic, unless it is the usual one. */
+  /** The UDP port of the swarm's overlay traffic, if it is not Docker's default. */
   readonly dataPathPort?: number | undefined;
   /** The addresses or names of the file's other existing hosts; absent if there is no file. */
   readonly otherHosts?: readonly string[] | undefined;
   /** What the cluster file says of the network; absent if there is no file. */
   readonly surroundings?: Surroundings | undefined;
-  /** Whether engines that are installed now rotate their logs, as in all clusters but earlier ones. They do, unless given. */
+  /** Whether new engines rotate container logs; true by default, false in clusters that predate log rotation. */
   readonly rotatesLogs?: (() => Promise<boolean>) | undefined;
-  /** The addresses at which the swarm is to find the engine, if the host has moved. */
+  /** The addresses that the engine should advertise to the swarm; needed when the host's address has changed. */
   readonly swarmAddresses?: ((facts: HostFacts) => ManagerAddresses) | undefined;
   /** Absent if the machine needs no firewall of its own. */
   readonly hostFirewall?: HostFirewallSpec | undefined;
@@ -54,9 +54,9 @@ export interface InspectContext {
 
 /** The engine that all machines of a cluster get. */
 export interface EngineChoice {
-  /** `undefined` if it is yet to be chosen. */
+  /** The cluster's engine; `undefined` if none has been chosen yet. */
   known(): Promise<ClusterEngine | undefined>;
-  /** Chooses it, unless another machine was first; resolves with the choice once that is recorded. */
+  /** Proposes an engine for the cluster. The first proposal wins; resolves with the winner once it is recorded. */
   settle(engine: ClusterEngine): Promise<ClusterEngine>;
 }
 
@@ -65,25 +65,25 @@ export interface StepContext extends InspectContext {
   readonly authority: Authority;
   /** The Engine API of this machine, over the same connection; opened at first use. */
   readonly engine: Engine;
-  /** The host's facts of a moment ago, read when it was adopted; absent if they are yet to be read. */
+  /** The facts that were read while the host was being adopted, which saves reading them again. */
   readonly factsBefore?: HostFacts | undefined;
-  /** Whether this is the first contact with the host: its limitations are reported then, and until it has joined. */
+  /** Whether this is the first contact with the host: its limitations are reported then, and on each run until it has joined. */
   readonly isNew: boolean;
-  /** Absent if the machine chooses for itself. */
+  /** Absent if the machine picks its engine version independently of the cluster. */
   readonly engineChoice?: EngineChoice | undefined;
   readonly random: () => number;
   /** Must be called before anything on the machine is changed: it writes the intent to disk. */
   readonly beforeChange: () => Promise<void>;
-  /** Must be called before a running engine is restarted. @throws BeltError `guard.changed` if nobody agreed to that. */
+  /** Must be called before a running engine is restarted. @throws BeltError `guard.changed` if the restart was not approved. */
   readonly beforeRestart?: (() => void) | undefined;
   /**
    * Runs work that restarts a node's engine when it is its turn: one node at a time, managers under the quorum guard. Absent if
    * no other node is affected.
    */
   readonly rolling?: ((work: () => Promise<void>, signal: AbortSignal) => Promise<void>) | undefined;
-  /** Runs work that changes a node while it runs: on one node first, on the others once that has proven itself. */
+  /** Runs work that changes a running node: on one canary node first, and on the others once the canary is healthy. */
   readonly inPlace?: ((work: () => Promise<void>, signal: AbortSignal) => Promise<void>) | undefined;
-  /** Shows a note to the user: what happens or, `about` the host, what is true of it anyway. */
+  /** Shows a note to the user. With `about: "host"` it states a lasting fact about the host, not progress. */
   readonly note: (message: string, about?: "host") => void;
 }
 
@@ -99,28 +99,28 @@ export interface Inspection {
   readonly detail: string;
   /** What the step would change, each as a phrase after "would"; empty if the machine is as it should be. */
   readonly changes: readonly string[];
-  /** Whether a running engine is restarted for that. */
+  /** Whether these changes restart a running engine. */
   readonly restarts?: boolean;
-  /** Does what is left to do, without looking again; absent if there is nothing. */
+  /** Applies the changes without inspecting again; absent if there is nothing to do. */
   readonly act?: (context: StepContext, signal: AbortSignal) => Promise<StepResult>;
 }
 
-/** One idempotent step on a machine: it looks before it acts, so a second run changes nothing. */
+/** One idempotent step on a machine: it inspects before it acts, so a second run changes nothing. */
 export interface Step {
   readonly phase: Phase;
   /** The title shown to the user: "Docker Engine". */
   readonly title: string;
-  /** Whether it has anything to do with the machine, by its facts; if not, it is left out. Always, unless given. */
+  /** Whether the step applies to this machine, judging by its facts; if not, it is skipped. By default it applies. */
   readonly isDue?: (context: InspectContext) => boolean;
-  /** The script with which it looks, if that only reads: it is sent along with that of the first step. */
+  /** The read-only script that `look` runs. It is sent with the first step's script, which saves a round trip. */
   readonly reads?: Script;
-  /** Only reads. @throws BeltError for a machine on which the step cannot succeed. */
+  /** Inspects the machine and changes nothing. @throws BeltError for a machine on which the step cannot succeed. */
   look(context: InspectContext, signal: AbortSignal): Promise<Inspection>;
   /** Makes the change if needed. */
   run(context: StepContext, signal: AbortSignal): Promise<StepResult>;
 }
 
-/** A step that does what its look found to do. */
+/** Builds a step whose `run` calls `look`, then the `act` that `look` returned, if any. */
 export function inspectingFirst(step: Omit<Step, "run">): Step {
   const run: Step["run"] = async (context, signal) => {
     const { act, detail } = await step.look(context, signal);
@@ -129,7 +129,7 @@ export function inspectingFirst(step: Omit<Step, "run">): Step {
   return { ...step, run };
 }
 
-/** What a step found that it changes with `work`, once the intent is on disk. */
+/** An inspection result whose `act` writes the intent to the journal, then runs `work`. */
 export function changing(
   detail: string,
   changes: readonly string[],

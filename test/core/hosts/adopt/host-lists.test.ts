@@ -102,13 +102,9 @@ describe("every entry is accounted for", () => {
     ["broken JSON", '{\n"a": ["10.0.0.1"\n"10.0.0.2"]\n}', "is not valid JSON: line 3"],
     ["a template", "[managers]\na ansible_host='{{ ip }}'\n", 'line 2 (a): "{{ ip }}" is not an address'],
     ["a user", "name,ip,user\na,10.0.0.1,Ann Lee\n", 'line 2 (a): "Ann Lee" is not a user name'],
-    [
-      "variables without a space",
-      "all:\n  vars:\n    ansible_user:ops\n  hosts: { a: }\n",
-      "all.vars: it is not a map",
-    ],
-    ["a section", "[managers]\na\n[workers\nb\n", "line 3: a section is"],
-    ["a host's line", "[managers]\na 10.0.0.1\n", "line 2: a host is a name"],
+    ["variables without a space", "all:\n  vars:\n    ansible_user:ops\n  hosts: { a: }\n", "all.vars: expected a map"],
+    ["a section", "[managers]\na\n[workers\nb\n", "line 3: expected a section"],
+    ["a host's line", "[managers]\na 10.0.0.1\n", "line 2: expected a host name"],
   ])("by a refusal: %s", (_, text, message) => {
     expect(() => readHosts(text)).toThrow(message);
   });

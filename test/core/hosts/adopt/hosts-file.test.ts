@@ -88,7 +88,7 @@ describe("the cluster file of hosts", () => {
   });
 
   it.each([[undefined], [["db1"]]])("names what was left out where the managers are %j", (managers) => {
-    const hint = expect.stringContaining("as not part of the swarm: db.db1.");
+    const hint = expect.stringContaining("do not look like swarm hosts: db.db1.");
     const hosts = {
       name: "shop",
       hosts: [{ address: "a", role: "worker" as const }, ...listed("b")],

@@ -357,7 +357,7 @@ ansible_ssh_common_args = '-o ProxyCommand="ssh -W %h:%p -q jump@203.0.113.8"'
     [
       "addresses that do not pair up",
       { manager_public_ips: ["203.0.113.1"], manager_private_ips: ["10.0.0.1", "10.0.0.2"] },
-      "manager_public_ips (1) and manager_private_ips (2) do not pair up",
+      "cannot pair the addresses in manager_public_ips (1) with the private addresses in manager_private_ips (2)",
     ],
   ])("are refused with %s", (_, values, why) => {
     expect(() => readHosts(outputs(values))).toThrow(

@@ -62,6 +62,6 @@ it("a host in a swarm has to say which one, and needs the address that the file 
 it("a host that has the address of the only manager itself cannot join", async () => {
   const addresses = [...bareHost.addresses, { interface: "docker0", address: "192.0.2.1" }];
   const running = { ...ours, isRunning: true };
-  expect(await told(out, running, { addresses })).toContain("advertises 192.0.2.1, which node1 has itself");
+  expect(await told(out, running, { addresses })).toContain("advertises 192.0.2.1, but node1 has that address too");
   expect(await told(out, running)).toBe("");
 });

@@ -121,8 +121,12 @@ describe("the MTU of a new engine", () => {
       fitnessByLabel({ name, link, engineVersion }, anyEngine);
     expect(misfitsOf([node("mg1", 1400), node("node1", 1400)])).toEqual([]);
     expect(misfitsOf([node("mg1", 1500), node("node1", 1400), node("node2", 1400, "20.10.24")])).toMatchObject([
-      { what: expect.stringContaining("1400 bytes, but overlay networks on mg1 send larger ones") },
-      { what: expect.stringContaining("before 24, as on node2,") },
+      { what: expect.stringContaining("MTU of 1400, but overlay networks on mg1 use a larger MTU") },
+      {
+        what: expect.stringContaining(
+          "node2 cannot set a default MTU for overlay networks (that needs Docker Engine 24)",
+        ),
+      },
     ]);
   });
 });

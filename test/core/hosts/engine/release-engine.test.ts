@@ -7,14 +7,14 @@ const json = (value: unknown) => Buffer.from(JSON.stringify(value)).toString("ba
 const hostThat = (said: Readonly<Record<string, string>>) =>
   new ScriptedConnection([
     {
-      command: "# beltkit: read what of beltkit's the engine has",
+      command: "# beltkit: find beltkit's settings on the engine",
       answer: {
         stdout: Object.entries(said)
           .map(([key, value]) => `belt.${key}=${value}\n`)
           .join(""),
       },
     },
-    { command: "# beltkit: give the engine back", answer: {} },
+    { command: "# beltkit: remove beltkit's settings from the engine", answer: {} },
   ]);
 const ours = { tlsverify: true, "log-driver": "local" };
 

@@ -52,7 +52,12 @@ describe("rules on trial", () => {
       "Add 198.51.100.9/32 to firewall.operators in the cluster file, then run the same command again.",
     ],
     ["an address of IPv6", "2001:db8::9", "from 2001:db8::9", "Add 2001:db8::9/128 to"],
-    ["an operator's address", "203.0.113.7", "from 203.0.113.7", "other connections leave from a different address"],
+    [
+      "an operator's address",
+      "203.0.113.7",
+      "from 203.0.113.7",
+      "new connections from this computer come from a different address",
+    ],
     ["an address that the host does not tell", undefined, "would have locked beltkit out", "firewall.operators"],
   ])("that keep us out are taken back at once, and from %s it says what to do", async (_, from, message, hint) => {
     const given = trial([load, takeBack], unreachable, { arrival: { from, port: 22 } });
@@ -87,7 +92,7 @@ describe("rules on trial", () => {
 
   it.each([
     [3, "nft rejects the firewall rules: Could not process rule", "nft_fib_inet"],
-    [4, "cannot set the rollback timer", "No rule was loaded"],
+    [4, "cannot start the timer that rolls back", "No rule was loaded"],
     [1, "cannot load the firewall", "No rule was loaded"],
   ])(
     "that cannot be loaded (%i) are an error of the host, and no connection is opened",

@@ -158,8 +158,11 @@ describe("an engine that is not there", () => {
   });
 
   it.each([
-    ["curl: (7) Failed to connect to download.docker.com port 443", /^Let it reach the repository/],
-    ["W: Failed to fetch https://download.docker.com/x  Could not resolve 'download.docker.com'", /^Let it reach/],
+    ["curl: (7) Failed to connect to download.docker.com port 443", /^Give the host access to download\.docker\.com/],
+    [
+      "W: Failed to fetch https://download.docker.com/x  Could not resolve 'download.docker.com'",
+      /^Give the host access/,
+    ],
     ["E: Malformed entry 1 in list file /etc/apt/sources.list.d/other.list (URI)", /^fix what apt reports/],
     ["belt.source=/etc/apt/sources.list\nE: The repository is not signed.", /entry in \/etc\/apt\/sources\.list,/],
   ])("blames the network only if apt or curl did: %j", async (stdout, hint) => {
@@ -250,7 +253,7 @@ describe("what stands in apt's way", () => {
     const context = contextOver(connection, { facts: { ...bareHost, aptHolder: "unattended-upgr (pid 812)" } });
     await expect(installEngine.run(context, signal())).rejects.toMatchObject({
       code: "host.busy",
-      message: "node1: waited 10 min for apt, locked by unattended-upgr (pid 812)",
+      message: "node1: timed out after 10 min waiting for apt, locked by unattended-upgr (pid 812)",
       retryable: true,
     });
     expect(connection.commands).toHaveLength(600);

@@ -15,6 +15,6 @@ it("the error of a hook shows no registry's password, however short, and no toke
   const hook = { name: "beforeJoin", text: new Secret("log in"), engine: { ...anyEngine, registries } } as const;
   await expect(runHook(connection, hook, AbortSignal.timeout(60_000))).rejects.toMatchObject({
     message:
-      "node1: the hook beforeJoin ended with code 1: login with [secret] or [secret] failed, and so did [secret]",
+      "node1: the hook beforeJoin exited with code 1: login with [secret] or [secret] failed, and so did [secret]",
   });
 });

@@ -13,8 +13,8 @@ it("says which setting a container does not know, unless only its host can have 
   const context = contextOver(new ScriptedConnection([{ command: typo, answer: { stdout } }]), { hostSpec });
   expect(await hostSettings.run(context, signal)).toMatchObject({ effect: "changed" });
   expect(context.notes).toEqual([
-    `is a container, so its host's kernel decides on ${ofHost}`,
-    `has no setting ${typo}: check the name in host.sysctl of the cluster file`,
+    `is a container and cannot set ${ofHost}: the values of the container's host apply`,
+    `has no kernel setting ${typo}: check the name in host.sysctl of the cluster file`,
   ]);
 });
 

@@ -63,7 +63,7 @@ it("opens them on the private network of a machine that was created for the clus
   const context = contextOver(connection, { facts });
   expect(await swarmPorts.run(context, signal())).toEqual({
     effect: "changed",
-    detail: "ufw lets the swarm in on eth0",
+    detail: "ufw allows swarm traffic on eth0",
   });
   expect(connection.commands[0]?.stdin).toContain(
     ["port 2377,7946 proto tcp", "port 4789,7946 proto udp", "proto esp"]
@@ -108,7 +108,8 @@ it.each([
   });
   await expect(swarmPorts.run(context, signal())).rejects.toMatchObject({
     code: "host.unfit",
-    message: "node1: ufw closes 2377/tcp, 7946/tcp, 7946/udp, 4789/udp to the other machines of the swarm",
+    message:
+      "node1: ufw blocks 2377/tcp, 7946/tcp, 7946/udp, 4789/udp, which the other machines of the swarm must reach",
     hint: expect.stringContaining(command),
   });
 });
