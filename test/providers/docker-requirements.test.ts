@@ -49,12 +49,12 @@ describe("before anything is made", () => {
   const vpn = { Id: "1", Name: "vpn", IPAM: { Config: [{ Subnet: "10.80.0.0/16" }] } };
   const many = { publish: [{ from: 8000, to: 8100, protocol: "tcp", groups: ["all"] }] };
   it.each([
-    [/^Docker does not run at unix:/, { isOff: true }],
+    [/^Docker is not running at unix:/, { isOff: true }],
     [/is rootless, .* overlay networks/, { info: { SecurityOptions: ["name=rootless"] } }],
     [/has userns-remap/, { info: { SecurityOptions: ["name=userns"] } }],
     [/is Podman/, { version: { Components: [{ Name: "Podman Engine" }] } }],
     [/runs windows containers/, { info: { OSType: "windows" } }],
-    [/of memory, and 3 machines need/, { info: { MemTotal: 2 ** 29 } }],
+    [/of memory, but 3 machines need/, { info: { MemTotal: 2 ** 29 } }],
     [/^10\.80\.4\.0\/24 overlaps 10\.80\.0\.0\/16/, { networks: [vpn], options: { subnet: "10.80.4.0/24" } }],
     [/has 101 ports/, { more: { firewall: many } }],
   ])("is named: %s", async (message, engine) => {

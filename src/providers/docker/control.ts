@@ -27,7 +27,7 @@ export function openPower(
     await engine.post(`/containers/${Id}/start`, undefined, signal).catch((cause: unknown) => {
       if (!isPortTaken(messageOf(cause))) throw cause;
       throw new BeltError("provider.refused", `${machine.name} cannot start: ${messageOf(cause)}`, {
-        hint: `It needs the ports ${machine.port} and ${machine.engineEndpoint?.port} on ${loopback}. End what listens there, then: belt start ${machine.name}`,
+        hint: `The machine needs ports ${machine.port} and ${machine.engineEndpoint?.port} on ${loopback}. Stop the program that uses them, then run: belt start ${machine.name}`,
         cause,
       });
     });
@@ -57,7 +57,7 @@ export function openResize(engine: OuterEngine): ResizeControl {
       return undefined;
     return {
       message: `${name} currently uses more memory than ${size} allows`,
-      hint: "Stop something on it first, or choose a larger size.",
+      hint: "Stop some of the machine's containers first, or choose a larger size.",
     };
   };
   return {

@@ -45,9 +45,13 @@ export class Maker {
     const name = `${prefixOf(request)}-${request.name}`;
     const before = await inspect(this.#engine, name, signal);
     if (before && before.Config.Labels[label.cluster] !== request.clusterId)
-      throw new BeltError("provider.refused", `Docker has a container ${name} that is not this cluster's`, {
-        hint: `Give it another name: docker rename ${name} NAME`,
-      });
+      throw new BeltError(
+        "provider.refused",
+        `a container named ${name} already exists and does not belong to this cluster`,
+        {
+          hint: `Rename that container: docker rename ${name} NAME`,
+        },
+      );
     if (before && before.State.Status !== "created") return { kind: "exists", machine: asMachine(before) };
     if (before) await removeContainer(this.#engine, before.Id, signal); // it has never run
     const key = `${request.clusterId} ${request.name}`;
@@ -60,7 +64,10 @@ export class Maker {
         signal,
       );
       if (container) return { kind: "accepted", machine: asMachine(container) };
-      throw new BeltError("provider.refused", `the container ${name} was removed at once`, { retryable: true });
+      throw new BeltError("provider.refused", `the container ${name} disappeared right after it was started`, {
+        hint: "Run the command again.",
+        retryable: true,
+      });
     } finally {
       beingMade.delete(key);
       await this.#choosing.run(async () => this.#chosen.delete(address));
@@ -72,9 +79,13 @@ export class Maker {
     const taken = containers.flatMap((one) => recordIn(one, machineSchema)?.address ?? []);
     const address = freeAddress(network.subnet, new Set([...taken, ...this.#chosen, lastAddress(network.subnet)]));
     if (address === undefined)
-      throw new BeltError("provider.refused", `no address is left in ${formatSubnet(network.subnet)}`, {
-        hint: "A new cluster can have a larger docker.subnet.",
-      });
+      throw new BeltError(
+        "provider.refused",
+        `no free IP address is left in the cluster's subnet ${formatSubnet(network.subnet)}`,
+        {
+          hint: "The subnet cannot grow. Remove machines, or create a new cluster with a larger docker.subnet.",
+        },
+      );
     this.#chosen.add(address);
     return address;
   }

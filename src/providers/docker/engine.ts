@@ -98,7 +98,7 @@ export class OuterEngine implements AsyncDisposable {
         throw this.#silent(cause);
       const message = cause.message.replace("the local engine: the engine", "Docker");
       throw new BeltError("provider.refused", message, {
-        hint: "See what it has: docker ps --all; docker system df",
+        hint: "Check Docker's containers and disk usage: docker ps --all; docker system df",
         cause,
       });
     }
@@ -110,12 +110,15 @@ export class OuterEngine implements AsyncDisposable {
     const start = "Start Docker Desktop, Colima or OrbStack; on Linux: sudo systemctl start docker";
     const [what, hint] =
       code === "EACCES"
-        ? [`this user may not use Docker at ${address}`, 'Run: sudo usermod -aG docker "$USER", then log in again']
+        ? [
+            `your user has no permission to use Docker at ${address}`,
+            'Run: sudo usermod -aG docker "$USER", then log in again',
+          ]
         : code === "ENOENT" || code === "ECONNREFUSED"
-          ? [`Docker does not run at ${address}`, start]
-          : [cause.message, "Check it: docker version"];
+          ? [`Docker is not running at ${address}`, start]
+          : [cause.message, "Check that Docker works: docker version"];
     const other = isRemembered
-      ? `. The cluster was made on that engine; if it is gone for good, delete ${this.#file}`
+      ? `. The cluster was created on that engine; if the engine is permanently gone, delete ${this.#file}`
       : "";
     return new BeltError("provider.requirements", what, { hint: `${hint}${other}`, retryable: true, cause });
   }

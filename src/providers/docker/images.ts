@@ -72,7 +72,7 @@ export function openImages(engine: OuterEngine, base: string): ImageStore {
       if (!imageNames.some((one) => one === name)) throw unknownImage(name);
       await engine.delete(`/images/${tagOf(name, base)}`, signal).catch((cause: unknown) => {
         if (!/conflict/.test(messageOf(cause))) throw cause;
-        const hint = "Take down the clusters that use it first: belt cluster ls";
+        const hint = "Take down the clusters that use the image first. List clusters with: belt cluster ls";
         throw new BeltError("guard.removal", `the image ${name} is in use`, { hint, cause });
       });
     },
@@ -117,7 +117,7 @@ async function pull(engine: OuterEngine, base: string, signal: AbortSignal): Pro
     signal.throwIfAborted();
     if (isBeltError(cause, "provider.requirements")) throw cause;
     throw new BeltError("provider.requirements", `Docker cannot pull ${name}: ${messageOf(cause)}`, {
-      hint: `Pull it yourself, with your own login: docker pull ${name}. Or name a mirror's copy as docker.baseImage.`,
+      hint: `Pull it yourself, with your own login: docker pull ${name}. Or set docker.baseImage to a copy in a registry mirror.`,
       cause,
     });
   });
@@ -160,7 +160,7 @@ async function build(engine: OuterEngine, { base, onLine, keep }: Build, signal:
         "provider.requirements",
         `could not build the image ${bare} on ${base}:\n${last.join("\n")}`,
         {
-          hint: `Check that containers reach Debian's packages: docker run --rm ${base} apt-get update`,
+          hint: `Check that containers can reach Debian's package servers: docker run --rm ${base} apt-get update`,
         },
       );
     await keep(id);
@@ -198,7 +198,7 @@ async function alone<T>(
     ...{ Image: image, Entrypoint: ["cat"], Labels: labelsOf("work"), OpenStdin: true, StdinOnce: true, Tty: false },
     HostConfig: { ...plainHostConfig, AutoRemove: true, NetworkMode: "none" },
   };
-  const wait = { ms: buildMs, everyMs: 1000, what: "another command did not finish the image" };
+  const wait = { ms: buildMs, everyMs: 1000, what: "another belt command has not finished building the image" };
   const id = await waitFor({ clock, emit: ({ message }) => note?.(message) }, wait, signal, (inner) =>
     engine.create(`/containers/create?name=${name}`, config, inner).catch(async (error: unknown) => {
       if (!/already in use/.test(messageOf(error))) throw error;

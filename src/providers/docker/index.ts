@@ -99,5 +99,5 @@ async function removeShared(engine: OuterEngine, clusterId: string, signal: Abor
   for (const { Name, Labels } of Volumes ?? [])
     if (Labels[label.cluster] === clusterId) await engine.delete(`/volumes/${Name}`, signal);
   await removeNetwork(engine, clusterId, signal);
-  return containers.length > 0 ? ["the relay of published ports"] : [];
+  return containers.length > 0 ? ["the relay container for published ports"] : [];
 }

@@ -42,9 +42,13 @@ export async function freePorts(
       given.add(port);
       if (protocol === "udp" || !(await answersAt(loopback, port, signal))) return port;
     }
-    throw new BeltError("provider.refused", `no port is free on ${loopback} from ${range.first} on`, {
-      hint: "See what listens there.",
-    });
+    throw new BeltError(
+      "provider.refused",
+      `found no free port on ${loopback} between ${range.first} and ${range.first + range.count - 1}`,
+      {
+        hint: "Stop programs that listen on these ports, then run the command again.",
+      },
+    );
   };
   return Object.fromEntries(
     await Promise.all(wanted.map(async ([key, preferred]) => [key, await free(key, preferred)])),

@@ -75,9 +75,13 @@ export function asMachine(container: Container): Machine {
   const { Id: id, Config, HostConfig, Created } = container;
   const record = recordIn(Config, machineSchema);
   if (!record)
-    throw new BeltError("state.newer", `the labels of the container ${id.slice(0, 12)} are not those of this beltkit`, {
-      hint: "Use the version that made it.",
-    });
+    throw new BeltError(
+      "state.newer",
+      `this version of beltkit cannot read the labels of container ${id.slice(0, 12)}`,
+      {
+        hint: "Use the version of beltkit that created the container.",
+      },
+    );
   const { name, group, image, hostKey, specHash, address, ports } = record;
   const clusterId = Config.Labels[label.cluster] ?? "";
   const { Memory, CpuQuota } = HostConfig;
@@ -105,7 +109,7 @@ function stateOf({ State: { Status, ExitCode } }: Container, isBeingMade: boolea
       // systemd ends with a signal when the machine reboots.
       return ExitCode === 0 || (ExitCode > 128 && ExitCode < 255)
         ? { kind: "running" }
-        : { kind: "failed", reason: `its container keeps ending with code ${ExitCode}; belt console shows why` };
+        : { kind: "failed", reason: `its container keeps exiting with code ${ExitCode}; belt console shows why` };
     case "removing":
     case "dead":
       return { kind: "removing" };

@@ -61,18 +61,21 @@ export async function networkProblems(
   if (subnet && asked && formatSubnet(subnet) !== formatSubnet(asked))
     return [
       {
-        message: `the cluster's network is ${formatSubnet(subnet)}, and cannot move`,
-        hint: "Take docker.subnet out of the cluster file.",
+        message: `the cluster already uses the subnet ${formatSubnet(subnet)}, which cannot be changed`,
+        hint: "Remove docker.subnet from the cluster file.",
       },
     ];
   const clash = !subnet && asked && used.find((one) => overlaps(one, asked));
-  if (clash) return [{ message: `${formatSubnet(asked)} overlaps ${formatSubnet(clash)}, which is in use here`, hint }];
+  if (clash)
+    return [
+      { message: `${formatSubnet(asked)} overlaps ${formatSubnet(clash)}, which is already in use on this host`, hint },
+    ];
   const chosen = subnet ?? asked ?? freeSubnet(used);
-  if (!chosen) return [{ message: "all of 172.16.0.0/16 is in use here", hint }];
+  if (!chosen) return [{ message: "no free subnet is left in 172.16.0.0/16 on this host", hint }];
   const count = spec.machineCount ?? spec.requests.length;
   return count < capacityOf(chosen)
     ? []
-    : [{ message: `${count} machines do not fit into ${formatSubnet(chosen)}`, hint }];
+    : [{ message: `${count} machines do not fit into the subnet ${formatSubnet(chosen)}`, hint }];
 }
 
 /** A cluster's network, in which each container has a fixed address. */
@@ -98,8 +101,8 @@ export async function ensureNetwork(engine: OuterEngine, making: Making, signal:
     if (tries === 1 && !former) await making.before?.();
     const subnet = former ?? parseSubnet(making.subnet ?? "") ?? freeSubnet(used);
     if (!subnet)
-      throw new BeltError("provider.requirements", "all of 172.16.0.0/16 is in use here", {
-        hint: "Set docker.subnet.",
+      throw new BeltError("provider.requirements", "no free subnet is left in 172.16.0.0/16 on this host", {
+        hint: "Set docker.subnet in the cluster file, such as 10.80.0.0/22.",
       });
     const Options = mtu ? { [mtuOption]: mtu } : {};
     const config = {
@@ -137,7 +140,7 @@ export async function removeNetwork(engine: OuterEngine, clusterId: string, sign
     if (names.length === 0) throw cause;
     const commands = names.map((name) => quoteCommand(["docker", "network", "disconnect", own.Name, name]));
     throw new BeltError("provider.refused", `the network ${own.Name} is still used by ${names.join(", ")}`, {
-      hint: `Free it, then run the same command again: ${commands.join("; ")}`,
+      hint: `Disconnect those containers, then run the same command again: ${commands.join("; ")}`,
       cause,
     });
   });

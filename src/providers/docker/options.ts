@@ -12,12 +12,12 @@ export const defaultBase = "debian:trixie-slim";
 
 /** The `docker` block of a cluster file. */
 export const dockerOptions = z.strictObject({
-  image: z.enum(imageNames).default("debian-13-docker").describe("The image of machines"),
+  image: z.enum(imageNames).default("debian-13-docker").describe("The image that machines are created from"),
   baseImage: z
     .string()
     .regex(/^\w[\w.:/@-]{0,400}$/, "must be the name of an image, such as mirror.example.com/debian:trixie-slim")
     .optional()
-    .describe(`The Debian 13 image that those of machines are built on. Default: ${defaultBase}`),
+    .describe(`The Debian 13 base image from which the machine images are built. Default: ${defaultBase}`),
   subnet: subnetOption,
 });
 export type DockerOptions = z.infer<typeof dockerOptions>;

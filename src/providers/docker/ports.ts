@@ -38,8 +38,8 @@ function targetsOf({ firewall, groups: all }: ProviderSpec): Targets {
 /** Refuses more ports than a relay takes. */
 export function portProblems(spec: ProviderSpec): readonly Problem[] {
   const count = Object.keys(targetsOf(spec)).length;
-  const message = `firewall.publish has ${count} ports, and the docker provider publishes at most ${mostPorts}`;
-  return count > mostPorts ? [{ message, hint: "List only the ports that you try from this host." }] : [];
+  const message = `firewall.publish has ${count} ports, but the docker provider publishes at most ${mostPorts}`;
+  return count > mostPorts ? [{ message, hint: "List only the ports that you need to reach from this host." }] : [];
 }
 
 async function relayOf(engine: OuterEngine, clusterId: string, signal: AbortSignal): Promise<Listed | undefined> {

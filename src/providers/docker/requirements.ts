@@ -45,12 +45,12 @@ export async function findProblems(
 
 async function unfit(engine: OuterEngine, spec: ProviderSpec, signal: AbortSignal): Promise<Problem | undefined> {
   const other =
-    "Use Docker Desktop, Colima, OrbStack or Docker Engine as a system service; docker context ls shows the engines.";
+    "Use Docker Desktop, Colima, OrbStack or Docker Engine as a system service; list your engines with: docker context ls";
   const address = await engine.address();
   if (!/^(unix:|tcp:\/\/(localhost|127\.[\d.]+|\[::1\])(:|$))/.test(address))
     return {
-      message: `the engine at ${address} is on another host, and machines answer only on its own loopback`,
-      hint: `Run belt there. Or: ${other}`,
+      message: `the engine at ${address} is on another host, but the docker provider's machines are reachable only from the engine's own host`,
+      hint: `Run belt on that host, or switch to a local engine. ${other}`,
     };
   const [info, { Components }] = await Promise.all([
     engine.get("/info", infoSchema, signal),
@@ -58,15 +58,15 @@ async function unfit(engine: OuterEngine, spec: ProviderSpec, signal: AbortSigna
   ]);
   const has = (option: string) => info.SecurityOptions?.some((one) => one.split(",")[0] === `name=${option}`);
   if (Components?.some(({ Name }) => /podman/i.test(Name)))
-    return { message: `the engine at ${address} is Podman, on which no swarm has been shown to work`, hint: other };
+    return { message: `the engine at ${address} is Podman, which the docker provider does not support`, hint: other };
   if (has("rootless"))
     return {
-      message: `the engine at ${address} is rootless, and so cannot make the overlay networks of a swarm`,
+      message: `the engine at ${address} is rootless, so it cannot create the overlay networks that a swarm needs`,
       hint: other,
     };
   if (has("userns"))
     return {
-      message: `the engine at ${address} has userns-remap, which rules out the privileged containers that machines are`,
+      message: `the engine at ${address} has userns-remap enabled, so it cannot run machines, which are privileged containers`,
       hint: other,
     };
   if (info.OSType !== "linux")
@@ -78,8 +78,8 @@ async function unfit(engine: OuterEngine, spec: ProviderSpec, signal: AbortSigna
   const needed = memory.host + count * memory.machine;
   if (spec.requests.length === 0 || info.MemTotal >= needed) return undefined;
   return {
-    message: `Docker has ${bytesText(info.MemTotal)} of memory, and ${count} machines need ${bytesText(needed)}`,
-    hint: "Use fewer machines, or give it more: in Docker Desktop's settings, in .wslconfig, or with colima start --memory",
+    message: `Docker has ${bytesText(info.MemTotal)} of memory, but ${count} machines need ${bytesText(needed)}`,
+    hint: "Use fewer machines, or give Docker more memory: in Docker Desktop's settings, in .wslconfig, or with colima start --memory",
   };
 }
 
@@ -103,7 +103,7 @@ export async function requireKernelAndDisk(engine: OuterEngine, image: string, s
   const id = await engine.create("/containers/create", config, signal);
   const lines: string[] = [];
   try {
-    const late = { ms: 120_000, what: "a trial container on Docker did not end" };
+    const late = { ms: 120_000, what: "the container that tests Docker's kernel and disk did not finish" };
     await withDeadline(late, engine.context.clock, signal, (inner) =>
       runToEnd(engine, id, (line) => lines.push(line), inner),
     );
@@ -120,12 +120,12 @@ export function judgeTrial(lines: readonly string[]): Problem | undefined {
   if (lacking.length > 0)
     return {
       message: `the kernel that Docker runs on ${lacking.join("; and ")}`,
-      hint: "If the kernel was updated since it started, reboot. Else use one with these modules; in WSL: wsl --update",
+      hint: "If the kernel was updated since the last boot, reboot. Otherwise use a kernel with these modules; in WSL: wsl --update",
     };
   const free = 1024 * Number(lines.map((line) => /^free (\d+)$/.exec(line)?.[1]).find(Boolean));
   if (!(free < leastDiskBytes)) return undefined;
   return {
-    message: `Docker has ${bytesText(free)} of disk space left, and machines need ${bytesText(leastDiskBytes)}`,
-    hint: "Free some, or give it a larger disk. See what uses it: docker system df",
+    message: `Docker has ${bytesText(free)} of disk space left, but machines need ${bytesText(leastDiskBytes)}`,
+    hint: "Free some space, or give Docker a larger disk. See what uses the space: docker system df",
   };
 }
