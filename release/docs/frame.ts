@@ -14,8 +14,11 @@ export interface MenuGroup {
   readonly entries: readonly MenuEntry[];
 }
 
-/** A whole page: the menu, the page's own sections, and its text. */
-export function frame({ title, html, sections }: Rendered, address: string, menu: readonly MenuGroup[]): string {
+/** What a frame goes around. */
+export type Content = Pick<Rendered, "title" | "html" | "sections">;
+
+/** A whole page: the search box, the menu, the page's own sections, and its text. */
+export function frame({ title, html, sections }: Content, address: string, menu: readonly MenuGroup[]): string {
   const to = (other: string): string => path.posix.relative(path.posix.dirname(address), other);
   const item = (entry: MenuEntry): string => {
     const isHere = entry.address === address;
@@ -37,7 +40,11 @@ export function frame({ title, html, sections }: Rendered, address: string, menu
 <link rel="stylesheet" href="${to("site.css")}">
 </head>
 <body>
-<header><a href="${to("index.html")}">beltkit</a> <a href="#pages">Pages</a></header>
+<header>
+<a href="${to("index.html")}">beltkit</a>
+<form role="search" action="${to("search.html")}"><input type="search" name="q" placeholder="Search" aria-label="Search the documentation"></form>
+<a href="#pages">Pages</a>
+</header>
 <main>
 ${html}</main>
 <nav id="pages" aria-label="Pages">${groups.join("")}</nav>

@@ -1,5 +1,6 @@
 import path from "node:path";
 import MarkdownIt, { type Token } from "markdown-it";
+import { highlight } from "./highlight.ts";
 import { anchorOf } from "./markdown.ts";
 
 /** A page of the site as HTML, without what is around it. */
@@ -10,6 +11,15 @@ export interface Rendered {
   readonly sections: readonly { readonly title: string; readonly anchor: string }[];
   /** The files of the repository that it links to or shows, as paths from its root. */
   readonly targets: readonly string[];
+  /** Its text without markup, cut at every heading. */
+  readonly passages: readonly Passage[];
+}
+
+/** A heading of any level, and the text up to the next heading. */
+export interface Passage {
+  readonly heading: string;
+  readonly anchor: string;
+  readonly text: string;
 }
 
 /**
@@ -19,7 +29,7 @@ export interface Rendered {
  * @param addressOf where the site has another file, as a path from its root.
  */
 export function render(file: string, text: string, addressOf: (target: string) => string): Rendered {
-  const markdown = new MarkdownIt();
+  const markdown = new MarkdownIt({ highlight });
   const targets: string[] = [];
   const [seen, sections] = [new Map<string, number>(), [] as { title: string; anchor: string }[]];
   const led = (link: string): string => {
@@ -51,7 +61,17 @@ export function render(file: string, text: string, addressOf: (target: string) =
     `<div class="table">${self.renderToken(all, index, options)}`;
   markdown.renderer.rules["table_close"] = () => "</table></div>";
   const html = markdown.renderer.render(tokens, markdown.options, {});
-  return { title: textOf(tokens[1]), html, sections, targets };
+  return { title: textOf(tokens[1]), html, sections, targets, passages: passagesOf(tokens) };
+}
+
+/** Cuts a page at its headings, which must have their anchors already. */
+function passagesOf(tokens: readonly Token[]): readonly Passage[] {
+  const starts = [...tokens.keys()].filter((index) => tokens[index]?.type === "heading_open");
+  return starts.map((start, number) => {
+    const [opening, heading, ...body] = tokens.slice(start, starts[number + 1]);
+    const text = body.map((token) => (token.type === "inline" ? textOf(token) : token.content)).join(" ");
+    return { heading: textOf(heading), anchor: String(opening?.attrGet("id")), text: text.replace(/\s+/g, " ").trim() };
+  });
 }
 
 /** Marks tables of four or more columns, and gives their cells the column's title: narrow screens show each row as a list. */
@@ -68,7 +88,7 @@ function labelCells(tokens: readonly Token[]): void {
   }
 }
 
-/** The text of a heading or cell, without its markup. */
+/** The text of a heading, cell or paragraph, without its markup. */
 function textOf(inline: Token | undefined): string {
-  return (inline?.children ?? []).map(({ content }) => content).join("");
+  return (inline?.children ?? []).map(({ type, content }) => (type === "softbreak" ? " " : content)).join("");
 }

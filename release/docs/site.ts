@@ -2,12 +2,13 @@ import { existsSync, readFileSync, statSync } from "node:fs";
 import path from "node:path";
 import { frame, type MenuGroup } from "./frame.ts";
 import { type Rendered, render } from "./render.ts";
+import { searchPage, searchScripts } from "./search.ts";
 
 const root = path.resolve(import.meta.dirname, "../..");
 
 /**
  * The files of the site by their paths in it: README.md as the start page, each page that is linked from there or from those, and the
- * other files that they link to, as they are.
+ * other files that they link to, as they are; and the search page with its scripts.
  *
  * @throws Error for a link to a file that is not there.
  */
@@ -31,6 +32,8 @@ export function siteFiles(): ReadonlyMap<string, string | Buffer> {
   }
   const menu = menuOf(readFileSync(path.join(root, "README.md"), "utf8"));
   for (const [file, page] of pages) files.set(addressOf(file), frame(page, addressOf(file), menu));
+  files.set("search.html", frame(searchPage, "search.html", menu));
+  for (const [file, content] of searchScripts(pages, addressOf)) files.set(file, content);
   return files;
 }
 
