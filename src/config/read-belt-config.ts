@@ -70,9 +70,13 @@ function readConfig(text: string): Map<string, string> {
   } catch {
     // reported below without the parser's message, which would quote the file
   }
-  throw new BeltError("state.damaged", "this is not a configuration of belt, with keys such as region and image", {
-    hint: "Write a cluster file instead: belt template show do-small > cluster.yml",
-  });
+  throw new BeltError(
+    "state.damaged",
+    "the file is not a config.yaml of an earlier belt, which has keys such as region and image",
+    {
+      hint: "Write a cluster file instead: belt template show do-small > cluster.yml",
+    },
+  );
 }
 
 /** @throws TypeError for what is no map. */
@@ -92,10 +96,10 @@ function notesOf(config: ReadonlyMap<string, string>, env: Environment): readonl
   const key = config.get("ssh_key_fingerprint");
   if (key !== undefined)
     notes.push(
-      `The SSH key ${key} is not used: belt makes a key for each cluster. To log in with your own key too, name its public half in ssh.authorizedKeys.`,
+      `The SSH key ${key} is not used: belt makes a key for each cluster. To log in with your own key too, add its public key file to ssh.authorizedKeys.`,
     );
   const known = new Set([...Object.keys(blocks), "access_token", "ssh_key_fingerprint"]);
   const others = [...config.keys()].filter((one) => !known.has(one));
-  if (others.length > 0) notes.push(`These settings have no meaning anymore: ${others.join(", ")}.`);
+  if (others.length > 0) notes.push(`These settings are no longer supported, and were ignored: ${others.join(", ")}.`);
   return notes;
 }

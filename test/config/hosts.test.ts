@@ -66,13 +66,16 @@ groups:
   it.each([
     [
       '"box[1:3]": { address: "10.0.0.[1:2]" }',
-      '4:41 groups.a.hosts."box[1:3]": 10.0.0.[1:2] are 2 addresses for the 3 hosts of box[1:3]: write a range of the same length, such as 10.0.0.[11:13]',
+      '4:41 groups.a.hosts."box[1:3]": box[1:3] names 3 hosts, but 10.0.0.[1:2] gives 2 addresses: give one address for each host, in a range such as 10.0.0.[11:13]',
     ],
     [
       '"box[1:2]": { address: a }',
-      '4:41 groups.a.hosts."box[1:2]": a is one address for the 2 hosts of box[1:2]: write a range of the same length, such as 10.0.0.[11:13]',
+      '4:41 groups.a.hosts."box[1:2]": box[1:2] names 2 hosts, but a gives one address: give one address for each host, in a range such as 10.0.0.[11:13]',
     ],
-    ['b1: { address: a }, "b[1:2]": { address: "b[1:2]" }', '4:61 groups.a.hosts."b[1:2]": b1 is already in line 4'],
+    [
+      'b1: { address: a }, "b[1:2]": { address: "b[1:2]" }',
+      '4:61 groups.a.hosts."b[1:2]": b1 is already listed in line 4',
+    ],
     [
       'box1: { address: "10.0.0.[1:2]" }',
       '4:57 groups.a.hosts.box1.address: "10.0.0.[1:2]" must be an address, or a host name from your SSH configuration',
@@ -82,7 +85,7 @@ groups:
       "box1: { address: -oProxyCommand=x }",
       '4:57 groups.a.hosts.box1.address: "-oProxyCommand=x" must be an address, or a host name from your SSH configuration',
     ],
-    ["box1: { address: 10.0.0.1333 }", '4:57 groups.a.hosts.box1.address: "10.0.0.1333" is no IP address'],
+    ["box1: { address: 10.0.0.1333 }", '4:57 groups.a.hosts.box1.address: "10.0.0.1333" is not a valid IP address'],
     ["box1: { address: a, adress: b }", '4:60 groups.a.hosts.box1.adress: is not a known key; did you mean "address"?'],
     [
       "box1: { address: a, privateAddress: b }",
@@ -117,7 +120,7 @@ groups:
     ],
     [
       "{ role: manager, machines: b, hosts: { b: { address: b } } }",
-      "groups.a.machines: the machines of this group are its hosts: remove machines",
+      'groups.a.machines: a group cannot have both "hosts" and "machines": remove "machines"',
     ],
     [
       "{ role: manager, provider: local, hosts: { b: { address: b } } }",

@@ -47,7 +47,7 @@ test("what means nothing anymore is told, and a token is not copied", () => {
   expect(notes).toEqual([
     "The access token was not copied: set DIGITALOCEAN_ACCESS_TOKEN in the environment.",
     expect.stringContaining("The SSH key 12345 is not used"),
-    "These settings have no meaning anymore: size, ssh_port.",
+    "These settings are no longer supported, and were ignored: size, ssh_port.",
   ]);
   expect(readBeltSettings(text, { DIGITALOCEAN_ACCESS_TOKEN: token }).notes).toHaveLength(2);
 });

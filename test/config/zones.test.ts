@@ -27,7 +27,7 @@ describe("the zones of a group", () => {
 
   test("are refused where the provider has none, and where they are no words", async () => {
     expect(await problemsOf(file("machines: mg1, provider: flat, zones: [a]"), { providers })).toEqual([
-      "5:56 groups.all.zones: the provider flat has no zones; remove them",
+      "5:56 groups.all.zones: the provider flat has no zones; remove this key",
     ]);
     expect(await problemsOf(file("machines: mg1, zones: [A b]"), { providers })).toEqual([
       '5:48 groups.all.zones[0]: "A b" must be a zone as the provider names it, such as us-east-1a, a or 1',

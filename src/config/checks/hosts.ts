@@ -30,7 +30,7 @@ function checkGroup(tree: MapTree, name: string, entry: Entry): readonly SpecPro
   if (hosts !== undefined && provider !== undefined && provider !== hostProvider)
     return at("hosts", `existing hosts need the provider ${hostProvider}, but this group uses ${provider}`);
   if (hosts !== undefined && machines !== undefined)
-    return at("machines", "the machines of this group are its hosts: remove machines");
+    return at("machines", 'a group cannot have both "hosts" and "machines": remove "machines"');
   if (hosts !== undefined) return [];
   if (provider !== hostProvider) return machines === undefined ? at("machines", "machines is missing") : [];
   return machines === undefined

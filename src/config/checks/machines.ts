@@ -108,10 +108,12 @@ function checkExtras(tree: MapTree, groups: readonly Group[]): readonly SpecProb
     if (node?.kind !== "scalar") return [];
     const path = ["groups", name, "extra"];
     const problem = (message: string) => [problemIn(tree, path, message)];
-    if (lookUp(tree, ["watch"]) === undefined) return problem("has no effect without a watcher: add watch: {}");
+    if (lookUp(tree, ["watch"]) === undefined)
+      return problem("has no effect without a watcher: add watch: {} at the top level of the file");
     if (role !== "worker" || lookUp(entry.node, ["hosts"]))
-      return problem("only workers that a provider makes can have extras");
-    if (!machines) return problem('needs machines beside it; for a group that starts empty: machines: ""');
+      return problem("is only allowed in a group of workers that a provider creates");
+    if (!machines)
+      return problem('needs the key "machines" in the same group; for a group that starts empty, write machines: ""');
     const read = readRange(node.text, (offset) => placeInText(node, offset), path);
     if (read.kind === "problem") return [read.problem];
     const taken = read.names.filter((machine) => (owners.get(machine) ?? name) !== name);
@@ -129,7 +131,7 @@ function checkWatchers(tree: MapTree, groups: readonly Group[]): readonly SpecPr
     const isDrained = (at("hosts", name, "availability") ?? at("availability")) === "drain";
     if (group?.role === "none" || group?.role === "bare" || (group?.role === "manager" && isDrained)) return [];
     const fault = group ? "must stay a drained manager or outside the swarm" : "must stay in a group";
-    const message = `${name} has a watcher, so it ${fault}; undo that, and first run: belt watch uninstall ${name}`;
+    const message = `${name} has a watcher, so it ${fault}; undo your change to ${name}, and before you repeat it run: belt watch uninstall ${name}`;
     return [keyProblemIn(tree, ["watch", "machines", name], message)];
   });
 }
@@ -159,7 +161,7 @@ function missingManagers(tree: MapTree, groups: readonly Group[]): readonly Spec
   const there = groups.some((group) => group.role === "manager" && (!group.valid || group.names.length > 0));
   if (!known || !needed || there) return [];
   const why = groups.some((group) => group.role === "manager")
-    ? "the groups of managers are empty"
+    ? "the manager groups have no machines"
     : "no group has the role manager";
   return [problemIn(tree, ["groups"], `${why}: a swarm needs at least one manager`)];
 }
@@ -175,7 +177,13 @@ function tooManyMachines(tree: MapTree, groups: readonly Group[]): readonly Spec
   const count = groups.reduce((sum, group) => sum + group.names.length, 0);
   if (typeof value !== "number" || value < 1 || count <= value) return [];
   const place = node === undefined ? placeOf(tree, ["groups"]) : placeOf(tree, path);
-  return [problemAt(place, path, `the groups have ${count} machines, and maxMachines is ${value}`)];
+  return [
+    problemAt(
+      place,
+      path,
+      `the groups have ${count} machines, but the limit is ${value}: check the ranges, or raise limits.maxMachines`,
+    ),
+  ];
 }
 
 const DEFAULT_MAX_MACHINES = 200;
@@ -190,7 +198,7 @@ export function checkZones(tree: MapTree, { zoneless }: Pick<ProviderBlocks, "zo
     const provider = providerOf(tree, name) ?? "";
     if (lookUp(tree, ["groups", name, "zones"]) === undefined || !zoneless.has(provider)) return [];
     const path = ["groups", name, "zones"];
-    return [problemIn(tree, path, `the provider ${provider} has no zones; remove them`)];
+    return [problemIn(tree, path, `the provider ${provider} has no zones; remove this key`)];
   });
 }
 

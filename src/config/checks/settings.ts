@@ -26,10 +26,12 @@ function checkHealing(tree: MapTree): readonly SpecProblem[] {
     const at = (key: string) => lookUp(tree, ["groups", name, key]);
     const problem = (message: string) => [problemIn(tree, ["groups", name, "heal"], message)];
     if (at("heal") === undefined) return [];
-    if (lookUp(tree, ["watch"]) === undefined) return problem("has no effect without a watcher: add watch: {}");
-    if (["none", "bare"].includes(textOf(at("role")) ?? "")) return problem("only managers and workers are healed");
+    if (lookUp(tree, ["watch"]) === undefined)
+      return problem("has no effect without a watcher: add watch: {} at the top level of the file");
+    if (["none", "bare"].includes(textOf(at("role")) ?? ""))
+      return problem("is only allowed in groups of managers or workers");
     const isReplaced = textOf(at("heal")) === "replace" && at("hosts") !== undefined;
-    return isReplaced ? problem("existing hosts cannot be replaced: use restart") : [];
+    return isReplaced ? problem("existing hosts cannot be replaced: use heal: restart") : [];
   });
 }
 
@@ -124,7 +126,7 @@ function unknownGroups(tree: MapTree): readonly SpecProblem[] {
 
 /** The ports of the swarm and the engine are never opened to others: anyone who reaches them can take over the cluster. */
 const ownPorts: ReadonlyMap<number, string> = new Map([
-  [2375, "the engine API without a password"],
+  [2375, "the unauthenticated engine API"],
   [2376, "the engine API; use engine.api: operators"],
   [2377, "the swarm's managers"],
   [4789, "the overlay networks, which have no authentication"],
@@ -151,7 +153,8 @@ function openToOperators(tree: MapTree): readonly SpecProblem[] {
   const path = ["engine", "api"];
   const operators = itemsOf(lookUp(tree, ["firewall", "operators"]));
   if (textOf(lookUp(tree, path)) !== "operators" || operators.length > 0) return [];
-  const message = "operators needs firewall.operators; otherwise use members, loopback or off";
+  const message =
+    '"operators" needs at least one network in firewall.operators; add a network, or use members, loopback or off';
   return [problemIn(tree, path, message)];
 }
 

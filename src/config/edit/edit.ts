@@ -95,8 +95,8 @@ function unknownKey(schema: JsonSchema, provider: string, keys: readonly string[
     depth === 0 ? [...knownKeys(schema, []), ...knownKeys(schema, [provider])] : knownKeys(schema, parent);
   const near = nearest(keys[depth] ?? "", candidates);
   const other = saysCredential(keys.join("."))
-    ? "credentials are not kept there: set them in the environment, such as DIGITALOCEAN_ACCESS_TOKEN"
-    : "belt schema lists the keys";
+    ? "credentials do not belong in the cluster file: set them in the environment, such as DIGITALOCEAN_ACCESS_TOKEN"
+    : "`belt explain` lists the keys";
   const hint = near === undefined ? other : `did you mean ${[...parent, near].join(".")}?`;
   return new BeltError("usage.invalid", `the cluster file has no key "${keys.join(".")}"`, { hint });
 }

@@ -132,7 +132,7 @@ function keepHosts(text: string, group: string, names: readonly string[]): strin
   const [unknown] = names.filter((name) => !there.includes(name));
   if (unknown !== undefined)
     throw new BeltError("usage.invalid", `the group ${group} lists existing hosts, and ${unknown} is not one of them`, {
-      hint: `Add it to the cluster file: groups.${group}.hosts.${unknown}, with its address.`,
+      hint: `Add ${unknown} with its address to the cluster file, as groups.${group}.hosts.${unknown}.`,
     });
   const members = new Set(names);
   if (there.every((name) => members.has(name))) return text;
@@ -263,7 +263,7 @@ function refuseIndirect(text: string, path: readonly string[]): void {
   if (!isAlias && !source.includes("${")) return;
   throw new BeltError(
     "usage.invalid",
-    `${path.join(".")} is ${isAlias ? "an alias" : `set from a variable (${source})`}`,
+    `belt cannot edit the cluster file: ${path.join(".")} is ${isAlias ? "an alias" : `set from a variable (${source})`}`,
     {
       hint: "Edit the cluster file by hand, or use --no-file.",
     },

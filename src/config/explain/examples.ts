@@ -54,7 +54,7 @@ export const examples: Readonly<Record<string, unknown>> = {
   "backup.keep": "7d,4w",
   "backup.recipients": ["age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"],
   "groups.NAME.machines": "node[1:5]",
-  "groups.NAME.provider": "ssh",
+  "groups.NAME.provider": "docker",
   "groups.NAME.size": "2gb",
   "groups.NAME.image": "debian-12-docker",
   "groups.NAME.zones": ["a", "b", "c"],
@@ -136,4 +136,12 @@ export const alternatives: Readonly<Record<string, readonly string[]>> = {
   "groups.NAME": ["machines", "hosts"],
   "host.files[]": ["content", "from"],
   "groups.NAME.host.files[]": ["content", "from"],
+};
+
+/** The key that the example of another key needs beside it. */
+export const companions: Readonly<Record<string, string>> = {
+  "aws.publicAddress": "vpc",
+  "aws.securityGroups": "vpc",
+  "digitalocean.publicAddress": "vpc",
+  "hetzner.publicAddress": "network",
 };

@@ -59,9 +59,12 @@ function plainPath({ path }: Key): string {
   return path.replace(/\.NAME|\[\]/g, "").toLowerCase();
 }
 
-/** The dots of a range such as `node1..3` separate no keys. */
+/** Messages quote unusual names, as in `overrides."node[1:2]"`. The dots of a range such as `node1..3` separate no keys. */
 function wordsOf(path: string): readonly string[] {
-  return path.replace(/\[\d*\](?=\.|$)/g, ".0").split(/(?<![.\\])\.(?!\.)/);
+  return path
+    .replaceAll('"', "")
+    .replace(/\[\d*\](?=\.|$)/g, ".0")
+    .split(/(?<![.\\])\.(?!\.)/);
 }
 
 function descend(section: Section, [word = "", ...rest]: readonly string[], match: Match): FoundKey | undefined {

@@ -1,5 +1,5 @@
 import { stringify } from "yaml";
-import { alternatives, exampleNames, exampleNeighbors } from "./examples.ts";
+import { alternatives, companions, exampleNames, exampleNeighbors } from "./examples.ts";
 import type { FoundKey, Step } from "./find-key.ts";
 import { allKeys, choicesOf, type Key, type Section } from "./keys.ts";
 
@@ -34,12 +34,12 @@ export function defaultText(key: Key, literal: (value: string) => string = Strin
  * pasting the section turns on as little as possible.
  */
 export function yamlOf({ key, entry, above }: FoundKey): readonly YamlLine[] {
-  const own = key.section ? sectionLines({ key, entry }, key.section) : [setting(key.name, key.example)];
-  return above.reduceRight((lines, step, index) => {
-    const inner = above[index + 1]?.key ?? key;
-    const beside = neededKeys(step.key.section, inner).filter((one) => one !== inner && !one.section);
-    return nested(step, [...beside.map((one) => setting(one.name, exampleIn(step, one))), ...lines]);
-  }, own);
+  const [step, ...rest] = above;
+  if (!step) return key.section ? sectionLines({ key, entry }, key.section) : [setting(key.name, key.example)];
+  const inner = rest[0]?.key ?? key;
+  const beside = neededKeys(step.key.section, inner).filter((one) => one !== inner && !one.section);
+  const lines = yamlOf({ key, entry, above: rest });
+  return nested(step, [...beside.map((one) => setting(one.name, exampleIn(step, one))), ...lines]);
 }
 
 function sectionLines(step: Step, section: Section): readonly YamlLine[] {
@@ -72,7 +72,8 @@ function neededKeys(section: Section | undefined, wanted?: Key): readonly Key[] 
   if (!section) return [];
   const oneOf = alternatives[section.path] ?? [];
   const chosen = oneOf.find((name) => name === wanted?.name) ?? oneOf[0];
-  return section.keys.filter(({ name, isRequired }) => isRequired || name === chosen);
+  const companion = companions[wanted?.path ?? ""];
+  return section.keys.filter(({ name, isRequired }) => isRequired || name === chosen || name === companion);
 }
 
 /** The example of a key in an entry. The name of the entry may suggest a choice: the group `managers` gets the role `manager`. */

@@ -31,9 +31,10 @@ export function hostsInRange(key: string, textAt: (key: string) => string | unde
     if (text === undefined) return [];
     const all = expandAddresses(text);
     if (all.length === names.length) return [[which, all] as const];
-    const are = all.length === 1 ? "is one address" : `are ${all.length} addresses`;
-    throw new BeltError("usage.invalid", `${text} ${are} for the ${names.length} hosts of ${key}`, {
-      hint: "write a range of the same length, such as 10.0.0.[11:13]",
+    const count = all.length === 1 ? "one address" : `${all.length} addresses`;
+    const hosts = names.length === 1 ? "one host" : `${names.length} hosts`;
+    throw new BeltError("usage.invalid", `${key} names ${hosts}, but ${text} gives ${count}`, {
+      hint: "give one address for each host, in a range such as 10.0.0.[11:13]",
     });
   });
   return names.map((name, index) => ({
@@ -66,7 +67,7 @@ function expandedEntries(hosts: MapTree, group: string, problems: SpecProblem[])
       for (const host of named) {
         const { name } = host;
         const earlier = all.get(name);
-        if (earlier) report(`${name} is already in line ${earlier.keyPlace.line}`);
+        if (earlier) report(`${name} is already listed in line ${earlier.keyPlace.line}`);
         all.set(name, entryOf(entry, host));
       }
     } catch (error) {

@@ -89,8 +89,9 @@ function describeValue(issue: Issue, node: Tree | undefined): string {
   if (issue.code === "invalid_value") return describeChoice(issue.values, value?.text ?? "this");
   if (issue.code === "invalid_type") return describeType(issue.expected, node);
   if (issue.code === "too_small" || issue.code === "too_big") return describeBound(issue);
-  const quoted =
-    value === undefined || value.text === "" || value.text.length > 60 ? "" : `${JSON.stringify(value.text)} `;
+  // A rule about a switch names the value itself: "can be false only with …".
+  const text = typeof value?.value === "boolean" ? "" : (value?.text ?? "");
+  const quoted = text === "" || text.length > 60 ? "" : `${JSON.stringify(text)} `;
   return `${quoted}${lowerFirst(issue.message)}`;
 }
 

@@ -179,7 +179,7 @@ function unusedVariables(sets: Sets, asked: ReadonlySet<string>, file: string): 
     if (asked.has(name)) return [];
     const near = nearest(name, asked);
     const meant = near === undefined ? "" : `; did you mean ${near}?`;
-    return [problemAt(place, [], `${file} has no \${${name}}${meant}`)];
+    return [problemAt(place, [], `${file} does not use the variable \${${name}}${meant}`)];
   });
 }
 

@@ -25,7 +25,7 @@ export function specInvalid(problems: readonly SpecProblem[]): BeltError {
   const file = problems[0]?.file ?? "the cluster file";
   const count = problems.length === 1 ? "one problem" : `${problems.length} problems`;
   return new BeltError("spec.invalid", `${file} has ${count}\n${formatProblems(problems)}`, {
-    hint: "nothing was changed; for examples, see: belt template ls",
+    hint: "Nothing was changed. For the meaning of a key and an example, run: belt explain KEY",
   });
 }
 
@@ -36,7 +36,7 @@ export function argumentsInvalid(problems: readonly SpecProblem[]): BeltError {
     key === "" || message.startsWith('"') ? message : `${key}: ${message}`,
   );
   return new BeltError("usage.invalid", [...new Set(said)].join("; "), {
-    hint: "Nothing was changed. For what the cluster file accepts, see: belt schema",
+    hint: "Nothing was changed. For the keys of the cluster file, see: belt explain",
   });
 }
 

@@ -136,7 +136,10 @@ function readNode(walk: Walk, node: unknown, path: Path): Tree {
   walk.nodes += 1;
   if (path.length > MAX_DEPTH) throw new LimitError(walk.places(startOf(node)), tooDeep);
   if (walk.nodes > MAX_NODES)
-    throw new LimitError(walk.places(startOf(node)), "has too many values for a cluster file, from here on");
+    throw new LimitError(
+      walk.places(startOf(node)),
+      `has too many values for a cluster file: the limit of ${MAX_NODES} is reached here`,
+    );
   if (isAlias(node)) return readAlias(walk, node, path);
   const place = walk.places(startOf(node));
   if (isSeq(node)) {
@@ -177,7 +180,7 @@ function mergedEntries(walk: Walk, value: unknown, path: Path): readonly (readon
   return maps.flatMap((map) => {
     if (map.kind === "map") return [...map.entries];
     walk.problems.push(
-      problemAt(map.place, path, "<< merges maps only: write <<: *NAME of a map with the anchor &NAME"),
+      problemAt(map.place, path, "<< merges maps only: write <<: *NAME, where &NAME is the anchor of a map"),
     );
     return [];
   });
@@ -196,7 +199,7 @@ function readAlias(walk: Walk, alias: Alias, path: Path): Tree {
 function readEntry(walk: Walk, pair: KeyAndValue, path: Path): readonly [string, Entry] | undefined {
   const keyPlace = walk.places(startOf(pair.key));
   if (!isScalar(pair.key) || pair.key.value === null || pair.key.value === "") {
-    walk.problems.push(problemAt(keyPlace, path, "a key must be a word"));
+    walk.problems.push(problemAt(keyPlace, path, "a key must be a name; it cannot be empty, a list or a map"));
     return undefined;
   }
   const scalar = readScalar(walk, pair.key);

@@ -46,7 +46,13 @@ export function parseSets(args: readonly string[]): Sets {
     const path = splitKeys(name);
     if (equals < 0) problems.push(problemAt(place, [], "needs a value: write --set key=value"));
     else if (path.includes(""))
-      problems.push(problemAt(place, [], "needs a key before the equals sign, with no empty part"));
+      problems.push(
+        problemAt(
+          place,
+          [],
+          "needs a key before the equals sign, such as engine.version, with a name on both sides of each dot",
+        ),
+      );
     else if (isVariable(name)) {
       variables.set(name, argument.slice(equals + 1));
       variablePlaces.set(name, place);
@@ -131,5 +137,5 @@ function emptyFor(set: PathSet, depth: number): MapTree | ListTree {
 
 function describeObstacle(tree: Tree, set: PathSet): string {
   const place = placeOf(tree, set.path);
-  return `cannot be set: ${place.file}:${place.line} already has a value or a shorter list on this path`;
+  return `cannot be set: ${place.file}:${place.line} has a single value where this path needs a map, or a list without this item`;
 }

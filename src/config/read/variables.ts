@@ -80,11 +80,13 @@ interface Spot {
 }
 
 function resolve(work: Work, body: string | undefined, spot: Spot): string | { readonly problem: string } {
-  if (body === undefined) return { problem: "this ${ is never closed; $${ stands for ${ itself" };
+  if (body === undefined) return { problem: "this ${ is never closed; for a literal ${, write $${" };
   const match = /^([A-Za-z_][A-Za-z0-9_]*)(?::-([\s\S]*))?$/.exec(body);
   const name = match?.[1];
   if (name === undefined) {
-    return { problem: `\${${body}} is not a variable: write \${VAR} or \${VAR:-default}; $\${ stands for \${ itself` };
+    return {
+      problem: `\${${body}} is not a variable: write \${VAR} or \${VAR:-default}; for a literal \${, write $\${`,
+    };
   }
   work.asked.add(name);
   if (isPassword(spot.path)) work.passwords.add(name);
@@ -126,12 +128,12 @@ export function credentialFault(
   if (/^watch\.notify\.(?:webhook|heartbeat)$/.test(path.join(".")) && /^\$\{\w+(?::-)?\}$/.test(scalar.text))
     return undefined;
   if (!sealed.test(path.join(".")))
-    return `${name} looks like a credential, and others can see this field; if it is not one, write the value itself`;
+    return `${name} looks like a credential, and the value of this key is not kept secret; if it is not a credential, write the value instead of the variable`;
   if (isTyped) return undefined;
   const key = path.map((step) => String(step).replaceAll(".", "\\.")).join(".");
   const word = `${key}=${scalar.text}`;
   const command = /^[ -~]{1,200}$/.test(word) ? `belt up --set ${quoteArgument(word)}` : "belt up --set KEY=…";
-  return `${name} looks like a credential, which you must allow explicitly: ${command}`;
+  return `${name} looks like a credential, which you must allow explicitly before belt fills it in: ${command}`;
 }
 
 /** Whether the value of a key is a password, however it looks. */

@@ -16,9 +16,11 @@ const proxyUrl = z
 
 const proxy = z.strictObject({
   http: proxyUrl.describe(
-    "The proxy's URL, such as http://proxy.example:3128. If it contains a password, put it in a variable and allow that with --set.",
+    "The proxy's URL, such as http://proxy.example:3128. If it contains a password, write a variable here; belt up then prints the --set option that allows the variable.",
   ),
-  https: proxyUrl.optional().describe("The proxy for https:// addresses, such as Docker Hub's. Default: the same."),
+  https: proxyUrl
+    .optional()
+    .describe("The proxy for https:// addresses, such as Docker Hub. Default: the same as engine.proxy.http."),
   no: z
     .array(
       z.string().regex(/^[\w.*:/[\]-]+$/, {
@@ -26,7 +28,7 @@ const proxy = z.strictObject({
       }),
     )
     .default([])
-    .describe("What is reached without the proxy, in addition to private networks and the machine itself."),
+    .describe("Hosts, domains and networks that bypass the proxy. Private networks and the machine itself always do."),
 });
 
 const registry = z.strictObject({
@@ -43,7 +45,9 @@ const registry = z.strictObject({
   password: z
     .string()
     .min(1)
-    .describe("The password or access token. Put it in a variable, and allow that with --set."),
+    .describe(
+      "The password or access token. Write a variable here; belt up then prints the --set option that allows the variable.",
+    ),
 });
 
 /** The `engine` block of a cluster file. */
@@ -51,25 +55,27 @@ export const engine = z.strictObject({
   version: engineVersion
     .optional()
     .describe(
-      "Exactly this version of Docker Engine, with its packages held. New engines come from Docker's repository; belt up upgrades others. Unset: engines from 20.10 on are left alone, and new machines get the version that the cluster has. A major version that is newer than belt knows must be set here.",
+      "Pins Docker Engine to this version, or to a prefix such as 29, and holds its packages. New machines install it from Docker's repository, and belt up upgrades the other machines. A major version that belt does not know yet must be pinned here. Default: installed engines from 20.10 on are left alone, and new machines get the version that the cluster runs.",
     ),
   install: z
     .enum(["auto", "docker", "distro", "never"])
     .default("auto")
     .describe(
-      "Where the engine comes from: Docker's repository (docker), the distribution (distro), the distribution unless its package has a known fault (auto), or already installed (never).",
+      "Where Docker Engine is installed from. docker uses Docker's repository, and distro the distribution's package; auto uses the distribution's package unless it has a known fault; never expects an engine to be installed already.",
     ),
   api: z
     .enum(["members", "operators", "loopback", "off"])
     .default("members")
     .describe(
-      "Who can reach the engine with TLS on port 2376: the cluster's machines (members), the machine itself (loopback), nobody (off).",
+      "Who can reach the Docker API with TLS on port 2376: the cluster's machines (members), those and the networks in firewall.operators (operators), only the machine itself (loopback), or nobody (off).",
     ),
-  daemon: daemonKeys.default({}).describe("More keys for /etc/docker/daemon.json, such as log-driver."),
-  mirrors: z.array(mirror).default([]).describe("Registry mirrors that the engines pull Docker Hub's images through."),
+  daemon: daemonKeys.default({}).describe("Additional settings for /etc/docker/daemon.json, such as log-driver."),
+  mirrors: z.array(mirror).default([]).describe("The URLs of registry mirrors for images from Docker Hub."),
   proxy: proxy
     .optional()
-    .describe("The HTTP proxy through which the engines pull images, and apt installs them. Default: the host's own."),
+    .describe(
+      "The HTTP proxy that the engines use to pull images, and that apt uses to install the engine. Default: each machine's own proxy settings.",
+    ),
   registries: z
     .array(registry)
     .refine((all) => new Set(all.map(({ server }) => server)).size === all.length, {

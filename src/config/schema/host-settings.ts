@@ -29,11 +29,11 @@ export function isOfLargeSwarm(key: string): boolean {
 /** Without these, no container has a network. */
 const needed: readonly string[] = ["net.ipv4.ip_forward", "net.bridge.bridge-nf-call-iptables"];
 
-const sysctlKey = z
-  .string()
-  .regex(/^[a-z][a-z0-9_]*(\.[A-Za-z0-9_-]+)+$/, { error: "must be a setting of sysctl, such as vm.max_map_count" });
+const sysctlKey = z.string().regex(/^[a-z][a-z0-9_]*(\.[A-Za-z0-9_-]+)+$/, {
+  error: "must be the name of a sysctl setting, such as vm.max_map_count",
+});
 
-const sysctlArguments = { error: "must be a number, or words in one line" };
+const sysctlArguments = { error: "must be a whole number, or one line of letters, digits, spaces and _ : . / -" };
 
 const sysctlValue = z.union([z.int(), z.string().regex(/^[\w:./ -]{1,200}$/, sysctlArguments)], sysctlArguments);
 
@@ -44,7 +44,7 @@ const sysctl = z.record(sysctlKey, sysctlValue).check((context) => {
         code: "custom",
         input: context.value,
         path: [key],
-        message: "must be 1: containers need it",
+        message: "must be 1: container networking needs this setting",
       });
 });
 
@@ -53,15 +53,19 @@ const engines = /^(docker(\.io|-ce|-cli|-ce-cli|-engine)|containerd(\.io)?|runc|
 const packageName = z
   .string()
   .regex(/^[a-z0-9][a-z0-9+.-]+$/, { error: "must be the name of a Debian package" })
-  .refine((name) => !engines.test(name), { error: "belongs to Docker Engine: see engine.version and engine.install" });
+  .refine((name) => !engines.test(name), {
+    error: "is a Docker Engine package, which belt manages: use engine.version and engine.install instead",
+  });
 
 const file = z
   .strictObject({
     path: z
       .string()
       .regex(/^(\/[\w@+-][\w.@+-]*)+$/, { error: "must be the full path of a file, without spaces" })
-      .refine((path) => !path.startsWith("/etc/docker/"), { error: "belongs to Docker Engine: see engine.daemon" })
-      .describe("Where the file is on the host. Its folder is created if needed."),
+      .refine((path) => !path.startsWith("/etc/docker/"), {
+        error: "is in /etc/docker, which belt manages: use engine.daemon instead",
+      })
+      .describe("The file's absolute path on the machine. Its folder is created if needed."),
     content: z
       .string()
       .max(65_536)
@@ -71,24 +75,26 @@ const file = z
       .string()
       .min(1)
       .optional()
-      .describe("A text file to copy instead: its path on this host, relative to the cluster file."),
+      .describe("A local text file to copy, instead of content. The path is relative to the cluster file."),
     mode: z
       .string()
-      .regex(/^0?[0-7]{3}$/, { error: "must be like 644 or 600" })
+      .regex(/^0?[0-7]{3}$/, { error: "must be an octal file mode such as 644 or 600" })
       .default("644")
-      .describe("Who may read, write and run the file, which belongs to root."),
+      .describe("The file's permissions, in octal as for chmod. The file belongs to root."),
   })
   .refine(({ content, from }) => (content === undefined) !== (from === undefined), {
-    error: "needs either content or from",
+    error: 'needs either "content" or "from", but not both',
   });
 
 const script = z.string().min(1).max(65_536).optional();
 
 const hooks = z.strictObject({
-  afterReach: script.describe("Runs before the engine is installed, such as to mount a disk."),
-  beforeJoin: script.describe("Runs once the engine is configured, before the machine joins the swarm."),
+  afterReach: script.describe("A script that runs before Docker Engine is installed, for example to mount a disk."),
+  beforeJoin: script.describe(
+    "A script that runs after Docker Engine is configured, before the machine joins the swarm.",
+  ),
   healthy: script.describe(
-    "Runs after each upgrade, each restart of the engine for new settings, and on the first machine that gets other changes to host, for up to five minutes until it succeeds. Until then, no other machine is changed.",
+    "A health check that must succeed before belt changes another machine; belt retries it for up to five minutes. It runs after each upgrade, after each engine restart for new settings, and on the first machine that gets any other change to the host section.",
   ),
 });
 
@@ -101,20 +107,24 @@ export const hostSettings = z.strictObject({
     .union([z.literal("large-swarm"), sysctl], { error: "must be large-swarm, or a map of settings" })
     .default({})
     .describe(
-      "Settings of the kernel, such as vm.max_map_count: 262144, or large-swarm for those that thousands of nodes need. A setting that is removed here gets its former value.",
+      "Kernel settings, such as vm.max_map_count: 262144, or large-swarm for a preset for thousands of nodes. A setting that you remove here returns to its earlier value.",
     ),
   packages: z
     .array(packageName)
     .default([])
-    .describe("Packages that apt installs, such as nfs-common. One that is removed here stays installed."),
+    .describe(
+      "Packages to install with apt, such as nfs-common. A package that you remove from this list stays installed.",
+    ),
   files: z
     .array(file)
     .default([])
-    .describe("Files that belt writes, and writes again if they differ. One that is removed here stays on the host."),
+    .describe(
+      "Files that belt writes on each machine, and rewrites when they differ. A file that you remove from this list stays on the machines.",
+    ),
   hooks: hooks
     .default({})
     .describe(
-      "Shell scripts of your own, which run on the hosts as root. The first two run again only when their text changes, or after a failure.",
+      "Your own shell scripts, which run on the machines as root. afterReach and beforeJoin run again only when their text changes, or after a failure.",
     ),
 });
 

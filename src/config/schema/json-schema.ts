@@ -22,7 +22,7 @@ export function clusterFileJsonSchema(providerOptions: Readonly<Record<string, z
     .filter(([name]) => !Object.hasOwn(own, name))
     .map(([name, options]) => {
       const { $schema: _, ...block } = toJsonSchema(options);
-      return [name, { description: `Options of the provider ${name}.`, ...block }];
+      return [name, { description: `Options of the ${name} provider.`, ...block }];
     });
   return {
     ...base,

@@ -7,7 +7,7 @@ export const rollout = z.strictObject({
   hold: duration
     .optional()
     .describe(
-      "How long all services must run again before the next machines are changed. Default: 30s; for new settings of the engine only after the canary; none for belt restart and belt resize.",
+      "How long all services must stay up after a change before belt continues with the next machines. Default: 30s; new engine settings wait only after the canary, and belt restart and belt resize do not wait.",
     ),
   batch: z
     .int()
@@ -15,7 +15,7 @@ export const rollout = z.strictObject({
     .max(100)
     .optional()
     .describe(
-      "How many workers of a group are changed at a time; fewer while services cannot spare as many. Default: 1.",
+      "How many workers of a group are changed at the same time. belt takes fewer if the services cannot spare that many. Default: 1.",
     ),
   canary: z
     .int()
@@ -29,7 +29,7 @@ export const rollout = z.strictObject({
     .max(10_000)
     .optional()
     .describe(
-      "How many workers of a group may be unavailable at a time: those being changed, and others that are down, paused or drained. Default: any number.",
+      "How many workers of a group may be unavailable at the same time. This counts the workers being changed, and those that are down, paused or drained. Default: no limit.",
     ),
   surge: z
     .int()
@@ -37,20 +37,23 @@ export const rollout = z.strictObject({
     .max(1)
     .optional()
     .describe(
-      "How many machines are added while others are replaced, for another image or size: with 1, a spare machine takes the work of each one before it is removed. Default: 1.",
+      "How many spare machines belt adds while it replaces machines for a new image or size. With 1, a spare takes over the tasks of each machine before that machine is removed. Default: 1.",
     ),
   pauseOnFailure: z
     .boolean()
     .optional()
     .describe(
-      "Whether the first failure stops everything. If false, other workers are still changed as long as no service lacks tasks; managers are not. Default: true.",
+      "Whether the first failed machine stops the rollout. If false, belt continues with the other workers as long as no service is missing tasks, but changes no more managers. Default: true.",
     ),
   window: z
     .string()
-    .regex(weeklyWindow, { error: "must be like Sun 02:00-05:00, or Mon-Fri 22:00-04:00 Europe/Berlin", abort: true })
+    .regex(weeklyWindow, {
+      error: "must be a weekly window such as Sun 02:00-05:00, or Mon-Fri 22:00-04:00 Europe/Berlin",
+      abort: true,
+    })
     .refine(isWeeklyWindow, { error: "names a time zone that does not exist" })
     .optional()
     .describe(
-      "When machines may be upgraded, and engines restarted for new settings: in UTC unless a time zone follows. Default: at any time.",
+      "The weekly maintenance window in which belt may upgrade machines, and restart engines for new settings. Times are in UTC unless a time zone follows. Default: any time.",
     ),
 });

@@ -33,7 +33,7 @@ export const hours = z
   .string()
   .regex(DURATION, { error: "must be a duration such as 2160h or 90d", abort: true })
   .refine((text) => (parseDurationMs(text) ?? 0) >= 3_600_000, {
-    error: "must be one hour or more: the swarm allows no less",
+    error: "must be one hour or more, which is Docker's minimum",
   });
 
 /** A duration of at least ten minutes, such as `6h`. */
@@ -77,7 +77,7 @@ export const source = z
     error: ({ input }) => {
       const right = canonicalNetwork(String(input));
       return String(input).includes(":")
-        ? `is a network in another notation: write ${right}`
+        ? `is not the standard notation of this network: write ${right}`
         : `is an address inside a network, not a network: write ${right}`;
     },
   });
@@ -103,7 +103,7 @@ export const userName = z
 
 /** Jump hosts as for `ssh -J`, each optionally with user and port, separated by commas. */
 export const jumpHosts = z.string().refine((text) => text.split(",").every((hop) => JUMP_HOST.test(hop)), {
-  error: "must be a jump host such as ops@bastion.example or ops@bastion.example:2222, several with commas",
+  error: "must be a jump host such as ops@bastion.example or ops@bastion.example:2222; separate several with commas",
 });
 
 const JUMP_HOST = /^(?:[A-Za-z0-9_][\w.@\\+-]*@)?(?:\w[\w.-]*|\[[0-9A-Fa-f:.]+\])(?::\d{1,5})?$/;
@@ -114,7 +114,7 @@ const HOST = /^[A-Za-z0-9_][\w.:%-]{0,252}$/;
 export const hostAddress = z
   .string()
   .regex(HOST, { error: "must be an address, or a host name from your SSH configuration" })
-  .refine((text) => !/^\d+(\.\d+){3}$/.test(text) || isIP(text) !== 0, { error: "is no IP address" })
+  .refine((text) => !/^\d+(\.\d+){3}$/.test(text) || isIP(text) !== 0, { error: "is not a valid IP address" })
   .meta({ pattern: `${HOST.source}|^${withRange}$` });
 
 /** An IPv4 or IPv6 address. */
@@ -130,11 +130,11 @@ export const nodeId = z.string().regex(/^[a-z0-9]{25}$/, {
 /** Keys of daemon.json that beltkit sets itself, and the message for each. */
 const OWNED_DAEMON_KEYS: Readonly<Record<string, string>> = {
   hosts: "beltkit sets where the engine listens; use engine.api",
-  tls: "beltkit sets it; use engine.api",
-  tlsverify: "beltkit sets it; use engine.api",
-  tlscacert: "beltkit sets it",
-  tlscert: "beltkit sets it",
-  tlskey: "beltkit sets it",
+  tls: "beltkit manages the engine's TLS settings; use engine.api",
+  tlsverify: "beltkit manages the engine's TLS settings; use engine.api",
+  tlscacert: "beltkit manages the engine's certificates",
+  tlscert: "beltkit manages the engine's certificates",
+  tlskey: "beltkit manages the engine's certificates",
 };
 
 /** More keys for daemon.json, except those that beltkit sets and those that swarm mode does not support. */

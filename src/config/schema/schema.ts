@@ -25,75 +25,89 @@ const labels = z.record(labelKey, z.string());
 const ssh = z.strictObject({
   user: userName
     .optional()
-    .describe("The user that SSH logs in as, with sudo -n unless it is root. Default: the image's own user."),
+    .describe(
+      "The user that belt logs in as over SSH. Any user but root needs sudo without a password. Default: the default user of the machine's image.",
+    ),
   authorizedKeys: z
     .array(z.string().min(1))
     .default([])
-    .describe("Files of public keys of operators, put on every machine beside the cluster's own key."),
+    .describe(
+      "Public key files of operators. belt authorizes these keys on every machine, in addition to the cluster's own key.",
+    ),
   jump: jumpHosts
     .optional()
     .describe(
-      "The jump hosts on the way to machines without a public address and to hosts that exist already, such as ops@bastion.example. Default for hosts: what your own SSH configuration says.",
+      "The SSH jump hosts through which belt reaches existing hosts and machines without a public address; separate several with commas. Default: for existing hosts, the jump hosts of your own SSH configuration.",
     ),
   reach: z
     .enum(["public", "private"])
     .optional()
     .describe(
-      "Which address of machines this host connects to: public, or private, through a VPN, a peered network or ssh.jump. Default: public if they have one.",
+      "Whether belt connects to the public or the private address of each machine. Private addresses need a VPN, a peered network or ssh.jump. Default: public, if the machine has a public address.",
     ),
 });
 
 const addressPool = z.strictObject({
-  base: network.describe("The network that is cut into subnets, such as 10.20.0.0/16."),
-  size: z.int().min(1).max(29).describe("The prefix length of each subnet, such as 24; the same in all pools."),
+  base: network.describe("The network that is divided into subnets, such as 10.20.0.0/16."),
+  size: z
+    .int()
+    .min(1)
+    .max(29)
+    .describe("The prefix length of each subnet, such as 24. All pools must have the same size."),
 });
 
 const swarm = z.strictObject({
   advertise: advertise
     .default("private")
     .describe(
-      "The address that each node gives the others: its private one, its public one, or that of a network interface.",
+      "The address that each node advertises to the other nodes: private, public, or the name of a network interface.",
     ),
   addressPools: z
     .array(addressPool)
     .default([])
     .describe(
-      "Where overlay networks get their subnets from. Default: the engine's own, 10.0.0.0/8 in subnets of /24; larger subnets for more than 126 nodes.",
+      "The address pools from which overlay networks get their subnets. Default: Docker's 10.0.0.0/8 in subnets of /24, or in larger subnets for more than 126 nodes.",
     ),
   autolock: z
     .boolean()
     .optional()
     .describe(
-      "Whether the managers' keys are encrypted on their disks: a restarted manager then needs the unlock key, which belt has. Default: as it is; false at first.",
+      "Whether the swarm's keys are encrypted on the managers' disks. A restarted manager then needs the unlock key, which belt stores. Default: false in a new swarm; an existing swarm keeps its setting.",
     ),
   certExpiry: hours
     .optional()
-    .describe("How long a node's certificate in the swarm is valid, at least 1h. Default: as it is; 2160h at first."),
+    .describe(
+      "How long the swarm certificate of a node is valid; at least 1h. Default: 2160h in a new swarm; an existing swarm keeps its setting.",
+    ),
   dataPathPort: z
     .int()
     .min(1024)
     .max(49_151)
     .optional()
     .describe(
-      "The UDP port of overlay traffic between the nodes, fixed once the swarm exists. Default: the swarm's own; 4789 at first.",
+      "The UDP port for overlay traffic between nodes. It cannot be changed once the swarm exists. Default: 4789 in a new swarm; an existing swarm keeps its port.",
     ),
   dataPathAddr: advertise
     .optional()
-    .describe("The address for overlay traffic, like advertise, for nodes that join from now on. Default: advertise."),
+    .describe(
+      "The address that each node uses for overlay traffic: private, public, or the name of a network interface. A change applies only to nodes that join later. Default: the same as swarm.advertise.",
+    ),
   taskHistory: z
     .int()
     .min(0)
     .max(1000)
     .optional()
     .describe(
-      "How many tasks are kept for each slot of a service, the running one included: 1 keeps no ended task, and so no log of one. Default: as it is; 5 at first.",
+      "How many tasks the swarm keeps for each replica of a service, including the running task. With 1, stopped tasks and their logs are not kept. Default: 5 in a new swarm; an existing swarm keeps its setting.",
     ),
   snapshotInterval: z
     .int()
     .min(1)
     .max(10_000_000)
     .optional()
-    .describe("How many log entries of the managers lie between two snapshots. Default: as it is; 10000 at first."),
+    .describe(
+      "How many Raft log entries the managers write between two snapshots. Default: 10000 in a new swarm; an existing swarm keeps its setting.",
+    ),
 });
 
 const limits = z.strictObject({
@@ -103,12 +117,14 @@ const limits = z.strictObject({
     .min(1)
     .max(10_000)
     .default(3)
-    .describe("How many machines of a group may fail before no more are created."),
+    .describe("After this many machines of a group have failed, belt stops creating the group's other machines."),
   maxHourlyPrice: z
     .number()
     .positive()
     .optional()
-    .describe("The maximum price of all machines per hour, in the provider's currency, where it publishes prices."),
+    .describe(
+      "The maximum hourly price of all machines together, in the provider's currency. It has no effect on providers that publish no prices.",
+    ),
 });
 
 const drain = z.strictObject({
@@ -116,13 +132,13 @@ const drain = z.strictObject({
     .enum(["evacuate", "at-once"])
     .default("evacuate")
     .describe(
-      "How tasks leave a node before it is removed or restarted: evacuate starts new ones elsewhere before the old ones stop, at-once is faster.",
+      "How tasks leave a node before the node is removed or restarted. evacuate starts the new tasks elsewhere before the old tasks stop; at-once stops them first, which is faster but can interrupt services.",
     ),
   localVolumes: z
     .enum(["keep", "move"])
     .default("keep")
     .describe(
-      "Whether tasks may move away from volumes on their node, and start elsewhere on empty ones: keep refuses it.",
+      "What happens when a node is drained whose tasks use local volumes. keep refuses to move those tasks; move lets them start on another node with empty volumes. The data is never copied.",
     ),
 });
 
@@ -130,51 +146,70 @@ const backup = z.strictObject({
   to: z
     .string()
     .min(1)
-    .describe("The folder that backups are kept in, relative to this file's, or s3://bucket/folder."),
+    .describe("Where backups are stored: a folder, absolute or relative to the cluster file, or s3://bucket/folder."),
   every: interval
     .optional()
-    .describe("How often backups are made, such as 6h: belt backup timer prints the timer, and belt status checks it."),
+    .describe(
+      "How often a backup is due; at least 10m. belt watch makes the backups, or the systemd timer from belt backup timer does. belt status warns when a backup is overdue.",
+    ),
   keep: z
     .string()
-    .regex(/^[1-9][0-9]{0,3}[hdw](?:,[1-9][0-9]{0,3}[hdw])*$/, { error: "must be like 7d,4w" })
+    .regex(/^[1-9][0-9]{0,3}[hdw](?:,[1-9][0-9]{0,3}[hdw])*$/, {
+      error: "must be a retention rule such as 7d,4w (daily backups for 7 days, weekly backups for 4 weeks)",
+    })
     .optional()
-    .describe("Which backups the timer keeps: 7d,4w is one a day for seven days and one a week for four weeks."),
+    .describe(
+      "Which backups are kept after a scheduled backup: 7d,4w keeps one a day for seven days and one a week for four weeks.",
+    ),
   recipients: z
     .array(z.string().regex(/^age1[0-9a-z]+$/, { error: "must be an age recipient, which begins with age1" }))
     .default([])
-    .describe("The age recipients that can open the backups. Default: whoever knows the passphrase."),
+    .describe(
+      "The public keys, in the format of the age tool, that backups are encrypted for. Default: backups are encrypted with a passphrase.",
+    ),
 });
 
 const size = z.string().min(1);
 const image = z.string().min(1);
 
 const override = z.strictObject({
-  size: size.optional().describe("The size of these machines instead of the group's."),
-  image: image.optional().describe("The image of these machines instead of the group's."),
-  labels: labels.optional().describe("Node labels of these machines, added to the group's."),
+  size: size.optional().describe("The size of these machines, instead of the group's size."),
+  image: image.optional().describe("The image of these machines, instead of the group's image."),
+  labels: labels.optional().describe("Node labels of these machines, in addition to the group's labels."),
 });
 
 const availability = z.enum(["active", "pause", "drain"]);
 
 const host = z.strictObject({
   address: hostAddress.describe(
-    "What SSH connects to: an address, or a name that your own SSH configuration resolves.",
+    "The host's SSH address: an IP address, a host name, or an alias from your own SSH configuration.",
   ),
   privateAddress: ipAddress
     .optional()
     .describe(
-      "The address at which the other machines reach the host. Default: its own address in the SSH connection.",
+      "The IP address at which the other machines reach this host. Default: the address on which the host accepts belt's SSH connection.",
     ),
   user: userName
     .optional()
-    .describe("The user that SSH logs in as. Default: ssh.user, else your own SSH configuration's."),
-  port: z.int().min(1).max(65_535).optional().describe("The port of its sshd. Default: your own SSH configuration's."),
-  labels: labels.optional().describe("Node labels of this host, added to the group's."),
-  availability: availability.optional().describe("Whether the scheduler may place tasks here, instead of the group's."),
+    .describe(
+      "The user that belt logs in as on this host. Default: ssh.user, or else the user in your own SSH configuration.",
+    ),
+  port: z
+    .int()
+    .min(1)
+    .max(65_535)
+    .optional()
+    .describe("The host's SSH port. Default: the port in your own SSH configuration."),
+  labels: labels.optional().describe("Node labels of this host, in addition to the group's labels."),
+  availability: availability
+    .optional()
+    .describe(
+      "The availability of this host's swarm node, which decides whether it gets tasks. Default: the group's availability.",
+    ),
   node: nodeId
     .optional()
     .describe(
-      "The swarm node that this host already is, as belt adopt --swarm writes it: the host is then not joined again.",
+      "The node ID of a host that is already in the swarm, so that belt does not join it again. belt adopt --swarm writes this key.",
     ),
 });
 
@@ -182,92 +217,116 @@ const group = z.strictObject({
   role: z
     .enum(["manager", "worker", "none", "bare"])
     .describe(
-      "What the group's machines are in the swarm; none: an engine but no swarm, until they are joined by name; bare: no engine either.",
+      "The swarm role of the group's machines. With none, they get Docker Engine but stay out of the swarm until you run belt swarm join; with bare, they get no engine either.",
     ),
   machines: z
     .string()
     .optional()
-    .describe("The machines by name, as ranges: node[1:10], mg[0:2], or several side by side. Empty for no machines."),
+    .describe(
+      "The names of the group's machines, as a range such as node[1:10], or several ranges separated by spaces. An empty string means no machines. Every group needs either machines or hosts.",
+    ),
   hosts: z
     .record(hostName, host)
     .optional()
     .describe(
-      'The existing hosts of a group of the provider ssh, by the names of their machines. Several at once: node[1:3]: { address: "10.0.0.[11:13]" }.',
+      'The existing hosts of a group that uses the provider ssh, each under its machine name. A range lists several at once: node[1:3]: { address: "10.0.0.[11:13]" }.',
     ),
-  provider: z.string().optional().describe("The provider of this group. Default: the cluster's."),
+  provider: z.string().optional().describe("The provider of this group's machines. Default: the cluster's provider."),
   size: size
     .optional()
-    .describe("The size of each machine, as the provider names it; on local a limit such as 2gb or 2cpu-4gb."),
+    .describe(
+      "The size of each machine, as the provider names it. On the local provider, it is a resource limit such as 2gb or 2cpu-4gb.",
+    ),
   image: image
     .optional()
     .describe(
-      "What each machine is made from, as in the provider's own options. Default: the provider's `image` option.",
+      "The operating system image of the group's machines, written like the provider's image option. Default: the provider's image option.",
     ),
   zones: z
     .array(zone)
     .default([])
     .describe(
-      "The zones of the region over which the machines are spread, in turn by their numbers, where the provider has zones.",
+      "The zones over which the group's machines are spread, round-robin by machine number. Only for providers that have zones.",
     ),
   availability: availability
     .default("active")
-    .describe("Whether the scheduler may place tasks on these nodes; drain keeps managers free of them."),
+    .describe(
+      "The availability of the group's swarm nodes, which decides whether they get tasks. Use drain to keep tasks off managers.",
+    ),
   labels: labels.default({}).describe("Labels put on each node, for placement constraints."),
-  host: hostSettings.optional().describe("The hosts of this group, in addition to the cluster's own host settings."),
-  rollout: rollout.optional().describe("How this group's machines are upgraded, where it differs from the cluster's."),
+  host: hostSettings
+    .optional()
+    .describe(
+      "Operating system settings for this group's machines, in addition to those of the top-level host section.",
+    ),
+  rollout: rollout
+    .optional()
+    .describe("Rollout settings for this group. Each overrides the same key of the top-level rollout section."),
   extra: z
     .string()
     .optional()
     .describe(
-      "More workers by name, as ranges, that belt watch adds while tasks need them. belt up leaves them alone.",
+      "The names of extra workers, as ranges. belt watch creates them while tasks are pending for lack of room, and removes them again; belt up neither creates nor removes them. Needs the watch section.",
     ),
   heal: heal
     .optional()
     .describe(
-      "What belt watch does for these nodes: restart also recreates machines that are gone, but never destroys one. Default: restart.",
+      "How far belt watch may go to repair this group's nodes. off only sends alerts; restart starts and restarts machines, and recreates deleted machines; replace also destroys and recreates a machine that stays down. Needs the watch section. Default: restart.",
     ),
   overrides: z
     .record(z.string(), override)
     .default({})
-    .describe("Settings that differ for some machines of the group; each key is a range of their names."),
+    .describe("Settings for some of the group's machines, each under a name or a range of names."),
 });
 
 /** The cluster file without the providers' blocks, which {@link parseSpec} reads with each plugin's schema. */
 export const clusterFile = z.strictObject({
-  version: z.literal(1).describe("The version of this format: always 1."),
-  name: label.describe("The cluster's name, an RFC 1123 label."),
-  provider: z.string().describe("The provider that makes the machines; a group may name another."),
+  version: z.literal(1).describe("The version of the file format: always 1."),
+  name: label.describe("The cluster's name: at most 63 lowercase letters, digits and hyphens."),
+  provider: z
+    .string()
+    .describe(
+      "The provider that creates the machines, or ssh for existing hosts. A group can name another provider; belt provider ls lists them.",
+    ),
   providers: z
     .record(label, z.string().min(1))
     .optional()
     .describe(
-      "Third-party providers that are not packages: the path of the main module, or of a folder with a package.json, relative to this file's folder.",
+      "Third-party providers that are loaded from a path, by name. Each path leads to the main module or to a folder with a package.json, relative to the cluster file.",
     ),
-  ssh: ssh.prefault({}).describe("How beltkit logs in to the machines."),
+  ssh: ssh.prefault({}).describe("How belt logs in to the machines."),
   engine: engine.prefault({}).describe("Docker Engine on the machines."),
-  host: hostSettings.optional().describe("The hosts themselves, where they have an engine."),
+  host: hostSettings
+    .optional()
+    .describe(
+      "Kernel settings, packages, files and hooks for the machines. They apply to every machine that has Docker Engine.",
+    ),
   swarm: swarm.prefault({}).describe("The swarm that the machines form."),
   firewall: firewall
     .optional()
-    .describe("Who may reach the machines from outside. Required where machines face the internet."),
-  limits: limits.prefault({}).describe("Limits that no command exceeds."),
-  drain: drain.prefault({}).describe("How nodes are drained before they are removed."),
+    .describe(
+      "Who may reach the machines from outside the cluster. Required on providers whose machines face the internet.",
+    ),
+  limits: limits.prefault({}).describe("Limits on the number, price and failures of machines."),
+  drain: drain.prefault({}).describe("How nodes are drained before they are removed or restarted."),
   rebalance: z
     .enum(["after-join"])
     .optional()
     .describe(
-      "after-join: up and scale spread the tasks evenly once new nodes have joined, as belt rebalance does. Default: tasks stay where they are.",
+      "When belt spreads tasks evenly over the nodes by itself. With after-join, belt up and belt scale do what belt rebalance does once new nodes have joined. Default: never; tasks stay where they are.",
     ),
-  rollout: rollout.optional().describe("How machines are upgraded; managers are always upgraded one at a time."),
-  backup: backup.optional().describe("Where belt backup keeps the cluster's backups, and how often one is made."),
+  rollout: rollout.optional().describe("The pace and timing of upgrades. Managers are always upgraded one at a time."),
+  backup: backup.optional().describe("Where backups are stored, and how often they are made."),
   watch: watch
     .optional()
-    .describe("Lets belt watch heal the cluster. Commands then keep the applied file in the swarm."),
+    .describe(
+      "How belt watch repairs, scales and alerts. belt watch needs this section, even if it is only watch: {}. With it, commands store the applied cluster file in the swarm.",
+    ),
   protect: z.boolean().default(false).describe("Whether `belt down` refuses to remove this cluster."),
   groups: z
     .record(label, group)
     .default({})
-    .describe("The machines, in groups of one role and one description; the key is the group's name."),
+    .describe("The machines, in groups that share a role and settings. Each key is the name of a group."),
 });
 
 /** The output of {@link clusterFile} for a valid file: with defaults, ranges still as written. */

@@ -10,7 +10,9 @@ const freeSpace = "must be a share of the disk such as 20%, or whole gibibytes s
 
 const url = z
   .string()
-  .regex(/^(?:https?:\/\/[^\s@/]+(?:\/\S*)?)?$/, { error: "must be an http or https URL without a user" })
+  .regex(/^(?:https?:\/\/[^\s@/]+(?:\/\S*)?)?$/, {
+    error: "must be an http or https URL without a user name or password",
+  })
   .optional();
 
 /** What the watcher may do to the machines of a group. */
@@ -20,22 +22,30 @@ export const heal = z.enum(["off", "restart", "replace"]);
 export const watch = z.strictObject({
   restartAfter: delay
     .default("5m")
-    .describe("How long a node is down before it is restarted; also the first pause between two tries."),
+    .describe(
+      "How long a node must be down before the watcher restarts its engine or machine; at least 10s. This is also the first pause between two attempts.",
+    ),
   replaceAfter: delay
     .default("10m")
-    .describe("How long after that restart a node that is still down is replaced, in groups with heal: replace."),
+    .describe(
+      "How long a node must stay down after its restart before the watcher replaces the machine; at least 10s. Only for groups with heal: replace.",
+    ),
   growAfter: delay
     .default("30s")
-    .describe("How long tasks wait for a node before extra machines are added; ten seconds or more."),
+    .describe(
+      "How long tasks must be pending before the watcher adds machines from a group's extra range; at least 10s.",
+    ),
   shrinkAfter: delay
     .default("10m")
-    .describe("How long an extra machine is less than half reserved, and the newest one exists, before it is removed."),
+    .describe(
+      "How long less than half of an extra machine's CPUs and memory must be reserved before the watcher removes the machine; at least 10s. The newest extra machine must also be this old.",
+    ),
   prune: z
     .string({ error: freeSpace })
     .regex(/^(?:[1-9]\d?%|[1-9]\d{0,4} ?GiB)$/, { error: freeSpace })
     .optional()
     .describe(
-      "A node is pruned as by belt prune once less than this is free on one of its disks, such as 20% or 10GiB. By default, never.",
+      "The watcher prunes a node, as belt prune does, when a disk of the node has less free space than this, such as 20% or 10GiB. Default: no pruning.",
     ),
   machines: z
     .record(
@@ -46,12 +56,12 @@ export const watch = z.strictObject({
     )
     .default({})
     .describe(
-      "The machines with an installed watcher, each with the addresses from which it may reach SSH on the others. belt watch install and uninstall write this.",
+      "The machines that run an installed watcher, each with the addresses from which it may reach SSH on the other machines. belt watch install and belt watch uninstall maintain this key.",
     ),
   notify: z
     .strictObject({
       webhook: url.describe(
-        "The URL that gets each alert as JSON, or a webhook of Slack, Mattermost, Discord, Google Chat or Teams. Empty for none.",
+        "A URL that receives each alert as JSON, or an incoming webhook of Slack, Mattermost, Discord, Google Chat or Teams. An empty string turns it off.",
       ),
       command: z
         .string()
@@ -59,7 +69,7 @@ export const watch = z.strictObject({
         .optional()
         .describe("A shell command that the watcher runs for each alert, with the JSON on its standard input."),
       heartbeat: url.describe(
-        "A URL that each watcher calls once a minute, for a service that alerts when those calls stop. Empty for none.",
+        "A URL that each watcher calls once a minute, for a monitoring service that alerts you when the calls stop. An empty string turns it off.",
       ),
     })
     .prefault({})

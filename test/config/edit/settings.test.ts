@@ -24,10 +24,13 @@ test.each([
   ["protct", "did you mean protect?"],
   ["engine.verison", "did you mean engine.version?"],
   ["groups.workers.sizes", "did you mean groups.workers.size?"],
-  ["access-token", "credentials are not kept there: set them in the environment, such as DIGITALOCEAN_ACCESS_TOKEN"],
-  ["xyz", "belt schema lists the keys"],
-  ["name.first", "belt schema lists the keys"],
-  ["engine..version", "belt schema lists the keys"],
+  [
+    "access-token",
+    "credentials do not belong in the cluster file: set them in the environment, such as DIGITALOCEAN_ACCESS_TOKEN",
+  ],
+  ["xyz", "`belt explain` lists the keys"],
+  ["name.first", "`belt explain` lists the keys"],
+  ["engine..version", "`belt explain` lists the keys"],
 ])("%s is no key", (key, hint) => {
   expect(() => resolveSetting(schema, "local", { key, word: "x" })).toThrow(
     expect.objectContaining({ code: "usage.invalid", message: `the cluster file has no key "${key}"`, hint }),

@@ -222,7 +222,7 @@ describe("one problem is told at its place", () => {
     [
       "a window without its end",
       `${HEAD}rollout: { window: "Sun 02:00" }\n`,
-      '4:20 rollout.window: "Sun 02:00" must be like Sun 02:00-05:00, or Mon-Fri 22:00-04:00 Europe/Berlin',
+      '4:20 rollout.window: "Sun 02:00" must be a weekly window such as Sun 02:00-05:00, or Mon-Fri 22:00-04:00 Europe/Berlin',
     ],
     [
       "a window on another planet",
@@ -267,7 +267,7 @@ describe("one problem is told at its place", () => {
     [
       "a duration that is too short",
       `${HEAD}swarm: { certExpiry: 59m }\n`,
-      '4:22 swarm.certExpiry: "59m" must be one hour or more: the swarm allows no less',
+      `4:22 swarm.certExpiry: "59m" must be one hour or more, which is Docker's minimum`,
     ],
     [
       "a bad address pool",
@@ -401,10 +401,10 @@ describe("machines are checked", () => {
 
   test("the file keeps its own limit", async () => {
     expect(await problemsOf(`${HEAD}limits: { maxMachines: 5 }\n${GROUPS}`)).toEqual([
-      "4:24 limits.maxMachines: the groups have 6 machines, and maxMachines is 5",
+      "4:24 limits.maxMachines: the groups have 6 machines, but the limit is 5: check the ranges, or raise limits.maxMachines",
     ]);
     expect(await problemsOf(`${HEAD}groups: { a: { role: manager, machines: "a[1:201]" } }\n`)).toEqual([
-      "4:1 limits.maxMachines: the groups have 201 machines, and maxMachines is 200",
+      "4:1 limits.maxMachines: the groups have 201 machines, but the limit is 200: check the ranges, or raise limits.maxMachines",
     ]);
   });
 });
@@ -471,7 +471,7 @@ describe("merge keys", () => {
     [
       "what cannot be merged",
       "  a: { role: worker, machines: a1, <<: x }\n",
-      "6:40 groups.a: << merges maps only: write <<: *NAME of a map with the anchor &NAME",
+      "6:40 groups.a: << merges maps only: write <<: *NAME, where &NAME is the anchor of a map",
     ],
     [
       "the key in quotes, which is like others",
@@ -524,7 +524,7 @@ describe("what is no YAML", () => {
       `${HEAD}groups:\n\ta:\n\t\trole: manager\n\t\tmachines: m\n`,
       "5:1 : a tab indents this line: use spaces, the only indentation in YAML",
     ],
-    ["a key that is no word", `${HEAD}? [a]\n: b\n`, "4:3 : a key must be a word"],
+    ["a key that is no word", `${HEAD}? [a]\n: b\n`, "4:3 : a key must be a name; it cannot be empty, a list or a map"],
     [
       "two documents",
       `${HEAD}---\na: b\n`,

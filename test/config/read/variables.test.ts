@@ -89,12 +89,12 @@ describe("a variable is refused", () => {
     [
       "no name",
       `"${ref("a b")}"`,
-      `4:19 local.region: ${ref("a b")} is not a variable: write ${ref("VAR")} or ${ref("VAR:-default")}; $${ref("").slice(0, 2)} stands for ${ref("").slice(0, 2)} itself`,
+      `4:19 local.region: ${ref("a b")} is not a variable: write ${ref("VAR")} or ${ref("VAR:-default")}; for a literal ${ref("").slice(0, 2)}, write $${ref("").slice(0, 2)}`,
     ],
     [
       "never closed",
       `"${ref("a").slice(0, 3)}"`,
-      `4:19 local.region: this ${ref("").slice(0, 2)} is never closed; $${ref("").slice(0, 2)} stands for ${ref("").slice(0, 2)} itself`,
+      `4:19 local.region: this ${ref("").slice(0, 2)} is never closed; for a literal ${ref("").slice(0, 2)}, write $${ref("").slice(0, 2)}`,
     ],
   ])("%s", async (_what, value, problem) => {
     expect(await problemsOf(`${HEAD}local: { region: ${value} }\n`)).toEqual([problem]);
@@ -103,8 +103,8 @@ describe("a variable is refused", () => {
   test("where the file has no such variable", async () => {
     const text = `${HEAD}local: { region: ${ref("REGION:-x")} }\n`;
     expect(await problemsOf(text, { sets: ["REGOIN=a", "SIZE=b"] })).toEqual([
-      `1:1 : cluster.yml has no ${ref("REGOIN")}; did you mean REGION?`,
-      `1:1 : cluster.yml has no ${ref("SIZE")}`,
+      `1:1 : cluster.yml does not use the variable ${ref("REGOIN")}; did you mean REGION?`,
+      `1:1 : cluster.yml does not use the variable ${ref("SIZE")}`,
     ]);
   });
 });
@@ -150,15 +150,21 @@ describe("--set puts a value at a path", () => {
 
   test.each([
     ["protect", "1:1 : needs a value: write --set key=value"],
-    ["=x", "1:1 : needs a key before the equals sign, with no empty part"],
-    ["engine..version=x", "1:1 : needs a key before the equals sign, with no empty part"],
+    ["=x", "1:1 : needs a key before the equals sign, such as engine.version, with a name on both sides of each dot"],
+    [
+      "engine..version=x",
+      "1:1 : needs a key before the equals sign, such as engine.version, with a name on both sides of each dot",
+    ],
     ["protct=true", '1:1 protct: is not a known key; did you mean "protect"?'],
     ["limits.maxMachines=many", '1:20 limits.maxMachines: must be a number, not "many"'],
     ["groups.a.machines=mg[3:1]", '1:22 groups.a.machines: "3:1" runs backwards: write 1:3'],
-    ["name.first=x", "1:1 name.first: cannot be set: cluster.yml:2 already has a value or a shorter list on this path"],
+    [
+      "name.first=x",
+      "1:1 name.first: cannot be set: cluster.yml:2 has a single value where this path needs a map, or a list without this item",
+    ],
     [
       "engine.api=operators",
-      "1:12 engine.api: operators needs firewall.operators; otherwise use members, loopback or off",
+      '1:12 engine.api: "operators" needs at least one network in firewall.operators; add a network, or use members, loopback or off',
     ],
   ])("%s: %s", async (set, problem) => {
     expect(await problemsOf(`${HEAD}groups: { a: { role: manager, machines: a } }\n`, { sets: [set] })).toEqual([

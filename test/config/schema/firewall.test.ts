@@ -53,12 +53,12 @@ describe("the firewall of a cluster file", () => {
     [
       "never opens what a swarm needs for itself",
       onCloud('firewall: { publish: [{ ports: ["2000-3000"], from: any }] }'),
-      "4:33 firewall.publish[0].ports[0]: cannot be opened: port 2375 is used by the engine API without a password",
+      "4:33 firewall.publish[0].ports[0]: cannot be opened: port 2375 is used by the unauthenticated engine API",
     ],
     [
       "takes networks of IPv6 in their usual notation only",
       onCloud("firewall: { operators: [2001:DB8::1/32] }"),
-      '4:25 firewall.operators[0]: "2001:DB8::1/32" is a network in another notation: write 2001:db8::/32',
+      '4:25 firewall.operators[0]: "2001:DB8::1/32" is not the standard notation of this network: write 2001:db8::/32',
     ],
     [
       "takes no address with a network behind it for one machine",
@@ -68,12 +68,12 @@ describe("the firewall of a cluster file", () => {
     [
       "wants ports that are some",
       onCloud("firewall: { publish: [{ ports: [90-80], from: any }] }"),
-      '4:33 firewall.publish[0].ports[0]: "90-80" must be a port such as 80, several such as 8000-8010, or with a protocol such as 53/udp',
+      '4:33 firewall.publish[0].ports[0]: "90-80" must be a port such as 80, a range such as 8000-8010, or either with a protocol, such as 53/udp',
     ],
     [
       "has operators where the engines listen to them",
       onCloud("engine: { api: operators }\nfirewall: {}"),
-      "4:16 engine.api: operators needs firewall.operators; otherwise use members, loopback or off",
+      '4:16 engine.api: "operators" needs at least one network in firewall.operators; add a network, or use members, loopback or off',
     ],
   ])("%s", async (_, text, problem) => {
     expect(await problemsOf(text, both)).toEqual([problem]);

@@ -14,14 +14,14 @@ test("settings are in one order, however the file has them, and a name stands fo
 });
 
 test.each([
-  ["sysctl: { net.ipv4.ip_forward: 0 }", "containers need it"],
-  ["sysctl: { vm.max_map_count: '1; reboot' }", "must be a number, or words in one line"],
-  ["sysctl: { vm.max_map_count: }", "must be a number, or words in one line"],
-  ["sysctl: { 'vm.$(reboot)': 1 }", "must be a setting of sysctl"],
+  ["sysctl: { net.ipv4.ip_forward: 0 }", "container networking needs this setting"],
+  ["sysctl: { vm.max_map_count: '1; reboot' }", "must be a whole number, or one line of letters"],
+  ["sysctl: { vm.max_map_count: }", "must be a whole number, or one line of letters"],
+  ["sysctl: { 'vm.$(reboot)': 1 }", "must be the name of a sysctl setting"],
   ["sysctl: small-swarm", "large-swarm"],
   ["packages: ['curl; reboot']", "must be the name of a Debian package"],
   ["packages: [--purge]", "must be the name of a Debian package"],
-  ["packages: [docker-ce]", "belongs to Docker Engine"],
+  ["packages: [docker-ce]", "is a Docker Engine package"],
 ])("host: { %s } is refused", async (text, why) => {
   expect((await problemsOf(`${HEAD}host: { ${text} }\n`)).join("\n")).toContain(why);
 });
@@ -42,6 +42,6 @@ test("a file is copied from beside the cluster file; one that is missing or no t
       `4:42 host.files[0].from: there is no text file ${name} beside the cluster file`,
     ]);
   expect(await problemsOf(`${HEAD}${files("from: ./motd, content: hi")}`, { readBeside })).toEqual([
-    expect.stringContaining("needs either content or from"),
+    expect.stringContaining('needs either "content" or "from"'),
   ]);
 });
