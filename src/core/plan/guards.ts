@@ -181,8 +181,9 @@ function tooManyStopped(all: readonly ManagerState[], order: readonly Manager[])
   const names = compressNames(order.map(({ name }) => name));
   const reason = `with ${names} stopped the swarm loses its quorum: ${left.length} of ${all.length} managers would answer, ${majorityOf(all.length)} are needed`;
   const tolerance = faultToleranceOf(all);
-  const some = tolerance > 0 ? `at most ${tolerance} of the managers that answer` : "no manager that answers";
-  return { verdict: "refused", reasons: [reason], offer: `Stop ${some}, or all machines of the cluster.` };
+  const advice =
+    tolerance > 0 ? `Stop at most ${tolerance} of the reachable managers` : "Keep every reachable manager running";
+  return { verdict: "refused", reasons: [reason], offer: `${advice}, or stop all machines of the cluster.` };
 }
 
 /** The changes after which a manager comes back before the next one is changed. */

@@ -79,8 +79,8 @@ export function healthLine(health: SwarmHealth): string | undefined {
 /** Managers that find each other again need no recovery. */
 function movedText(names: readonly string[]): string | undefined {
   if (names.length === 0) return undefined;
-  const have = names.length === 1 ? "has another address" : "have other addresses";
-  return `, and ${compressNames(names)} ${have} than before: belt plan`;
+  const have = names.length === 1 ? "has a new address" : "have new addresses";
+  return `, and ${compressNames(names)} ${have}: belt plan`;
 }
 
 function isLate(state: MachineState | undefined): boolean {

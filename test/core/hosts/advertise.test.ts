@@ -42,7 +42,9 @@ it.for([true, false])("names the addresses to choose from for a host behind a tu
     advertiseAddress("private", host, { ...facts, addresses: [...facts.addresses, ...others], swarmState }),
   ).toThrow(
     expect.objectContaining({
-      hint: expect.stringMatching(/^Add .*: privateAddress: 10.0.0.22 \(eth0\), or privateAddress: 10.9.0.2 \(wg0\)$/),
+      hint: expect.stringMatching(
+        /^In the cluster file, give node2 an address .*: privateAddress: 10.0.0.22 \(eth0\), or privateAddress: 10.9.0.2 \(wg0\)$/,
+      ),
     }),
   );
 });

@@ -200,7 +200,7 @@ it("tells every obstacle, each once", async () => {
   ]);
 });
 
-const file = "/etc/docker/daemon.json there";
+const file = "/etc/docker/daemon.json on that host";
 
 it.each([
   [{ "live-restore": true }, `remove live-restore from ${file}`],

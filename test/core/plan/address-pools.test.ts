@@ -83,6 +83,6 @@ it("says that a swarm has outgrown its ingress network, and neither refuses nor 
   const plan = await all.with((cluster) => cluster.plan({}, new AbortController().signal));
   expect([plan.changes, plan.blockers]).toEqual([[], undefined]);
   expect(all.events.slice(before)).toMatchObject([
-    { event: "note", message: expect.stringMatching(/a \/29 has 5; .*--ingress/) },
+    { event: "note", message: expect.stringMatching(/a \/29 has only 5; .*--ingress/) },
   ]);
 });

@@ -33,11 +33,11 @@ describe("a change to several managers", () => {
     expect(judgeChange("stop", [m2, m3], world(m1, m2, m3, w1))).toEqual({
       verdict: "refused",
       reasons: ["with m[2:3] stopped the swarm loses its quorum: 1 of 3 managers would answer, 2 are needed"],
-      offer: "Stop at most 1 of the managers that answer, or all machines of the cluster.",
+      offer: "Stop at most 1 of the reachable managers, or stop all machines of the cluster.",
     });
     expect(judgeChange("stop", [m2, dead], world(m1, m2, dead, w1))).toMatchObject({
       verdict: "refused",
-      offer: "Stop no manager that answers, or all machines of the cluster.",
+      offer: "Keep every reachable manager running, or stop all machines of the cluster.",
     });
   });
 

@@ -119,7 +119,7 @@ describe("the line about the swarm", () => {
     [
       "sends whoever moved the only manager to the plan, not to recovery",
       unseen({ kind: "silent" }, { ...view("mg1"), machine: aMachine("mg1", { kind: "running" }, { given: moved }) }),
-      "swarm: no manager answers (mg1 did not answer within 4 s), and mg1 has another address than before: belt plan",
+      "swarm: no manager answers (mg1 did not answer within 4 s), and mg1 has a new address: belt plan",
       false,
     ],
     [
