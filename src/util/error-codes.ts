@@ -54,7 +54,7 @@ const explanations: Readonly<Record<ErrorCode, Omit<CodeExplanation, "code">>> =
   },
   "guard.quorum": {
     meaning: "The change would make the managers lose quorum, or could split the swarm in two.",
-    fix: "Bring the missing managers back, or add managers first. If a manager still has the swarm's state, use `belt recover` instead of `belt restore`.",
+    fix: "Bring the missing managers back, or add managers first. If a manager still has the swarm's state, use `belt recover` instead of restoring a backup.",
   },
   "guard.no-spare": {
     meaning: "After the change, the swarm would lose quorum if one more manager failed.",
@@ -109,7 +109,7 @@ const explanations: Readonly<Record<ErrorCode, Omit<CodeExplanation, "code">>> =
   },
   "guard.window": {
     meaning: "The machine may only be changed during its maintenance window, `rollout.window`, which is closed now.",
-    fix: "Run the command during the window, or add `--now` to `belt up` or `belt upgrade`.",
+    fix: "Run the command during the window, or add `--now` to `belt up`, `belt upgrade engine` or `belt upgrade hosts`.",
   },
   "guard.namesake": {
     meaning: "The provider has another cluster of this name.",
@@ -236,7 +236,7 @@ const explanations: Readonly<Record<ErrorCode, Omit<CodeExplanation, "code">>> =
   },
   "swarm.foreign": {
     meaning: "The machine already belongs to another swarm.",
-    fix: "Adopt that swarm with `belt adopt --swarm`, or make the machine leave that swarm.",
+    fix: "Adopt that swarm with `belt adopt --swarm HOST`, or make the machine leave that swarm.",
   },
   "swarm.half-joined": {
     meaning: "The machine's swarm state is incomplete or damaged, or its swarm certificate has expired.",
@@ -307,12 +307,12 @@ const explanations: Readonly<Record<ErrorCode, Omit<CodeExplanation, "code">>> =
   },
   "state.locked": {
     meaning: "The cluster's keys are encrypted, and the passphrase is missing or wrong.",
-    fix: 'Run `eval "$(belt keys unlock)"`, or set `BELT_KEYS`.',
+    fix: 'Set `BELT_KEYS`, or unlock the keys for this shell with `eval "$(belt keys unlock)"`.',
   },
   "state.no-authority": {
     meaning:
       "Your copy of the cluster lacks a key that this command needs, usually the key of the certificate authority for issuing a certificate.",
-    fix: "Import an export that was made with `belt export --with-ca`, or ask the cluster's owner for new access.",
+    fix: "Import an export that was made with `belt export --with-ca FILE`, or ask the cluster's owner for new access.",
   },
   "state.damaged": {
     meaning: "A file that belt stored, such as the journal, cannot be parsed.",
