@@ -42,21 +42,21 @@ const defaultDeadlineMs = 300_000;
 export function providerConformance(subject: ProviderSubject): Conformance {
   const bench = new Bench(subject);
   const deadlineMs = subject.patience?.deadlineMs ?? defaultDeadlineMs;
-  const bounded = <T>(what: string, work: (signal: AbortSignal) => Promise<T>): Promise<T> =>
-    withDeadline({ ms: deadlineMs, what: `${what}: not done` }, systemClock, new AbortController().signal, work);
+  const withTimeLimit = <T>(what: string, work: (signal: AbortSignal) => Promise<T>): Promise<T> =>
+    withDeadline({ ms: deadlineMs, what: `"${what}" did not finish` }, systemClock, new AbortController().signal, work);
   return {
-    cases: allCases.map((one) => ({
-      name: one.name,
-      run: () => bounded(one.name, (signal) => run(one, bench, signal)),
+    cases: allCases.map((testCase) => ({
+      name: testCase.name,
+      run: () => withTimeLimit(testCase.name, (signal) => runCase(testCase, bench, signal)),
     })),
-    [Symbol.asyncDispose]: () => bounded("cleanup", (signal) => bench.clear(signal)),
+    [Symbol.asyncDispose]: () => withTimeLimit("cleanup", (signal) => bench.clear(signal)),
   };
 }
 
-async function run(one: Case, bench: Bench, signal: AbortSignal): Promise<CaseResult> {
-  const reason = await one.skip?.(bench);
+async function runCase(testCase: Case, bench: Bench, signal: AbortSignal): Promise<CaseResult> {
+  const reason = await testCase.skip?.(bench);
   if (reason !== undefined) return { kind: "skipped", reason };
-  await one.run(bench, signal);
+  await testCase.run(bench, signal);
   return { kind: "passed" };
 }
 
@@ -70,11 +70,11 @@ export interface ContextOptions {
 
 /** The context of a provider opened without a cluster, for `plugin.open(…)` in a test. */
 export function providerContext({ env, speed = 1 }: ContextOptions = {}): ProviderContext {
-  const own = surroundings();
+  const host = surroundings();
   return {
-    env: env ?? own.env,
-    uid: own.uid,
-    platform: own.platform,
+    env: env ?? host.env,
+    uid: host.uid,
+    platform: host.platform,
     run: runProcess,
     random: jitter,
     clock: {

@@ -1,10 +1,10 @@
 import type { MachineRequest, Provider, ProviderPlugin } from "../providers/provider.ts";
 
-/** What machines can use that existed before them, such as a security group or an instance profile. */
+/** Resources that existed before the cluster and that machines can use, such as a security group or an instance profile. */
 export interface ExistingParts {
-  /** The same request, for a machine that uses them. */
+  /** Returns the request, changed so that the machine uses these resources. */
   use(request: MachineRequest): MachineRequest;
-  /** Whether they still exist, and whether a machine uses them now. */
+  /** Whether the resources still exist, and whether a machine uses them now. */
   state(): { readonly isThere: boolean; readonly isUsed: boolean };
 }
 
@@ -17,15 +17,15 @@ export interface ProviderSubject {
   request(clusterId: string, name: string): MachineRequest;
   /** A size that the provider does not have; absent if it has no sizes. */
   readonly unknownSize?: string;
-  /** Another size for a machine of `request`; without it, resizing is not tested. */
+  /** A second valid size for the machines of `request`; without it, resizing is not tested. */
   readonly otherSize?: string;
-  /** The same request, for a machine with a reserved address; without it, these are not tested. */
+  /** Returns the request, changed to ask for a reserved address; without it, reserved addresses are not tested. */
   reserving?(request: MachineRequest): MachineRequest;
-  /** Without it, existing parts are not tested. */
+  /** Existing resources for machines to use; without them, that case is skipped. */
   readonly existing?: ExistingParts;
-  /** Whether a machine that was off has its public address still, or another one; if absent, both are right. */
+  /** Whether a machine keeps its public address across a stop and start; if absent, either result passes. */
   readonly startsWith?: "same address" | "another address";
-  /** How many calls have changed something so far, if that is counted: existing things must not be created again. */
+  /** The number of mutating API calls so far, if they are counted. The suite uses it to check that a repeated call changes nothing. */
   changes?(): number | Promise<number>;
   /** Makes the next create call take effect but lose its reply, if that can be arranged. */
   loseNextReply?(): void | Promise<void>;

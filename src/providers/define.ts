@@ -37,9 +37,13 @@ export function checkedPlugin(exported: unknown, { from, name }: PluginOrigin): 
   checkContract(exported, from);
   const result = shape.safeParse(exported);
   if (!result.success)
-    throw broken(from, result.error.issues.map(({ path, message }) => `${path.join(".")} ${message}`).join("; "));
+    throw unusablePlugin(
+      from,
+      result.error.issues.map(({ path, message }) => `${path.join(".")} ${message}`).join("; "),
+    );
   const plugin = result.data;
-  if (name !== undefined && plugin.name !== name) throw broken(from, `its name is ${plugin.name}, expected ${name}`);
+  if (name !== undefined && plugin.name !== name)
+    throw unusablePlugin(from, `its name is ${plugin.name}, expected ${name}`);
   const { policy, zones, mtu, publishes, ...rest } = plugin;
   return {
     ...rest,
@@ -53,7 +57,7 @@ export function checkedPlugin(exported: unknown, { from, name }: PluginOrigin): 
   };
 }
 
-const bounded = (least: number, most: number) => {
+const integerBetween = (least: number, most: number) => {
   const error = `must be a whole number from ${least} to ${most}`;
   return z.int({ error }).min(least, { error }).max(most, { error });
 };
@@ -71,10 +75,10 @@ const shape = z.object({
   pace: z
     .object(
       {
-        pollMs: bounded(10, 600_000),
-        batch: bounded(1, 1000),
-        parallel: bounded(1, 100),
-        settleMs: bounded(0, 3_600_000).optional(),
+        pollMs: integerBetween(10, 600_000),
+        batch: integerBetween(1, 1000),
+        parallel: integerBetween(1, 100),
+        settleMs: integerBetween(0, 3_600_000).optional(),
       },
       { error: "must have pollMs, batch and parallel" },
     )
@@ -83,7 +87,7 @@ const shape = z.object({
   firewall: choice(["provider", "host", "none"]),
   zones: z.literal(true, { error: "must be true or omitted" }).optional(),
   publishes: z.literal(true, { error: "must be true or omitted" }).optional(),
-  mtu: bounded(576, 1500).optional(),
+  mtu: integerBetween(576, 1500).optional(),
   policy: text("a string").optional(),
   options: z.custom<OptionsSchema>((value) => typeof value === "object" && value !== null, {
     error: "must be a schema with safeParse, or a JSON Schema",
@@ -96,15 +100,15 @@ const versioned = z.object({ contract: z.unknown() });
 
 function checkContract(exported: unknown, from: string): void {
   if (exported === undefined)
-    throw broken(from, "it has no default export: its main module must `export default defineProvider({ … })`");
+    throw unusablePlugin(from, "it has no default export: its main module must `export default defineProvider({ … })`");
   const { success, data } = versioned.safeParse(exported);
   if (!success || data.contract === contractVersion) return;
   if (typeof data.contract !== "number")
-    throw broken(from, `contract must be ${contractVersion}, the contract version that it was written for`);
+    throw unusablePlugin(from, `contract must be ${contractVersion}, the contract version that it was written for`);
   const isNewer = data.contract > contractVersion;
   throw new BeltError(
     "usage.plugin",
-    `${from} was written for provider contract ${data.contract}; this beltkit has contract ${contractVersion}`,
+    `${from} was written for provider contract ${data.contract}; this version of beltkit uses contract ${contractVersion}`,
     { hint: isNewer ? "Update beltkit, or install an older version of the provider." : "Update the provider." },
   );
 }
@@ -113,7 +117,7 @@ function usableSchema(options: OptionsSchema, from: string): z.ZodType {
   try {
     return optionsSchema(options);
   } catch (cause) {
-    throw broken(from, `options is not a usable schema: ${messageOf(cause)}`, cause);
+    throw unusablePlugin(from, `options is not a usable schema: ${messageOf(cause)}`, cause);
   }
 }
 
@@ -122,15 +126,15 @@ const members = ["check", "list", "create", "remove", Symbol.asyncDispose] as co
 /** Checked here, because a provider without a required member would fail halfway through a command. */
 function checkedProvider(provider: Provider, name: string, from: string): Provider {
   const lacking = members.filter((member) => typeof provider?.[member] !== "function").map(String);
-  if (lacking.length > 0) throw broken(from, `the provider that open returns lacks ${lacking.join(", ")}`);
+  if (lacking.length > 0) throw unusablePlugin(from, `the object that open() returns lacks ${lacking.join(", ")}`);
   if (provider.name !== name)
-    throw broken(from, `the provider that open returns is named ${provider.name}, not ${name}`);
+    throw unusablePlugin(from, `the object that open() returns is named ${provider.name}, not ${name}`);
   return provider;
 }
 
-function broken(from: string, why: string, cause?: unknown): BeltError {
+function unusablePlugin(from: string, why: string, cause?: unknown): BeltError {
   return new BeltError("usage.plugin", `${from} is not a usable provider: ${why}`, {
-    hint: "Report this to its author. beltkit/conformance has the tests that a provider must pass.",
+    hint: "Report this to the provider's author. beltkit/conformance has the tests that a provider must pass.",
     cause,
   });
 }

@@ -7,7 +7,7 @@ export interface FileWish {
   readonly options: unknown;
 }
 
-/** What is wrong with the request: one of the sizes, or one of the options by name. */
+/** An error in a {@link FileWish}: the size or option that is invalid, and why. */
 export type FileFault =
   | { readonly size: string; readonly message: string }
   | { readonly option: string; readonly message: string };

@@ -1,7 +1,7 @@
 import type { OwnHost } from "../ssh/openssh/own-host.ts";
 import type { SshSettings } from "../ssh/openssh/settings.ts";
 
-/** The units that systemd starts an engine with. */
+/** The systemd units of Docker Engine. */
 export const engineUnits: readonly string[] = ["containerd.service", "docker.service", "docker.socket"];
 
 /** How long an existing host may take to report which cluster it belongs to, in milliseconds. */
@@ -11,18 +11,18 @@ export const hostAnswerMs = 6000;
 export interface GivenHost {
   /** The operator's own SSH access to it. */
   readonly way: OwnHost;
-  /** What the operator's SSH configuration says of that, if it was read a moment ago. */
+  /** The settings that the operator's SSH configuration has for this host, if they were just read. */
   readonly settings?: SshSettings | undefined;
-  /** Whether the cluster's key logs in there. Until the host is adopted, the operator's own SSH does. */
+  /** Whether the host is adopted and accepts the cluster's key. Until then, beltkit logs in with the operator's own SSH access. */
   readonly taken: boolean;
   /** The id of its swarm node according to the cluster file. */
   readonly node: string | undefined;
-  /** The real address and its jump hosts, for programs that read an SSH configuration of ours. */
+  /** The real address and its jump hosts, for programs that read the SSH configuration that beltkit writes. */
   readonly hostname: string;
   readonly jump: string | undefined;
-  /** Its private address when it was last brought up, if it no longer has that: the swarm may still look for it there. */
+  /** The host's previous private address, if it has changed since the host was last brought up. The swarm may still use that address. */
   readonly formerAddress?: string | undefined;
-  /** Those of its {@link engineUnits} that somebody masked, so that systemd cannot start them; absent if there are none. */
+  /** The {@link engineUnits} that are masked on the host, so that systemd cannot start them; absent if there are none. */
   readonly maskedUnits?: readonly string[] | undefined;
   /** Set for a host that does not answer but is removed anyway: beltkit forgets it, and everything on it stays. */
   readonly abandoned?: true;
@@ -40,6 +40,6 @@ export interface HostEntry {
   readonly port: number | undefined;
   /** Jump hosts, as `ssh -J` takes them; they override the operator's own SSH configuration. */
   readonly jump?: string | undefined;
-  /** The id of the swarm node that it already is, if the file was written from a running swarm. */
+  /** The host's existing swarm node id, if the cluster file was generated from a running swarm. */
   readonly node?: string | undefined;
 }

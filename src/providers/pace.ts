@@ -1,6 +1,6 @@
-/** How often and how much to call a provider. */
+/** Limits on how beltkit calls a provider: polling interval, batch size and parallelism. */
 export interface Pace {
-  /** How often `list` may be called while machines come up. */
+  /** The interval between calls of `list` while machines boot. */
   readonly pollMs: number;
   /** The best number of machines for one `create`: the size of its bulk call, or 1 if machines are created one by one anyway. */
   readonly batch: number;
@@ -8,7 +8,7 @@ export interface Pace {
   readonly parallel: number;
   /**
    * For providers where a repeated call creates a second machine: how long an interrupted `create` call may still take effect,
-   * and its machines may still be missing from lists. A name is requested again only after that.
+   * and its machines may still be missing from lists. beltkit waits this long before it requests the same name again.
    */
   readonly settleMs?: number;
   /** How long after `power.restart` has resolved the provider may still wait before it resets a frozen machine. */

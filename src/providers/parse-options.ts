@@ -16,7 +16,7 @@ export function parseOptions<Schema extends z.ZodType>(
   const [issue] = parsed.error.issues;
   const key = [provider, ...(issue?.path ?? [])].map(String).join(".");
   throw new BeltError("state.damaged", `the cluster's journal has an invalid value for ${key}: ${issue?.message}`, {
-    hint: `Set ${key} in the cluster file to what the machines have.`,
+    hint: `Set ${key} in the cluster file to the value that the existing machines were created with.`,
     cause: parsed.error,
   });
 }

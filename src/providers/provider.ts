@@ -7,8 +7,8 @@ import type { ImageInfo } from "./image-info.ts";
 import type { Pace } from "./pace.ts";
 
 /**
- * The state of a machine, as its provider sees it. `waitedMs` is how long one was waited for that did not answer in time: it may only
- * be slow. `error` is what a connection to an existing host failed with.
+ * The state of a machine, as its provider sees it. A failed machine has `waitedMs` if it timed out (it may only be slow), and `error`
+ * if it is an existing host and the connection to it failed.
  */
 export type MachineState =
   | { readonly kind: "creating" }
@@ -17,20 +17,20 @@ export type MachineState =
   | { readonly kind: "removing" }
   | { readonly kind: "failed"; readonly reason: string; readonly waitedMs?: number; readonly error?: unknown };
 
-/** An address and a port, as belt's own host reaches them. */
+/** An address and a port that are reachable from the host where belt runs. */
 export interface Endpoint {
   readonly address: string;
   readonly port: number;
 }
 
-/** A port of `firewall.publish`, and where it answers. */
+/** A port listed in `firewall.publish`, and the endpoint at which it is reachable. */
 export interface PublishedPort {
   readonly port: number;
   readonly protocol: "tcp" | "udp";
   readonly at: Endpoint;
 }
 
-/** A host that a provider created or was given. */
+/** A host that a provider created or adopted. */
 export interface Machine {
   /** The provider's own id, never reused. */
   readonly id: string;
@@ -42,30 +42,31 @@ export interface Machine {
   readonly state: MachineState;
   readonly publicAddress: string | undefined;
   readonly privateAddress: string | undefined;
-  /** The user that SSH logs in as, and its port. */
+  /** The SSH user. */
   readonly user: string;
+  /** The SSH port. */
   readonly port: number;
   /**
-   * Where its engine's port 2376 is forwarded to, if its own addresses cannot be reached. SSH then always goes to
+   * The endpoint that forwards to the engine's port 2376, if the machine's own addresses are unreachable. SSH then always uses
    * {@link publicAddress} and {@link port}.
    */
   readonly engineEndpoint?: Endpoint | undefined;
   readonly size: string;
   readonly region: string;
-  /** The zone of the region that it is in, if its provider has zones. */
+  /** The machine's availability zone, if the provider has zones. */
   readonly zone?: string | undefined;
   readonly image: string;
-  /** The image that {@link image} meant at the machine's creation, if that is a name for whichever release is the newest. */
+  /** The release that {@link image} resolved to when the machine was created, if `image` is an alias for the newest release. */
   readonly release?: string | undefined;
   /** The provider's own id of the image, if its API shows one: the exact build of a release. */
   readonly imageId?: string | undefined;
-  /** The SSH host key's public line (`ssh-ed25519 AAAA…`) if the provider can vouch for it. */
+  /** The SSH host key's public line (`ssh-ed25519 AAAA…`) if the provider knows that it is authentic. */
   readonly hostKey: string | undefined;
-  /** ISO 8601. */
+  /** The creation time, in ISO 8601. */
   readonly createdAt: string;
   /** A digest of what was requested at creation, to detect drift. */
   readonly specHash: string;
-  /** Set for a host that existed before the cluster. */
+  /** How to reach the host; set only for a host that existed before the cluster. */
   readonly given?: GivenHost;
 }
 
@@ -75,7 +76,7 @@ export interface KeyPair {
   readonly privateKey: Secret;
 }
 
-/** What to create. The same name in the same cluster always means the same machine. */
+/** A request to create one machine. The same name in the same cluster always means the same machine. */
 export interface MachineRequest {
   readonly name: string;
   readonly group: string;
@@ -85,29 +86,32 @@ export interface MachineRequest {
   readonly size: string | undefined;
   /** Public keys that may log in: the cluster's own first, then the operators'. */
   readonly authorizedKeys: readonly string[];
-  /** The host key expected at first contact; the same for all requests of one call if the plugin's `hostKeys` is `call`. */
+  /** The host key expected on the first SSH connection. All requests of one `create` call share it if the plugin's `hostKeys` is `call`. */
   readonly hostKey: KeyPair;
   /** The host to adopt, for a provider of existing hosts. */
   readonly host?: HostEntry;
   /**
-   * To be called before anything is written on a host that is not adopted yet, with the addresses that it will have as a machine.
-   * Rejects if it does not fit, and changes nothing.
+   * A read-only check of a host that is about to be adopted. Call it before writing anything to the host, with the addresses that
+   * the machine will have. Rejects if the host is unsuitable.
    */
   readonly inspect?: (
     connection: Connection,
     at: Pick<Machine, "publicAddress" | "privateAddress">,
     signal: AbortSignal,
   ) => Promise<void>;
+  /** A digest of this request. The provider stores it and returns it as {@link Machine.specHash}. */
   readonly specHash: string;
   /** The provider's block of the cluster file, merged with the group's and parsed by the plugin's schema. */
   readonly options: unknown;
 }
 
+/** The result of one request: a new machine was `accepted`, a machine of that name already `exists`, or the request was `refused`. */
 export type CreateOutcome =
   | { readonly kind: "accepted"; readonly machine: Machine }
   | { readonly kind: "exists"; readonly machine: Machine }
   | { readonly kind: "refused"; readonly name: string; readonly error: Error };
 
+/** The result of removing one machine. */
 export type RemoveOutcome =
   | { readonly kind: "removed"; readonly machine: Machine }
   | { readonly kind: "failed"; readonly machine: Machine; readonly error: Error };
@@ -116,7 +120,7 @@ export type RemoveOutcome =
 export interface Problem {
   readonly message: string;
   readonly hint: string;
-  /** A way to solve the problem now, if the user agrees: a title and the action. */
+  /** An automatic fix, which is applied only if the user agrees to its `title`. */
   readonly fix?: { readonly title: string; apply(signal: AbortSignal): Promise<void> };
 }
 
@@ -124,7 +128,7 @@ export interface Problem {
 export interface PlannedMachine {
   readonly name: string;
   readonly group: string;
-  /** Its role in the swarm; absent for a machine outside of it. */
+  /** The machine's role in the swarm; absent for a machine that is not a swarm node. */
   readonly role?: "manager" | "worker" | undefined;
   readonly size: string | undefined;
   /** Like {@link MachineRequest.options}. */
@@ -137,27 +141,27 @@ export interface ProviderSpec {
   readonly clusterName: string;
   /** The machines to be created now. */
   readonly requests: readonly PlannedMachine[];
-  /** How many machines the cluster is to have at this provider, with these: what its network must hold. */
+  /** The cluster's planned number of machines at this provider, including `requests`. The network must have room for all of them. */
   readonly machineCount?: number;
   /** The names of all groups whose machines come from this provider. */
   readonly groups: readonly string[];
-  /** Public keys that may log in, for a provider that stores keys. Created at first use, so call it only to change something. */
+  /** Public keys that may log in, for a provider that stores keys. The first call may create a key, so call it only when making changes. */
   readonly authorizedKeys: () => Promise<readonly string[]>;
-  /** Absent if the cluster file has none. */
+  /** The firewall rules; undefined if the cluster file has no `firewall`. */
   readonly firewall: FirewallSpec | undefined;
-  /** The networks that overlay networks get their subnets from, if the file sets them: the machines' own must not overlap them. */
+  /** The swarm's address pools for overlay networks, if the cluster file sets them. The machines' network must not overlap them. */
   readonly pools: readonly string[];
   /** The provider's block of the cluster file, parsed. */
   readonly options: unknown;
 }
 
-/** A cluster's shared parts that beltkit made: network, firewall, key. Ensured once before the machines, removed last. */
+/** The resources that all machines of a cluster share, such as network, firewall and SSH key. Created before the machines, removed last. */
 export interface SharedResources {
-  /** What `ensure` would change, in the user's words ("open 80/tcp to any on workers"); empty if nothing. */
+  /** The changes that `ensure` would make, as lines for the user ("open 80/tcp to any on workers"); empty if there are none. */
   inspect(spec: ProviderSpec, signal: AbortSignal): Promise<readonly string[]>;
-  /** Idempotent. */
+  /** Creates or updates the resources to match `spec`. Idempotent. */
   ensure(spec: ProviderSpec, signal: AbortSignal): Promise<void>;
-  /** May resolve with what was removed, in the user's words ("the VPC shop-1f3a"); empty if there was nothing. */
+  /** Removes the resources that beltkit created. May resolve with their names for the user ("the VPC shop-1f3a"); empty if none existed. */
   // biome-ignore lint/suspicious/noConfusingVoidType: only `void` accepts a method that is declared to return nothing
   remove(clusterId: string, signal: AbortSignal): Promise<readonly string[] | void>;
 }
@@ -172,24 +176,24 @@ export interface PowerControl {
 /** Public addresses that outlive their machines, if a provider has them and its options ask for them. */
 export interface ReservedAddresses {
   /**
-   * Gives a new machine that runs the address reserved for its name; reserves one if there is none yet. Idempotent. Resolves with the
-   * machine as it is reached from then on, or unchanged if the options ask for none.
+   * Assigns the address reserved for a machine's name to the new, running machine, and reserves an address first if needed.
+   * Idempotent. Resolves with the updated machine, or with the unchanged machine if the options ask for no reserved address.
    */
   attach(machine: Machine, planned: PlannedMachine, signal: AbortSignal): Promise<Machine>;
   /**
-   * Releases a cluster's addresses that no machine has, except those of the wanted machines. `shared.remove` releases all. Resolves
-   * with what was released, in the user's words.
+   * Releases the cluster's unassigned addresses, except those reserved for the `wanted` machines (`shared.remove` releases all).
+   * Resolves with a description of each released address, for the user.
    */
   release(clusterId: string, wanted: readonly PlannedMachine[], signal: AbortSignal): Promise<readonly string[]>;
 }
 
 /** Resizing an existing machine, if a provider can. */
 export interface ResizeControl {
-  /** Whether the machine is off for a moment while its size changes. */
+  /** Whether resizing restarts the machine. */
   readonly restarts: boolean;
-  /** What prevents this size now, asked before anything is changed. `resize` may still refuse. */
+  /** The problem that prevents resizing to `size`, if any. Called before anything is changed; `resize` may still refuse. */
   check?(machine: Machine, size: string, signal: AbortSignal): Promise<Problem | undefined>;
-  /** Resolves when the machine runs (or is off, if it was) with the new size. Idempotent. */
+  /** Resolves when the machine has the new size and is back in its previous power state. Idempotent. */
   resize(machine: Machine, size: string, signal: AbortSignal): Promise<void>;
 }
 
@@ -205,50 +209,50 @@ export interface PriceList {
 export interface ConsoleLog {
   /** The last bytes of the console as text. */
   read(machine: Machine, signal: AbortSignal): Promise<string>;
-  /** The console as it grows, until the signal aborts. */
+  /** Streams console output until the signal aborts. */
   follow(machine: Machine, signal: AbortSignal): AsyncIterable<string>;
 }
 
-/** Base images, for a provider that builds its own (`local`). */
+/** Base images, for a provider that builds its own (`local`, `docker`). */
 export interface ImageStore {
   list(signal: AbortSignal): Promise<readonly ImageInfo[]>;
   /** Builds a base image from the distribution's packages; does nothing if it exists. `onLine` gets the tool's output. */
   build(name: string, onLine: (line: string) => void, signal: AbortSignal): Promise<void>;
   /** Powers a machine off and saves its changes as a layer on top of its base image. */
   keep(machine: Machine, name: string, engine: string, signal: AbortSignal): Promise<void>;
-  /** Runs `work` while no other command on this host builds the same image; waits for one that does. */
+  /** Runs `work` under this host's build lock for the image; waits if another command holds the lock. */
   exclusively<T>(name: string, signal: AbortSignal, work: () => Promise<T>): Promise<T>;
-  /** @throws BeltError `usage.invalid` for an unknown image, `guard.removal` for one that machines use. */
+  /** @throws BeltError `usage.invalid` for an unknown image, `guard.removal` for an image that is in use. */
   remove(name: string, signal: AbortSignal): Promise<void>;
 }
 
-/** A provider, open and configured. Missing capabilities are absent, never methods that throw. */
+/** A provider, open and configured. Omit a capability that the provider lacks; do not implement it as a method that throws. */
 export interface Provider extends AsyncDisposable {
   readonly name: string;
-  /** Everything that would make a creation fail, found before anything is created. */
+  /** The problems that would make `create` fail. Called before anything is created. */
   check(spec: ProviderSpec, signal: AbortSignal): Promise<readonly Problem[]>;
-  /** What the user should know before these machines are created, although nothing prevents it, and a way to avoid it. */
+  /** Warnings to show before these machines are created. Unlike the problems of `check`, they do not block creation. */
   advise?(spec: ProviderSpec, signal: AbortSignal): Promise<readonly Problem[]>;
   /**
-   * All machines of a cluster that exist now, each once. One call per page, for all machines.
+   * Lists every existing machine of a cluster exactly once. Use one API call per page, not one per machine.
    *
-   * beltkit creates a machine anew if it is gone, and concludes that only from lists that began {@link Pace.settleMs}, and at least
-   * a minute, after the machine was accepted or last listed. A list of several pages does not show one moment: machines that come
-   * and go while it is read shift the pages, and one that exists may be on none of them. So the provider asks by id for each
-   * machine that it has accepted or listed before and that the pages lack, and leaves out only what does not exist.
+   * beltkit recreates a machine that is missing from the list, but only if the listing began {@link Pace.settleMs} (at least a
+   * minute) after the machine was accepted or last listed. A paged list is not a snapshot: machines that are created or removed
+   * meanwhile shift the pages, so an existing machine may appear on no page. If the pages lack a machine that the provider has
+   * accepted or listed before, the provider must look it up by id, and omit it only if it does not exist.
    */
   list(clusterId: string, signal: AbortSignal): Promise<readonly Machine[]>;
   /** The {@link Machine.imageId} that a machine would get now; undefined if that is not known. Absent if images never change. */
   imageId?(machine: PlannedMachine, signal: AbortSignal): Promise<string | undefined>;
-  /** The ids of the clusters of this name that have machines here, in case the journal was lost. */
+  /** The ids of the clusters of this name that have machines at this provider. Used to find a cluster whose journal was lost. */
   clusters?(name: string, signal: AbortSignal): Promise<readonly string[]>;
-  /** Creates in bulk; returns once accepted. The same name is the same machine. Outcomes are in the order of the requests. */
+  /** Creates machines in bulk, and resolves once the requests are accepted. Never creates a name twice. Outcomes are in request order. */
   create(requests: readonly MachineRequest[], signal: AbortSignal): Promise<readonly CreateOutcome[]>;
-  /** Notes where a host is now, for a provider of hosts that may move: its {@link GivenHost.formerAddress} is then forgotten. */
+  /** Records a host's current address and clears its {@link GivenHost.formerAddress}. For providers whose hosts can change address. */
   remember?(machine: Machine): Promise<void>;
-  /** A machine that is already gone counts as removed. */
+  /** Removes machines. A machine that is already gone counts as removed. */
   remove(machines: readonly Machine[], signal: AbortSignal): Promise<readonly RemoveOutcome[]>;
-  /** Where the cluster's published ports answer, for a plugin that {@link ProviderPlugin.publishes} them. */
+  /** The endpoints of the cluster's published ports, for a plugin that sets {@link ProviderPlugin.publishes}. */
   published?(clusterId: string, signal: AbortSignal): Promise<readonly PublishedPort[]>;
   readonly shared?: SharedResources;
   readonly power?: PowerControl;
@@ -259,51 +263,52 @@ export interface Provider extends AsyncDisposable {
   readonly images?: ImageStore;
 }
 
-/** A provider plugin: what the registry holds. */
+/** A provider plugin: the provider's static description, and `open`, which returns a {@link Provider}. */
 export interface ProviderPlugin {
   readonly name: string;
   readonly title: string;
   readonly pace: Pace;
-  /** `taken` if the machines exist beforehand and stay after removal; then beltkit's changes on them are undone first. */
+  /** `taken` if the provider adopts existing hosts. Removal then undoes beltkit's changes on a host, and the host keeps existing. */
   readonly machines?: "taken";
   /**
-   * How first contact is authenticated: each machine gets the host key of its own request before it boots (`each`); all machines
-   * of one call get the same key in user data, which is replaced at first contact (`call`); the host already has its own key, and
-   * `create` vouches for it in `machine.hostKey` (`own`).
+   * How a machine is authenticated on the first SSH connection. `each`: every machine gets the host key of its own request before
+   * it boots. `call`: all machines of one `create` call get the same key in user data, and beltkit replaces it on first connection.
+   * `own`: the host already has a key, which `create` verifies and returns in `machine.hostKey`.
    */
   readonly hostKeys: "each" | "call" | "own";
-  /** Who enforces the file's `firewall`: the provider (the file must then have one), beltkit on each host, or nobody has to. */
+  /** Who enforces the cluster file's `firewall`: the `provider` (the key is then required), beltkit on each `host`, or `none` if unneeded. */
   readonly firewall: "provider" | "host" | "none";
-  /** Whether it forwards the ports of `firewall.publish` to its machines, although it has no firewall. */
+  /** Set if the provider has no firewall, but forwards the ports in `firewall.publish` to its machines. */
   readonly publishes?: true;
-  /** Whether each machine can be given a zone: its options then have `zones`, the preferred one first. */
+  /** Set if machines can be placed in zones. The provider's options then have `zones`, in order of preference. */
   readonly zones?: true;
-  /** The largest packet in bytes that the machines' private network carries, if that is less than 1500. */
+  /** The MTU of the machines' private network in bytes, if it is less than 1500. */
   readonly mtu?: number;
   /** The minimum permissions of the credentials, in the format of the provider's own console. */
   readonly policy?: string;
   /** The schema of the provider's block in the cluster file (a zod schema). */
   readonly options: import("zod").ZodType;
   /**
-   * The fallbacks of the default size: the option `otherSizes` of a new cluster whose file does not set it, for machines whose size the
-   * file does not name.
+   * The default value of the option `otherSizes` (fallback sizes) for a new cluster. It applies only to machines that have no size
+   * in the cluster file.
    */
   readonly defaultFallbacks?: readonly string[];
-  /** The provider's own name for a size in the file, if the file may write it differently. */
+  /** Converts a size from the cluster file to the provider's own name for it. Needed only if the two can differ. */
   sizeOf?(size: string): string;
-  /** What a cluster file asks for that can never be created, as far as that is known without calling the provider. */
+  /** Validates the cluster file offline: returns the sizes and options that can never work, without calling the provider's API. */
   fileFaults?(wish: FileWish): readonly FileFault[];
-  /** The image that a request with these options gets, and the default size; for the plan and for `ls`. */
+  /** The image, region and default size that these options select. Shown in the plan and by `belt ls`. */
   describe(options: unknown): {
     readonly image: string;
     readonly region: string;
     readonly defaultSize: string;
     /**
-     * The fallback sizes in the option of the same name, as machines report them. A machine that has one has not drifted. beltkit
-     * takes those that the price limit does not cover out of a request's option.
+     * The fallback sizes from the option `otherSizes`, spelled as machines report them. A machine with a fallback size does not
+     * count as drifted. beltkit removes sizes that would exceed the price limit from a request's `otherSizes`.
      */
     readonly otherSizes?: readonly string[];
   };
+  /** Opens the provider. The caller disposes of it. */
   open(context: ProviderContext): Promise<Provider>;
 }
 
@@ -316,11 +321,11 @@ export interface ProviderCluster {
   readonly hosts: readonly HostEntry[];
   /** The cluster's own folder for the provider's records; it exists after the first write. */
   readonly folder: string;
-  /** The pinned host keys of a machine of the cluster; none for one that was never created or adopted. */
+  /** The pinned host keys of a machine of the cluster; empty if the machine was never created or adopted. */
   hostKeys(name: string): Promise<readonly string[]>;
   /** The connection to a machine with a pinned host key, logged in with the cluster's key; shared by the whole command. */
   connect(machine: Machine, signal: AbortSignal): Promise<Connection>;
-  /** The least time to wait for a machine, in milliseconds. It grows while {@link connect} finds the machine alive and slow. */
+  /** The minimum timeout for a machine, in milliseconds. It grows when {@link connect} finds that the machine responds slowly. */
   patienceMs?(machine: Machine): number;
 }
 
@@ -337,6 +342,6 @@ export interface ProviderContext {
   /** The numeric user id of this process, and the operating system's name as `process.platform` gives it. */
   readonly uid: number;
   readonly platform: string;
-  /** Called when a machine takes long to do something. */
+  /** Called when a machine is slow to respond, so that the wait can be shown. */
   readonly onWaiting?: import("../ssh/waiting.ts").OnWaiting;
 }

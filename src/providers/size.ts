@@ -33,7 +33,8 @@ export function parseSize(text: string): Size {
   const cpus = cpu === undefined ? undefined : Number(cpu);
   if (memoryBytes !== undefined && memoryBytes < leastMemoryBytes)
     throw invalid(text, "is too little memory: a machine needs at least 64mb");
-  if (cpus !== undefined && cpus < leastCpus) throw invalid(text, "is too little: a machine needs at least 0.01cpu");
+  if (cpus !== undefined && cpus < leastCpus)
+    throw invalid(text, "is too little CPU: a machine needs at least 0.01cpu");
   return { memoryBytes, cpus };
 }
 
@@ -50,7 +51,7 @@ function factor(unit: string | undefined): number {
 
 function invalid(text: string, what: string): BeltError {
   return new BeltError("usage.invalid", `"${text}" ${what}`, {
-    hint: "Use memory, processors or both, such as 512mb, 2gb, 2cpu or 2cpu-4gb; or unlimited.",
+    hint: "Give memory, CPUs or both, such as 512mb, 2gb, 2cpu or 2cpu-4gb; or unlimited.",
   });
 }
 

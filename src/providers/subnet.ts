@@ -92,7 +92,8 @@ function network(address: number, prefix: number): number {
 export const subnetOption = z
   .string()
   .refine(isUsableSubnet, {
-    error: "must be an IPv4 network with its first address and a prefix from /16 to /28, such as 10.80.0.0/22",
+    error:
+      "must be an IPv4 network in CIDR notation, with no host bits set and a prefix from /16 to /28, such as 10.80.0.0/22",
   })
   .optional()
   .describe("The cluster's network. Default: the first free /24 in 172.16.0.0/16");

@@ -102,7 +102,7 @@ function started(open: OpenChannel): Promise<Opened> {
 
 /** `ssh.closed`: sshd allows no session at all. */
 export function sessionRefused(name: string, cause: Error): BeltError {
-  return new BeltError("ssh.closed", `${name} refused a session: ${messageOf(cause)}`, {
+  return new BeltError("ssh.closed", `${name} refused to open an SSH session: ${messageOf(cause)}`, {
     hint: `Check MaxSessions in the sshd configuration of ${name}`,
     retryable: true,
     cause,

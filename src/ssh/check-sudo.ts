@@ -23,10 +23,10 @@ export async function checkSudo(connection: Host, signal: AbortSignal): Promise<
 }
 
 function sudoRefused(target: Host, code: number, stderr: string): BeltError {
-  const said = stderr.trim().split("\n").at(-1) || `code ${code}`;
+  const said = stderr.trim().split("\n").at(-1) || `exit code ${code}`;
   if (/must have a tty/.test(said))
     return new BeltError("ssh.sudo", `sudo on ${target.name} works only at a terminal (requiretty)`, {
-      hint: `Allow it without one (in /etc/sudoers.d: Defaults:${sudoer(target.user)} !requiretty), or set ssh.user to root`,
+      hint: `Allow sudo without a terminal (in /etc/sudoers.d: Defaults:${sudoer(target.user)} !requiretty), or set ssh.user to root`,
     });
   const message = /password|authentication is required/.test(said)
     ? `sudo on ${target.name} requires a password for ${target.user}`
@@ -37,7 +37,7 @@ function sudoRefused(target: Host, code: number, stderr: string): BeltError {
 }
 
 const SUDO_HINT = (user: string): string =>
-  `Allow it without a password (in /etc/sudoers.d: ${sudoer(user)} ALL=(ALL) NOPASSWD: ALL), or set ssh.user to root`;
+  `Allow sudo without a password (in /etc/sudoers.d: ${sudoer(user)} ALL=(ALL) NOPASSWD: ALL), or set ssh.user to root`;
 
 /** A user as sudoers(5) wants it written: `CORP\\jane`. */
 function sudoer(user: string): string {

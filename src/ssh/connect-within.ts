@@ -136,7 +136,7 @@ class Progress {
     if (this.#waitingFor === undefined) return undefined;
     const what = handshakeLate(this.#target, this.#waitingFor);
     return new BeltError("ssh.unreachable", `${what} within ${waitedMs / 1000} s ${waitLonger}`, {
-      hint: `Check its console: belt console ${this.#target.name}`,
+      hint: `Check the machine's console: belt console ${this.#target.name}`,
       retryable: true,
     });
   }
@@ -152,7 +152,7 @@ function timedOut(target: Target, deadlineMs: number): BeltError {
     "ssh.unreachable",
     `could not reach ${target.name} within ${deadlineMs / 1000} s ${waitLonger}`,
     {
-      hint: `Check its console: belt console ${target.name}`,
+      hint: `Check the machine's console: belt console ${target.name}`,
       retryable: true,
     },
   );

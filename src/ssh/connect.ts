@@ -94,7 +94,7 @@ function parsePrivateKey(text: string, target: Target): ParsedKey {
   const key = Array.isArray(parsed) ? parsed[0] : parsed;
   if (key instanceof Error || !key.isPrivateKey())
     throw new BeltError("ssh.auth-refused", `cannot read the private key for ${target.name}: ${whyNot(key)}`, {
-      hint: "It must be a private key in OpenSSH's format, without a passphrase",
+      hint: "The key must be a private key in OpenSSH's format, without a passphrase",
     });
   return key;
 }
@@ -161,7 +161,7 @@ export async function dial(target: Target, settings: DialSettings, signal: Abort
   using handshake = new Handshake(socket, { target, clock, ms, onWaiting, onGreeting });
   try {
     const what = (): string => handshakeLate(target, handshake.owes);
-    const hint = `Check its console: belt console ${target.name}`;
+    const hint = `Check the machine's console: belt console ${target.name}`;
     return await withDeadline({ ms, what, hint, code: "ssh.unreachable" }, clock, signal, () =>
       authenticated({ target, settings, socket, pinned, handshake }),
     );

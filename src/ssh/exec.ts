@@ -30,7 +30,7 @@ export async function execute(link: Link, argv: readonly string[], options: Exec
   const deadline = {
     ms: options.deadlineMs ?? DEFAULT_DEADLINE_MS,
     isExact: options.deadlineMs !== undefined && !options.mayWaitLonger,
-    what: `${link.target.name}: ${summary(argv)} did not end`,
+    what: `${link.target.name}: ${summary(argv)} did not finish`,
     code: "ssh.deadline",
     hint: `Check what ${link.target.name} is busy with: belt ssh ${link.target.name}`,
     signal: options.signal,
@@ -52,7 +52,7 @@ export function commandArguments(
   sudo: boolean,
 ): readonly string[] {
   if (argv.length === 0 || argv.some((arg) => arg.includes("\0")))
-    throw new BeltError("usage.invalid", "a command needs at least one word, and no word can contain a NUL character");
+    throw new BeltError("usage.invalid", "the command is empty, or one of its arguments contains a NUL character");
   return sudo && user !== "root" ? ["sudo", "-n", "--", ...argv] : argv;
 }
 

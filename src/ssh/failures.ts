@@ -14,7 +14,7 @@ const PASSING = new Set([
 ]);
 
 const REASONS: Readonly<Record<string, string>> = {
-  ECONNREFUSED: "nothing listens there",
+  ECONNREFUSED: "nothing is listening on that port",
   ETIMEDOUT: "no answer",
   EHOSTUNREACH: "no route to the host",
   ENETUNREACH: "no route to its network",
@@ -45,7 +45,7 @@ export function dialFailed(target: Target, cause: unknown): BeltError {
   const code = codeOf(cause);
   const reason = REASONS[code] ?? messageOf(cause);
   return new BeltError("ssh.unreachable", `cannot reach ${endpointOf(target)}: ${reason}`, {
-    hint: `Check that ${target.name} is up, and that port ${target.port} is open from here`,
+    hint: `Check that ${target.name} is up, and that port ${target.port} is reachable from this host`,
     retryable: PASSING.has(code),
     cause,
   });
@@ -149,9 +149,9 @@ function authRefused(target: Target, keyFingerprint: string, cause: unknown): Be
 export function hostKeyRefused(target: Target, pinned: readonly string[], presented: string): BeltError {
   return new BeltError(
     "ssh.host-key",
-    `${endpointOf(target)} showed the host key ${presented}, but ${pinned.join(" or ")} is pinned; nothing was sent`,
+    `${endpointOf(target)} showed the host key ${presented}, but the pinned key is ${pinned.join(" or ")}; nothing was sent`,
     {
-      hint: `Another machine may be answering at this address. If ${target.name} was replaced from another folder, import a new export of the cluster. If it was reinstalled by hand, replace its key in the cluster's known_hosts`,
+      hint: `Another machine may be answering at this address. If ${target.name} was replaced by belt running in another folder or on another computer, import a new export of the cluster. If it was reinstalled by hand, replace its key in the cluster's known_hosts`,
     },
   );
 }
@@ -159,7 +159,7 @@ export function hostKeyRefused(target: Target, pinned: readonly string[], presen
 /** `ssh.host-key`: without a pinned key to compare with, no server is trusted. */
 export function hostKeyUnknown(target: Target): BeltError {
   return new BeltError("ssh.host-key", `no host key is pinned for ${target.name}, so belt does not connect to it`, {
-    hint: "Pin its host key in the cluster's known_hosts first",
+    hint: "Add the machine's host key to the cluster's known_hosts file first",
   });
 }
 
@@ -176,7 +176,7 @@ export function connectionClosed(target: Target, cause: unknown): BeltError {
 /** `ssh.too-much`: output piles up here, because the machine ignores the limit on how much it may send. */
 export function doesNotWait(target: Target): BeltError {
   return new BeltError("ssh.too-much", `${target.name} keeps sending output although belt is not ready to read it`, {
-    hint: `Check what runs as sshd on ${target.name}: a real SSH server waits for its client`,
+    hint: `Check what runs as sshd on ${target.name}: a real SSH server respects its client's flow control`,
   });
 }
 

@@ -70,7 +70,7 @@ async function linesOf(
     });
   if (text.includes("PRIVATE KEY-----"))
     throw new BeltError("usage.invalid", `${source} is a private key, which must not leave this host`, {
-      hint: `Use its public half: ${source}.pub`,
+      hint: `Use the public key instead: ${source}.pub`,
     });
   const lines = text.split("\n").filter((line) => line.trim() !== "" && !line.trimStart().startsWith("#"));
   if (lines.length === 0) throw noKey(source);

@@ -92,7 +92,7 @@ export class Link {
 
   /** Ends the connection from this side; work in progress fails with `ssh.closed`. */
   close(): void {
-    this.#lose(new Error("closed on this side"));
+    this.#lose(new Error("belt closed the connection"));
     this.client.end();
     this.#socket.end(() => this.#socket.destroy());
   }

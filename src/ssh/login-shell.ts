@@ -88,22 +88,22 @@ function whyNoCommand({ name, user }: { readonly name: string; readonly user: st
   const other = /log ?in as the user "(?!NONE")([\w.-]+)"/i.exec(said)?.[1];
   if (other !== undefined)
     return {
-      what: `${name} wants the user ${other} instead of ${user}`,
-      hint: `Log in as ${other}: write "user: ${other}" for this host in the cluster file, or name it as ${other}@ADDRESS`,
+      what: `${name} requires you to log in as ${other} instead of ${user}`,
+      hint: `Log in as ${other}: write "user: ${other}" for this host in the cluster file, or give the host as ${other}@ADDRESS`,
     };
   if (/password has expired|Password change required/i.test(said))
     return {
-      what: `the password of ${user} on ${name} has expired, so it runs no commands`,
-      hint: `Log in once with ssh, which asks for a new password. Or, as another user there: ${quoteCommand(["sudo", "chage", "--lastday", "-1", user])}`,
+      what: `the password of ${user} on ${name} has expired, so belt cannot run commands as that user`,
+      hint: `Log in once with ssh, which asks for a new password. Or, as another user on the host: ${quoteCommand(["sudo", "chage", "--lastday", "-1", user])}`,
     };
-  const what = `the login shell of ${user} on ${name} runs no commands`;
+  const what = `the login shell of ${user} on ${name} does not run commands`;
   if (/account is currently not available/.test(said))
     return {
       what,
-      hint: `Its shell is nologin. Log in as another user, or give it a shell there: ${quoteCommand(["sudo", "usermod", "--shell", "/bin/sh", user])}`,
+      hint: `The user's shell is nologin. Log in as another user, or give ${user} a shell on the host: ${quoteCommand(["sudo", "usermod", "--shell", "/bin/sh", user])}`,
     };
   return {
     what,
-    hint: `Check the shell of ${user} there (getent passwd ${user}), and its start-up files for exit or exec`,
+    hint: `On the host, check the shell of ${user} (getent passwd ${user}), and look for exit or exec in the shell's start-up files`,
   };
 }

@@ -83,7 +83,7 @@ function watch(channel: ClientChannel, link: Link, path: string): () => Error | 
 
 function refused(link: Link, path: string, cause: Error): BeltError {
   return new BeltError("engine.unreachable", `cannot open ${path} on ${link.target.name}: ${messageOf(cause)}`, {
-    hint: `Check that Docker Engine runs on ${link.target.name}, and that its sshd has AllowStreamLocalForwarding`,
+    hint: `Check that Docker Engine runs on ${link.target.name}, and that AllowStreamLocalForwarding is enabled in its sshd configuration`,
     retryable: true,
     cause,
   });

@@ -69,7 +69,7 @@ export function writeCommand(file: FileToWrite): { readonly argv: readonly strin
 
 /** `ssh.command-failed`: {@link writeCommand} failed on the machine of this name. */
 export function notWritten(name: string, path: string, result: ExecResult): BeltError {
-  const said = result.stderr.trim().split("\n").at(-1) || `code ${result.code}`;
+  const said = result.stderr.trim().split("\n").at(-1) || `exit code ${result.code}`;
   return new BeltError("ssh.command-failed", `${name}: cannot write ${path}: ${said}`, {
     hint: `Check whether the disk of ${name} is full or read-only: belt ssh ${name} -- df`,
   });

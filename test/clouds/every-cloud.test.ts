@@ -202,7 +202,7 @@ describe.each(Object.entries(clouds))("%s", (_name, cloud) => {
     const workers = someRequests(3, { role: "worker" });
     const adviceFor = async (requests) => {
       const all = await rig.run(rig.provider.advise?.(specOf(requests), signal) ?? Promise.resolve([]));
-      return all.filter(({ message }) => !message.includes("quota cannot be read"));
+      return all.filter(({ message }) => !message.includes("cannot read the account's vCPU quota"));
     };
     const advice = await adviceFor([...managers, ...workers]);
     expect(await adviceFor(workers)).toEqual([]);
@@ -270,7 +270,7 @@ describe.each(Object.entries(clouds))("%s", (_name, cloud) => {
       const problemsOf = async (count: number) =>
         (await rig.run(rig.provider.check(specOf(someRequests(count, { options })), signal))).map((one) => one.message);
       const told = expect.stringMatching(
-        /^4095 machines do not fit their network, which has 409\d addresses for them$/,
+        /^4095 machines do not fit into the network, which has only 409\d usable addresses$/,
       );
       expect(await problemsOf(4095)).toContainEqual(told);
       expect(await problemsOf(4091)).not.toContainEqual(expect.stringContaining("do not fit"));

@@ -151,7 +151,9 @@ describe("on Hetzner", () => {
 
   test("a retired size is refused by the plan, and skipped if there is another", async () => {
     await using rig = await openHetzner({ text: `hetzner: { size: cx22 }\n${hosts(1)}` });
-    expect((await planOf(rig)).findings).toMatchObject([{ kind: "requirement", fix: "It is no longer sold." }]);
+    expect((await planOf(rig)).findings).toMatchObject([
+      { kind: "requirement", fix: "Hetzner no longer sells that size. Choose another size." },
+    ]);
     await editFile(rig, "cx22", "cx22, otherSizes: [cx23]");
     expect((await rig.belt("up", "--yes")).code).toBe(0);
     expect(await machinesOf(rig)).toMatchObject([{ size: "cx23" }]);

@@ -95,7 +95,7 @@ describe("a new account", () => {
   test("on Azure is refused if all families together have too few", async () => {
     const familyCores = { standardBsv2Family: 4, standardDSv5Family: 8 };
     await using rig = await openWith(template("azure-ha.yml"), { familyCores });
-    const refused = { code: 5, stderr: expect.stringContaining("is 4, with 0 in use; this needs 6 more") };
+    const refused = { code: 5, stderr: expect.stringContaining("is 4, with 0 in use; the new machines need 6 more") };
     expect(await rig.belt("up", "--yes")).toMatchObject(refused);
     expect(Object.values(rig.cloud.left()).flat()).toEqual([]);
   });

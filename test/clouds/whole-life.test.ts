@@ -9,7 +9,7 @@ type Open = (options: { readonly text: string }) => Promise<ProgramBeside<{ left
 
 test.each<[string, Open, string, RegExp]>([
   ["aws", openAws, "4gb", /^aws: removed the security group .*, the VPC vpc-\w+, the SSH key /m],
-  ["azure", openAzure, "Standard_B2s", /^azure: removed the resource group belt-shop-\w+ with all in it$/m],
+  ["azure", openAzure, "Standard_B2s", /^azure: removed the resource group belt-shop-\w+ and everything in it$/m],
   [
     "digitalocean",
     openDigitalOcean,

@@ -9,15 +9,15 @@ const reasons = {
   addresses: "it has no reserved addresses",
   clusters: "it cannot find clusters by name",
   console: "it keeps no console",
-  existing: "no existing parts were given",
+  existing: "no existing resources were given",
   firewall: "it has no firewall of its own",
-  images: "it does not tell images",
+  images: "it does not report image ids",
   lostReplies: "lost replies cannot be simulated here",
-  ownHosts: "its hosts exist before and after",
+  ownHosts: "it adopts existing hosts instead of creating machines",
   power: "it cannot power machines off",
   prices: "it has no prices",
   resize: "it cannot change sizes",
-  shared: "its machines have no shared parts",
+  shared: "it has no shared resources",
 };
 
 /**

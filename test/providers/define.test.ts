@@ -20,7 +20,7 @@ describe("a provider by others is refused with everything that is wrong with it:
     [
       "a contract to come",
       { ...definition, contract: 2 },
-      "was written for provider contract 2; this beltkit has contract 1",
+      "was written for provider contract 2; this version of beltkit uses contract 1",
     ],
     ["a name that is none", { ...definition, name: "My Cloud" }, "name must consist of lowercase letters"],
     ["no title", { ...definition, title: "" }, "title must not be empty"],
@@ -73,7 +73,7 @@ describe("a provider by others is refused with everything that is wrong with it:
   test("what it opens lacks what every provider has", async () => {
     const open = async () => ({ ...(await plugin.open(localContext())), list: undefined });
     const lacking = checkedPlugin({ ...definition, open }, { from: "x.js" });
-    await expect(lacking.open(localContext())).rejects.toThrow("the provider that open returns lacks list");
+    await expect(lacking.open(localContext())).rejects.toThrow("the object that open() returns lacks list");
   });
 });
 

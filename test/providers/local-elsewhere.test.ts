@@ -20,7 +20,7 @@ describe("where machines cannot be made", () => {
   it("another user on Linux is told all ways to a swarm", async () => {
     expect(await refuseElsewhere(context({ uid: 1000 }))).toEqual({
       message: "the local provider needs root to create machines",
-      hint: "Create a swarm with Docker running: belt up laptop; or as root: sudo belt up; or on hosts that you have: belt adopt HOST; or in a cloud: belt template ls",
+      hint: "Create a swarm with Docker running: belt up laptop; or as root: sudo belt up; or on your existing hosts: belt adopt HOST; or in a cloud: belt template ls",
     });
   });
 

@@ -81,7 +81,7 @@ describe("a machine's state", () => {
     await writeFile(path.join(home, "console.log"), "booting\r\n\u001b[31mno init\u001b[0m\r\n\r\n");
     expect((await stateOf()).kind).toBe(kind);
     if (kind === "failed")
-      expect(await stateOf()).toEqual({ kind, reason: "systemd-nspawn ended with code 1: no init" });
+      expect(await stateOf()).toEqual({ kind, reason: "systemd-nspawn exited with code 1: no init" });
   });
 });
 

@@ -31,7 +31,7 @@ describe("what cannot be made", () => {
     expect(requestProblems(spec(undefined, 14, { subnet: "10.80.0.0/28" }))).toMatchObject([
       {
         message:
-          "14 machines do not fit into 10.80.0.0/28: it has room for 13; a new cluster can have a larger one, such as 10.80.0.0/27",
+          "14 machines do not fit into 10.80.0.0/28: it has room for 13; a new cluster can have a larger subnet, such as 10.80.0.0/27",
         hint: expect.stringContaining("subnet"),
       },
     ]);

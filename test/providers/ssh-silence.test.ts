@@ -30,7 +30,7 @@ async function seen(connect: ProviderCluster["connect"]) {
 it("a host that does not answer in time may only be slow; one that refuses is not", async () => {
   expect(await seen(() => new Promise(() => {}))).toEqual({
     kind: "failed",
-    reason: "node1 (203.0.113.12) did not answer within 6 s (--answer-timeout waits longer)",
+    reason: "node1 (203.0.113.12) did not answer within 6 s (to wait longer, use --answer-timeout)",
     waitedMs: 6000,
     error: expect.objectContaining({ code: "ssh.unreachable" }),
   });

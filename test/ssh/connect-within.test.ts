@@ -100,7 +100,7 @@ describe("connectWithin", () => {
       new Promise((_, reject) => inner.addEventListener("abort", () => reject(inner.reason)));
     await expect(clock.runUntil(connectWithin(connect, target, waiting(clock, 5000), signal))).rejects.toMatchObject({
       code: "ssh.unreachable",
-      message: "could not reach node1 within 5 s (--answer-timeout waits longer)",
+      message: "could not reach node1 within 5 s (to wait longer, use --answer-timeout)",
     });
   });
 

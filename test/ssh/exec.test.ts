@@ -251,7 +251,7 @@ describe("many commands on one connection", () => {
     await using none = await connect(strict.target(), signal);
     await expect(none.exec(["true"], { signal })).rejects.toMatchObject({
       code: "ssh.closed",
-      message: expect.stringContaining("node1 refused a session"),
+      message: expect.stringContaining("node1 refused to open an SSH session"),
     });
   });
 });
@@ -260,7 +260,7 @@ describe("a command that does not end", () => {
   it("is given up at its deadline, and the connection goes on", async () => {
     await expect(connection.exec(["sleep", "600"], { signal, deadlineMs: 100 })).rejects.toMatchObject({
       code: "ssh.deadline",
-      message: "node1: sleep 600 did not end within 100 ms",
+      message: "node1: sleep 600 did not finish within 100 ms",
     });
     expect((await connection.exec(["echo", "still here"], { signal })).stdout).toBe("still here\n");
   });

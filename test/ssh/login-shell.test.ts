@@ -122,7 +122,7 @@ describe.each(Object.entries(ways))("over %s", (_, open) => {
   it("a login shell that runs no commands is told as that", async () => {
     await expect(open("closed")).rejects.toMatchObject({
       code: "ssh.command-failed",
-      message: 'the login shell of closed on node1 runs no commands: it printed "Closed for maintenance"',
+      message: 'the login shell of closed on node1 does not run commands: it printed "Closed for maintenance"',
     });
   });
 });

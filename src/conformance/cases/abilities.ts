@@ -68,12 +68,16 @@ export const abilityCases: readonly Case[] = [
       };
       const release = (desired: readonly PlannedMachine[]) => addresses.release(clusterId, desired, signal);
       const first = await create();
-      assert.deepEqual(await release([]), [], "an address was released that a machine has");
+      assert.deepEqual(await release([]), [], "release freed an address that a machine still uses");
       await provider.remove([first], signal);
-      assert.deepEqual(await release([planned(request)]), [], "an address was released that is wanted again");
+      assert.deepEqual(await release([planned(request)]), [], "release freed an address that a planned machine needs");
       const second = await create();
       assert.notEqual(second.id, first.id);
-      assert.equal(second.publicAddress, first.publicAddress, "the new machine has another address");
+      assert.equal(
+        second.publicAddress,
+        first.publicAddress,
+        "the replacement machine did not get the reserved address",
+      );
       await provider.remove([second], signal);
       assert.equal((await release([])).length, 1, "the address was not released");
     },

@@ -8,7 +8,7 @@ export const clusterCases: readonly Case[] = [
     run: async (bench, signal) => {
       const ours = await bench.running("a", signal);
       const theirs = await bench.running("a", signal, bench.otherId);
-      assert.notEqual(theirs.id, ours.id, "two clusters have one machine");
+      assert.notEqual(theirs.id, ours.id, "two clusters got the same machine");
       assert.equal(theirs.clusterId, bench.otherId);
       assert.deepEqual(
         (await bench.list(signal, bench.otherId)).map(({ id }) => id),

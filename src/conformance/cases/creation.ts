@@ -37,7 +37,7 @@ export const creationCases: readonly Case[] = [
         );
         assert.equal(new Date(machine?.createdAt ?? "").toISOString(), machine?.createdAt, "createdAt is not ISO 8601");
       }
-      assert.equal(new Set(machines.map(({ id }) => id)).size, 2, "two machines have one id");
+      assert.equal(new Set(machines.map(({ id }) => id)).size, 2, "two machines have the same id");
     },
   },
   {
@@ -46,7 +46,7 @@ export const creationCases: readonly Case[] = [
       const machines = [await bench.running("a", signal), await bench.running("b", signal)];
       const listed = new Set((await bench.list(signal)).map(({ id }) => id));
       for (const { name, id } of machines) assert.ok(listed.has(id), `${name} is not listed`);
-      assert.equal(new Set(machines.map(addressOf)).size, 2, "two machines have one address");
+      assert.equal(new Set(machines.map(addressOf)).size, 2, "two machines have the same address");
     },
   },
   {
@@ -55,12 +55,12 @@ export const creationCases: readonly Case[] = [
       const machines = [await bench.running("a", signal), await bench.running("b", signal)];
       const addresses = machines.flatMap(({ privateAddress }) => privateAddress ?? []);
       assert.notEqual(addresses.length, 1, "only one machine has a private address");
-      assert.equal(new Set(addresses).size, addresses.length, "two machines have one private address");
+      assert.equal(new Set(addresses).size, addresses.length, "two machines have the same private address");
     },
   },
   {
     name: "tells beforehand which image a machine gets",
-    skip: async (bench) => ((await bench.provider()).imageId ? undefined : "it does not tell images"),
+    skip: async (bench) => ((await bench.provider()).imageId ? undefined : "it does not report image ids"),
     run: async (bench, signal) => {
       const provider = await bench.provider();
       const { imageId } = await bench.running("a", signal);
@@ -87,7 +87,7 @@ export const creationCases: readonly Case[] = [
       const [refused, made] = await bench.create([bad, bench.request("d")], signal);
       assert.equal(refused?.kind, "refused");
       assert.equal(refused.name, "c");
-      assert.ok(refused.error instanceof Error, "a refusal comes with an Error");
+      assert.ok(refused.error instanceof Error, "a refused outcome must include an Error");
       assert.notEqual(made?.kind, "refused");
       assert.equal(await bench.find("c", signal), undefined);
     },

@@ -41,7 +41,8 @@ export const mishapCases: readonly Case[] = [
   },
   {
     name: "lists every machine that exists, once, while others come and go",
-    skip: async ({ subject }) => (subject.plugin.hostKeys === "own" ? "its hosts exist before and after" : undefined),
+    skip: async ({ subject }) =>
+      subject.plugin.hostKeys === "own" ? "it adopts existing hosts instead of creating machines" : undefined,
     run: async (bench, signal) => {
       const staying = [await bench.running("a", signal), await bench.running("b", signal)];
       const passing = await bench.running("g", signal);
@@ -75,7 +76,7 @@ async function listsDuring(
     lists.push(await bench.list(signal));
     return isLast;
   };
-  await Promise.all([working, bench.eventually("others to come and go", check, signal)]);
+  await Promise.all([working, bench.eventually("other machines to be created and removed", check, signal)]);
   return lists;
 }
 

@@ -17,7 +17,8 @@ export const removalCases: readonly Case[] = [
   },
   {
     name: "never confuses a new machine with an old one of the same name",
-    skip: async ({ subject }) => (subject.plugin.hostKeys === "own" ? "its hosts exist before and after" : undefined),
+    skip: async ({ subject }) =>
+      subject.plugin.hostKeys === "own" ? "it adopts existing hosts instead of creating machines" : undefined,
     run: async (bench, signal) => {
       const old = await bench.running("d", signal);
       const provider = await bench.provider();
@@ -38,7 +39,11 @@ export const removalCases: readonly Case[] = [
       await bench.removeAll(bench.clusterId, signal);
       await provider.shared?.remove(bench.clusterId, signal);
       const untouched = await provider.shared?.inspect(bench.spec(`${bench.clusterId}-new`, ["a"]), signal);
-      assert.equal((await provider.shared?.inspect(spec, signal))?.length, untouched?.length, "shared parts remain");
+      assert.equal(
+        (await provider.shared?.inspect(spec, signal))?.length,
+        untouched?.length,
+        "shared resources remain after removal",
+      );
       assert.deepEqual(await bench.list(signal), []);
     },
   },

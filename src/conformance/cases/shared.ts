@@ -4,7 +4,7 @@ import { type Bench, planned } from "../bench.ts";
 import type { Case } from "../conformance-case.ts";
 
 const skip: Case["skip"] = async (bench) =>
-  (await sharedOf(bench)) === undefined ? "its machines have no shared parts" : undefined;
+  (await sharedOf(bench)) === undefined ? "it has no shared resources" : undefined;
 
 /** The shared parts of a cluster's machines: created once, found again, removed. */
 export const sharedCases: readonly Case[] = [
@@ -17,7 +17,7 @@ export const sharedCases: readonly Case[] = [
       const missing = await shared.inspect(spec, signal);
       for (const sentence of missing) assert.match(sentence, /\S/);
       await shared.ensure(spec, signal);
-      assert.deepEqual(await shared.inspect(spec, signal), [], "ensure left changes to make");
+      assert.deepEqual(await shared.inspect(spec, signal), [], "inspect still reports changes after ensure");
       const before = await bench.subject.changes?.();
       await shared.ensure(spec, signal);
       assert.equal(await bench.subject.changes?.(), before, "a second ensure changed something");
@@ -47,7 +47,7 @@ export const sharedCases: readonly Case[] = [
   },
   {
     name: "lets a machine use what existed before, and leaves that when the cluster is gone",
-    skip: async ({ subject }) => (subject.existing ? undefined : "no existing parts were given"),
+    skip: async ({ subject }) => (subject.existing ? undefined : "no existing resources were given"),
     run: async (bench, signal) => {
       const { existing } = bench.subject;
       assert.ok(existing);

@@ -105,7 +105,11 @@ export class Catalog {
       LocationType: "availability-zone" as const,
       Filters: [{ Name: "instance-type", Values: [...types] }],
     };
-    const listing = { key: "InstanceTypeOfferings", item: offeringSchema, doing: "list the zones of sizes" };
+    const listing = {
+      key: "InstanceTypeOfferings",
+      item: offeringSchema,
+      doing: "list the zones that offer each instance type",
+    };
     const all = await this.#client.list("describeInstanceTypeOfferings", input, listing, signal);
     return new Map(
       types.map((type) => [type, all.flatMap((one) => (one.InstanceType === type ? [one.Location] : []))]),
@@ -173,7 +177,7 @@ export class Catalog {
 }
 
 /** The page that lists sizes. */
-export const typesHint = "https://aws.amazon.com/ec2/instance-types lists them all.";
+export const typesHint = "https://aws.amazon.com/ec2/instance-types lists all instance types.";
 
 function imageOf(image: z.infer<typeof imageSchema>): Image {
   const root = image.BlockDeviceMappings.find(({ DeviceName }) => DeviceName === image.RootDeviceName);

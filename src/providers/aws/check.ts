@@ -110,7 +110,7 @@ function soldProblems({ region, offerings }: Offered, machine: MachineKind): rea
   return [
     {
       message: `the size ${type} is not available in ${allowed.join(", ")}`,
-      hint: zones.length > 0 ? `It is available in ${[...zones].sort().join(", ")}.` : typesHint,
+      hint: zones.length > 0 ? `That size is available in ${[...zones].sort().join(", ")}.` : typesHint,
     },
   ];
 }
@@ -146,7 +146,7 @@ function problemsOfImage(
   if (disk >= image.diskGiB) return [];
   return [
     {
-      message: `the image ${imageName} needs a disk of ${image.diskGiB} GiB; aws.disk is ${disk}`,
+      message: `the image ${imageName} needs a disk of ${image.diskGiB} GiB, but aws.disk is ${disk}`,
       hint: "Increase aws.disk.",
     },
   ];
@@ -184,8 +184,8 @@ export async function advise(cloud: Cloud, spec: ProviderSpec, signal: AbortSign
     const needed = await coresOf(cloud, machines.map(ownType), signal);
     if (needed <= newAccountCores || (await cloud.client.quota(quotas[kind], signal)) !== undefined) return [];
     return {
-      message: `the new machines need ${needed} vCPUs, and the account's quota cannot be read; a new account may have only ${newAccountCores}`,
-      hint: `check it at ${quotasPage}, or allow servicequotas:GetServiceQuota`,
+      message: `the new machines need ${needed} vCPUs, but belt cannot read the account's vCPU quota; a new account may be limited to ${newAccountCores}`,
+      hint: `check the quota at ${quotasPage}, or give the credentials the permission servicequotas:GetServiceQuota`,
     };
   });
   return (await Promise.all(advice)).flat();
@@ -248,7 +248,7 @@ function exceeded(
   { limit, used, needed }: { readonly limit: number; readonly used: number; readonly needed: number },
 ): Problem {
   return {
-    message: `the account's quota of ${what} in this region is ${limit}, with ${used} in use; this needs ${needed} more`,
+    message: `the account's quota of ${what} in this region is ${limit}, with ${used} in use; the new machines need ${needed} more`,
     hint: `Ask for a higher quota at ${quotasPage}, or choose fewer or smaller machines, or another region.`,
   };
 }

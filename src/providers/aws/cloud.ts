@@ -108,6 +108,8 @@ export class Namer {
 
   async #name({ id, name }: Machine, signal: AbortSignal): Promise<void> {
     const input = { Resources: [id], Tags: [{ Key: "Name", Value: name }] };
-    await onceSeen(this.#clock, signal, () => this.#client.change("createTags", input, `name ${name}`, signal));
+    await onceSeen(this.#clock, signal, () =>
+      this.#client.change("createTags", input, `set the Name tag of ${name}`, signal),
+    );
   }
 }

@@ -170,7 +170,7 @@ async function launchFor(
 }
 
 function noSubnet(zone: string): BeltError {
-  return new BeltError("provider.refused", `there is no subnet in ${zone}`, {
+  return new BeltError("provider.refused", `the cluster's network has no subnet in ${zone}`, {
     hint: "Choose zones in which the cluster's network has a subnet, or remove vpc and subnets from the aws block.",
   });
 }
@@ -181,7 +181,7 @@ function noRoom(missing: readonly MachineRequest[], candidates: readonly Candida
   const list = (key: keyof Candidate): string => [...new Set(candidates.map((candidate) => candidate[key]))].join(", ");
   const names = compressNames(missing.map(({ name }) => name));
   const cause = reason instanceof BeltError ? reason.cause : undefined;
-  const message = `EC2 has no capacity for ${names} now: ${list("type")} in ${list("zone")}`;
+  const message = `EC2 has no capacity for ${names} right now: tried ${list("type")} in ${list("zone")}`;
   return new BeltError("provider.capacity", message, { hint: roomHint, cause });
 }
 

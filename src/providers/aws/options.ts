@@ -36,7 +36,7 @@ export const awsOptions = z
       .array(z.string().regex(/^[a-z0-9-]+$/, { error: "must be a zone such as a or us-east-1a" }))
       .default([])
       .describe(
-        "The allowed zones of machines whose group has none, the preferred one first. Default: managers in turn over the region's zones, all others in any.",
+        "The allowed zones, in order of preference, for machines whose group sets no zones. Default: managers are spread across the region's zones, and other machines use any zone.",
       ),
     size: size
       .default(defaultSize)
@@ -46,21 +46,23 @@ export const awsOptions = z
       .string()
       .refine(isImageName, { error: "must be ubuntu-24.04, debian-13, or the id of an AMI" })
       .default(defaultImage)
-      .describe("The image of machines: ubuntu-24.04, debian-13 or another release, or the id of an AMI."),
-    disk: z.int().min(8).max(16_384).default(20).describe("The disk of each machine in GiB (gp3)."),
+      .describe(
+        "The image that machines are created from: ubuntu-24.04, debian-13 or another release, or the id of an AMI.",
+      ),
+    disk: z.int().min(8).max(16_384).default(20).describe("The disk size of each machine in GiB (gp3)."),
     vpc: z
       .string()
       .regex(/^(default|vpc-[0-9a-f]+)$/, { error: "must be the id of a VPC, or default" })
       .optional()
-      .describe("An existing VPC: its id, or default. If unset: a VPC of the cluster's own."),
+      .describe("An existing VPC: its id, or the word default. If unset, belt creates a VPC for the cluster."),
     subnets: z
       .array(z.string().regex(/^subnet-[0-9a-f]+$/, { error: "must be the id of a subnet" }))
       .default([])
-      .describe("Existing subnets, at most one per zone. Default: those of the VPC."),
+      .describe("Existing subnets, at most one per zone. Default: the subnets of the VPC."),
     // Source: Amazon VPC's user guide: to /28; a sixteenth per zone must be large enough for a swarm.
     ipRange: privateRange(22, "10.200.0.0/16")
       .default("10.200.0.0/16")
-      .describe("The address range of the cluster's own VPC; each zone gets a sixteenth."),
+      .describe("The address range of the cluster's own VPC; each zone's subnet gets a sixteenth of the range."),
     publicAddress: commonOptions.publicAddress,
     addresses: addressesOption,
     securityGroups: z
@@ -68,7 +70,7 @@ export const awsOptions = z
       .max(3)
       .default([])
       .describe(
-        "Existing security groups on each machine, beside the cluster's own. They must be in the VPC of vpc or subnets.",
+        "Existing security groups to attach to each machine, in addition to the cluster's own. They must be in the VPC that vpc or subnets selects.",
       ),
     // Source: IAM's user guide, names of instance profiles.
     instanceProfile: z
@@ -97,11 +99,11 @@ export const awsOptions = z
       if (/^aws:/i.test(key) || key.startsWith(tagPrefix) || key === "Name")
         issue(["tags", key], `must not be Name, or begin with aws: or ${tagPrefix}`);
     if (options.securityGroups.length > 0 && options.vpc === undefined && options.subnets.length === 0)
-      issue(["securityGroups"], "needs vpc or subnets: security groups belong to a VPC");
+      issue(["securityGroups"], "requires vpc or subnets to be set, because security groups belong to a VPC");
     if (!options.publicAddress && options.vpc === undefined && options.subnets.length === 0)
       issue(
         ["publicAddress"],
-        "can be false only with vpc or subnets: the cluster's own VPC gives internet access only to public addresses",
+        "can be false only if vpc or subnets is set: in the VPC that belt creates, machines need a public address to reach the internet",
       );
   });
 

@@ -57,7 +57,7 @@ function isBusy(error: unknown): boolean {
 async function mustFind({ bulk }: Cloud, machine: Machine, signal: AbortSignal): Promise<Instance> {
   const instance = await bulk.lookup.query(machine, signal);
   if (instance && isAlive(instance)) return instance;
-  throw machineMissing(`the instance of ${machine.name} is gone`);
+  throw machineMissing(`the EC2 instance of ${machine.name} no longer exists`);
 }
 
 async function stateOf(cloud: Cloud, machine: Machine, signal: AbortSignal): Promise<StateName> {
@@ -67,6 +67,6 @@ async function stateOf(cloud: Cloud, machine: Machine, signal: AbortSignal): Pro
 async function untilState(cloud: Cloud, machine: Machine, desired: StateName, signal: AbortSignal): Promise<void> {
   const isReached = async () => (await stateOf(cloud, machine, signal)) === desired;
   if (await pollInStep(cloud.clock, powerWait, signal, isReached)) return;
-  const message = `the instance of ${machine.name} is not ${desired} after ${powerWait.ms / 60_000} minutes`;
-  throw new BeltError("timeout", message, { hint: "The host keeps working on it. Run the same command again." });
+  const message = `the instance of ${machine.name} is still not ${desired} after ${powerWait.ms / 60_000} minutes`;
+  throw new BeltError("timeout", message, { hint: "EC2 may still finish the action. Run the same command again." });
 }

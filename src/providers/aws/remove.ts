@@ -17,7 +17,7 @@ const unseenMs = 60_000;
 /** Terminates instances; one call for a whole cluster. */
 export function openRemove(cloud: Cloud): Provider["remove"] {
   return removeWith(cloud, {
-    stillThere: (name) => `EC2 accepted the termination of ${name}, and it still exists`,
+    stillThere: (name) => `EC2 accepted the request to terminate ${name}, but the instance still exists`,
     timeoutMs: 10 * 60_000,
     everyMs: pollEveryMs,
     request: async (_clusterId, machines, signal) => {

@@ -208,7 +208,7 @@ export function noSize(name: string, location: string, sizes: readonly Size[]): 
 
 /** How to see the sizes of a location. */
 export function sizesHint(location: string): string {
-  return `\`az vm list-skus --location ${location} -o table\` lists them all.`;
+  return `\`az vm list-skus --location ${location} -o table\` lists all sizes.`;
 }
 
 /** The image for machines of a size, in its newest version by name if that is known. @throws BeltError `provider.refused` if there is none. */

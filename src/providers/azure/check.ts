@@ -48,7 +48,7 @@ export async function findProblems(cloud: Cloud, spec: ProviderSpec, signal: Abo
 
 function noLocation(location: string): Problem {
   return {
-    message: `Azure has no location "${location}" with machines`,
+    message: `Azure has no location "${location}" that offers virtual machines`,
     hint: "`az account list-locations --query '[].name' -o tsv` lists the locations.",
   };
 }
@@ -68,7 +68,7 @@ async function resourceProblems(
   if (existing && !(await hasSecurityGroup(client, existing, signal)))
     problems.push({
       message: `there is no security group ${existing.resourceGroup}/${existing.name}`,
-      hint: "Correct azure.securityGroup.",
+      hint: "Correct azure.securityGroup in the cluster file.",
     });
   const count = machineCountOf(tenant);
   // A network that exists keeps its range, however large a new one would be.
@@ -87,8 +87,8 @@ async function resourceProblems(
 /** Machines need the internet to install an engine. */
 function noWayOut(subnet: string): Problem {
   return {
-    message: `machines without public addresses have no way out of the subnet ${subnet} to the internet: it is private and has neither a NAT gateway nor routes of its own`,
-    hint: "Add a NAT gateway to the subnet, choose another one, or set publicAddress: true.",
+    message: `machines without public addresses cannot reach the internet from the subnet ${subnet}: the subnet is private and has neither a NAT gateway nor routes of its own`,
+    hint: "Add a NAT gateway to the subnet, choose another subnet, or set publicAddress: true.",
   };
 }
 
@@ -112,7 +112,9 @@ function saleProblems(sizes: readonly Size[], name: string, { location, zones }:
   const missing = zones.filter((zone) => !size.zones.includes(zone));
   if (missing.length === 0) return [];
   const hint =
-    size.zones.length === 0 ? "It is not available in any zone." : `It is available in ${size.zones.join(", ")}.`;
+    size.zones.length === 0
+      ? "That size is not available in any zone of this location."
+      : `That size is available in zone ${size.zones.join(", ")}.`;
   return [{ message: `the size ${name} is not available in zone ${missing.join(", ")} of ${location}`, hint }];
 }
 
@@ -148,7 +150,7 @@ function quotaProblems(
     if (more === 0 || used + more <= limit) return [];
     return [
       {
-        message: `the subscription's quota of "${title}" there is ${limit}, with ${used} in use; this needs ${more} more`,
+        message: `the subscription's quota of "${title}" in this location is ${limit}, with ${used} in use; the new machines need ${more} more`,
         hint: "Ask for a higher quota under Quotas at https://portal.azure.com, or choose fewer or smaller machines, sizes of another family (azure.otherSizes), or another location.",
       },
     ];

@@ -210,7 +210,7 @@ function isTaken(error: unknown): boolean {
 function nameConflict({ name, resourceGroup }: VmRef): BeltError {
   return new BeltError(
     "provider.refused",
-    `${resourceGroup} already has a machine ${name} that does not belong to the cluster`,
+    `the resource group ${resourceGroup} already has a machine ${name} that does not belong to the cluster`,
     {
       hint: "Rename the machine in the cluster file, or give the cluster another resource group (azure.resourceGroup).",
     },
@@ -218,7 +218,7 @@ function nameConflict({ name, resourceGroup }: VmRef): BeltError {
 }
 
 function goneAgain({ name }: VmRef): BeltError {
-  return new BeltError("provider.unavailable", `${name} existed a moment ago, and is now gone`, {
+  return new BeltError("provider.unavailable", `${name} disappeared from Azure while belt was creating it`, {
     hint: "Run the same command again.",
     retryable: true,
   });

@@ -35,49 +35,56 @@ export const azureOptions = z
       .max(9)
       .default([])
       .describe(
-        "The allowed zones of machines whose group has none, the preferred one first. Default: managers in turn over the location's zones, all others in any.",
+        "The allowed zones, in order of preference, for machines whose group sets no zones. Default: managers are spread across the location's zones, and other machines use any zone.",
       ),
     size: size.default(defaultSize).describe("The default size of machines."),
     otherSizes: z
       .array(size)
       .default(() => unset)
       .describe(
-        `Sizes to use instead, in this order, if the requested one is sold out or has no quota left. Default: ${defaultFallbacks.join(", ")} for machines of the default size.`,
+        `Fallback sizes, tried in this order if the requested size is sold out or has no quota left. Default: ${defaultFallbacks.join(", ")} for machines of the default size.`,
       ),
     image: z
       .string()
       .refine(readsAsImage, { error: "must be ubuntu-24.04, publisher:offer:sku:version, or the id of an image" })
       .default(defaultImage)
       .describe(
-        "The image of machines: ubuntu-24.04 or another long-term release, publisher:offer:sku:version, or an image's id.",
+        "The image that machines are created from: ubuntu-24.04 or another long-term release, publisher:offer:sku:version, or an image's id.",
       ),
-    diskGiB: z.int().min(30).max(4095).optional().describe("The size of the system disk. Default: the image's."),
+    diskGiB: z
+      .int()
+      .min(30)
+      .max(4095)
+      .optional()
+      .describe("The size of the system disk. Default: the size of the image."),
     diskType: z
       .enum(["Standard_LRS", "StandardSSD_LRS", "Premium_LRS"])
       .default("StandardSSD_LRS")
-      .describe("The kind of the system disk."),
+      .describe("The storage type of the system disk."),
     user: z
       .string()
       .regex(/^[a-z_][a-z0-9_-]{0,31}$/, { error: "must be a user name in lowercase" })
       .refine((name) => !reserved.has(name), { error: "is not allowed by Azure" })
       .default("belt")
-      .describe("The SSH user that Azure creates on each machine, with sudo rights without a password."),
+      .describe("The SSH user that Azure creates on each machine, with passwordless sudo."),
     resourceGroup: z
       .string()
       .regex(/^[A-Za-z0-9_.()-]{0,89}[A-Za-z0-9_()-]$/, { error: "must be the name of a resource group" })
       .optional()
-      .describe("An existing resource group, which is never removed. Default: one of the cluster's own."),
+      .describe(
+        "An existing resource group, which belt never removes. Default: belt creates a resource group for the cluster.",
+      ),
     subnet: z
       .string()
       .regex(subnetPattern, { error: "must be NETWORK/SUBNET, GROUP/NETWORK/SUBNET, or the id of a subnet" })
       .optional()
-      .describe("An existing subnet. Default: one of the cluster's own."),
+      .describe("An existing subnet. Default: belt creates a network and subnet for the cluster."),
     securityGroup: z
       .string()
       .regex(securityGroupPattern, { error: "must be GROUP/NAME or the id of a network security group" })
       .optional()
       .describe(
-        "An existing network security group around the subnet of the cluster's own network, as GROUP/NAME. Traffic must pass both it and the cluster's own. belt down leaves it.",
+        "An existing network security group to attach to the subnet that belt creates, as GROUP/NAME. Traffic must pass both this group and the cluster's own security group. belt down does not delete it.",
       ),
     ipRange: privateRange(26)
       .optional()
@@ -89,7 +96,9 @@ export const azureOptions = z
     interfaces: z
       .enum(["inline", "separate"])
       .default("inline")
-      .describe("How a machine's network interface is created: in the machine's own call, or in two calls before it."),
+      .describe(
+        "How a machine's network interface is created: in the API call that creates the machine (inline), or in two calls before it (separate).",
+      ),
     spot: z
       .boolean()
       .default(false)
@@ -109,11 +118,11 @@ export const azureOptions = z
   })
   .refine(({ subnet, ipRange }) => subnet === undefined || ipRange === undefined, {
     path: ["ipRange"],
-    error: "applies only to the cluster's own network; an existing subnet already has a range",
+    error: "cannot be combined with subnet: an existing subnet already has a range",
   })
   .refine(({ subnet, securityGroup }) => subnet === undefined || securityGroup === undefined, {
     path: ["securityGroup"],
-    error: "applies only to the cluster's own network; put it around the existing subnet yourself",
+    error: "cannot be combined with subnet: attach the security group to the existing subnet yourself",
   });
 
 export type AzureOptions = z.infer<typeof azureOptions>;

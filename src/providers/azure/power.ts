@@ -41,7 +41,7 @@ export function openPower(cloud: Cloud): ReturnType<typeof withResize> {
 async function mustFind({ lookups }: Cloud, machine: Machine, signal: AbortSignal): Promise<VmInGroup> {
   const vm = await lookups.vms.query(machine, signal);
   if (vm) return vm;
-  throw machineMissing(`the machine ${machine.name} is gone from Azure`);
+  throw machineMissing(`the machine ${machine.name} no longer exists in Azure`);
 }
 
 /** Azure has no call for several machines, but one list shows the power of all. */

@@ -8,7 +8,7 @@ import { deleteVm } from "./vms.ts";
 export function openRemove(cloud: Cloud): Provider["remove"] {
   const { client, inventory } = cloud;
   return removeWith(cloud, {
-    stillThere: (name) => `Azure accepted the deletion of ${name}, and still lists it`,
+    stillThere: (name) => `Azure accepted the request to delete ${name}, but still lists the machine`,
     timeoutMs: 15 * 60_000,
     everyMs: 5000,
     request: async (clusterId, machines, signal) => {

@@ -79,7 +79,7 @@ export function isOwn({ tags }: ResourceGroup, clusterId: string): boolean {
 /** The error for a missing resource group of the user's own. */
 export function noGroup(name: string): BeltError {
   return new BeltError("provider.refused", `there is no resource group ${name}`, {
-    hint: `Create it with az group create --name ${name} --location …, or remove azure.resourceGroup to use one of the cluster's own.`,
+    hint: `Create it with az group create --name ${name} --location …, or remove azure.resourceGroup so that belt creates a resource group for the cluster.`,
   });
 }
 
@@ -131,7 +131,7 @@ export class ResourceGroups {
     const groups = new Set((await this.#tagged(nameTag, name, signal)).flatMap((id) => groupIn(id) ?? []));
     for (const group of groups) {
       const about = {
-        doing: `list what is in ${group}`,
+        doing: `list the resources in ${group}`,
         action: "Microsoft.Resources/subscriptions/resourceGroups/read",
       };
       const work: Parameters<Client["list"]>[1] = ({ resources }, options) =>

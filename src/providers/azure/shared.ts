@@ -41,7 +41,7 @@ async function inspect(cloud: Cloud, spec: ProviderSpec, signal: AbortSignal): P
     ...(found || subnet ? [] : [`create a private network with ${range}`]),
     ...(securityGroup === undefined || isGuarded(client, tenant, found)
       ? []
-      : [`put the security group ${securityGroup} around the private network`]),
+      : [`attach the security group ${securityGroup} to the private network`]),
     ...(await inspectSecurityGroups(client, { ...spec, ...tenant }, scope, signal)),
   ];
 }
@@ -83,7 +83,7 @@ async function removeFrom(
     const others = inside.filter((one) => !isOurs(one, clusterId));
     if (others.length > 0) throw notOnlyOurs(name, others);
     await removeGroup(client, name, signal);
-    return [`the resource group ${name} with all in it`];
+    return [`the resource group ${name} and everything in it`];
   }
   const ours = inside.flatMap((one) => {
     const kind = partKind(one.type);

@@ -73,7 +73,7 @@ export async function findVm(client: Client, ref: VmRef, signal: AbortSignal): P
 
 /** Whether each machine of the subscription is on, by its id in lowercase; one call per page for all. */
 export async function listStatuses(client: Client, signal: AbortSignal): Promise<ReadonlyMap<string, VmStatus>> {
-  const about = { doing: "read which machines are on", action: readAction };
+  const about = { doing: "read the power state of the machines", action: readAction };
   const all = await client.list(
     statusSchema,
     ({ compute }, options) => compute.virtualMachines.listAll({ ...options, statusOnly: "true" }),

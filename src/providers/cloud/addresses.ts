@@ -7,10 +7,12 @@ export const addressesOption = z
     managers: z
       .literal("reserved", { error: "must be reserved" })
       .optional()
-      .describe("Managers get an address of their own, which a machine of the same name gets again."),
+      .describe("Each manager gets a reserved public address, which passes to a replacement machine of the same name."),
   })
   .optional()
-  .describe("Public addresses that stay when a machine is replaced, from its creation on; belt down releases them.");
+  .describe(
+    "Public addresses that are kept when a machine is replaced. A machine gets its address when it is created; belt down releases the addresses.",
+  );
 
 /** The options of a machine that decide on its address. */
 interface AddressOptions {

@@ -157,5 +157,7 @@ export function subnetProblems(machines: number, room: Room): readonly Problem[]
   if (!network) return [];
   const most = subnets * (network.last - network.first + 1 - reserved);
   if (machines <= most) return [];
-  return [{ message: `${machines} machines do not fit their network, which has ${most} addresses for them`, hint }];
+  return [
+    { message: `${machines} machines do not fit into the network, which has only ${most} usable addresses`, hint },
+  ];
 }

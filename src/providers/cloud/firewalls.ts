@@ -167,7 +167,7 @@ export const firewallsOption = z
   .max(3)
   .optional()
   .describe(
-    "Existing firewalls around new machines, by name or id. What they let in is open beside what the file opens. belt down leaves them.",
+    "Existing firewalls to apply to new machines, by name or id. Traffic that they allow is allowed in addition to the cluster file's rules. belt down does not delete them.",
   );
 
 /** Something with an id and a name. */
@@ -190,5 +190,8 @@ export function namedIn<T extends Named>(
 
 /** Reports firewalls that do not exist; `where` is the option, such as `hetzner.firewalls`. */
 export function firewallProblems(missing: readonly string[], where: string): readonly Problem[] {
-  return missing.map((name) => ({ message: `there is no firewall ${name}`, hint: `Correct ${where}.` }));
+  return missing.map((name) => ({
+    message: `there is no firewall ${name}`,
+    hint: `Correct ${where} in the cluster file.`,
+  }));
 }

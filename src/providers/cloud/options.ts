@@ -8,7 +8,7 @@ export const commonOptions = {
     .boolean()
     .default(true)
     .describe(
-      "Whether machines have public addresses. Without them, they are reachable only through ssh.jump or a VPN.",
+      "Whether machines have public addresses. Machines without a public address are reachable only through ssh.jump or a VPN.",
     ),
   userData: z
     .string()
@@ -16,7 +16,9 @@ export const commonOptions = {
       error: 'must begin with a line that cloud-init recognizes: "#cloud-config", "#!", or a MIME header',
     })
     .optional()
-    .describe("User data for cloud-init on each machine's first boot, in addition to beltkit's own. No secrets."),
+    .describe(
+      "User data for cloud-init on each machine's first boot, in addition to beltkit's own. It must not contain secrets.",
+    ),
 };
 
 /** The option with fallback sizes; `defaults` are the plugin's `defaultFallbacks`. */
@@ -25,13 +27,16 @@ export function otherSizesOption(size: z.ZodString, defaults: readonly string[])
     .array(size)
     .default([])
     .describe(
-      `Sizes to use instead, in this order, if the requested one is sold out. Default: ${defaults.join(", ")} for machines whose size the file does not name.`,
+      `Fallback sizes, tried in this order if the requested size is sold out. Default: ${defaults.join(", ")} for machines that have no size in the cluster file.`,
     );
 }
 
 /** Whether containers reach the cloud's metadata service; `what` ends the sentence with what it reveals. */
 export function reachesMetadata(what: string) {
-  return z.boolean().default(false).describe(`Whether containers reach 169.254.169.254, ${what}.`);
+  return z
+    .boolean()
+    .default(false)
+    .describe(`Whether containers can reach the metadata service at 169.254.169.254, ${what}.`);
 }
 
 /** The address range of a private network, in canonical form, such as `example`; its prefix is from 16 to `longest`. */

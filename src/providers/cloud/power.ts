@@ -54,5 +54,7 @@ export async function goesOff(clock: Clock, signal: AbortSignal, isOff: () => Pr
 
 /** The error for a machine that its cloud no longer has. */
 export function machineMissing(message: string): BeltError {
-  return new BeltError("machine.missing", message, { hint: "If the cluster file names it, recreate it with: belt up" });
+  return new BeltError("machine.missing", message, {
+    hint: "If the machine is still in the cluster file, recreate it with: belt up",
+  });
 }

@@ -56,7 +56,7 @@ export async function waitForAction<T>(
   const ended = await pollInStep(clock, { ms: timeoutMs, everyMs }, signal, ending);
   if (ended !== undefined) return ended;
   throw new BeltError("timeout", `${cloud} did not ${doing} within ${timeoutMs / 60_000} minutes`, {
-    hint: "It keeps working on it. Run the same command again.",
+    hint: `${cloud} may still finish the action. Run the same command again.`,
   });
 }
 
@@ -78,7 +78,7 @@ export async function removeWhenUnused(
   signal: AbortSignal,
   remove: () => Promise<unknown>,
 ): Promise<boolean> {
-  const wait = { ms, everyMs: 5000, what: `${what} is in use`, retryIf: isInUse };
+  const wait = { ms, everyMs: 5000, what: `${what} is still in use`, retryIf: isInUse };
   return (await poll(waiter, wait, signal, () => remove().then(() => true))) ?? false;
 }
 

@@ -30,7 +30,7 @@ import type { Vpcs } from "./network/vpcs.ts";
 import { type DigitaloceanOptions, defaultFallbacks, defaultSize, optionsOf, sizeSlug, sizesOf } from "./options.ts";
 import { always } from "./user-data.ts";
 
-const slugsHint = "https://slugs.do-api.dev lists them all.";
+const slugsHint = "https://slugs.do-api.dev lists all sizes and images.";
 
 /** Finds everything that would make a creation fail: the token, the account's limit, regions, sizes, images, user data. */
 export async function findProblems(cloud: Cloud, spec: ProviderSpec, signal: AbortSignal): Promise<readonly Problem[]> {
@@ -64,7 +64,8 @@ async function roomProblems(
   [options]: readonly DigitaloceanOptions[],
   signal: AbortSignal,
 ): Promise<readonly Problem[]> {
-  const hint = "Set a larger digitalocean.ipRange for a new cluster, such as 10.64.0.0/16: a VPC keeps its range.";
+  const hint =
+    "Set a larger digitalocean.ipRange for a new cluster, such as 10.64.0.0/16: the range of an existing VPC cannot be changed.";
   const problemsIn = (range: string) => subnetProblems(machineCountOf(spec), { range, reserved: 2, hint });
   if (!options || problemsIn(options.vpc === undefined ? "10.0.0.0/24" : "10.0.0.0/28").length === 0) return [];
   return problemsIn((await vpcs.rangeFor({ ...spec, options }, signal)) ?? usualRange);
@@ -123,8 +124,8 @@ function accountProblems({ account, droplets }: Offered, needed: number): readon
   if (needed === 0 || droplets + needed <= account.droplet_limit) return [];
   return [
     {
-      message: `the account has ${droplets} droplets and a limit of ${account.droplet_limit}; this needs ${needed} more`,
-      hint: "Ask for a higher limit at https://cloud.digitalocean.com/account/team/droplet_limit_increase, or name fewer machines in the cluster file.",
+      message: `the account has ${droplets} droplets and a limit of ${account.droplet_limit}; the cluster needs ${needed} more`,
+      hint: "Ask for a higher limit at https://cloud.digitalocean.com/account/team/droplet_limit_increase, or use fewer machines in the cluster file.",
     },
   ];
 }
@@ -136,7 +137,7 @@ function addressProblems({ account }: Offered, { requests }: ProviderSpec): read
   if (needed <= most) return [];
   return [
     {
-      message: `the account has a limit of ${most} reserved IPs; ${needed} managers are to have one`,
+      message: `the account has a limit of ${most} reserved IPs, but ${needed} managers need one each`,
       hint: "Ask for a higher limit in the control panel, or remove addresses from the digitalocean block of the cluster file.",
     },
   ];
@@ -172,7 +173,7 @@ function saleProblems({ sizes, regions }: Offered, slug: string, options: Digita
   return [
     {
       message: `the size ${slug} is not available in ${options.region}`,
-      hint: `It is available in ${size.regions.join(", ")}.`,
+      hint: `That size is available in ${size.regions.join(", ")}.`,
     },
   ];
 }
@@ -186,7 +187,7 @@ function imageProblems({ images, sizes }: Offered, request: PlannedMachine): rea
     return [
       {
         message: `the image ${name} is not available in ${region}`,
-        hint: `It is available in ${image.regions.join(", ")}.`,
+        hint: `That image is available in ${image.regions.join(", ")}.`,
       },
     ];
   const slug = sizeSlug(request.size ?? options.size);
@@ -195,7 +196,7 @@ function imageProblems({ images, sizes }: Offered, request: PlannedMachine): rea
   if (disk === undefined || disk >= least) return [];
   return [
     {
-      message: `the image ${name} needs a disk of ${least} GiB; ${slug} has ${disk}`,
+      message: `the image ${name} needs a disk of ${least} GiB, but ${slug} has only ${disk} GiB`,
       hint: "Choose a larger size.",
     },
   ];

@@ -51,7 +51,11 @@ async function makeBatch(cloud: Cloud, batch: Batch, signal: AbortSignal): Promi
     return outcomesFrom(
       batch,
       machines,
-      () => new BeltError("provider.refused", "DigitalOcean's reply does not mention this machine"),
+      () =>
+        new BeltError(
+          "provider.refused",
+          "DigitalOcean accepted the create request, but its reply has no droplet for this machine",
+        ),
     );
   } catch (error) {
     signal.throwIfAborted();

@@ -36,7 +36,7 @@ export const digitalocean: ProviderPlugin = {
 /** Droplets have neither zones nor placement groups. Source: DigitalOcean's API reference, Droplets. */
 const nothingKeepsApart: Problem = {
   message: "DigitalOcean may run several managers on the same hardware, where they would fail together",
-  hint: "to keep them apart, use a provider with zones, such as aws or azure",
+  hint: "to keep managers on separate hardware, use a provider with zones, such as aws or azure",
 };
 
 function openDroplets(cloud: Cloud): Provider {

@@ -32,12 +32,12 @@ export const digitaloceanOptions = z
     otherSizes: otherSizesOption(slug, defaultFallbacks),
     image: slug
       .default(defaultImage)
-      .describe("The slug or id of the machines' image; docker is the marketplace image with an engine."),
+      .describe("The slug or id of the machines' image; docker is the marketplace image with Docker Engine installed."),
     vpc: z
       .string()
       .regex(/^[A-Za-z0-9.-]+$/, { error: "must be the name or the id of a VPC" })
       .optional()
-      .describe("The name or id of an existing VPC. Default: a VPC of the cluster's own."),
+      .describe("The name or id of an existing VPC. Default: belt creates a VPC for the cluster."),
     // Source: DigitalOcean's API reference, VPCs.
     ipRange: privateRange(24)
       .optional()
@@ -54,11 +54,12 @@ export const digitaloceanOptions = z
   })
   .refine(({ vpc, ipRange }) => vpc === undefined || ipRange === undefined, {
     path: ["ipRange"],
-    error: "applies only to the cluster's own VPC; an existing VPC already has a range",
+    error: "cannot be combined with vpc: an existing VPC already has a range",
   })
   .refine(({ vpc, publicAddress }) => vpc !== undefined || publicAddress, {
     path: ["publicAddress"],
-    error: "can be false only with vpc: the cluster's own VPC gives internet access only to public addresses",
+    error:
+      "can be false only if vpc is set: in the VPC that belt creates, machines need a public address to reach the internet",
   });
 
 export type DigitaloceanOptions = z.infer<typeof digitaloceanOptions>;

@@ -93,7 +93,7 @@ async function reach(
   for (let attempt = 1; !isReached(await mustFind(cloud, machine, signal)); attempt += 1) {
     if (attempt > attempts)
       throw new BeltError("machine.failed", `DigitalOcean could not ${action.doing}`, {
-        hint: "Check its recovery console at https://cloud.digitalocean.com/droplets, then run the same command again.",
+        hint: "Check the droplet's recovery console at https://cloud.digitalocean.com/droplets, then run the same command again.",
       });
     await act(cloud, machine, action, signal).catch(async (error: unknown) => {
       if (attempt >= attempts || !isBeltError(error) || !error.retryable) throw error;
@@ -135,5 +135,5 @@ function actWhenFree(
 async function mustFind({ lookup }: Cloud, machine: Machine, signal: AbortSignal): Promise<Droplet> {
   const droplet = await lookup.query(machine, signal);
   if (droplet) return droplet;
-  throw machineMissing(`the droplet of ${machine.name} is gone`);
+  throw machineMissing(`the droplet of ${machine.name} no longer exists`);
 }

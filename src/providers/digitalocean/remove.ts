@@ -10,7 +10,7 @@ import { clusterTag } from "./tags.ts";
 export function openRemove(cloud: Cloud): Provider["remove"] {
   const { client } = cloud;
   return removeWith(cloud, {
-    stillThere: (name) => `DigitalOcean accepted the deletion of ${name}, and still lists it`,
+    stillThere: (name) => `DigitalOcean accepted the request to delete ${name}, but still lists the droplet`,
     timeoutMs: 3 * 60_000,
     everyMs: 3000,
     request: async (clusterId, machines, signal) => {

@@ -22,7 +22,7 @@ const mostInNetwork = 100;
 /** Reports more machines than a network can have. */
 export function fileFaults({ machineCount }: FileWish): readonly FileFault[] {
   if (machineCount <= mostInNetwork) return [];
-  const message = `a network at Hetzner has at most ${mostInNetwork} servers, and the file names ${machineCount} machines`;
+  const message = `a Hetzner network holds at most ${mostInNetwork} servers, but the cluster file has ${machineCount} machines`;
   return [{ option: "network", message }];
 }
 
@@ -58,7 +58,7 @@ async function networkProblems(
 /** Machines without public addresses need one to install an engine. */
 function noWayOut(network: string): Problem {
   return {
-    message: `the network ${network} has no way out to the internet: no route to 0.0.0.0/0`,
+    message: `the network ${network} cannot reach the internet: no route to 0.0.0.0/0`,
     hint: "Add a route through a server that does NAT, or set publicAddress: true.",
   };
 }
@@ -93,7 +93,7 @@ async function load(cloud: Cloud, { requests }: ProviderSpec, signal: AbortSigna
 async function refuseReadOnly({ client }: Cloud, signal: AbortSignal): Promise<void> {
   const call = { method: "DELETE", path: "/placement_groups/0" } as const;
   await client
-    .send(call, z.unknown(), { doing: "create anything" }, signal)
+    .send(call, z.unknown(), { doing: "create resources" }, signal)
     .catch(unless((error) => !hasCode(error, /^token_readonly$/)));
 }
 
@@ -109,7 +109,7 @@ function problemsOf(offered: Offered, request: PlannedMachine): readonly Problem
   if (elsewhere.length > 0)
     return elsewhere.map((zone) => ({
       message: `there is no zone ${zone} in ${region}`,
-      hint: `Its zones are ${here.join(", ")}.`,
+      hint: `Choose from ${here.join(", ")}.`,
     }));
   const onSale = new Set(candidatesFor(request, offered).map(({ size }) => size));
   const checks = sizesOf(request).map((size) => {
@@ -127,7 +127,10 @@ function notSold({ name, locations }: ServerType, zones: readonly string[]): Pro
   const sold = locations.map((location) => location.name);
   return {
     message: `the size ${name} is not available in ${zones.join(", ")}`,
-    hint: sold.length === 0 ? "It is no longer sold." : `It is available in ${sold.join(", ")}.`,
+    hint:
+      sold.length === 0
+        ? "Hetzner no longer sells that size. Choose another size."
+        : `That size is available in ${sold.join(", ")}.`,
   };
 }
 
@@ -145,13 +148,13 @@ function imageProblems({ images }: Offered, request: PlannedMachine, type: Serve
     return [
       {
         message: `there is no image "${name}" for ${type.name}, whose architecture is ${type.architecture}`,
-        hint: `List them with: hcloud image list --architecture ${type.architecture}`,
+        hint: `List the images with: hcloud image list --architecture ${type.architecture}`,
       },
     ];
   if (image.disk_size <= type.disk) return [];
   return [
     {
-      message: `the image ${name} needs a disk of ${image.disk_size} GB; ${type.name} has ${type.disk}`,
+      message: `the image ${name} needs a disk of ${image.disk_size} GB, but ${type.name} has only ${type.disk} GB`,
       hint: "Choose a larger size.",
     },
   ];

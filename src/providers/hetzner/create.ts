@@ -53,7 +53,7 @@ async function createOne(
   signal: AbortSignal,
 ): Promise<CreateOutcome> {
   const candidates = candidatesAt(address, candidatesFor(request, await cloud.catalog.offers(signal)));
-  let reason: unknown = unknown(`size "${sizesOf(request)[0]}" in its zones`);
+  let reason: unknown = unknown(`size "${sizesOf(request)[0]}" in the allowed zones`);
   for (const candidate of candidates) {
     try {
       const order = await orderOf(cloud, request, candidate, signal);
@@ -73,7 +73,7 @@ async function createOne(
   const sizes = new Set(candidates.map(({ size }) => size));
   if (sizes.size === 1 || !hasCode(reason, noCapacity)) throw reason;
   const zones = new Set(candidates.map(({ zone }) => zone));
-  const message = `Hetzner has no capacity for ${request.name} now: ${[...sizes].join(", ")} in ${[...zones].join(", ")}`;
+  const message = `Hetzner has no capacity for ${request.name} right now: tried ${[...sizes].join(", ")} in ${[...zones].join(", ")}`;
   throw new BeltError("provider.capacity", message, { hint: roomHint, cause: reason });
 }
 
@@ -136,7 +136,7 @@ async function findCreated(
 /** Like what `check` says beforehand, with its hints. */
 function unknown(what: string): BeltError {
   return new BeltError("provider.refused", `there is no ${what}`, {
-    hint: "Correct the cluster file; `belt plan` says what there is.",
+    hint: "Correct the cluster file; `belt plan` shows the valid choices.",
   });
 }
 
@@ -146,7 +146,7 @@ function fullThere({ name }: MachineRequest, { zone }: Candidate, cause: unknown
     "provider.capacity",
     `Hetzner has no capacity for ${name} in ${zone}, where its reserved address is`,
     {
-      hint: `Allow other sizes (otherSizes) in the hetzner block of the cluster file, or try again later. Without ${zone} in its zones, it gets a new address elsewhere.`,
+      hint: `Allow other sizes (otherSizes) in the hetzner block of the cluster file, or try again later. If you remove ${zone} from its zones, ${name} is created elsewhere with a new address.`,
       cause,
     },
   );

@@ -25,14 +25,18 @@ export const hetznerOptions = z
   .strictObject({
     region: z
       .string()
-      .regex(/^[a-z]+(-[a-z]+)+$/, { error: "must be a network zone such as eu-central; fsn1 and the like are zones" })
+      .regex(/^[a-z]+(-[a-z]+)+$/, {
+        error: "must be a network zone such as eu-central; locations such as fsn1 belong in zones",
+      })
       .default("eu-central")
-      .describe("The network zone: eu-central, us-east, us-west or ap-southeast. A swarm stays within one."),
+      .describe(
+        "The network zone: eu-central, us-east, us-west or ap-southeast. A swarm stays within one network zone.",
+      ),
     zones: z
       .array(z.string().regex(/^[a-z]+\d*$/, { error: "must be a location such as fsn1" }))
       .default([])
       .describe(
-        "The allowed locations, such as fsn1, of machines whose group has none, the preferred one first. Default: managers in turn over the region's locations, all others in the first one with capacity.",
+        "The allowed locations, such as fsn1, in order of preference, for machines whose group sets no zones. Default: managers are spread across the region's locations, and other machines use the first location with capacity.",
       ),
     size: size
       .default(defaultSize)
@@ -46,12 +50,12 @@ export const hetznerOptions = z
     spread: z
       .enum(["managers", "all", "none"])
       .default("managers")
-      .describe("Which machines are kept on different hardware, by placement groups of at most ten."),
+      .describe("Which machines are kept on separate hardware, using placement groups of at most ten machines."),
     network: z
       .string()
       .regex(/^[A-Za-z0-9][A-Za-z0-9._-]*$/, { error: "must be the name or the id of a network" })
       .optional()
-      .describe("The name or id of an existing network. Default: one of the cluster's own."),
+      .describe("The name or id of an existing network. Default: belt creates a network for the cluster."),
     // Source: Hetzner's documentation, Networks: a network is at least a /24.
     ipRange: privateRange(24, "10.98.0.0/16")
       .optional()
@@ -62,7 +66,9 @@ export const hetznerOptions = z
     growDisk: z
       .boolean()
       .default(false)
-      .describe("Whether a resize also grows the disk; afterwards the machine cannot go back to a smaller one."),
+      .describe(
+        "Whether a resize also grows the disk; afterwards the machine cannot go back to a size with a smaller disk.",
+      ),
     labels: z
       .record(label.min(1), label)
       .default({})
@@ -75,11 +81,12 @@ export const hetznerOptions = z
   })
   .refine(({ network, ipRange }) => network === undefined || ipRange === undefined, {
     path: ["ipRange"],
-    error: "applies only to the cluster's own network; an existing network already has a range",
+    error: "cannot be combined with network: an existing network already has a range",
   })
   .refine(({ network, publicAddress }) => network !== undefined || publicAddress, {
     path: ["publicAddress"],
-    error: "can be false only with network: the cluster's own network gives internet access only to public addresses",
+    error:
+      "can be false only if network is set: in the network that belt creates, machines need a public address to reach the internet",
   });
 
 /** The parsed `hetzner` block, with all defaults. */

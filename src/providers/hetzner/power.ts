@@ -64,7 +64,7 @@ export function isBusy(error: unknown): boolean {
 export async function mustFind({ lookup }: Cloud, machine: Machine, signal: AbortSignal): Promise<Server> {
   const server = await lookup.query(machine, signal);
   if (server && server.status !== "deleting") return server;
-  throw machineMissing(`the server of ${machine.name} is gone`);
+  throw machineMissing(`the Hetzner server of ${machine.name} no longer exists`);
 }
 
 /**
@@ -83,7 +83,7 @@ async function reach(
   for (let attempt = 1; !isReached(await mustFind(cloud, machine, signal)); attempt += 1) {
     if (attempt > 3)
       throw new BeltError("machine.failed", `Hetzner could not ${action.doing}`, {
-        hint: "Check it in the project's console at https://console.hetzner.com, then run the same command again.",
+        hint: "Check the server in the project's console at https://console.hetzner.com, then run the same command again.",
       });
     await act(cloud, machine, action, signal);
   }

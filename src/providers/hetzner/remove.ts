@@ -9,7 +9,7 @@ import { deleteServer } from "./servers.ts";
 /** Deletes servers one by one, because Hetzner has no bulk call. */
 export function openRemove(cloud: Cloud): Provider["remove"] {
   return removeWith(cloud, {
-    stillThere: (name) => `Hetzner accepted the deletion of ${name}, and still lists it`,
+    stillThere: (name) => `Hetzner accepted the request to delete ${name}, but still lists the server`,
     timeoutMs: 3 * 60_000,
     everyMs: 3000,
     request: (_clusterId, machines, signal) =>

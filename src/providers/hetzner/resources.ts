@@ -174,7 +174,7 @@ function missingGroups(spec: ProviderSpec, { groups }: Found): readonly string[]
 
 function noNetwork(network: string): BeltError {
   return new BeltError("provider.refused", `there is no network ${network} in the project`, {
-    hint: "Correct hetzner.network in the cluster file, or remove it to use a network of the cluster's own.",
+    hint: "Correct hetzner.network in the cluster file, or remove it so that belt creates a network for the cluster.",
   });
 }
 

@@ -96,7 +96,10 @@ export async function findActions(
   const found: Action[] = [];
   for (const page of chunks(ids, 25)) {
     const path = `/actions?per_page=25&${page.map((id) => `id=${id}`).join("&")}`;
-    found.push(...(await client.send({ method: "GET", path }, schema, { doing: "read actions" }, signal)).actions);
+    found.push(
+      ...(await client.send({ method: "GET", path }, schema, { doing: "read the status of server actions" }, signal))
+        .actions,
+    );
   }
   return ids.map((id) => found.find((action) => action.id === id));
 }

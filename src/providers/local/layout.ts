@@ -41,7 +41,7 @@ export function clustersFolder(root: string): string {
  * @throws BeltError `state.damaged` for an id that could lead outside the root folder.
  */
 export function clusterFolder(root: string, clusterId: string): string {
-  if (!clusterIdPattern.test(clusterId)) throw noPart("cluster's id", clusterId);
+  if (!clusterIdPattern.test(clusterId)) throw noPart("cluster id", clusterId);
   return path.join(clustersFolder(root), clusterId);
 }
 
@@ -52,12 +52,12 @@ export function machinesFolder(root: string, clusterId: string): string {
 
 /** The folder of one machine. @throws BeltError `state.damaged` for an id or name that could lead outside the root folder. */
 export function machineFolder(root: string, machine: { readonly clusterId: string; readonly name: string }): string {
-  if (!namePattern.test(machine.name)) throw noPart("machine's name", machine.name);
+  if (!namePattern.test(machine.name)) throw noPart("machine name", machine.name);
   return path.join(machinesFolder(root, machine.clusterId), machine.name);
 }
 
 function noPart(what: string, text: string): BeltError {
   return new BeltError("state.damaged", `${JSON.stringify(text)} is not a valid ${what}`, {
-    hint: "The journal or exported cluster that contains it was not written by belt. Restore it from a copy.",
+    hint: "The journal or exported cluster that contains this value was not written by belt. Restore that file from a copy.",
   });
 }

@@ -6,7 +6,7 @@ export const imageNames = ["debian-13-docker", "debian-13", "debian-12-docker", 
 
 /** The `local` block of a cluster file. */
 export const localOptions = z.strictObject({
-  image: z.enum(imageNames).default("debian-13-docker").describe("The image of machines"),
+  image: z.enum(imageNames).default("debian-13-docker").describe("The image that machines are created from"),
   subnet: subnetOption,
   region: z
     .string()

@@ -92,7 +92,7 @@ function tooSmall(text: string, spec: ProviderSpec): readonly Problem[] {
 function lacking(host: Host, packages: readonly string[]): Problem {
   const install = `apt-get install -y --no-install-recommends ${packages.join(" ")}`;
   return {
-    message: `this host lacks ${packages.join(", ")}`,
+    message: `this host lacks packages that the local provider needs: ${packages.join(", ")}`,
     hint: `Install with: apt-get update && ${install}`,
     fix: {
       title: `Install ${packages.join(", ")} on this host with apt-get`,
@@ -114,7 +114,10 @@ async function kernelProblems(): Promise<readonly Problem[]> {
   const problems: Problem[] = [];
   if (lost.length > 0) {
     const hint = "Run belt on the host itself, or in a container started with --privileged.";
-    problems.push({ message: `root cannot create machines here: it lacks ${lost.join(" and ")}`, hint });
+    problems.push({
+      message: `cannot create machines here, even as root: this process lacks ${lost.join(" and ")}`,
+      hint,
+    });
   }
   if (!/ cgroup2? /.test(mounts))
     problems.push({
@@ -139,7 +142,7 @@ export function roomFault(machineCount: number, text: string | undefined): strin
   const subnet = text === undefined ? { base: exampleBase, prefix: usualPrefix } : parseSubnet(text);
   if (!subnet || capacityOf(subnet) >= machineCount) return undefined;
   const network = text ?? `the default network (/${usualPrefix})`;
-  return `${machineCount} machines do not fit into ${network}: it has room for ${capacityOf(subnet)}; a new cluster can have a larger one, such as ${formatSubnet(largeEnough(subnet, machineCount))}`;
+  return `${machineCount} machines do not fit into ${network}: it has room for ${capacityOf(subnet)}; a new cluster can have a larger subnet, such as ${formatSubnet(largeEnough(subnet, machineCount))}`;
 }
 
 /** 10.80.0.0, for examples. */
@@ -168,7 +171,7 @@ export async function refuseElsewhere(context: ProviderContext): Promise<Problem
   const ways = [
     "with Docker running: belt up laptop",
     isLinux ? "as root: sudo belt up" : `as root on Linux: ${host === undefined ? "" : `ssh -t ${host} `}sudo belt up`,
-    "on hosts that you have: belt adopt HOST",
+    "on your existing hosts: belt adopt HOST",
     "in a cloud: belt template ls",
   ];
   const lacks = isLinux ? "root to create machines" : `Linux, but this is ${systemName(context.platform)}`;

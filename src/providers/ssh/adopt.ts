@@ -56,11 +56,11 @@ export async function adoptHost(
 function hostOf({ name, host, size }: MachineRequest): HostEntry {
   if (size !== undefined)
     throw new BeltError("provider.refused", `${name} cannot have the size ${size}: existing hosts have no sizes`, {
-      hint: "Remove size from the groups of the provider ssh.",
+      hint: "In the cluster file, remove size from the groups that use the ssh provider.",
     });
   if (host) return host;
   throw new BeltError("provider.refused", `the cluster file lists no host for ${name}`, {
-    hint: "List existing hosts in the cluster file, in a group of the provider ssh. belt init prints an example.",
+    hint: "List existing hosts in the cluster file, in a group that uses the ssh provider. belt init prints an example.",
   });
 }
 
@@ -156,7 +156,7 @@ export async function claimHost(
   throw new BeltError(
     "ssh.command-failed",
     `${name}: cannot add the cluster's key to ~${user}/.ssh/authorized_keys: ${result.stderr.trim().split("\n").at(-1)}`,
-    { hint: `Check that the home folder there is writable: ssh ${address}` },
+    { hint: `Check that the user's home folder on the host is writable: ssh ${address}` },
   );
 }
 
@@ -164,7 +164,7 @@ function claimedMeanwhile(winner: Marker, { clusterId }: Marker, { name, address
   return (
     foreignMarker(winner, { name, clusterId, address }) ??
     new BeltError("provider.refused", `${name} (${address}) was just adopted by another operator of this cluster`, {
-      hint: "Run the same command again when theirs has ended.",
+      hint: "Wait until the other operator's command has finished, then run the same command again.",
     })
   );
 }

@@ -82,7 +82,7 @@ async function check(context: ProviderContext, spec: ProviderSpec, signal: Abort
   const sized = spec.requests.flatMap(({ name, size }) => (size === undefined ? [] : [{ name, size }]));
   const problems = sized.map(({ name, size }) => ({
     message: `${name} cannot have the size ${size}: existing hosts have no sizes`,
-    hint: "Remove size from the groups of the provider ssh.",
+    hint: "In the cluster file, remove size from the groups that use the ssh provider.",
   }));
   const [first] = context.cluster?.hosts ?? [];
   if (!first) return problems;
@@ -168,7 +168,7 @@ async function adoptAgain(request: MachineRequest, open: Open, signal: AbortSign
     return await adoptHost(request, open, signal);
   } catch (error) {
     if (!isTurnedAway(error)) throw error;
-    open.context.note?.(`${request.name} accepts no connection; trying once more in ${returnMs / 1000} s`);
+    open.context.note?.(`${request.name} did not accept the SSH connection; retrying once in ${returnMs / 1000} s`);
   }
   await open.context.clock.sleep(returnMs, signal);
   return await adoptHost(request, open, signal).catch((error: unknown) => {

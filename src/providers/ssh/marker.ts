@@ -38,11 +38,11 @@ export function foreignMarker(
   const isOurs = marker.clusterId === clusterId;
   if (isOurs && marker.machine === name) return undefined;
   const whose = isOurs
-    ? `is already ${marker.machine} in this cluster`
+    ? `is already in this cluster, under the name ${marker.machine}`
     : `already belongs to the cluster ${marker.clusterName}, as ${marker.machine}`;
   const hint = isOurs
     ? `If the cluster file has both names, remove one. If you renamed the host, and it is not the only manager, release it first: belt rm ${marker.machine}`
-    : `Release it there first: belt release ${marker.machine} --cluster ${marker.clusterName}. If that cluster is yours and its .belt was lost: belt refresh --id ${marker.clusterId}. If it no longer exists, remove ${markerFile} on the host.`;
+    : `Release the host from that cluster first: belt release ${marker.machine} --cluster ${marker.clusterName}. If that cluster is yours and its .belt folder was lost: belt refresh --id ${marker.clusterId}. If that cluster no longer exists, remove ${markerFile} on the host.`;
   return new BeltError("provider.refused", `${name} (${address}) ${whose}`, { hint });
 }
 
@@ -60,10 +60,10 @@ export function parseMarker(name: string, text: string): Marker | undefined {
   const version = z.object({ version: z.number() }).safeParse(document);
   if (version.success && version.data.version > 1)
     throw new BeltError("state.newer", `${markerFile} on ${name} was written by a newer version of beltkit`, {
-      hint: "Use that version, or a newer one.",
+      hint: "Update beltkit.",
     });
   throw new BeltError("state.damaged", `${markerFile} on ${name} is damaged`, {
-    hint: `Check the file there, and remove it if the host belongs to no cluster.`,
+    hint: `Check the file on ${name}, and remove it if the host belongs to no cluster.`,
     cause: parsed.error,
   });
 }

@@ -36,9 +36,13 @@ export async function surveyHost(
   const result = await connection.exec(["sh", "-s"], { signal, stdin: script });
   const sections = sectionsOf(result.stdout);
   if (!sections.has("end"))
-    throw new BeltError("ssh.command-failed", `${connection.name}: unexpected output at first contact`, {
-      hint: `Check that a shell works there: ssh ${connection.address}`,
-    });
+    throw new BeltError(
+      "ssh.command-failed",
+      `${connection.name}: the script that inspects the host over SSH printed unexpected output`,
+      {
+        hint: `Check that you get a working shell on the host: ssh ${connection.address}`,
+      },
+    );
   const [, , ownAddress] = (sections.get("connection") ?? "").trim().split(" ");
   return {
     marker: parseMarker(connection.name, sections.get("marker") ?? ""),
@@ -75,7 +79,7 @@ async function verifiedKey(connection: OwnConnection, files: string, signal: Abo
   if (found !== undefined) return found;
   throw new BeltError(
     "ssh.host-key",
-    `${connection.name} presented the host key ${expected ?? "(none)"}, but its sshd has a different one`,
+    `${connection.name} presented the host key ${expected ?? "(none)"}, but the sshd running on that host has a different key`,
     { hint: "Another server may be answering in its place. Check what listens on its SSH port." },
   );
 }

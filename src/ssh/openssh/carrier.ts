@@ -19,7 +19,9 @@ export function openCarrier(name: string, settings: SshSettings, env: OwnEnviron
   const host: OwnHost = { address: hop, user: undefined, port: undefined, jump: undefined };
   const program = startPiped({ argv: carrierArguments(settings), env: environmentOf(env) });
   return new ProcessStream(program, (code, said) =>
-    code === 0 ? undefined : loginRefused({ name: `the way to ${name}`, host }, said.split("\n").slice(-3)),
+    code === 0
+      ? undefined
+      : loginRefused({ name: `the jump host or proxy for ${name}`, host }, said.split("\n").slice(-3)),
   );
 }
 

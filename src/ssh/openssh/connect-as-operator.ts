@@ -115,7 +115,7 @@ async function execute(over: Over, argv: readonly string[], options: ExecOptions
   const deadline = {
     ms: Math.min(options.deadlineMs ?? DEFAULT_DEADLINE_MS, LONGEST_MS),
     isExact: options.deadlineMs !== undefined && !options.mayWaitLonger,
-    what: `${name}: ${quoteCommand(argv).slice(0, 60)} did not end`,
+    what: `${name}: ${quoteCommand(argv).slice(0, 60)} did not finish`,
     code: "ssh.deadline",
   } as const;
   return await withDeadline(deadline, over.context.clock, options.signal, (signal) =>

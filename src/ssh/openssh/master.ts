@@ -77,7 +77,7 @@ export async function openMaster(login: Login, context: LoginContext, signal: Ab
     ms: loginMs,
     what: () => `${machine} did not ${watch.owes()}`,
     code: "ssh.unreachable",
-    hint: `Check where it stops: ssh -v ${login.host.address}`,
+    hint: `See where the login stalls: ssh -v ${login.host.address}`,
   } as const;
   try {
     const said = await withDeadline(deadline, clock, signal, () => watch.outcome).finally(() => stopWaiting());
@@ -123,7 +123,7 @@ const steps = [
   { says: /^debug1: (Connecting to|Executing proxy command)/, owes: "answer" },
   { says: /^debug1: Connection established/, owes: "identify itself as SSH" },
   { says: /^debug1: Remote protocol version/, owes: "finish the key exchange" },
-  { says: /^debug1: SSH2_MSG_NEWKEYS received/, owes: "authenticate ssh" },
+  { says: /^debug1: SSH2_MSG_NEWKEYS received/, owes: "finish the SSH login" },
 ] as const;
 
 /** How a shell ends if it does not find a program. */
@@ -202,6 +202,6 @@ function isForPeople(line: string): boolean {
 
 function endless(machine: string): BeltError {
   return new BeltError("ssh.too-much", `${machine} keeps sending data instead of accepting the login`, {
-    hint: "Check what answers there: it does not behave like an SSH server.",
+    hint: "Check what answers at that address and port: it does not behave like an SSH server.",
   });
 }

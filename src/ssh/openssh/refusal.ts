@@ -39,7 +39,7 @@ const MEANINGS: readonly Meaning[] = [
   {
     says: /its first line is "/,
     code: "ssh.unreachable",
-    cause: () => ({ what: "does not speak SSH", hint: "Correct its address or port in the cluster file" }),
+    cause: () => ({ what: "does not speak SSH", hint: "Correct the host's address or port in the cluster file" }),
   },
   {
     says: /REMOTE HOST IDENTIFICATION HAS CHANGED|host key for .* has changed|REVOKED HOST KEY|marked as revoked/i,
@@ -58,7 +58,7 @@ const MEANINGS: readonly Meaning[] = [
     cause: ({ name, host, trail }) => ({
       what: "presented a host key that is not in your known_hosts",
       hint: trail.jump
-        ? `Log in to it once, and compare its key: ${commandFor("ssh", host)}`
+        ? `Log in to the jump host once, and verify its key: ${commandFor("ssh", host)}`
         : `belt adopt --accept-new ${name} shows its fingerprint and saves it (so does belt up --accept-new); for a jump host, log in to it once with ssh`,
     }),
   },
@@ -67,7 +67,7 @@ const MEANINGS: readonly Meaning[] = [
     code: "ssh.unreachable",
     cause: () => ({
       what: "is behind a jump host that does not forward connections to it",
-      hint: "Allow that in the jump host's sshd configuration (AllowTcpForwarding, PermitOpen), and in the options of your key there",
+      hint: "Allow forwarding in the jump host's sshd configuration (AllowTcpForwarding, PermitOpen), and in your key's options in its authorized_keys",
     }),
   },
   {
@@ -75,7 +75,7 @@ const MEANINGS: readonly Meaning[] = [
     code: "ssh.unreachable",
     cause: () => ({
       what: "cannot be reached from its jump host",
-      hint: "The jump host let you in. Check that the host is up, and that its address and port are right as seen from there",
+      hint: "The login to the jump host worked. Check that the target host is up, and that its address and port are right as seen from the jump host",
     }),
     retryable: true,
   },
@@ -84,7 +84,7 @@ const MEANINGS: readonly Meaning[] = [
     code: "ssh.auth-refused",
     cause: ({ trail: { user = "USER" } }) => ({
       what: `says that the account ${user} has expired`,
-      hint: `As another user there: ${quoteCommand(["sudo", "chage", "--expiredate", "-1", user])}`,
+      hint: `As another user on the host, run: ${quoteCommand(["sudo", "chage", "--expiredate", "-1", user])}`,
     }),
   },
   {
@@ -118,19 +118,19 @@ function whyNoKey({ host, text, trail }: Failure): Cause {
   const copy = commandFor("ssh-copy-id", host);
   if (/with partial success/.test(text))
     return {
-      what: `accepts your key, but then asks for more (${methods.join(", ")}), which belt cannot answer`,
-      hint: `Let a key be enough for ${user}: AuthenticationMethods in its sshd configuration`,
+      what: `accepts your key, but then asks for further authentication (${methods.join(", ")}), which belt cannot provide`,
+      hint: `Let ${user} log in with a key alone: set AuthenticationMethods in the host's sshd configuration`,
     };
   const open = /^Permissions \d+ for '(.*)' are too open/m.exec(text)?.[1];
   if (open !== undefined)
     return {
       what: `was not offered the key ${open}, which ssh ignores because others can read it`,
-      hint: `Make it private: ${quoteCommand(["chmod", "600", open])}`,
+      hint: `Make the key file private: ${quoteCommand(["chmod", "600", open])}`,
     };
   if (accepted !== undefined)
     return {
       what: `accepts the key ${accepted}, but the login with it failed`,
-      hint: `A key with a passphrase, or on a token, must be in the agent: ${quoteCommand(["ssh-add", accepted])}. If it is, the host's sshd log says why ${user} may not log in`,
+      hint: `A key with a passphrase, or on a token, must be in the agent: ${quoteCommand(["ssh-add", accepted])}. If the key is already in the agent, the host's sshd log says why ${user} may not log in`,
     };
   if (/Too many authentication failures/.test(text) && untried.size > 0) {
     const key = [...untried.values()].find(({ isNamed }) => isNamed)?.name;
@@ -140,26 +140,26 @@ function whyNoKey({ host, text, trail }: Failure): Cause {
       `  IdentityFile ${JSON.stringify(key ?? "YOUR_KEY")}`,
     ];
     return {
-      what: `hung up after ${offered} of the ${offered + untried.size} keys that your ssh has`,
-      hint: `Offer it only the right key. Add this to the top of ~/.ssh/config:\n${lines.join("\n")}`,
+      what: `closed the connection after your ssh had tried ${offered} of its ${offered + untried.size} keys`,
+      hint: `Make ssh offer only the right key. Add this to the top of ~/.ssh/config:\n${lines.join("\n")}`,
     };
   }
   if (methods.length > 0 && !methods.includes("publickey"))
     return {
-      what: `accepts no keys, only ${methods.join(", ")}`,
+      what: `does not allow login with a key, only with ${methods.join(", ")}`,
       hint: `Set PubkeyAuthentication yes in its sshd configuration, then install your key: ${copy}`,
     };
   if (methods.includes("password") || methods.includes("keyboard-interactive"))
     return {
       what: `accepts none of your keys for ${user}, and asks for a password`,
-      hint: `Only a key works without a prompt. ${offered === 0 ? "Make one with ssh-keygen, then install it" : "Install yours"}: ${copy}`,
+      hint: `belt can only log in with a key. ${offered === 0 ? "Create a key with ssh-keygen, then install it" : "Install your key"}: ${copy}`,
     };
   return {
     what:
       methods.length > 0 && offered === 0
         ? "asks for a key, and your ssh offered none"
-        : "rejected all keys that your ssh has",
-    hint: `This must work without a prompt: ${commandFor("ssh", host)}. Check the user, and that its authorized_keys there has your key. A key that ssh does not find by itself goes into the agent: ssh-add FILE`,
+        : "rejected all of your SSH keys",
+    hint: `This must work without a prompt: ${commandFor("ssh", host)}. Check the user name, and that your key is in that user's authorized_keys on the host. If ssh does not find the key by itself, add it to the agent: ssh-add FILE`,
   };
 }
 

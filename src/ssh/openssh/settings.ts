@@ -31,7 +31,7 @@ export async function readSshSettings(
   if (result.code === 0) return parseSshSettings(result.stdout, host.address);
   const said = result.stderr.trim().split("\n").at(-1) || `code ${result.code}`;
   throw new BeltError("ssh.client", `the ssh configuration for ${host.address} is invalid: ${said}`, {
-    hint: `Correct it, then check with: ssh -G ${host.address}`,
+    hint: `Correct your ssh configuration, then check it with: ssh -G ${host.address}`,
   });
 }
 

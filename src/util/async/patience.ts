@@ -8,7 +8,7 @@ import type { Clock } from "./clock.ts";
  */
 
 /** What a message about such a limit ends with. */
-export const waitLonger = "(--answer-timeout waits longer)";
+export const waitLonger = "(to wait longer, use --answer-timeout)";
 
 /** How long a host may take for an answer, in milliseconds, if its greeting or its login took `tookMs`. */
 export function patienceAfter(tookMs: number): number {

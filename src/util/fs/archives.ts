@@ -95,9 +95,13 @@ async function extract(chunks: AsyncIterable<Buffer>, root: string, folder: stri
   const [cause] = faults;
   if (cause === undefined) return skipped;
   if (hasErrno(cause, "ENOSPC", "EDQUOT", "EIO", "ENAMETOOLONG")) throw cause;
-  throw new BeltError("engine.unfit", `the archive was refused, and nothing was copied: ${messageOf(cause)}`, {
-    cause,
-  });
+  throw new BeltError(
+    "engine.unfit",
+    `belt refused to unpack the received archive, so nothing was copied: ${messageOf(cause)}`,
+    {
+      cause,
+    },
+  );
 }
 
 function partsOf(name: string): readonly string[] {
@@ -121,10 +125,14 @@ async function moves(from: string, to: string): Promise<readonly (readonly [from
   const [source, there] = await Promise.all([lstat(from), lstat(to).catch(unlessMissing)]);
   if (!there || !(source.isDirectory() || there.isDirectory())) return [[from, to]];
   if (source.isDirectory() !== there.isDirectory()) {
-    const [is, comes] = there.isDirectory() ? ["a folder", "a file"] : ["no folder", "a folder"];
-    throw new BeltError("disk.refused", `${to} is ${is}, and the copy has ${comes} there; nothing was copied`, {
-      hint: "Move it away, or copy to another place.",
-    });
+    const [is, comes] = there.isDirectory() ? ["a folder", "a file"] : ["not a folder", "a folder"];
+    throw new BeltError(
+      "disk.refused",
+      `${to} is ${is}, but the copy would put ${comes} at that path; nothing was copied`,
+      {
+        hint: `Move ${to} away, or copy to another destination.`,
+      },
+    );
   }
   const names = await readdir(from);
   return (await Promise.all(names.map((name) => moves(path.join(from, name), path.join(to, name))))).flat();

@@ -72,11 +72,14 @@ const faults: Readonly<Record<string, (access: Access) => Fault>> = {
     hint: "Use a shorter path.",
   }),
   EIO: ({ doing, file }) => ({
-    message: `the disk failed to ${doing} ${file}`,
+    message: `cannot ${doing} ${file}: the disk reported an I/O error`,
     hint: "Check dmesg, and back up this disk.",
   }),
 };
 
 function notAllowed({ doing, file, folder }: Access): Fault {
-  return { message: `no permission to ${doing} ${file}`, hint: `Check its owner and mode: ls -ld ${folder} ${file}` };
+  return {
+    message: `no permission to ${doing} ${file}`,
+    hint: `Check the owner and permissions: ls -ld ${folder} ${file}`,
+  };
 }

@@ -66,7 +66,7 @@ export async function lockFile(
     const outcome = await Promise.race([once(child.stdout, "data").then(() => "locked"), ended.then(() => "ended")]);
     signal.throwIfAborted();
     if (outcome === "locked") return { [Symbol.asyncDispose]: () => release(child.stdin, ended) };
-    throw new Error(Buffer.concat(errors).toString().trim() || "its holder ended");
+    throw new Error(Buffer.concat(errors).toString().trim() || "the process that takes the lock exited");
   } catch (cause) {
     signal.throwIfAborted();
     throw new BeltError("internal", `cannot lock ${file}`, { cause });

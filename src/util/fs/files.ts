@@ -223,7 +223,7 @@ export async function writeOutputFile(file: string, content: string | Uint8Array
   const isUsersLink = found?.isSymbolicLink() && !path.resolve(file).startsWith("/dev/");
   if (found && !found.isFile() && !found.isDirectory() && !isUsersLink)
     throw new BeltError("disk.refused", `cannot write ${file}: it is not a regular file`, {
-      hint: "Name another file.",
+      hint: "Use the path of a regular file.",
     });
   await writeFileAtomic(file, content, mode);
 }

@@ -35,7 +35,7 @@ export async function loadAgreed(file: string, agreed: AgreedModules): Promise<R
   if (typeof registerHooks !== "function")
     throw new BeltError(
       "usage.plugin",
-      `Node.js ${process.versions.node} cannot check the code of ${file} as it runs`,
+      `Node.js ${process.versions.node} is too old to verify the code of the plug-in ${file} while loading it`,
       {
         hint: "Run belt on Node.js 22.15 or newer.",
       },

@@ -34,7 +34,7 @@ export async function makePrivateFolder(above = [tmpdir(), "/tmp"]): Promise<Pri
   }
   throw new BeltError(
     "disk.refused",
-    `there is no folder for sockets: ${above.join(" and ")} do not exist or have long paths`,
+    `cannot create a temporary folder: ${above.join(" and ")} do not exist, or their paths are too long for Unix sockets`,
     {
       hint: "Set TMPDIR to an existing folder with a short path, such as /tmp.",
     },

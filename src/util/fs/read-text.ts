@@ -29,7 +29,7 @@ export async function readBytes(file: string, mostBytes = usualMost): Promise<Bu
     "disk.refused",
     `${file} is larger than ${Math.floor(mostBytes / 2 ** 20)} MiB, which is too large to read`,
     {
-      hint: `Check what it is: ls -lL ${file}`,
+      hint: `Check that this is the right file: ls -lL ${file}`,
     },
   );
 }
@@ -44,7 +44,9 @@ async function openToRead(file: string): Promise<FileHandle> {
   if (!(await handle.stat()).isFIFO()) return handle;
   await handle.close();
   if (/^\/dev\/stdin$|^\/(?:dev|proc\/\w+)\/fd\//.test(file)) return await open(file, "r");
-  throw new BeltError("disk.refused", `${file} is a pipe, not a file`, { hint: `Check what it is: ls -lL ${file}` });
+  throw new BeltError("disk.refused", `${file} is a pipe, not a file`, {
+    hint: `Check that this is the right file: ls -lL ${file}`,
+  });
 }
 
 /** Reads files that do not report their size: pipes, devices and kernel files, some of which never end. */

@@ -60,7 +60,7 @@ export class Spool implements AsyncDisposable {
       const chunk = Buffer.allocUnsafe(Math.min(chunkBytes, size - done));
       const at = start + done;
       const { bytesRead } = await onDisk("read", this.#name, () => this.#file.read(chunk, 0, chunk.length, at));
-      if (bytesRead === 0) throw new BeltError("internal", "a temporary file ends early");
+      if (bytesRead === 0) throw new BeltError("internal", "a temporary file is shorter than expected");
       done += bytesRead;
       yield chunk.subarray(0, bytesRead);
     }

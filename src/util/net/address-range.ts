@@ -18,6 +18,8 @@ export function expandAddresses(text: string): readonly string[] {
   const values = parseRange(`${stem}${range}`).map((one) => one.slice(stem.length));
   const endings = expandAddresses(after);
   if (values.length * endings.length > mostAddresses)
-    throw new BeltError("usage.invalid", `"${text}" stands for more than ${mostAddresses} hosts`);
+    throw new BeltError("usage.invalid", `"${text}" expands to more than ${mostAddresses} hosts`, {
+      hint: "Use a smaller range.",
+    });
   return values.flatMap((value) => endings.map((ending) => `${before}${value}${ending}`));
 }

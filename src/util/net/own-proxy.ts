@@ -48,7 +48,7 @@ function goesAround(): BeltError {
     "provider.requirements",
     `Node.js ${process.versions.node} does not use the proxy in HTTPS_PROXY`,
     {
-      hint: "Run belt on Node.js 24.14 or newer, or from 22.21 on with this: export NODE_USE_ENV_PROXY=1",
+      hint: "Run belt on Node.js 24.14 or newer, or on 22.21 or newer after: export NODE_USE_ENV_PROXY=1",
     },
   );
 }

@@ -2,13 +2,15 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { BeltError, messageOf } from "../errors.ts";
 
-const hint = "Name an address of the host and a free port, such as 127.0.0.1:9650";
+const hint = "Use an address of the host and a free port, such as 127.0.0.1:9650";
 
 /** Reads `HOST:PORT`. @throws BeltError `usage.invalid` */
 export function listenAddress(address: string): { readonly host: string; readonly port: number } {
   const [, host, port] = /^\[?([^[\]]+)\]?:([1-9]\d{0,4})$/.exec(address) ?? [];
   if (host !== undefined && Number(port) < 2 ** 16) return { host, port: Number(port) };
-  throw new BeltError("usage.invalid", `cannot listen on ${address}: that is not HOST:PORT`, { hint });
+  throw new BeltError("usage.invalid", `cannot listen on ${address}: the address must have the form HOST:PORT`, {
+    hint,
+  });
 }
 
 /**

@@ -89,7 +89,7 @@ function readDots(cursor: Cursor, parts: Part[]): void {
   const last = parts.pop();
   const digits = last?.kind === "text" ? /[0-9]+$/.exec(last.text)?.[0] : undefined;
   if (!cursor.text.startsWith("..", cursor.at))
-    refuse(cursor, "a machine's name has no dots", "write node1..4 or node[1:4] for a range");
+    refuse(cursor, "a machine's name cannot contain dots", "write node1..4 or node[1:4] for a range");
   if (last?.kind !== "text" || digits === undefined)
     refuse(cursor, "a number is missing before the dots", "write node1..4");
   const prefix = last.text.slice(0, -digits.length);
@@ -158,7 +158,8 @@ export function readDottedEnd(cursor: Cursor, first: string): NumberRun {
   cursor.at += 2;
   const last = readDigits(cursor);
   if (last === "") refuse(cursor, "a number is missing after the dots", "write node1..4");
-  if (cursor.text[cursor.at] === ".") refuse(cursor, "dots are only for two numbers", "write node[0:10:2] for a step");
+  if (cursor.text[cursor.at] === ".")
+    refuse(cursor, "a range with dots takes only a start and an end", "write node[0:10:2] for a step");
   return makeRun(start, { first, last, step: 1, mark: ".." });
 }
 
@@ -201,7 +202,11 @@ function makeRun(
   const padded = isPadded(first) || isPadded(last);
   if (padded && first.length !== last.length) {
     const [a, b] = [first.padStart(last.length, "0"), last.padStart(first.length, "0")];
-    refuse(location, `"${first}${mark}${last}" has different padding at its two ends`, `write ${a}${mark}${b}`);
+    refuse(
+      location,
+      `"${first}${mark}${last}" has different zero padding at its start and end`,
+      `write ${a}${mark}${b}`,
+    );
   }
   return { from, to, step, width: padded ? first.length : 0 };
 }

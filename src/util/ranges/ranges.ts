@@ -69,7 +69,7 @@ export function parseNewArgument(text: string): string[] {
     const next = items[index + 1];
     if (next === undefined || text.slice(end, next.start).includes(",")) continue;
     const hint = `write several names without quotes, or with commas: ${names.slice(0, 2).join(",")}`;
-    throw new RangeFault("a machine's name has no spaces", { text, at: end, hint });
+    throw new RangeFault("a machine's name cannot contain spaces", { text, at: end, hint });
   }
   return names;
 }
@@ -91,11 +91,11 @@ function checkSize(text: string, item: Item, total: number): void {
   const length = longestName(item.parts);
   if (length <= MAX_LABEL) return;
   const hint = `a name has at most ${MAX_LABEL} characters (RFC 1123)`;
-  throw new RangeFault(`this results in a name of ${length} characters`, { text, at: item.start, hint });
+  throw new RangeFault(`the range expands to a name of ${length} characters`, { text, at: item.start, hint });
 }
 
 function tooMany(text: string, at: number): RangeFault {
-  return new RangeFault(`this results in more than ${MAX_NAMES.toLocaleString("en-US")} names`, {
+  return new RangeFault(`the range expands to more than ${MAX_NAMES.toLocaleString("en-US")} names`, {
     text,
     at,
     hint: "name fewer machines at once",

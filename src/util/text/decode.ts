@@ -90,6 +90,6 @@ function otherFormat(bytes: Buffer): string | undefined {
 
 function notText(message: string): BeltError {
   return new BeltError("usage.invalid", message, {
-    hint: 'Save it as UTF-8 ("CSV UTF-8" in a spreadsheet), or convert it from its encoding: iconv -f WINDOWS-1252 -t UTF-8',
+    hint: 'Save the file as UTF-8 ("CSV UTF-8" in a spreadsheet), or convert it from its encoding: iconv -f WINDOWS-1252 -t UTF-8',
   });
 }

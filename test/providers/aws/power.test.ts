@@ -138,7 +138,10 @@ describe("removal", () => {
   test("says so where an instance is there for ever", async () => {
     Object.assign(rig.fake.timings, { terminatedMs: 3_600_000 });
     expect(await rig.run(rig.provider.remove([machine], signal))).toMatchObject([
-      { kind: "failed", error: { message: "EC2 accepted the termination of node1, and it still exists" } },
+      {
+        kind: "failed",
+        error: { message: "EC2 accepted the request to terminate node1, but the instance still exists" },
+      },
     ]);
   });
 });

@@ -201,7 +201,7 @@ describe("what beltkit did not make", () => {
       const own = ["x", "y"].map((name) => aCloudRequest(name, { options: block }));
       if (block.publicAddress === false) {
         expect(await rig.run(rig.provider.check(specOf(own), signal))).toMatchObject([
-          { message: `${some.join(", ")} has no way out to the internet: no route to 0.0.0.0/0 through a NAT gateway` },
+          { message: `${some.join(", ")} cannot reach the internet: no route to 0.0.0.0/0 through a NAT gateway` },
         ]);
         table?.routes.splice(1, 1, { destination: "0.0.0.0/0", gatewayId: "nat-1" });
       }
@@ -241,7 +241,7 @@ describe("what beltkit did not make", () => {
     expect(await problems(3)).toMatchObject([
       {
         message:
-          "the account's quota of vCPUs of on-demand instances in this region is 5, with 0 in use; this needs 6 more",
+          "the account's quota of vCPUs of on-demand instances in this region is 5, with 0 in use; the new machines need 6 more",
       },
     ]);
     for (const id of ["c2", "c3", "c4", "c5"])

@@ -164,9 +164,9 @@ describe("options", () => {
     [{ vpc: "mine" }, "must be the id of a VPC, or default"],
     [
       { publicAddress: false },
-      "can be false only with vpc or subnets: the cluster's own VPC gives internet access only to public addresses",
+      "can be false only if vpc or subnets is set: in the VPC that belt creates, machines need a public address to reach the internet",
     ],
-    [{ securityGroups: ["sg-0a"] }, "needs vpc or subnets: security groups belong to a VPC"],
+    [{ securityGroups: ["sg-0a"] }, "requires vpc or subnets to be set, because security groups belong to a VPC"],
     [{ instanceProfile: "arn:aws:iam::1:role/x" }, "must be the name or the ARN of an instance profile"],
     [{ tags: { "belt:x": "y" } }, "must not be Name, or begin with aws: or belt:"],
     [{ tags: { Name: "y" } }, "must not be Name, or begin with aws: or belt:"],

@@ -99,7 +99,10 @@ describe("removing", () => {
     expect(await rig.run(rig.provider.remove([machine], signal))).toMatchObject([
       {
         kind: "failed",
-        error: { message: `Azure accepted the deletion of ${machine.name}, and still lists it`, retryable: true },
+        error: {
+          message: `Azure accepted the request to delete ${machine.name}, but still lists the machine`,
+          retryable: true,
+        },
       },
     ]);
   });

@@ -177,7 +177,7 @@ describe("what beltkit did not make", () => {
     };
     const closed = { defaultOutboundAccess: false };
     expect(await messagesOf(closed, false)).toEqual([
-      expect.stringContaining("have no way out of the subnet corp/apps to the internet"),
+      expect.stringContaining("cannot reach the internet from the subnet corp/apps"),
     ]);
     expect(await messagesOf(closed, true)).toEqual([]);
     expect(await messagesOf({}, false)).toEqual([]);

@@ -14,7 +14,7 @@ describe("options", () => {
   test.each([
     [
       { subnet: "a/b", ipRange: "10.0.0.0/16" },
-      "applies only to the cluster's own network; an existing subnet already has a range",
+      "cannot be combined with subnet: an existing subnet already has a range",
     ],
     [{ ipRange: "8.8.8.0/24" }, "must be a private network such as 10.10.0.0/20, from /16 to /26"],
     [{ tags: { "belt-x": "1" } }, "must not begin with belt-"],

@@ -70,6 +70,6 @@ test("more managers with reserved addresses than the account may have are found 
     specOf(Array.from({ length: count }, (_, index) => aCloudRequest(`mg${index}`, { role: "manager", options })));
   expect(await rig.run(rig.provider.check(managers(3), signal))).toEqual([]);
   expect(await rig.run(rig.provider.check(managers(5), signal))).toMatchObject([
-    { message: "the account has a limit of 3 reserved IPs; 5 managers are to have one" },
+    { message: "the account has a limit of 3 reserved IPs, but 5 managers need one each" },
   ]);
 });

@@ -140,7 +140,7 @@ describe("removal", () => {
         kind: "failed",
         error: {
           code: "provider.unavailable",
-          message: "DigitalOcean accepted the deletion of node1, and still lists it",
+          message: "DigitalOcean accepted the request to delete node1, but still lists the droplet",
         },
       },
     ]);

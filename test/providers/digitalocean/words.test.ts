@@ -160,14 +160,11 @@ describe("a droplet", () => {
 
 describe("options", () => {
   test.each([
-    [
-      { vpc: "mine", ipRange: "10.0.0.0/16" },
-      "applies only to the cluster's own VPC; an existing VPC already has a range",
-    ],
+    [{ vpc: "mine", ipRange: "10.0.0.0/16" }, "cannot be combined with vpc: an existing VPC already has a range"],
     [{ ipRange: "8.8.8.0/24" }, "must be a private network such as 10.10.0.0/20, from /16 to /24"],
     [{ ipRange: "10.0.0.0/8" }, "must be a private network such as 10.10.0.0/20, from /16 to /24"],
     [{ ipRange: "10.10.0.1/20" }, "must be a private network such as 10.10.0.0/20, from /16 to /24"],
-    [{ publicAddress: false }, expect.stringMatching(/^can be false only with vpc: /)],
+    [{ publicAddress: false }, expect.stringMatching(/^can be false only if vpc is set: /)],
     [{ tags: ["belt-x"] }, "must not begin with belt-"],
     [{ tags: ["a b"] }, "must be a tag: letters, digits, colons, hyphens and underscores"],
     [{ image: "ubuntu 26" }, "must be a slug: letters, digits, hyphens and underscores"],

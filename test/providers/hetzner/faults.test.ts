@@ -42,7 +42,13 @@ describe("what goes wrong", () => {
   const cases: readonly (readonly [string, HetznerRigOptions, readonly Fault[], string, RegExp])[] = [
     ["no token", { env: { HCLOUD_TOKEN: "" } }, [], "provider.requirements", /^HCLOUD_TOKEN is not set$/],
     ["a wrong token", { env: { HCLOUD_TOKEN: "mistyped" } }, [], "provider.requirements", /rejected the token/],
-    ["a token that reads", { env: { HCLOUD_TOKEN: readOnlyToken } }, [], "provider.requirements", /it may only read$/],
+    [
+      "a token that reads",
+      { env: { HCLOUD_TOKEN: readOnlyToken } },
+      [],
+      "provider.requirements",
+      /the token is read-only$/,
+    ],
     [
       "the account's limit",
       { serverLimit: 2 },
@@ -80,7 +86,7 @@ describe("what goes wrong", () => {
   });
 
   test.each([
-    ["a token that may only read", {}, undefined, /it may only read$/, { env: { HCLOUD_TOKEN: readOnlyToken } }],
+    ["a token that may only read", {}, undefined, /the token is read-only$/, { env: { HCLOUD_TOKEN: readOnlyToken } }],
     ["a region", { region: "eu-west" }, undefined, /^there is no region "eu-west"$/, {}],
     ["a location elsewhere", { zones: ["ash"] }, undefined, /^there is no zone ash in eu-central$/, {}],
     ["a network that is not there", { network: "mine" }, undefined, /^there is no network mine in the project$/, {}],
@@ -115,7 +121,7 @@ describe("what goes wrong", () => {
     const closed = { network: "corp", publicAddress: false };
     expect(await problemsOf(rig, { network: "corp" })).toEqual([]);
     expect(await problemsOf(rig, closed)).toEqual([
-      "the network corp has no way out to the internet: no route to 0.0.0.0/0",
+      "the network corp cannot reach the internet: no route to 0.0.0.0/0",
     ]);
     network.routes.push({ destination: "0.0.0.0/0" });
     expect(await problemsOf(rig, closed)).toEqual([]);

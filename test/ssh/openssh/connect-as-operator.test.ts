@@ -284,7 +284,7 @@ describe("ssh2 on the operator's way", () => {
     await using jump = await startSshd({ clientKey: sshd.clientKey });
     await expect(open({ jump: `root@127.0.0.1:${jump.port}` })).rejects.toMatchObject({
       code: "ssh.host-key",
-      message: expect.stringContaining("the way to node1"),
+      message: expect.stringContaining("the jump host or proxy for node1"),
     });
     expect(jump.log()).not.toContain("Accepted");
     await own.writeKnownHosts([line(jump)]); // the cluster's own pin stands for the host behind it

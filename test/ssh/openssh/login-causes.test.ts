@@ -103,7 +103,7 @@ describe("the printed fix lets the operator in", () => {
     const before = "Host *\n  IdentitiesOnly no";
     await own.configure(before);
     const { message, hint = "" } = await refusal(logIn(sshd));
-    expect(message).toContain("hung up after 6 of the 8 keys");
+    expect(message).toContain("closed the connection after your ssh had tried 6 of its 8 keys");
     await own.configure(`${hint.slice(hint.indexOf("\n"))}\n${before}`);
     expect(await logIn(sshd)).toBe("in");
   });
@@ -133,13 +133,15 @@ describe("the printed fix lets the operator in", () => {
 
 it("does not blame a password or the agent for a key that the host does not know", async () => {
   const { message, hint } = await refusal(logIn(await server({ clientKey: generateKeyPair("other") })));
-  expect(message).toContain("rejected all keys");
+  expect(message).toContain("rejected all of your SSH keys");
   expect(hint).not.toMatch(/ssh-copy-id|IdentitiesOnly/);
 });
 
 it("says that a host wants more than a key", async () => {
   const config = ["AuthenticationMethods publickey,publickey"];
-  expect((await refusal(logIn(await server({ config })))).message).toContain("then asks for more (publickey)");
+  expect((await refusal(logIn(await server({ config })))).message).toContain(
+    "then asks for further authentication (publickey)",
+  );
 });
 
 describe("behind a jump host", () => {
@@ -154,7 +156,9 @@ describe("behind a jump host", () => {
     for (const way of [via(bad), via(good, bad), via(bad, good)]) {
       const { code, message, hint } = await refusal(logIn(sshd, way));
       expect(code).toBe("ssh.auth-refused");
-      expect(message).toMatch(/^the jump host 127.0.0.1, on the way to box1, rejected all keys.*Permission denied/);
+      expect(message).toMatch(
+        /^the jump host 127.0.0.1, on the way to box1, rejected all of your SSH keys.*Permission denied/,
+      );
       expect(hint).toContain(`ssh -p ${bad.port} `);
     }
     const down = await refusal(logIn(sshd, via({ port: await freePort() })));
@@ -163,7 +167,9 @@ describe("behind a jump host", () => {
 
   it("does not blame a jump host that let the operator in", async () => {
     const [jump, sshd] = [await server(), await server({ clientKey: generateKeyPair("other") })];
-    expect((await refusal(logIn(sshd, via(jump)))).message).toMatch(/^box1 \(localhost\) rejected all keys/);
+    expect((await refusal(logIn(sshd, via(jump)))).message).toMatch(
+      /^box1 \(localhost\) rejected all of your SSH keys/,
+    );
     const down = await refusal(logIn({ port: await freePort() }, via(jump)));
     expect(down.message).toMatch(/^box1 \(localhost\) cannot be reached from its jump host: .*Connection refused/);
   });
@@ -188,7 +194,7 @@ it("no command tries a refused login twice", async () => {
     const before = logins();
     const { stdout, stderr } = await startBelt(own.folder, words, { tested: sources, env: { PATH: env["PATH"] ?? "" } })
       .ended;
-    expect(`${stdout}${stderr}`).toContain("rejected all keys");
+    expect(`${stdout}${stderr}`).toContain("rejected all of your SSH keys");
     expect(logins() - before, words[0]).toBe(1);
   }
 });

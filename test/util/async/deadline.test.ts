@@ -33,7 +33,7 @@ describe("work with a deadline", () => {
     });
     await expect(clock.runUntil(work)).rejects.toMatchObject({
       code: "ssh.deadline",
-      message: "node1 did not answer within 30 s (--answer-timeout waits longer)",
+      message: "node1 did not answer within 30 s (to wait longer, use --answer-timeout)",
       hint: "wait",
       retryable: true,
     });
@@ -54,7 +54,7 @@ describe("work with a deadline", () => {
     );
     await expect(clock.runUntil(work)).rejects.toMatchObject({
       code: "timeout",
-      message: "node1 did not answer within 500 ms (--answer-timeout waits longer)",
+      message: "node1 did not answer within 500 ms (to wait longer, use --answer-timeout)",
     });
   });
 

@@ -26,7 +26,7 @@ describe("what the disk refuses is a sentence with the path and a way out", () =
     ["EISDIR", "disk.refused", "/a/b is a folder, not a file", "Use the path of a file"],
     ["ENOTDIR", "disk.refused", "one of its parent folders is a file", "another path"],
     ["ENAMETOOLONG", "disk.refused", "the path is too long for the file system: /a/b", "shorter"],
-    ["EIO", "disk.refused", "the disk failed to write /a/b", "dmesg"],
+    ["EIO", "disk.refused", "cannot write /a/b: the disk reported an I/O error", "dmesg"],
   ])("%s", async (code, beltCode, says, hint) => {
     const failing = onDisk("write", "/a/b", async () => {
       throw errno(code);
@@ -71,7 +71,7 @@ describe("a path in the way", () => {
     await mkdir(deep);
     const none = path.join(folder.path, "none");
     await expect(makePrivateFolder([deep, none])).rejects.toMatchObject({
-      ...refused(/no folder for sockets: .*deep and .*none do not exist or have long paths/),
+      ...refused(/cannot create a temporary folder: .*deep and .*none do not exist, or their paths are too long/),
       hint: "Set TMPDIR to an existing folder with a short path, such as /tmp.",
     });
     await using made = await makePrivateFolder([deep, none, folder.path]);

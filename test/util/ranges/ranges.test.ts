@@ -57,13 +57,13 @@ describe("a range is refused with a caret under the place", () => {
     ["node[1-4]", 6, '"-" is not allowed inside brackets', "write [1:4]"],
     ["node[a:b]", 5, '"a" is not allowed inside brackets', "brackets hold numbers; write {a,b} for words"],
     ["node[1: 4]", 7, "spaces are not allowed inside brackets", "write [1,3,7:9]"],
-    ["node[01:100]", 5, '"01:100" has different padding at its two ends', "write 001:100"],
-    ["node[1:04]", 5, '"1:04" has different padding at its two ends', "write 01:04"],
+    ["node[01:100]", 5, '"01:100" has different zero padding at its start and end', "write 001:100"],
+    ["node[1:04]", 5, '"1:04" has different zero padding at its start and end', "write 01:04"],
     ["node1:4", 5, "a colon is only allowed inside brackets", "write node[1:4]"],
-    ["node1..4..2", 8, "dots are only for two numbers", "write node[0:10:2] for a step"],
+    ["node1..4..2", 8, "a range with dots takes only a start and an end", "write node[0:10:2] for a step"],
     ["node..4", 4, "a number is missing before the dots", "write node1..4"],
     ["node1..", 7, "a number is missing after the dots", "write node1..4"],
-    ["node.example", 4, "a machine's name has no dots", "write node1..4 or node[1:4] for a range"],
+    ["node.example", 4, "a machine's name cannot contain dots", "write node1..4 or node[1:4] for a range"],
     ["a,,b", 2, "a name is missing before the comma", undefined],
     ["a,", 1, "a name is missing after the comma", undefined],
     ["Node1", 0, '"N" is an uppercase letter', "machine names are lowercase: node1"],
@@ -81,9 +81,9 @@ describe("a range is refused with a caret under the place", () => {
     ],
     ["a1 -b", 3, 'the name "-b" begins with a hyphen', "a name begins and ends with a letter or a digit (RFC 1123)"],
     ["a[1:2]-", 6, 'the name "a1-" ends with a hyphen', "a name begins and ends with a letter or a digit (RFC 1123)"],
-    ["a".repeat(64), 0, "this results in a name of 64 characters", "a name has at most 63 characters (RFC 1123)"],
-    ["node[1:10001]", 0, "this results in more than 10,000 names", "name fewer machines at once"],
-    ["a[1:9000] b[1:2000]", 10, "this results in more than 10,000 names", "name fewer machines at once"],
+    ["a".repeat(64), 0, "the range expands to a name of 64 characters", "a name has at most 63 characters (RFC 1123)"],
+    ["node[1:10001]", 0, "the range expands to more than 10,000 names", "name fewer machines at once"],
+    ["a[1:9000] b[1:2000]", 10, "the range expands to more than 10,000 names", "name fewer machines at once"],
     ["node[1:9999999999999999]", 7, "a number in a range has at most 15 digits", undefined],
   ])("%j at %i: %s", (text, at, says, hint) => {
     const fault = faultOf(text);
@@ -107,7 +107,7 @@ describe("a range is refused with a caret under the place", () => {
   });
 
   test("an enormous product is refused before anything is made", () => {
-    expect(faultOf("a[1:999999999999999]".repeat(50)).says).toBe("this results in more than 10,000 names");
+    expect(faultOf("a[1:999999999999999]".repeat(50)).says).toBe("the range expands to more than 10,000 names");
   });
 
   test("several texts are too many together", () => {

@@ -212,7 +212,7 @@ export async function removeOnceUnused<M extends Method>(
   const remove = () => cloud.client.change(method, input, `remove the ${what}`, signal).catch(unlessCode(notFound));
   if (await removeWhenUnused(cloud, { what: `the ${what}`, ms: 5 * 60_000, isInUse }, signal, remove)) return;
   throw new BeltError("provider.unavailable", `cannot remove the ${what}: it is still in use`, {
-    hint: "Remove what still uses it, then run the same command again.",
+    hint: "Find and remove the AWS resources that still use it, then run the same command again.",
     retryable: true,
   });
 }

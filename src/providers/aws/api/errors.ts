@@ -16,7 +16,7 @@ export const quotasPage = "https://console.aws.amazon.com/servicequotas/home/ser
 export const roomHint =
   "Allow more zones (groups.*.zones) or other sizes (aws.otherSizes) in the cluster file, or try again later.";
 const credentialsHint =
-  "Sign in with aws configure or aws sso login, or export AWS_PROFILE=…, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. `belt policy aws` prints the permissions they need.";
+  "Sign in with aws configure or aws sso login, or export AWS_PROFILE=…, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. `belt policy aws` prints the permissions that the credentials need.";
 
 /** The codes for too many calls. */
 export const throttled = /^(RequestLimitExceeded|Throttl|RequestThrottled|EC2ThrottledException)/;
@@ -97,13 +97,16 @@ const known: readonly Known[] = [
   {
     id: /ServiceLinkedRoleCreationNotPermitted$/,
     code: "provider.requirements",
-    what: refused("the account has never used spot instances, and the credentials may not create the role for them"),
-    hint: "Create it once: aws iam create-service-linked-role --aws-service-name spot.amazonaws.com; or attach the policy that `belt policy aws` prints.",
+    what: refused(
+      "the account has never used spot instances, and the credentials are not allowed to create the IAM role that spot instances need",
+    ),
+    hint: "Create the role once: aws iam create-service-linked-role --aws-service-name spot.amazonaws.com; or attach the policy that `belt policy aws` prints.",
   },
   {
     id: /^(UnauthorizedOperation|AccessDenied|AccessDeniedException)$/,
     code: "provider.requirements",
-    what: (_, { doing, action }) => `the AWS credentials do not allow belt to ${doing}: ec2:${action} is missing`,
+    what: (_, { doing, action }) =>
+      `the AWS credentials do not allow belt to ${doing}: the permission ec2:${action} is missing`,
     hint: "Attach the policy that `belt policy aws` prints to the user or role.",
   },
   {
@@ -115,19 +118,19 @@ const known: readonly Known[] = [
   {
     id: /^(InsufficientInstanceCapacity|InsufficientHostCapacity|InsufficientCapacity)$/,
     code: "provider.capacity",
-    what: refused("it has no more capacity for this size there now"),
+    what: refused("the zone has no capacity for this size right now"),
     hint: roomHint,
   },
   {
     id: /^Unsupported$/,
     code: "provider.capacity",
-    what: saying("this size is not available there"),
+    what: saying("this size is not available in the zone"),
     hint: "Choose another size or other zones in the cluster file.",
   },
   {
     id: /^SpotMaxPriceTooLow$/,
     code: "provider.capacity",
-    what: refused("spot instances there cost more than on-demand instances now"),
+    what: refused("spot instances in the zone currently cost more than on-demand instances"),
     hint: "Set aws.spot to false, allow other zones or sizes, or try again later.",
   },
   {
@@ -139,8 +142,8 @@ const known: readonly Known[] = [
   {
     id: /LimitExceeded$|CountExceeded$/,
     code: "provider.capacity",
-    what: (fault, { doing }) => `EC2 did not ${doing}: that exceeds the account's quota: ${said(fault)}`,
-    hint: `Ask for a higher quota at ${quotasPage}, or name fewer or smaller machines in the cluster file.`,
+    what: (fault, { doing }) => `EC2 did not ${doing}: the account's quota would be exceeded: ${said(fault)}`,
+    hint: `Ask for a higher quota at ${quotasPage}, or use fewer or smaller machines in the cluster file.`,
   },
   {
     id: /^InvalidAMIID/,
@@ -152,31 +155,31 @@ const known: readonly Known[] = [
     id: /^InvalidInstanceType$/,
     code: "provider.refused",
     what: saying("no such size"),
-    hint: "https://aws.amazon.com/ec2/instance-types lists them all.",
+    hint: "https://aws.amazon.com/ec2/instance-types lists all instance types.",
   },
   {
     id: /^InvalidBlockDeviceMapping$/,
     code: "provider.refused",
-    what: saying("the disk does not fit"),
+    what: saying("the disk settings are invalid"),
     hint: "Set aws.disk in the cluster file to at least the size of the image.",
   },
   {
     id: /^(InvalidGroup|InvalidSecurityGroupID|InvalidKeyPair|InvalidSubnetID|InvalidVpcID)\.NotFound$/,
     code: "provider.refused",
-    what: saying("a shared part of the cluster is missing"),
+    what: saying("the cluster's VPC, subnet, security group or key pair is missing"),
     hint: "Run belt up to create it, or check vpc and subnets in the aws block of the cluster file.",
   },
   {
     id: /^(InvalidVpc\.Range|InvalidSubnet\.(Range|Conflict)|InvalidVpcRange)$/,
     code: "provider.refused",
-    what: saying("this address range is not possible"),
+    what: saying("the address range is invalid or already in use"),
     hint: "Set another ipRange in the aws block of the cluster file, or leave it out.",
   },
   {
     id: /^DependencyViolation$/,
     code: "provider.unavailable",
-    what: saying("something still uses it"),
-    hint: "Remove what still uses it, then run the same command again.",
+    what: saying("another resource still depends on it"),
+    hint: "Find and remove the AWS resources that still use it, then run the same command again.",
     retryable: true,
   },
   {
@@ -189,8 +192,8 @@ const known: readonly Known[] = [
   {
     id: /^UnsupportedOperation$/,
     code: "provider.refused",
-    what: saying("this instance does not support that"),
-    hint: "Spot instances cannot be stopped or resized. Set aws.spot to false for machines that need it.",
+    what: saying("the instance does not support this operation"),
+    hint: "Spot instances cannot be stopped or resized. Set aws.spot to false for machines that you need to stop or resize.",
   },
 ];
 

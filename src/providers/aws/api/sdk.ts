@@ -42,7 +42,7 @@ export function faultFrom(error: unknown, endpoint: string): Fault | undefined {
 function unreadable(status: number): Fault {
   const id = "Unreadable";
   if (status >= 500)
-    return { kind: "answer", status, id, message: "no reason", requestId: undefined, waitMs: undefined };
+    return { kind: "answer", status, id, message: "no reason given", requestId: undefined, waitMs: undefined };
   return { kind: "unreadable", reason: `it is not XML from EC2 (status ${status})` };
 }
 
@@ -96,7 +96,7 @@ function refuseReadableWays({ middlewareStack }: Ec2): void {
         "usage.invalid",
         `endpoint_url in the AWS configuration points to ${hostname} without https`,
         {
-          hint: "Use https://, or remove it from ~/.aws/config.",
+          hint: "Use https://, or remove endpoint_url from ~/.aws/config.",
         },
       );
     },

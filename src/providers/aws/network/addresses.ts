@@ -87,7 +87,7 @@ async function associate(
   link: { readonly AllocationId: string; readonly InstanceId: string },
   signal: AbortSignal,
 ): Promise<void> {
-  const doing = `give instance ${link.InstanceId} its reserved address`;
+  const doing = `assign the reserved address to instance ${link.InstanceId}`;
   const input = { ...link, AllowReassociation: true };
   await onceSeen(clock, signal, () => client.change("associateAddress", input, doing, signal));
 }

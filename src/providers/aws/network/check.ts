@@ -51,7 +51,7 @@ async function roomProblems(
     if (!hasOwnVpc(optionsOf(options)) || some.length <= 2 ** (28 - Number(prefix)) - 5) return [];
     const zones = await shared.networks.zonesFor({ clusterId, clusterName, options }, signal);
     const room = { range: `${address}/${Number(prefix) + 4}`, subnets: zones.length, reserved: 5 };
-    return subnetProblems(some.length, { ...room, hint: "Allow more zones, or name larger subnets in aws.subnets." });
+    return subnetProblems(some.length, { ...room, hint: "Allow more zones, or list larger subnets in aws.subnets." });
   });
   return (await Promise.all(problems)).flat();
 }
@@ -79,8 +79,8 @@ function fullSubnets(machines: number, { ranges }: Network): readonly Problem[] 
   const subnets = ranges.flatMap((range) => parseIpv4Network(range) ?? []);
   const most = subnets.reduce((sum, { first, last }) => sum + last - first + 1 - 5, 0);
   if (subnets.length === 0 || machines <= most) return [];
-  const message = `${machines} machines do not fit their network, which has ${most} addresses for them`;
-  return [{ message, hint: "Name larger subnets in aws.subnets." }];
+  const message = `${machines} machines do not fit into the network, which has only ${most} usable addresses`;
+  return [{ message, hint: "List larger subnets in aws.subnets." }];
 }
 
 async function groupProblems(
@@ -94,7 +94,7 @@ async function groupProblems(
   return [
     {
       message: `the network ${vpcId} has no security group ${missing.join(", ")}`,
-      hint: "Correct aws.securityGroups.",
+      hint: "Correct aws.securityGroups in the cluster file.",
     },
   ];
 }
@@ -102,7 +102,7 @@ async function groupProblems(
 function noSubnet(zones: readonly string[], { subnets }: Network): Problem {
   return {
     message: `the network has no subnet in ${zones.join(", ")}`,
-    hint: `It has subnets in ${[...subnets.keys()].sort().join(", ")}.`,
+    hint: `Use zones that have a subnet: ${[...subnets.keys()].sort().join(", ")}.`,
   };
 }
 
@@ -129,7 +129,7 @@ async function closedSubnets(
     : ["a NAT gateway", "set publicAddress: true for a subnet with an internet gateway"];
   return [
     {
-      message: `${closed.join(", ")} has no way out to the internet: no route to 0.0.0.0/0 through ${gateway}`,
+      message: `${closed.join(", ")} cannot reach the internet: no route to 0.0.0.0/0 through ${gateway}`,
       hint: `Add the route, choose other subnets, or ${other}.`,
     },
   ];

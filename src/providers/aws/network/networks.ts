@@ -245,6 +245,6 @@ function notThere({ options, clusterName }: Tenant): BeltError {
       ? `the subnets ${subnets.join(", ")} do not all exist in one VPC`
       : `there is no VPC ${vpc} with subnets`;
   return new BeltError("provider.refused", what, {
-    hint: "Correct vpc and subnets in the aws block of the cluster file, or remove them to use a VPC of the cluster's own.",
+    hint: "Correct vpc and subnets in the aws block of the cluster file, or remove them so that belt creates a VPC for the cluster.",
   });
 }

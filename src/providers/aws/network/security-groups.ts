@@ -141,7 +141,7 @@ async function make(
     async () => (await listGroups(client, filters, signal))[0],
   );
   if (found) return found.GroupId;
-  throw notYet(`EC2 reports that the security group ${name} exists, but does not list it`);
+  throw notYet(`EC2 reports that the security group ${name} exists, but does not list it yet`);
 }
 
 const groupSchema = z.object({
@@ -195,7 +195,8 @@ export async function setRules(
     return missing.length === (change.action === "authorize" ? 0 : permissions.length) || undefined;
   });
   if (isDone) return;
-  const state = change.action === "authorize" ? "already exist, but does not list them" : "are gone, but lists them";
+  const state =
+    change.action === "authorize" ? "already exist, but does not list them yet" : "were removed, but still lists them";
   throw notYet(`EC2 reports that rules of the security group ${change.name} ${state}`);
 }
 

@@ -27,7 +27,7 @@ function explainAnswer(fault: Answer, about: About): Explanation | undefined {
     return {
       code: "provider.requirements",
       message: `Azure rejected the token: ${said}`,
-      hint: `Sign in again with \`az login\`, in the directory that ${subscriptionVariable} belongs to.`,
+      hint: `Sign in again with \`az login\`, in the tenant (directory) that ${subscriptionVariable} belongs to.`,
     };
   if (status === 429)
     return {
@@ -45,8 +45,8 @@ function forbidden({ message: said }: Answer, { doing, action }: About): Explana
   const missing = /perform action '([^']+)'/.exec(said)?.[1] ?? action;
   return {
     code: "provider.requirements",
-    message: `your Azure account is not allowed to ${doing}: ${missing} is missing`,
-    hint: "Ask for a role with the permissions that `belt policy azure` prints. A new assignment takes a few minutes to apply.",
+    message: `your Azure account is not allowed to ${doing}: the permission ${missing} is missing`,
+    hint: "Ask for a role with the permissions that `belt policy azure` prints. A new role assignment takes a few minutes to apply.",
   };
 }
 
@@ -79,26 +79,26 @@ const refusals: readonly Known[] = [
   {
     id: /^(PublicIPCountLimitReached|PublicIPAddressCountLimitReached)$/,
     code: "provider.capacity",
-    what: () => "the subscription has reached its limit of public addresses there",
+    what: () => "the subscription has reached its limit of public addresses in this location",
     hint: "Ask for a higher quota under Quotas at https://portal.azure.com, or set publicAddress: false in the azure block.",
   },
   {
     id: /^SkuNotAvailable$/,
     code: "provider.capacity",
-    what: () => "its size is not available there in any zone that the file allows",
-    hint: "Choose another size, zone or location, or add sizes to azure.otherSizes; `az vm list-skus --location … -o table` lists them all.",
+    what: () => "the size is not available in any zone that the cluster file allows",
+    hint: "Choose another size, zone or location, or add sizes to azure.otherSizes; `az vm list-skus --location … -o table` lists all sizes.",
   },
   {
     id: capacityCodes,
     code: "provider.capacity",
-    what: () => "Azure has no capacity for its size there now, in any zone that the file allows",
+    what: () => "there is no capacity for this size right now in any zone that the cluster file allows",
     hint: "Run the same command again later, or allow more zones or sizes: azure.zones, azure.otherSizes.",
   },
   {
     id: /^(SubscriptionNotFound|InvalidSubscriptionId)$/,
     code: "provider.requirements",
     what: () => "the subscription does not exist, or your account has no access to it",
-    hint: "`az account list -o table` lists your subscriptions; set AZURE_SUBSCRIPTION_ID to the id of one.",
+    hint: "`az account list -o table` lists your subscriptions; set AZURE_SUBSCRIPTION_ID to the id of the right subscription.",
   },
   {
     id: /^(ReadOnlyDisabledSubscription|SubscriptionDisabled|DisabledSubscription)$/,
@@ -110,7 +110,7 @@ const refusals: readonly Known[] = [
     id: /^MissingSubscriptionRegistration$/,
     code: "provider.requirements",
     what: (said) => `the subscription is not registered for ${/namespace '([^']+)'/.exec(said)?.[1] ?? "this service"}`,
-    hint: "Register it once: az provider register --namespace Microsoft.Compute; then the same with Microsoft.Network.",
+    hint: "Register the subscription once: az provider register --namespace Microsoft.Compute; then the same with Microsoft.Network.",
   },
   {
     id: /^RequestDisallowedByPolicy$/,
@@ -127,48 +127,48 @@ const refusals: readonly Known[] = [
   {
     id: /^(ResourceGroupNotFound)$/,
     code: "provider.refused",
-    what: () => "its resource group does not exist",
+    what: () => "the resource group does not exist",
     hint: "Run belt up to create it, or check azure.resourceGroup in the cluster file.",
   },
   {
     id: /^(InvalidResourceReference|NotFound)$/,
     says: /subnet|virtualNetwork/i,
     code: "provider.refused",
-    what: () => "its subnet does not exist",
+    what: () => "the subnet does not exist",
     hint: "Run belt up to create it, or check azure.subnet in the cluster file.",
   },
   {
     id: /^(PlatformImageNotFound|ImageNotFound|InvalidImageReference)$/,
     code: "provider.refused",
-    what: () => "its image does not exist",
-    hint: "Correct azure.image; `az vm image list --publisher Canonical --all -o table` lists some.",
+    what: () => "the image does not exist",
+    hint: "Correct azure.image; `az vm image list --publisher Canonical --all -o table` lists Canonical's images.",
   },
   {
     id: /^(InvalidParameter|BadRequest|NotSupported)$/,
     says: /publicIPAddressConfiguration|networkInterfaceConfigurations|networkApiVersion/i,
     code: "provider.refused",
-    what: () => "Azure does not accept a machine and its interface in one call here",
+    what: () => "the request to create the machine and its network interface in one API call was rejected",
     hint: "Set interfaces: separate in the azure block of the cluster file. That takes two more calls per machine.",
   },
   {
     id: /^(InUseSubnetCannotBeDeleted|InUseNetworkSecurityGroupCannotBeDeleted|NicInUse)$/,
     code: "provider.unavailable",
-    what: () => "it is still in use",
-    hint: "Remove what still uses it, then run the same command again.",
+    what: () => "the resource is still in use",
+    hint: "Find and remove the Azure resources that still use it, then run the same command again.",
     retryable: true,
   },
   {
     id: /^(ResourceGroupBeingDeleted|ResourceGroupDeletionBlocked)$/,
     code: "provider.unavailable",
-    what: () => "its resource group is being deleted",
-    hint: "Wait until it is gone, then run the same command again.",
+    what: () => "the resource group is being deleted",
+    hint: "Wait until the deletion has finished, then run the same command again.",
     retryable: true,
   },
   {
     id: /^(OperationNotAllowed|Conflict|VMBeingDeleted|PropertyChangeNotAllowed)$/,
     says: /being deleted|marked for deletion|in progress/i,
     code: "provider.unavailable",
-    what: () => "it is busy with another operation",
+    what: () => "another operation on the resource is in progress",
     hint: "Run the same command again in a minute.",
     retryable: true,
   },
@@ -180,8 +180,8 @@ function quotaText(said: string): string {
   const [limit, used, needed] = ["Current Limit", "Current Usage", "Additional Required"].map(
     (label) => new RegExp(`${label}: (\\d+)`).exec(said)?.[1],
   );
-  if (limit === undefined) return `it would exceed the subscription's ${name}`;
-  return `the subscription's quota of ${name} is ${limit}, with ${used ?? "?"} in use; this needs ${needed ?? "more"}`;
+  if (limit === undefined) return `the request would exceed the subscription's ${name}`;
+  return `the subscription's quota of ${name} is ${limit}, with ${used ?? "?"} in use; the request needs ${needed ?? "more"}`;
 }
 
 const signInHint =
@@ -204,7 +204,7 @@ export function signInFault(error: unknown): Fault | undefined {
   const [code] =
     /^(?:network|server|endpoints_resolution)_error\b(?!.*AADSTS)/s.exec(error instanceof Error ? error.message : "") ??
     [];
-  return code === undefined ? undefined : { kind: "unreached", reason: `its sign-in did not answer (${code})` };
+  return code === undefined ? undefined : { kind: "unreached", reason: `the sign-in service did not answer (${code})` };
 }
 
 /** What is wrong with the credentials, for the user. Without the library's error, which may quote what it sent. */
@@ -216,7 +216,7 @@ export function explainCredentials(error: unknown, secrets: Iterable<string>): B
   return new BeltError(
     "provider.requirements",
     `Azure rejected the credentials${said ? `: ${scrub(said, secrets).replace(/[.\s]+$/, "")}` : ""}`,
-    { hint: `They are mistyped, expired or deleted. ${signInHint}` },
+    { hint: `The credentials may be mistyped, expired or deleted. ${signInHint}` },
   );
 }
 

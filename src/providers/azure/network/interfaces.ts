@@ -17,7 +17,7 @@ export async function makeInterface(client: Client, order: Order, signal: AbortS
   const zones = candidate.zone === undefined || isKept ? {} : { zones: [candidate.zone] };
   if (publicAddress) {
     const about = {
-      doing: `create the address of ${request.name}`,
+      doing: `create the public address of ${request.name}`,
       action: "Microsoft.Network/publicIPAddresses/write",
     };
     const marks = isKept ? { ...tags, [reservedTag]: request.name } : tags;
@@ -29,7 +29,7 @@ export async function makeInterface(client: Client, order: Order, signal: AbortS
     );
   }
   const about = {
-    doing: `create the interface of ${request.name}`,
+    doing: `create the network interface of ${request.name}`,
     action: "Microsoft.Network/networkInterfaces/write",
   };
   const publicId = networkId(subscription, resourceGroup, `publicIPAddresses/${ip}`);

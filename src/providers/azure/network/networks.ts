@@ -99,7 +99,7 @@ export function existingGroupId({ subscription }: Client, tenant: Tenant): strin
 /** The error for a subnet that the file names but that does not exist. */
 export function noSubnet(subnet: string): BeltError {
   return new BeltError("provider.refused", `there is no subnet ${subnet}`, {
-    hint: "Correct azure.subnet in the cluster file, or remove it to use a network of the cluster's own.",
+    hint: "Correct azure.subnet in the cluster file, or remove it so that belt creates a network for the cluster.",
   });
 }
 

@@ -150,7 +150,7 @@ interface Put {
 async function put(client: Client, { spec, scope, step }: Put, signal: AbortSignal): Promise<void> {
   const { location, tags } = optionsOf(spec.options);
   const about = {
-    doing: `set the security group ${step.name}`,
+    doing: `create or update the security group ${step.name}`,
     action: "Microsoft.Network/networkSecurityGroups/write",
   };
   const body = {

@@ -100,7 +100,7 @@ function explainAny<About>(fault: Fault, doing: string, api: Explainer<About>): 
         code: "provider.refused",
         message: `${name} did not ${doing}: ${quote(fault)}`,
         hint: isGone(fault)
-          ? "It may have been removed. Check with: belt refresh"
+          ? "The resource may have been removed. Check with: belt refresh"
           : "Correct the cluster file, then run the same command again.",
       };
     case "unreached":
@@ -115,7 +115,7 @@ function explainAny<About>(fault: Fault, doing: string, api: Explainer<About>): 
         code,
         retryable: true,
         message: `${name} did not answer the request to ${doing}: ${fault.reason}`,
-        hint: "Run the same command again. It checks what exists before it requests anything.",
+        hint: "Run the same command again. belt checks what already exists before it repeats a request.",
       };
     case "unreadable":
       return {

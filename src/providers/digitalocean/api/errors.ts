@@ -63,7 +63,7 @@ function explainAnswer(fault: Answer, about: About): Explanation | undefined {
     return {
       code: "provider.requirements",
       message: `DigitalOcean rejected the token in ${tokenVariable}`,
-      hint: `It is mistyped, expired or deleted. Create a new one at ${tokenPage} with the scopes that \`belt policy digitalocean\` prints.`,
+      hint: `The token may be mistyped, expired or deleted. Create a new token at ${tokenPage} with the scopes that \`belt policy digitalocean\` prints.`,
     };
   if (status === 403) return forbidden(fault, about);
   if (status === 429)
@@ -91,7 +91,7 @@ const refusals: readonly (Refusal & { readonly says: RegExp })[] = [
   {
     says: /exceed your droplet limit/i,
     code: "provider.capacity",
-    what: "that exceeds the account's droplet limit",
+    what: "the account's droplet limit would be exceeded",
     hint: "Ask for a higher limit at https://cloud.digitalocean.com/account/team/droplet_limit_increase, or remove droplets you do not need.",
   },
   {
@@ -110,20 +110,20 @@ const refusals: readonly (Refusal & { readonly says: RegExp })[] = [
   {
     says: noSuchSize,
     code: "provider.refused",
-    what: "this size is not available there",
-    hint: "Choose another size or region; https://slugs.do-api.dev lists them all.",
+    what: "this size is not available in the region",
+    hint: "Choose another size or region; https://slugs.do-api.dev lists all sizes and regions.",
   },
   {
     says: /invalid image|image is too large/i,
     code: "provider.refused",
-    what: "this image is not available there, or is too large for the size",
-    hint: "Choose another image, or a larger size; https://slugs.do-api.dev lists them all.",
+    what: "this image is not available in the region, or is too large for the size",
+    hint: "Choose another image, or a larger size; https://slugs.do-api.dev lists all images and sizes.",
   },
   {
     says: /invalid region/i,
     code: "provider.refused",
     what: "no such region",
-    hint: "Set region in the digitalocean block of the cluster file; https://slugs.do-api.dev lists them all.",
+    hint: "Set region in the digitalocean block of the cluster file; https://slugs.do-api.dev lists all regions.",
   },
   {
     says: /key identifiers/i,
@@ -134,13 +134,13 @@ const refusals: readonly (Refusal & { readonly says: RegExp })[] = [
   {
     says: /invalid VPC/i,
     code: "provider.refused",
-    what: "its VPC does not exist, or is in another region",
+    what: "the VPC does not exist, or is in another region",
     hint: "Run belt up to create it, or check vpc in the digitalocean block of the cluster file.",
   },
   {
     says: /overlaps with/i,
     code: "provider.refused",
-    what: "this range overlaps another VPC in the account",
+    what: "the address range overlaps another VPC in the account",
     hint: "Set another ipRange in the digitalocean block of the cluster file, or leave it out.",
   },
 ];

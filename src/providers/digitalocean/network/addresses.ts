@@ -167,7 +167,7 @@ export async function reserve(
 /** Assigns an address to a machine's droplet; does nothing if it has it. @throws BeltError if a droplet outside the cluster has it. */
 export async function assign(cloud: Cloud, machine: Machine, ip: string, signal: AbortSignal): Promise<void> {
   const { client } = cloud;
-  const doing = `give ${machine.name} its reserved address`;
+  const doing = `assign the reserved address to ${machine.name}`;
   const path = `/reserved_ips/${ip}`;
   const schema = z.object({ reserved_ip: reservedSchema });
   const body = { type: "assign", droplet_id: Number(machine.id) };
@@ -175,7 +175,7 @@ export async function assign(cloud: Cloud, machine: Machine, ip: string, signal:
   const isTransient = (error: unknown): boolean => isBusy(error) || mayHaveHappened(error);
   const isAssigned = await poll(
     cloud,
-    { ms: assigningMs, everyMs: 3000, what: `${machine.name} does not have ${ip}` },
+    { ms: assigningMs, everyMs: 3000, what: `the reserved address ${ip} is not assigned to ${machine.name} yet` },
     signal,
     async () => {
       const { droplet, locked } = (await client.read(path, schema, { doing, scope: "reserved_ip:read" }, signal))

@@ -164,7 +164,7 @@ export async function inspectExisting(
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   return (await findExisting(client, spec, signal)).open.map(
-    ({ name }) => `put the firewall ${name} around all machines`,
+    ({ name }) => `apply the firewall ${name} to all machines`,
   );
 }
 
@@ -173,7 +173,7 @@ export async function applyExisting(client: Client, spec: ProviderSpec, signal: 
   const tag = clusterTag(spec.clusterId);
   for (const { id, name } of (await findExisting(client, spec, signal)).open) {
     await ensureTag(client, tag, signal);
-    const about = { doing: `put the firewall ${name} around the machines`, scope: "firewall:update" };
+    const about = { doing: `apply the firewall ${name} to the machines`, scope: "firewall:update" };
     const put = () => client.change(z.unknown(), (sdk) => sdk.firewalls.addTagsToFirewall(id, [tag]), about, signal);
     await repeatIfLost(put, signal);
   }
@@ -184,7 +184,7 @@ export async function releaseExisting(client: Client, clusterId: string, signal:
   const tag = clusterTag(clusterId);
   for (const { id, name, tags } of await listFirewalls(client, signal)) {
     if (isNameOf(clusterId, name) || !tags?.includes(tag)) continue;
-    const about = { doing: `take the firewall ${name} off the machines`, scope: "firewall:update" };
+    const about = { doing: `detach the firewall ${name} from the machines`, scope: "firewall:update" };
     const work = client.change(z.unknown(), (sdk) => sdk.firewalls.removeTagsFromFirewall(id, [tag]), about, signal);
     await work.catch(unlessGone);
   }

@@ -161,13 +161,13 @@ function notThere(tenant: Tenant): BeltError {
   const { vpc, region } = optionsOf(tenant.options);
   if (vpc === undefined) return removedMeanwhile("the VPC", tenant);
   return new BeltError("provider.refused", `there is no VPC ${vpc} in ${region}`, {
-    hint: "Correct digitalocean.vpc in the cluster file, or remove it to use a VPC of the cluster's own.",
+    hint: "Correct digitalocean.vpc in the cluster file, or remove it so that belt creates a VPC for the cluster.",
   });
 }
 
 function inUse(name: string): BeltError {
-  return new BeltError("provider.unavailable", `cannot remove the VPC ${name}: it still has members`, {
-    hint: "Remove its other members, then run the same command again.",
+  return new BeltError("provider.unavailable", `cannot remove the VPC ${name}: it still contains resources`, {
+    hint: "Remove the remaining droplets and other resources from the VPC, then run the same command again.",
     retryable: true,
   });
 }

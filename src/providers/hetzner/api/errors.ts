@@ -12,7 +12,7 @@ export interface About {
   readonly doing: string;
 }
 
-const tokenHint = `Create one with read and write access in the project's console (https://console.hetzner.com, Security, API tokens), then: export ${tokenVariable}=…`;
+const tokenHint = `Create an API token with read and write access in the project's console (https://console.hetzner.com, Security, API tokens), then: export ${tokenVariable}=…`;
 
 /** The error for a missing token. */
 export function missingToken(): BeltError {
@@ -36,12 +36,12 @@ export const roomHint =
 
 const full: Refusal = {
   code: "provider.capacity",
-  what: "it has no capacity for this size there now",
+  what: "the location has no capacity for this size right now",
   hint: roomHint,
 };
 const busy: Refusal = {
   code: "provider.unavailable",
-  what: "it is busy with another action",
+  what: "the resource is busy with another action",
   retryable: true,
   hint: "Run the same command again in a minute.",
 };
@@ -53,11 +53,11 @@ const refusals: Readonly<Record<string, Refusal>> = {
   resource_limit_exceeded: {
     code: "provider.capacity",
     what: "a limit of the account or the network is reached",
-    hint: "See and raise the limits at https://console.hetzner.com/limits. A network has at most 100 servers, which cannot be raised.",
+    hint: "See and raise the limits at https://console.hetzner.com/limits. The limit of 100 servers per network cannot be raised.",
   },
   locked: busy,
   conflict: busy,
-  maintenance: { ...busy, what: "it is under maintenance" },
+  maintenance: { ...busy, what: "maintenance is in progress" },
   unavailable: { ...busy, what: "the service is not available now" },
   uniqueness_error: {
     code: "provider.refused",
@@ -67,25 +67,25 @@ const refusals: Readonly<Record<string, Refusal>> = {
   },
   primary_ip_assigned: {
     code: "provider.refused",
-    what: "another server has the address that is reserved for it",
+    what: "the reserved address is assigned to another server",
     hint: "If that server is being deleted, run the same command again in a minute. Otherwise unassign the address in the project's console.",
     retryable: true,
   },
   must_be_unassigned: {
     code: "provider.refused",
-    what: "a server still has the address",
+    what: "the address is still assigned to a server",
     hint: "If that server is being deleted, run the same command again in a minute. Otherwise unassign the address in the project's console.",
     retryable: true,
   },
   protected: {
     code: "provider.refused",
-    what: "it is protected",
+    what: "the resource is protected",
     hint: "Remove the protection in the project's console, then run the same command again.",
   },
   invalid_server_type: {
     code: "provider.refused",
-    what: "the new size does not fit",
-    hint: "Choose one of the same architecture (x86 or ARM) with at least the same disk.",
+    what: "the server cannot change to that size",
+    hint: "Choose a size with the same architecture (x86 or ARM) and a disk that is at least as large.",
   },
 };
 
@@ -95,12 +95,12 @@ function explainAnswer(answer: Answer, { doing }: About): Explanation | undefine
     return {
       code: "provider.requirements",
       message: `Hetzner rejected the token in ${tokenVariable}`,
-      hint: `It is mistyped or deleted. ${tokenHint}`,
+      hint: `The token may be mistyped or deleted. ${tokenHint}`,
     };
   if (id === "token_readonly" || (status === 403 && id === "forbidden"))
     return {
       code: "provider.requirements",
-      message: `the token in ${tokenVariable} cannot ${doing}: it may only read`,
+      message: `the token in ${tokenVariable} cannot ${doing}: the token is read-only`,
       hint: tokenHint,
     };
   if (status === 429)

@@ -104,7 +104,7 @@ export async function processesIn(cgroups: Cgroups, id: string): Promise<readonl
 export async function killCgroup(host: Host, cgroups: Cgroups, id: string, signal: AbortSignal): Promise<void> {
   const isEmpty = await poll(
     host,
-    { ms: 20_000, everyMs: 10, what: `the machine ${id} has processes` },
+    { ms: 20_000, everyMs: 10, what: `processes of the machine ${id} are still running` },
     signal,
     async () => {
       const pids = await processesIn(cgroups, id);

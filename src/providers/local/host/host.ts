@@ -38,7 +38,7 @@ export function openHost(context: ProviderContext): Host {
   const run: Host["run"] = (argv, options) => context.run(argv, { ...options, env });
   const lock: Host["lock"] = (file, signal) =>
     lockFile(file, signal, (holder) =>
-      context.note?.(`waiting for ${holder}, which is working on this host's machines`),
+      context.note?.(`waiting for ${holder}, which holds the lock on this host's local machines`),
     );
   return {
     store,

@@ -18,9 +18,13 @@ export function openImages(host: Host): ImageStore {
     build: async (name, onLine, signal) => {
       requireKnown(name);
       if (codenames[name] === undefined) {
-        throw new BeltError("usage.invalid", `${name} is a layer with an engine, not a base image`, {
-          hint: `Build it with: belt image bake ${name}`,
-        });
+        throw new BeltError(
+          "usage.invalid",
+          `${name} is not a base image: it adds Docker Engine on top of a base image`,
+          {
+            hint: `Build it with: belt image bake ${name}`,
+          },
+        );
       }
       await withImages(host, signal, async () => {
         if (!(await host.store.readImage(name))) await buildBase(host, name, onLine, signal);
@@ -89,8 +93,8 @@ async function requireUnused(host: Host, name: string): Promise<void> {
     ...machines.map((machine) => `${machine.name} of ${machine.clusterName}`),
   ];
   if (users.length === 0) return;
-  throw new BeltError("guard.removal", `the image ${name} is in use: ${users.slice(0, 5).join(", ")}${more(users)}`, {
-    hint: "Remove what uses it first.",
+  throw new BeltError("guard.removal", `the image ${name} is in use by ${users.slice(0, 5).join(", ")}${more(users)}`, {
+    hint: "Remove those machines or images first.",
   });
 }
 
@@ -101,9 +105,13 @@ function more(users: readonly string[]): string {
 async function requireKeepable(host: Host, machineImage: string, name: string): Promise<void> {
   requireKnown(name);
   if (name !== `${machineImage}-docker`) {
-    throw new BeltError("usage.invalid", `a machine created from ${machineImage} cannot become the image ${name}`, {
-      hint: `It can become ${machineImage}-docker.`,
-    });
+    throw new BeltError(
+      "usage.invalid",
+      `a machine created from ${machineImage} cannot be saved as the image ${name}`,
+      {
+        hint: `The machine can only be saved as ${machineImage}-docker.`,
+      },
+    );
   }
   if (await host.store.readImage(name)) {
     throw new BeltError("guard.removal", `the image ${name} already exists`, {
@@ -155,7 +163,7 @@ export async function keepLayer(
   await makeFolder(draft);
   const layer = path.join(draft, "root");
   if (!(await movePath(path.join(folder, "upper"), layer)))
-    throw new BeltError("machine.failed", `${machine.name} has no layer of its own to save`);
+    throw new BeltError("machine.failed", `${machine.name} has no file system changes to save as an image`);
   await cleanLayer(layer);
   const image = await describeImage(host, { ...plan, base: record.image, folder: layer }, signal);
   await writeFileAtomic(path.join(draft, "image.json"), JSON.stringify(image, undefined, 2));

@@ -188,7 +188,7 @@ async function chooseSubnet(
   if (subnet && !taken) return subnet;
   const why = taken ? `overlaps ${formatSubnet(taken)}, which this host already uses` : "is not a network";
   throw new BeltError("provider.refused", `the network ${desired} ${why}`, {
-    hint: "Set another `subnet` in the cluster file, or remove it to get a free one.",
+    hint: "Set another `subnet` in the cluster file, or remove `subnet` so that belt picks a free network.",
   });
 }
 

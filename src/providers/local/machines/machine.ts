@@ -75,7 +75,7 @@ async function howItEnded(folder: string): Promise<MachineState> {
       .split("\n")
       .filter((line) => line.trim() !== "")
       .at(-1) ?? "no output";
-  return { kind: "failed", reason: `systemd-nspawn ended with code ${code}: ${plainText(last)}` };
+  return { kind: "failed", reason: `systemd-nspawn exited with code ${code}: ${plainText(last)}` };
 }
 
 function plainText(line: string): string {

@@ -50,7 +50,7 @@ export async function powerOff(host: Host, machine: Machine, signal: AbortSignal
   let nextSignalMs = 0;
   const isOff = await poll(
     host,
-    { ms: powerOffMs, everyMs: 20, what: `${machine.name} is not off` },
+    { ms: powerOffMs, everyMs: 20, what: `${machine.name} has not powered off yet` },
     signal,
     async () => {
       if (!(await isOccupied(cgroups, id))) return true;
@@ -67,9 +67,13 @@ export async function powerOff(host: Host, machine: Machine, signal: AbortSignal
 }
 
 function suspended({ name }: Machine): BeltError {
-  return new BeltError("timeout", `${name} was not stopped, because belt was suspended just before`, {
-    hint: "Check with: belt status. Then run the same command again.",
-  });
+  return new BeltError(
+    "timeout",
+    `${name} was not stopped, because the belt process was suspended and the stop request may be out of date`,
+    {
+      hint: "Check the cluster with: belt status. Then run the same command again.",
+    },
+  );
 }
 
 /** Powers a machine on, and restores everything that a reboot of the host removed. */

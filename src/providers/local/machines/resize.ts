@@ -51,7 +51,7 @@ function isBusy(error: unknown): boolean {
 function tooLittle({ name }: Machine, size: string): Problem {
   return {
     message: `${name} currently uses more memory than ${size} allows`,
-    hint: "Stop something on it first, or choose a larger size.",
+    hint: "Stop some of the machine's containers first, or choose a larger size.",
   };
 }
 
