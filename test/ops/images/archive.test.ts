@@ -75,7 +75,7 @@ describe("reading", () => {
     ["no image", manifest("[]"), "the archive contains no image"],
     ["broken JSON", manifest("[{"), "manifest.json is not JSON"],
     ["another manifest", manifest('[{"Config":1}]'), "manifest.json, at .0.Config"],
-    ["a huge manifest", manifest(Buffer.alloc(33 * 1024 ** 2)), "more than 32 MiB"],
+    ["a huge manifest", manifest(Buffer.alloc(33 * 1024 ** 2)), "exceed the limit of 32 MiB"],
     [
       "too few layers",
       manifest(JSON.stringify([{ Config: config, Layers: [] }])),

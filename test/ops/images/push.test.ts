@@ -50,7 +50,11 @@ const input = (...images) => Readable.from([tarOf(savedFiles(...images))]);
 describe("an engine that does not load the image", () => {
   it.each([
     ['{"errorDetail":{"message":"invalid diffID"}}', "engine.refused", "invalid diffID"],
-    ['{"stream":"Error unpacking image x: no space left on device"}', "disk.full", "no room for web:1"],
+    [
+      '{"stream":"Error unpacking image x: no space left on device"}',
+      "disk.full",
+      "not enough disk space to load web:1",
+    ],
     ['{"stream":"Loaded image ID: sha256:1"}', "engine.refused", "the expected image is missing after the load"],
   ])("is a failure, and gets no name: %s", async (body, code, message) => {
     const { daemon, done } = pushTo(() => ({ body }), { input: input(image) });

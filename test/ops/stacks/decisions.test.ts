@@ -73,7 +73,7 @@ describe("a plan", () => {
     [aStack([aSpec("web")]), aSpec("web", {}, { Mode: { Global: {} } }), "cannot change the mode"],
     [aStack([], { otherServices: [aService(aSpec("web"))] }), aSpec("web"), "does not belong to this stack"],
     [aStack([]), aSpec("web", { Secrets: [{ SecretName: "key" }] }), "needs the secret key"],
-    [aStack([aSpec("old", {}, port)]), aSpec("web", {}, port), "port 80/tcp: old still mounts it"],
+    [aStack([aSpec("old", {}, port)]), aSpec("web", {}, port), "port 80/tcp: old already publishes that port"],
     [aStack([aSpec("db", data)]), aSpec("pg", data), "volume data: db still mounts it"],
   ])("refuses what would fail halfway (%#)", (live, spec, message) => {
     expect(() => planStack(live, desired([spec]), () => false)).toThrow(message);

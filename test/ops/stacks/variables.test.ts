@@ -27,7 +27,7 @@ describe("the variables of a stack file", () => {
   });
 
   it.each([
-    ["$SET-data", "hush", /follows \$SET .* Write \$\{SET\}/],
+    ["$SET-data", "hush", /after \$SET .* Write \$\{SET\}/],
     ["${SET:?must be non-empty}", "empty", /ignores SET/],
     ["${NOT_SET:-$SET}", "$SET", /does not replace SET/],
     ["${NOT_SET:?why} ${SET}", " hush", /NOT_SET is required/],
