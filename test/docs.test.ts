@@ -36,7 +36,7 @@ it.each(typedPages)("%s: a test on real machines types each command as it stands
 
 it("test/long/docs.test.ts runs every other guide that has shell blocks", () => {
   const run = [...textOf("test/long/docs.test.ts").matchAll(/file: "([^"]+)"/g)].map(([, page]) => page);
-  const elsewhere = [...typedPages, "docs/providers/docker.md"]; // test/long/laptop.test.ts runs that one
+  const elsewhere = [...typedPages, "docs/providers/docker.md", "docs/tutorial.md"]; // test/long/{laptop,tutorial}.test.ts
   const withBlocks = guides.filter((page) => !elsewhere.includes(page) && blocksOf(textOf(page)).length > 0);
   expect(run.toSorted()).toEqual(withBlocks.toSorted());
 });
@@ -102,6 +102,15 @@ const clusterFiles = guides.flatMap((page) =>
 it.each(clusterFiles)("$page: its cluster file is valid", async ({ page, text }) => {
   const spec = await parseText({ file: page, text }, [], testDependencies(root, { env: {} }));
   expect(spec.machines.length).toBeGreaterThan(1);
+});
+
+it("the tutorial's file for a cloud differs from its first one only in the two lines that it marks", () => {
+  const [laptop = [], cloud = []] = (
+    textOf("docs/tutorial.md").match(/^version: 1\n[\s\S]*?(?=\n(?:END|```)$)/gm) ?? []
+  ).map((text) => text.split("\n"));
+  const isMarked = (line: string): boolean => /# (?:changed|new)\b/.test(line);
+  expect(cloud.filter(isMarked)).toHaveLength(2);
+  expect(cloud.filter((line) => !isMarked(line))).toEqual(laptop.filter((line) => line !== "provider: docker"));
 });
 
 it("docs/plan.md and the help of plan explain every class of finding that a plan has", () => {

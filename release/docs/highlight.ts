@@ -18,14 +18,14 @@ export function highlight(code: string, language: string): string {
 
 /** Bash as the pages use it: commands with flags, and files in here-documents. */
 function commandLines(api: HLJSApi): Language {
-  const command = { scope: "title", match: /(?<=^|&& |\| )(?:\.\/)?[a-z][\w./-]*(?= |$)/ };
+  const command = { scope: "title", match: /(?<=^(?:\w+=\S* )*|&& |\| )(?:\.\/)?[a-z][\w./-]*(?= |$)/ };
   const flag = { scope: "attr", match: /(?<= )--?[a-z][\w-]*/ };
-  const file = (name: string, subLanguage: string) => ({
-    begin: new RegExp(`(?<=${name} <<'END')\\n`),
+  const file = (before: string, subLanguage: string) => ({
+    begin: new RegExp(`(?<=${before} <<'END')\\n`),
     end: /^(?=END$)/,
     subLanguage,
   });
-  const files = [file("\\.yml", "yaml"), file("Dockerfile", "dockerfile")];
+  const files = [file("\\.yml", "yaml"), file("(?:Dockerfile|docker build .*)", "dockerfile")];
   // Without bash's keywords, which would color the `ls` of `belt ls`.
   return { contains: [...files, command, flag, ...(bash(api).contains ?? [])] };
 }

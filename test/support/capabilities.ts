@@ -14,7 +14,7 @@ export const capabilities: Readonly<Record<string, readonly string[]>> = {
     "test/integration/{cloud-hosts,digitalocean*}.test.ts",
     "test/long/{aws,azure,cloud-secrets,digitalocean*,hetzner,thousands}.test.ts",
   ],
-  docs: ["test/e2e/{book,examples}.test.ts", "test/long/docs.test.ts"],
+  docs: ["test/e2e/{book,examples}.test.ts", "test/long/{docs,tutorial}.test.ts"],
   doctor: ["test/long/{doctor,faults-*,health}.test.ts"],
   tasks: ["test/long/tasks.test.ts"],
   watch: ["test/long/watch*.test.ts"],
