@@ -245,5 +245,6 @@ async function reportLost(context: LiveCluster, before: readonly StoredObject[],
   const now = await keptNow(context, signal);
   const ids = new Set(now?.map(({ id }) => id));
   for (const { kind, name, id } of now ? before : [])
-    if (!ids.has(id)) emit(context, { event: "note", message: `the ${kind} ${name} (${id}) is missing` });
+    if (!ids.has(id))
+      emit(context, { event: "note", message: `the ${kind} ${name} (${id}) is missing from the recovered swarm` });
 }

@@ -57,7 +57,7 @@ export function rolloutToUndo(rollouts: Rollouts, existing: ReadonlyMap<string, 
   if (wasHosts && !series?.unfinished.size)
     throw new BeltError(
       "usage.invalid",
-      "`belt upgrade hosts` cannot be undone: belt does not downgrade packages or kernels",
+      "`belt upgrade hosts` cannot be undone: belt does not downgrade host packages or kernels",
       { hint: "Resume it with `belt rollout resume`, or recreate the machines." },
     );
   if (!series)

@@ -157,7 +157,7 @@ describe("a swarm without a leader", () => {
     ];
     expect(stepsOf(recoveryOf(managers, "mg1"))).toContain("lead mg2");
     expect(() => recoveryOf([alive("mg1"), gone("mg2"), gone("mg3")], "mg1")).toThrow(
-      expect.objectContaining({ code: "usage.invalid", message: expect.stringContaining("mg1 runs") }),
+      expect.objectContaining({ code: "usage.invalid", message: expect.stringContaining("mg1 is running and holds") }),
     );
   });
 
