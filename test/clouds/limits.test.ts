@@ -38,9 +38,9 @@ describe("plan", { timeout: 120_000 }, () => {
       .replace("c-16", "4gb")
       .replace("digitalocean:\n", "digitalocean:\n  ipRange: 10.64.0.0/20\n");
     const printed = await planOf(small, 100);
-    expect(printed).toContain("a limit of 100; this needs 4700 more");
+    expect(printed).toContain("a limit of 100; the cluster needs 4700 more");
     expect(printed).toContain("4700 machines do not fit into the network, which has only 4094 usable addresses");
-    expect(printed).toContain("a /24 has 253; set the size in swarm.addressPools to 18");
+    expect(printed).toContain("a /24 has only 253; set the size in swarm.addressPools to 18");
     expect(printed).toMatch(/should have 16 CPUs.* mg\[1:3\] .*choose the size c-16/);
   });
 });

@@ -71,7 +71,7 @@ describe("a new account", () => {
     await using rig = await openWith(template(name), account);
     rig.env["AWS_ENDPOINT_URL_SERVICE_QUOTAS"] = rig.cloud.url;
     const [, needed] = /needs? (\d+) vCPUs/.exec(template(name)) ?? [];
-    const refused = { code: 5, stderr: expect.stringContaining(`this needs ${needed} more`) };
+    const refused = { code: 5, stderr: expect.stringContaining(`the new machines need ${needed} more`) };
     expect(await rig.belt("up", "--yes")).toMatchObject(refused);
     expect(Object.values(rig.cloud.left()).flat()).toEqual([]);
   });

@@ -31,7 +31,7 @@ const clouds: readonly (readonly [string, Open, readonly (readonly [setting: str
       ["image: ubuntu-18.04", 'there is no image "ubuntu-18.04"'],
       ["zones: [9]", "not available in zone 9"],
       ["size: Standard_B2s_v2", "vCPUs"],
-      ["size: Standard_B1s", 'quota of "Public IP Addresses" there is 2'],
+      ["size: Standard_B1s", 'quota of "Public IP Addresses" in this location is 2'],
     ],
   ],
   [

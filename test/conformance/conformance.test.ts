@@ -163,7 +163,7 @@ describe("the suite notices a provider that", () => {
   test("never answers, within the time for one case", async () => {
     const suite = providerConformance(subject(() => ({ check: () => new Promise(() => {}) }), 50));
     const asked = suite.cases.find(({ name }) => name === "finds no problems with a valid request");
-    await expect(asked?.run()).rejects.toThrow("not done within 50 ms");
+    await expect(asked?.run()).rejects.toThrow("did not finish within 50 ms");
   });
 });
 

@@ -91,7 +91,7 @@ describe("an sshd that is not there", () => {
     await expect(connect(sshd.target({ port }), signal)).rejects.toMatchObject({
       code: "ssh.unreachable",
       retryable: true,
-      message: `cannot reach node1 (127.0.0.1 port ${port}): nothing listens there`,
+      message: `cannot reach node1 (127.0.0.1 port ${port}): nothing is listening on that port`,
     });
   });
 

@@ -113,7 +113,9 @@ describe("machines", () => {
     expect(await create(someRequests(1))).toMatchObject([
       {
         kind: "refused",
-        error: { message: "belt-shop-c1 already has a machine node1 that does not belong to the cluster" },
+        error: {
+          message: "the resource group belt-shop-c1 already has a machine node1 that does not belong to the cluster",
+        },
       },
     ]);
   });

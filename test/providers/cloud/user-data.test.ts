@@ -87,7 +87,7 @@ describe("user data", () => {
 
   test("is refused when the API would not take it", () => {
     expect(() => build({ own: `#!/bin/sh\n${"#".repeat(65_000)}\n` })).toThrow(
-      /bytes long; DigitalOcean accepts 65536$/,
+      /bytes long; DigitalOcean accepts at most 65536$/,
     );
   });
 });

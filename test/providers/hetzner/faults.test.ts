@@ -93,7 +93,7 @@ describe("what goes wrong", () => {
     ["a size", {}, "cx24", /^there is no size "cx24"$/, {}],
     ["a size that is sold elsewhere", {}, "cpx11", /^the size cpx11 is not available in fsn1, nbg1, hel1$/, {}],
     ["an image for ARM", { image: "docker-ce" }, "cax11", /^there is no image "docker-ce" for cax11/, {}],
-    ["a snapshot that is too large", { image: "104" }, "cx23", /needs a disk of 60 GB; cx23 has 40$/, {}],
+    ["a snapshot that is too large", { image: "104" }, "cx23", /needs a disk of 60 GB, but cx23 has only 40 GB$/, {}],
   ] as const)("%s is found beforehand", async (_, options, size, message, rigOptions) => {
     rig = await openHetznerRig(rigOptions);
     expect(await problemsOf(rig, options, size)).toEqual([expect.stringMatching(message)]);

@@ -73,7 +73,7 @@ it("a folder is merged into an existing one, through none of its links", async (
   await writeFile(at("deep/copy/old"), "old");
   await symlink("../../secret", at("deep/copy/a"));
   await symlink("../..", at("deep/copy/up"));
-  await expect(unpack(archive([top, file("top/new"), file("top/up/secret")]))).rejects.toThrow("is no folder");
+  await expect(unpack(archive([top, file("top/new"), file("top/up/secret")]))).rejects.toThrow("is not a folder");
   await unpack(archive([top, file("top/a")]));
   expect((await readdir(at("deep/copy"))).sort()).toEqual(["a", "old", "up"]);
   expect([await readFile(at("secret"), "utf8"), await readFile(at("deep/copy/a"), "utf8")]).toEqual(["mine", "x"]);
