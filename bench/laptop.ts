@@ -7,7 +7,10 @@ import type { Report } from "./support/report.ts";
 
 const rounds = 5;
 
-/** `belt up` of 1+2 on Docker and on local machines, in turns. The Docker is that of a local machine, so this host needs none. */
+/**
+ * `belt up` of 1+2 on Docker and on local machines, in turns, from the same cluster file. The template `laptop` is timed too: it also
+ * publishes ports. The Docker is that of a local machine, so this host needs none.
+ */
 export async function* benchLaptop(): AsyncIterable<Report> {
   await using host = await openBench();
   await host.write(
@@ -15,26 +18,37 @@ export async function* benchLaptop(): AsyncIterable<Report> {
     "version: 1\nname: bench-laptop\nprovider: local\ngroups:\n  all: { role: none, machines: laptop }\n",
   );
   await host.belt("up", "--yes");
-  const { run } = await asLaptop(outside(JSON.parse((await host.belt("ls", "--json")).stdout).machines[0]), "bare");
-  const up = `belt up laptop --yes --set docker.baseImage=${baseImage}`;
-  await run(`${up}; belt down laptop --yes`); // builds the image
-  const runs: { dockerMs: number; localMs: number; nodeMiB: number }[] = [];
+  const { run, write } = await asLaptop(
+    outside(JSON.parse((await host.belt("ls", "--json")).stdout).machines[0]),
+    "bare",
+  );
+  const file = localFile({ managers: 1, workers: 2 });
+  await write("same.yml", file.replace("provider: local", "provider: docker"));
+  const upAndDown = async (what: string): Promise<{ readonly ms: number; readonly nodeMiB: number }> => {
+    const from = performance.now();
+    await run(`belt up ${what} --yes --set docker.baseImage=${baseImage}`);
+    const ms = performance.now() - from;
+    const used = await run("docker stats --no-stream --format '{{.MemUsage}}'");
+    const sizes = Array.from(
+      used.matchAll(/^([\d.]+)([MG])iB/gm),
+      ([, size, unit]) => Number(size) * (unit === "G" ? 1024 : 1),
+    );
+    await run('belt down "$(belt use)" --yes');
+    return { ms, nodeMiB: Math.max(...sizes) };
+  };
+  await upAndDown("laptop"); // builds the image
+  const runs: { dockerMs: number; templateMs: number; localMs: number; nodeMiB: number }[] = [];
   let busyBeforePercent = 0;
   for (let round = 0; round < rounds; round += 1) {
     busyBeforePercent = Math.max(busyBeforePercent, await untilQuiet());
-    const from = performance.now();
-    await run(up);
-    const dockerMs = performance.now() - from;
-    const used = await run("docker stats --no-stream --format '{{.MemUsage}}'");
-    const nodeMiB = Math.max(
-      ...Array.from(used.matchAll(/^([\d.]+)([MG])iB/gm), ([, size, unit]) => Number(size) * (unit === "G" ? 1024 : 1)),
-    );
-    await run("belt down laptop --yes");
+    const { ms: dockerMs, nodeMiB } = await upAndDown("same.yml");
+    busyBeforePercent = Math.max(busyBeforePercent, await untilQuiet());
+    const { ms: templateMs } = await upAndDown("laptop");
 
     await using local = await openBench();
-    await local.write("cluster.yml", localFile({ managers: 1, workers: 2 }));
+    await local.write("cluster.yml", file);
     busyBeforePercent = Math.max(busyBeforePercent, await untilQuiet());
-    runs.push({ dockerMs, nodeMiB, localMs: (await local.belt("up", "--yes")).wallMs });
+    runs.push({ dockerMs, templateMs, nodeMiB, localMs: (await local.belt("up", "--yes")).wallMs });
   }
   const of = (key: keyof (typeof runs)[number]): number => median(runs.map((one) => one[key]));
   yield {
@@ -45,6 +59,8 @@ export async function* benchLaptop(): AsyncIterable<Report> {
       { key: "dockerMs", heading: "UP ON DOCKER", unit: "s" },
       { key: "localMs", heading: "ON LOCAL", unit: "s" },
       { key: "ratio", heading: "RATIO", unit: "ratio" },
+      { key: "templateMs", heading: "TEMPLATE LAPTOP", unit: "s" },
+      { key: "templateRatio", heading: "RATIO", unit: "ratio" },
       { key: "nodeMiB", heading: "LARGEST NODE", unit: "MiB" },
     ],
     rows: [
@@ -52,6 +68,8 @@ export async function* benchLaptop(): AsyncIterable<Report> {
         dockerMs: of("dockerMs"),
         localMs: of("localMs"),
         ratio: of("dockerMs") / of("localMs"),
+        templateMs: of("templateMs"),
+        templateRatio: of("templateMs") / of("localMs"),
         nodeMiB: of("nodeMiB"),
       },
     ],

@@ -1,10 +1,4 @@
-import {
-  answerTimeoutOption,
-  globalOptions,
-  logOptions,
-  trustFolderOption,
-  trustOption,
-} from "../../src/cli/arguments/globals.ts";
+import { leadingOptions } from "../../src/cli/arguments/globals.ts";
 import type { CliCommand, OptionSpec } from "../../src/cli/command.ts";
 import { exitMeanings } from "../../src/cli/exit-code.ts";
 import { type Entry, headings, program } from "../../src/cli/program.ts";
@@ -40,7 +34,14 @@ Every command, with its options and examples. \`belt COMMAND --help\` prints the
 
 ## Options of every command
 
-${optionsTable([...globalOptions, trustOption, trustFolderOption, answerTimeoutOption, ...logOptions])}
+${optionsTable(leadingOptions)}
+
+## Dry runs
+
+Every command that changes something takes \`--dry-run\`, except \`ssh\`, \`exec\` and \`docker\`, which run commands of your own. A dry run asks
+no question, takes no lock, and ends before the first change. If the quorum guard or the data guard would refuse the command, the dry run fails in the
+same way; those of \`up\`, \`stack deploy\` and \`stack rollback\` print the refusal and exit with 0. With \`--json\` it prints one document: the
+command's own plan if it has one, else \`{"version": 1, "dryRun": true, "would": …, "details": […]}\`.
 
 ## Exit codes
 
@@ -56,7 +57,7 @@ change something print JSON lines: [the events](../scripting.md#events). If a co
 \`{"version": 1, "error": {"code": …, "message": …, "hint": …}}\`, or the last line has this \`error\`.`;
 
 function section({ name, summary, verb }: Described, sample: unknown): string {
-  const { details, options = [], examples, json } = verb;
+  const { details, options = [], examples, seeAlso = [], json } = verb;
   const own = exitMeanings.filter(({ commands }) => commands?.includes(name));
   const codes = own.map(({ code: number, means }) => `Exit code ${number}: ${means}.`);
   return [
@@ -68,6 +69,12 @@ function section({ name, summary, verb }: Described, sample: unknown): string {
       "",
       examples.flatMap(([command, does]) => [`# ${does}`, command]),
     ),
+    seeAlso.length > 0
+      ? table(
+          ["see also", "when"],
+          seeAlso.map(([command, when]) => [code(command), when]),
+        )
+      : "",
     codes.join(" "),
     sample === undefined ? "" : `With \`--json\`:\n\n${block("json", [jsonText(sample)])}`,
     json === "lines" ? `With \`--json\`: [JSON lines](#${anchorOf("JSON")}).` : "",

@@ -1,6 +1,7 @@
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import type { Library } from "../../src/cli/context.ts";
+import { clusterFileJsonSchema } from "../../src/config/schema/json-schema.ts";
 import type { HostReport } from "../../src/core/hosts/adopt/probe-hosts.ts";
 import type { ImageInfo } from "../../src/providers/image-info.ts";
 import { newIdentity, sealFor } from "../../src/state/seal.ts";
@@ -48,6 +49,7 @@ const calls: Readonly<Record<string, readonly string[]>> = {
   "backup prune": [".", "--keep=7d"],
   "cluster ls": [],
   doctor: [],
+  explain: ["engine.install"],
   "image ls": [],
   inspect: ["mg0"],
   "lock show": [],
@@ -255,6 +257,7 @@ const library: Partial<Library> = {
   checkHost: async () => [{ kind: "problem", name: "packages", what: "mmdebstrap is missing", fix: "belt up --yes" }],
   probeHosts: async () => [{ kind: "seen", name: "box1", report }],
   policy: async () => "{ … }",
+  schema: async () => clusterFileJsonSchema({}),
   stackTemplates: async () => [{ name: "wordpress", summary: "WordPress with MySQL, on port 8080." }],
   openImages: async () => ({
     store: { list: async () => [image], build: unused, keep: unused, exclusively: unused, remove: unused },

@@ -60,6 +60,7 @@ function commandLines({ name, summary, verb }: Described): readonly string[] {
     ...details,
     ...(verb.options?.length ? [".RS", ...optionLines(verb.options), ".RE"] : []),
     ...[".IP", ".nf", ...examples, ".fi"],
+    ...(verb.seeAlso ?? []).flatMap(([command, when]) => [".IP", plain(`See also ${command}: ${when}.`)]),
   ];
 }
 

@@ -88,6 +88,10 @@ function withWayOut(error: unknown, lacks: readonly string[]): unknown {
   const message = error.message.replaceAll("belt up --set", "--set");
   if (lacks.length === 0 && message === error.message) return error;
   const trust = error.hint?.includes("--trust-provider") ? [error.hint] : [];
-  const hint = [...trust, "Run the same command with what is missing.", ...lacks.map((lack) => `- ${lack}`)].join("\n");
+  const hint = [
+    ...trust,
+    "Supply what is missing, then run the same command again.",
+    ...lacks.map((lack) => `- ${lack}`),
+  ].join("\n");
   return new BeltError(error.code, message, { hint, cause: error });
 }

@@ -112,6 +112,10 @@ export function clusterOn(context: ClusterContext, reopen: Cluster["reopen"], op
       underLock(context, { command: "down", machines: [], signal: outer, endsCluster: true }, async ({ signal }) =>
         (await import("../ops/apply/down.ts")).down(context, { ...approvalOf({ shown }), forget }, signal),
       ),
+    checkDown: async ({ shown, forget = false }, signal) =>
+      void (await (
+        await import("../ops/apply/down.ts")
+      ).checkDown(context, { ...approvalOf({ shown }), forget }, signal)),
     recover: (options, outer) =>
       underLock(context, { command: "recover", machines: all, signal: outer }, async ({ context: inner, signal }) =>
         (await import("../ops/recovery/recover.ts")).recover(requireFresh(inner), options, signal),

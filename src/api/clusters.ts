@@ -35,20 +35,12 @@ export interface NewCluster {
  */
 export async function newCluster(
   home: Home,
-  { name, provider, settings = [] }: NewCluster,
+  cluster: NewCluster,
   deps: Dependencies,
 ): Promise<{ readonly file: string; readonly notes: readonly string[] }> {
+  const { name } = cluster;
   const folder = clusterFolder(home, name);
-  const plugin = await loadPlugin(provider, await registryFor(deps, { folder: folder.path, paths: {} }));
-  if ((await clusterNames(home)).includes(name))
-    throw new BeltError("usage.invalid", `cluster ${name} already exists`, { hint: `Use it: belt use ${name}` });
-  const firewall = plugin.firewall === "provider" ? firewallFor(provider, deps.env["OPERATORS"]) : "";
-  const { lines, notes } = await earlierSettings(provider, deps);
-  const plain = ["version: 1", `name: ${name}`, `provider: ${provider}`, ...lines, `${firewall}groups: {}\n`].join(
-    "\n",
-  );
-  const text = await withSettings(plain, settings, { provider, providers: deps.providers });
-  await parseText({ file: path.relative(deps.cwd, folder.ownFile), text, folder: folder.path, isOurs: true }, [], deps);
+  const { text, notes } = await draftCluster(home, cluster, deps);
   await makeHome(home);
   await makeFolder(folder.path, 0o700);
   const stamp = new Date(deps.clock.now()).toISOString().replace(/[-:]|\.\d+/g, "");
@@ -60,12 +52,32 @@ export async function newCluster(
   return { file: folder.ownFile, notes: [...notes, ...kept] };
 }
 
+/** The checked text of a new cluster's file. Changes nothing. @throws BeltError like {@link newCluster}. */
+export async function draftCluster(
+  home: Home,
+  { name, provider, settings = [] }: NewCluster,
+  deps: Dependencies,
+): Promise<{ readonly text: string; readonly notes: readonly string[] }> {
+  const folder = clusterFolder(home, name);
+  const plugin = await loadPlugin(provider, await registryFor(deps, { folder: folder.path, paths: {} }));
+  if ((await clusterNames(home)).includes(name))
+    throw new BeltError("usage.invalid", `cluster ${name} already exists`, { hint: `Use it: belt use ${name}` });
+  const firewall = plugin.firewall === "provider" ? firewallFor(provider, deps.env["OPERATORS"]) : "";
+  const { lines, notes } = await earlierSettings(provider, deps);
+  const plain = ["version: 1", `name: ${name}`, `provider: ${provider}`, ...lines, `${firewall}groups: {}\n`].join(
+    "\n",
+  );
+  const text = await withSettings(plain, settings, { provider, providers: deps.providers });
+  await parseText({ file: path.relative(deps.cwd, folder.ownFile), text, folder: folder.path, isOurs: true }, [], deps);
+  return { text, notes };
+}
+
 /** `down` leaves the user's own file: it is kept in another place. Returns what the user should know. */
 async function keepEarlier(file: string, text: string, kept: string): Promise<readonly string[]> {
   const earlier = await readTextIfThere(file, undefined, decodeCopy);
   if (earlier === undefined || earlier === text) return [];
   await writeFileAtomic(kept, earlier, 0o600);
-  return [`The file of the earlier cluster of this name is now ${kept}`];
+  return [`The cluster file of an earlier cluster with this name was moved to ${kept}`];
 }
 
 /** The earlier belt, which knew only DigitalOcean, took the settings of new clusters from the working folder and the environment. */
@@ -78,9 +90,13 @@ async function earlierSettings(provider: string, { cwd, env }: Dependencies): Pr
 function firewallFor(provider: string, operators: string | undefined): string {
   const networks = (operators ?? "").split(",").map((one) => one.trim());
   if (operators) return `firewall:\n  operators:\n${networks.map((one) => `    - ${one}\n`).join("")}`;
-  throw new BeltError("usage.invalid", `machines of ${provider} face the internet: who may log in?`, {
-    hint: "Set your own address: export OPERATORS=203.0.113.7/32",
-  });
+  throw new BeltError(
+    "usage.invalid",
+    `machines on ${provider} are reachable from the internet, so belt needs to know which addresses may log in`,
+    {
+      hint: "Set OPERATORS to your own address: export OPERATORS=203.0.113.7/32",
+    },
+  );
 }
 
 /** The providers of all clusters here, and of the cluster file in the working folder. One that cannot be read is left out. */

@@ -77,7 +77,7 @@ async function idsOf(
 
 /** Names repeat: the cluster may be that of another folder or another person. */
 function onlyNamed({ name, provider }: ClusterSpec, id: string): BeltError {
-  const what = `${provider} has a cluster named ${name}, but nothing here says that it is yours: this folder has no keys for it`;
+  const what = `${provider} has a cluster named ${name}, but this folder has no keys for it, so it may belong to somebody else`;
   return new BeltError("state.foreign", what, {
     hint: `If it is yours and its folder is lost: belt refresh --id ${id}. It can then be listed and removed, but not logged in to.`,
   });
@@ -86,6 +86,6 @@ function onlyNamed({ name, provider }: ClusterSpec, id: string): BeltError {
 function nothingFound({ name, provider }: ClusterSpec, id: string | undefined): BeltError {
   const which = id === undefined ? `a cluster named ${name}` : `a cluster named ${name} with the id ${id}`;
   return new BeltError("state.lost", `no machine of ${which} was found`, {
-    hint: `Nothing of it is left on ${provider}. To recreate it: belt up`,
+    hint: `To recreate the cluster on ${provider}: belt up`,
   });
 }

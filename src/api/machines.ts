@@ -1,7 +1,7 @@
 import { answerDeadlineMs, type ClusterContext, reach, requireFresh } from "../core/context.ts";
 import { stateOf } from "../core/observe/node-state.ts";
 import type { MachineView } from "../core/observe/observed.ts";
-import type { EditedFile } from "../core/run/file-edit.ts";
+import { type EditedFile, withEdited } from "../core/run/file-edit.ts";
 import { cautious, type Leniency } from "../core/run/overrides.ts";
 import { underLock } from "../core/run/under-lock.ts";
 import type { Shown } from "../ops/apply/scale-plan.ts";
@@ -21,6 +21,14 @@ import type { ObservationCache } from "./cache.ts";
 interface WithFile {
   readonly file?: EditedFile | undefined;
 }
+
+/** A change of machines, with the options of the method that makes it. */
+export type MachineChange = Partial<Leniency> &
+  (
+    | { readonly kind: "remove" | "start" | "stop" }
+    | ({ readonly kind: "restart" } & Pick<Restarting, "atOnce" | "engineOnly">)
+    | ({ readonly kind: "resize"; readonly size: string } & WithFile)
+  );
 
 /** Operations on individual machines. */
 export interface Machines {
@@ -79,6 +87,8 @@ export interface Machines {
   ): Promise<Outcome>;
   /** One at a time: tasks start elsewhere first where they can. @throws BeltError `guard.*` before anything is done. */
   restart(names: readonly string[], options: Partial<Restarting>, signal: AbortSignal): Promise<Outcome>;
+  /** Throws what `remove`, `power`, `restart` or `resize` would refuse before its first change. Changes nothing, and takes no lock. */
+  check(names: readonly string[], change: MachineChange, signal: AbortSignal): Promise<void>;
   /** A connection to a running machine; one per machine, shared and kept until the cluster is disposed. */
   connect(name: string, signal: AbortSignal): Promise<Connection>;
   /** The Engine API of a machine, over that connection. */
@@ -152,6 +162,7 @@ export function machinesOn(context: ClusterContext, { find }: ObservationCache):
           return await restartMachines(context, { ...cautious, ...options, names }, signal);
         },
       ),
+    check: (names, change, signal) => checkChange(context, names, change, signal),
     connect: async (name, signal) => await context.sessions.connect(await find(name, signal), answerDeadlineMs, signal),
     engine: async (name, signal) => (await reach(context, await find(name, signal), signal)).engine,
     limits: async ({ machine }, outer) => {
@@ -165,4 +176,22 @@ export function machinesOn(context: ClusterContext, { find }: ObservationCache):
       return { state: stateOf(view, state), lastFailure: state.failures.get(view.name) };
     },
   };
+}
+
+async function checkChange(
+  context: ClusterContext,
+  names: readonly string[],
+  change: MachineChange,
+  signal: AbortSignal,
+): Promise<void> {
+  const request = { ...cautious, ...change, names };
+  if (change.kind === "remove")
+    await (await import("../ops/membership/remove.ts")).checkRemoval(context, names, approvalOf(change), signal);
+  else if (change.kind === "restart")
+    await (await import("../ops/rollout/restart.ts")).checkRestart(context, request, signal);
+  else if (change.kind === "resize") {
+    const edited = change.file ? withEdited(context, change.file) : context;
+    await (await import("../ops/rollout/resize.ts")).checkResize(edited, { ...request, size: change.size }, signal);
+  } else
+    await (await import("../ops/membership/power.ts")).checkPower(context, { ...request, action: change.kind }, signal);
 }

@@ -54,11 +54,13 @@ export interface Nodes {
   shifts(services: readonly string[], signal: AbortSignal): Promise<readonly Shift[]>;
   /**
    * Returns a service to the spec before its owner's last update, also if beltkit has moved its tasks since, and waits until they run.
-   * A second call goes forth again.
+   * Calling it again reapplies the update.
    *
    * @throws BeltError `usage.invalid` if there is no such service or no previous spec; `swarm.rollback-failed`, `timeout`.
    */
   rollback(service: string, options: RollbackOptions, signal: AbortSignal): Promise<Outcome>;
+  /** Throws what `rollback` would refuse. Changes nothing. */
+  checkRollback(service: string, signal: AbortSignal): Promise<void>;
   /** The quorum guard's current verdict on a change to these machines. Changes nothing. */
   judge(names: readonly string[], change: JudgedChange, signal: AbortSignal): Promise<GuardReport>;
   /** The services that would lack replicas without these machines. Changes nothing. */
@@ -116,6 +118,8 @@ export function nodesOn(context: ClusterContext, cache: ObservationCache): Nodes
       underLock(context, { command: "rollback", machines: [], signal: outer }, async ({ signal }) =>
         (await import("../ops/drain/rollback.ts")).rollBack(context, { ...options, name }, signal),
       ),
+    checkRollback: async (name, signal) =>
+      void (await (await import("../ops/drain/rollback.ts")).checkRollback(context, name, signal)),
     judge: async (names, change, signal) => {
       const { judgeChange } = await import("../core/plan/guards.ts");
       const observed = await observe(context, true, signal); // the guard needs a reliable answer: wait for an election

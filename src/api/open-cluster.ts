@@ -293,9 +293,13 @@ async function renamedIn(
   const other = isThere
     ? `to act on ${now}, name it: --cluster ${now}`
     : `to create ${now} beside it: belt up ${argument}`;
-  return new BeltError("usage.renamed", `the file of cluster ${name} names the cluster ${now}: ${from}`, {
-    hint: `To act on ${name}, make the file say "name: ${name}" again; ${other}`,
-  });
+  return new BeltError(
+    "usage.renamed",
+    `the name in the cluster file of ${name} has changed to ${now}, but clusters cannot be renamed: ${from}`,
+    {
+      hint: `To act on ${name}, make the file say "name: ${name}" again; ${other}`,
+    },
+  );
 }
 
 /**

@@ -90,7 +90,7 @@ export function readPlan({ file, text }: WrittenPlan, cluster: Cluster, now: Pla
   const others = more.length === 1 ? "" : `, and ${more.length - 1} more`;
   throw new BeltError(
     "guard.changed",
-    `changed since ${file} was written: ${first.action} ${first.machine} (${first.reason})${others}; nothing was done`,
+    `the plan has changed since ${file} was written: ${first.action} ${first.machine} (${first.reason})${others}; nothing was done`,
     { hint: `Write a new plan: ${again(file)}` },
   );
 }
@@ -106,7 +106,7 @@ function parse(file: string, text: string): z.infer<typeof schema> {
 }
 
 function notAPlan(file: string, cause?: unknown): BeltError {
-  return new BeltError("usage.invalid", `${file} is not an unedited plan from belt plan --out`, {
+  return new BeltError("usage.invalid", `${file} was not written by belt plan --out, or has been edited`, {
     hint: again(file),
     cause,
   });

@@ -13,7 +13,7 @@ export interface Stacks {
    */
   deploy(stack: StackFiles, options: StackOptions, signal: AbortSignal): Promise<Outcome>;
   /** What a deploy would do. Changes nothing. @throws BeltError `usage.invalid`, `stack.no-client` */
-  diff(stack: StackFiles, signal: AbortSignal): Promise<StackDiff>;
+  diff(stack: StackFiles & Pick<StackOptions, "moveLocalVolumes">, signal: AbortSignal): Promise<StackDiff>;
   list(signal: AbortSignal): Promise<readonly StackSummary[]>;
   /**
    * Returns a stack to the revision `to`. By default that is the previous release, or the last good one after a failed deploy.
@@ -25,6 +25,12 @@ export interface Stacks {
     options: StackOptions & { readonly to?: number | undefined },
     signal: AbortSignal,
   ): Promise<Outcome>;
+  /** What `rollback` would do. Changes nothing. @throws BeltError `usage.invalid` */
+  diffRollback(
+    name: string,
+    options: Pick<StackOptions, "moveLocalVolumes"> & { readonly to?: number | undefined },
+    signal: AbortSignal,
+  ): Promise<StackDiff>;
   /** Removes a stack with its networks, secrets, configs and revisions; volumes stay. @throws BeltError `stack.failed` */
   remove(name: string, options: Pick<StackOptions, "timeoutMs">, signal: AbortSignal): Promise<Outcome>;
 }
@@ -49,6 +55,8 @@ export function stacksOn(context: ClusterContext): Stacks {
       locked("rollback", outer, async ({ signal, aside }) =>
         (await import("../ops/stacks/rollback.ts")).rollBackStack(context, { ...options, name, aside }, signal),
       ),
+    diffRollback: async (name, options, signal) =>
+      (await import("../ops/stacks/rollback.ts")).diffRollback(context, { ...options, name }, signal),
     remove: (name, options, outer) =>
       locked("rm", outer, async ({ signal }) =>
         (await import("../ops/stacks/remove.ts")).removeStack(context, { ...options, name }, signal),

@@ -25,7 +25,7 @@ export interface ResolvedTarget {
 /** Refuses a command whose argument names another cluster than `--cluster`. @throws BeltError `usage.invalid` */
 export function refuseTwoClusters(argument: string, cluster: string | undefined): void {
   if (cluster === undefined || cluster === argument) return;
-  throw new BeltError("usage.invalid", `two clusters are named: ${argument} and ${cluster}`, {
+  throw new BeltError("usage.invalid", `the command names two clusters: ${argument} and ${cluster}`, {
     hint: "Name only one.",
   });
 }

@@ -130,6 +130,8 @@ export interface Cluster extends AsyncDisposable {
    *   lists none and `forget` is not set.
    */
   down(options: DownOptions, signal: AbortSignal): Promise<Outcome>;
+  /** Throws what `down` would refuse. Changes nothing. */
+  checkDown(options: DownOptions, signal: AbortSignal): Promise<void>;
   /** What a lost swarm needs to come back, without the managers in `givenUp`; nothing is changed. */
   planRecovery(givenUp: readonly string[], signal: AbortSignal): Promise<Recovery>;
   /**

@@ -49,7 +49,7 @@ export type OpenAs = (described: Pick<ClusterContext, "given" | "spec">) => Prom
 export function watchOn(context: ClusterContext, openAs: OpenAs): Watch {
   const { spec, deps } = context;
   const notWatched = () =>
-    new BeltError("usage.invalid", `the applied file of ${spec.name} has no watch`, {
+    new BeltError("usage.invalid", `the applied cluster file of ${spec.name} has no watch section`, {
       hint: "Add watch: {} to the cluster file, then run: belt up",
     });
   const change = async (of: (record: SharedRecord) => Partial<SharedRecord>, signal: AbortSignal) => {

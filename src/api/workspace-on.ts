@@ -61,6 +61,7 @@ export function workspaceOn(
     open: async (name, emit) => (await opening()).openNamed(await home(), name, await deps(emit)),
     openDescribed,
     newCluster: async (cluster) => (await clusters()).newCluster(await home(), cluster, await deps()),
+    draftCluster: async (cluster) => (await (await clusters()).draftCluster(await home(), cluster, await deps())).text,
     clusterOfFile: async (target) => (await opening()).clusterOfFile(await home(), target, await deps()),
     knownNames: async (name) => (await clusters()).knownNames(await home(), name, await deps()),
     clusterFile: async (name) => {
@@ -75,6 +76,10 @@ export function workspaceOn(
     importCluster: async (sealed, passphrase, identity) => {
       const { importCluster } = await import("../ops/access/import-cluster.ts");
       return await importCluster(await home(), { sealed, passphrase, identity }, await deps());
+    },
+    checkImport: async (sealed, passphrase, identity) => {
+      const { checkImport } = await import("../ops/access/import-cluster.ts");
+      return await checkImport(await home(), { sealed, passphrase, identity }, await deps());
     },
     checkRestore: async (restore) =>
       (await import("./check-restore.ts")).checkRestore(await home(), restore, await deps()),

@@ -23,6 +23,8 @@ export interface Workspace {
   useCluster(name: string): Promise<void>;
   /** Creates a cluster without machines on a provider, and selects it. */
   newCluster(cluster: NewCluster): Promise<{ readonly file: string; readonly notes: readonly string[] }>;
+  /** The text of the cluster file that `newCluster` would write. Changes nothing, and refuses what `newCluster` refuses. */
+  draftCluster(cluster: NewCluster): Promise<string>;
   clusterFile(name: string): Promise<{ readonly path: string; readonly text: string }>;
   /** The name of the cluster that a file describes. @throws BeltError `usage.no-cluster`, `usage.renamed`, `spec.invalid` */
   clusterOfFile(target: Extract<Target, { kind: "file" }>): Promise<string>;
@@ -32,6 +34,8 @@ export interface Workspace {
   findLostId(description: Description, id: string | undefined, signal: AbortSignal): Promise<void>;
   /** Imports an exported cluster; `identity` is the file of the user's own SSH key. Resolves with its name and its file. */
   importCluster(sealed: string, passphrase: Secret, identity?: string): Promise<Imported>;
+  /** The name of the cluster that `importCluster` would import. Changes nothing, and refuses what `importCluster` refuses. */
+  checkImport(sealed: string, passphrase: Secret, identity?: string): Promise<string>;
   /**
    * Checks a restore up to its first change, as `belt backup verify` does. Open the cluster with the values that it resolves with.
    *

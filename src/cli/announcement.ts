@@ -23,7 +23,10 @@ export function announcement(context: CliContext, emit: Emit): Announcement {
     for (const line of lines.splice(0)) say(context, line);
   };
   return {
-    add: (...more) => void lines.push(...more),
+    add: (...more) => {
+      lines.push(...more);
+      if (context.globals.dryRun) print(); // no work follows, and a refusal is a part of the result
+    },
     print,
     printIfAsking: () => {
       if (!context.globals.yes) print();

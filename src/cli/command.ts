@@ -1,6 +1,6 @@
 import type { CliContext } from "./context.ts";
 
-/** What one command takes and does. Its name and summary are in the program's table. */
+/** The arguments, help and action of one command. Its name and summary are in the program's table. */
 export interface CliCommand {
   /** The arguments as the help shows them, such as `<size> <range...>`; empty for none. */
   readonly usage: string;
@@ -9,13 +9,15 @@ export interface CliCommand {
   readonly options?: readonly OptionSpec[];
   /** Whole command lines, quoted for a shell, with what they do. */
   readonly examples: readonly (readonly [command: string, does: string])[];
+  /** Commands that do something similar, each with when to take it instead. */
+  readonly seeAlso?: readonly (readonly [command: string, when: string])[];
   /** `document` for one JSON document, `lines` for JSON lines, `none` where `--json` makes no sense. */
   readonly json: "document" | "lines" | "none";
   /** Which words belong to another program: all after `--`, or all after the command. */
   readonly rest?: "after-dashes" | "everything";
-  /** What to type for all machines, if it takes machines and there is a way: "`belt up` starts all that are off". */
+  /** The advice for a user who names no machine and may mean all: "`belt up` starts all that are off". */
   readonly forAll?: string;
-  /** What its arguments are, for completion. */
+  /** The kind of its arguments, for shell completion. */
   readonly completes?:
     | "machines"
     | "groups"
@@ -25,6 +27,7 @@ export interface CliCommand {
     | "shells"
     | "providers"
     | "operators"
+    | "topics"
     | "logs";
   /**
    * Whether this call changes something without the cluster's lock. Such commands leave a log, and so do all with JSON lines: those

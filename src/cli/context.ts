@@ -97,6 +97,8 @@ export interface Globals {
   readonly trustFolder: boolean;
   readonly json: boolean;
   readonly yes: boolean;
+  /** Whether `--dry-run` was given: nothing is asked, and nothing may be changed. */
+  readonly dryRun: boolean;
   readonly debug: boolean;
   /** The file of `--trace`, for the commands that have it. */
   readonly traceFile: string | undefined;

@@ -23,8 +23,8 @@ export const exitMeanings: readonly {
   readonly means: string;
   readonly commands?: readonly string[];
 }[] = [
-  { code: exitCodes.done, means: "done, or nothing to do; for plan also if up would refuse it, which the plan says" },
-  { code: exitCodes.failed, means: "failed: stderr says what, why and what to do next; or you said no" },
+  { code: exitCodes.done, means: "done, or nothing to do; plan also exits with 0 if it reports that up would refuse" },
+  { code: exitCodes.failed, means: "failed, or you answered no; stderr says what happened and what to do next" },
   { code: exitCodes.usage, means: "wrong arguments or an invalid cluster file; nothing was touched" },
   { code: exitCodes.partial, means: "partly done: stderr says what is left, why, and how to continue" },
   { code: exitCodes.guard, means: "refused by a guard: quorum, data, lock, limit, removal, protection" },
@@ -35,8 +35,8 @@ export const exitMeanings: readonly {
       "a manager does not answer, a node is not ready, or a machine has not joined; with --check, anything is wrong",
     commands: ["status"],
   },
-  { code: exitCodes.unhealthy, means: "no watcher lives", commands: ["watch status"] },
-  { code: exitCodes.unhealthy, means: "no manager could be asked", commands: ["plan"] },
+  { code: exitCodes.unhealthy, means: "no watcher is running", commands: ["watch status"] },
+  { code: exitCodes.unhealthy, means: "no manager answered", commands: ["plan"] },
   { code: exitCodes.changes, means: "up would change something (with --detailed-exit-code)", commands: ["plan"] },
   { code: exitCodes.interrupted, means: "interrupted; run the same command again to continue" },
   {

@@ -1,10 +1,10 @@
 import type { Prompts } from "../api/workspace-on.ts";
 import { answerTimeoutOf, lockWaitOf } from "../util/async/patience.ts";
-import { BeltError } from "../util/errors.ts";
+import { BeltError, isBeltError } from "../util/errors.ts";
 import { nearest } from "../util/text/nearest.ts";
 import { visible } from "../util/text/visible.ts";
 import { type Leading, splitLeading } from "./arguments/globals.ts";
-import { familyHelp, mainHelp } from "./arguments/main-help.ts";
+import { familyHelp, fullHelp, mainHelp } from "./arguments/main-help.ts";
 import { type CliCommand, leavesLog } from "./command.ts";
 import type { CliContext, Io } from "./context.ts";
 import { exitCodeOf, exitCodes } from "./exit-code.ts";
@@ -40,7 +40,7 @@ interface Failing {
 /** The hidden command that shell completion calls. */
 const completion: Entry = {
   name: "__complete",
-  heading: "Help and upkeep",
+  heading: "Help",
   summary: "Candidates for completion",
   load: async () => (await import("./commands/tools/complete.ts")).complete,
 };
@@ -49,6 +49,7 @@ async function dispatch(argv: readonly string[], io: Io, failing: Failing): Prom
   const leading = withHelpCommand(splitLeading(argv));
   const { args } = leading;
   if (leading.wantsVersion) return await dispatch(["version"], io, failing);
+  if (leading.wantsAll || (leading.wantsHelp && args[0] === "--all")) return print(io, fullHelp(io.columns));
   if (args.length === 0) return print(io, mainHelp(io.columns));
   if (args[0] === completion.name)
     return await runCommand(completion, { ...leading, args: args.slice(1) }, { argv, io, failing });
@@ -116,10 +117,21 @@ async function runCommand(
       stderr: painter(usesColor(io.terminal.stderr, io.env, argv)),
     },
   };
-  const changes = definition.changes?.(parsed.call);
+  const { dryRun } = parsed.globals;
+  const changes = definition.changes && !dryRun && definition.changes(parsed.call);
   const { withHeartbeat } = await import("./render/progress/heartbeat.ts");
+  const act = async (inner: CliContext): Promise<number> => {
+    try {
+      return (await definition.run(parsed.call, inner)) ?? exitCodes.done;
+    } catch (error) {
+      if (!isBeltError(error, "usage.invalid", "usage.no-such-machine", "usage.no-such-task", "spec.invalid"))
+        throw error;
+      const failed = { name: entry.name, call: parsed.call, takesMachines: definition.completes === "machines", error };
+      throw await (await import("./mistaken-name.ts")).withCommandMeant(inner, failed);
+    }
+  };
   const run = (outer: CliContext) =>
-    withHeartbeat(outer, async (inner) => (await definition.run(parsed.call, inner)) ?? exitCodes.done);
+    withHeartbeat(outer, async (inner) => (dryRun ? (await import("./dry-run.ts")).runDry(inner, act) : act(inner)));
   if (!leavesLog(definition) || changes === false) return await run(context);
   failing.isLogged = parsed.globals.log !== undefined;
   const { logged } = await import("./log/logged.ts");
@@ -146,20 +158,24 @@ function familyAlone(family: string, leading: Leading, rest: readonly string[], 
   });
 }
 
-/** Our commands by what other tools call them. */
+/** Words that other tools use, with the command that does it here. */
 const elsewhere: ReadonlyMap<string, string> = new Map([
   ["destroy", "down"],
   ["list", "ls"],
   ["node", "docker node"],
   ["service", "docker service"],
-  ["stack", "docker stack"],
+  ["apply", "up"],
+  ["deploy", "stack deploy"],
+  ["drain", "evacuate"],
 ]);
 
 function unknownCommand(arg: string, known: readonly string[]): BeltError {
   const message = `there is no command "${arg}"`;
   const near = elsewhere.get(arg) ?? nearest(arg, known.length > 0 ? known : topCommands());
   return new BeltError("usage.invalid", message, {
-    hint: near ? `Did you mean \`belt ${near}\`? \`belt --help\` lists all.` : "`belt --help` lists all commands.",
+    hint: near
+      ? `Did you mean \`belt ${near}\`? \`belt help --all\` lists all commands.`
+      : "`belt help --all` lists all commands.",
   });
 }
 

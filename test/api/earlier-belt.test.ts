@@ -37,7 +37,7 @@ it.each(["config.yaml", "config.yml"])(
     const { output } = await old.belt("plan");
     expect(output).toContain("The access token was not copied: set DIGITALOCEAN_ACCESS_TOKEN in the environment.");
     expect(output).toContain("The SSH key 12345 is not used");
-    expect(output).toContain("These settings have no meaning anymore: size.");
+    expect(output).toContain("These settings are no longer supported, and were ignored: size.");
     expect(output).not.toContain(token);
   },
 );
@@ -63,7 +63,7 @@ it.each([".belt.yaml", ".belt.yml"])(
     const made = await old.belt("cluster new --driver digitalocean shop", { DIGITALOCEAN_REGION: "sgp1" });
     expect(made).toMatchObject({
       code: 0,
-      output: expect.stringContaining("These settings have no meaning anymore: size."),
+      output: expect.stringContaining("These settings are no longer supported, and were ignored: size."),
     });
     expect(await old.read(".belt/shop/cluster.yml")).toContain("digitalocean: { region: sgp1, image: docker }");
   },

@@ -53,7 +53,7 @@ it.each([
   ],
 ])("belt init says that an even number of managers helps nothing: %s", async (_, from, found) => {
   const { understood } = await hostsFile({ name: "shop", managers: undefined, jump: undefined, ...from });
-  expect(understood).toEqual([...found, expect.stringMatching(/^2 managers survive no more failures than 1/)]);
+  expect(understood).toEqual([...found, expect.stringMatching(/^2 managers tolerate no more failures than 1/)]);
 });
 
 it("belt init takes a non-manager for a worker, and says when roles overrule --managers", async () => {

@@ -154,7 +154,7 @@ describe("machines are compared with the cluster's id", () => {
     await using fleet = new Fleet(deps);
     await expect(fleet.list(["memory"], "mine", new AbortController().signal)).rejects.toMatchObject({
       code: "provider.refused",
-      message: "memory lists node1, a machine of another cluster",
+      message: "memory returned node1, which belongs to another cluster, in the list of this cluster's machines",
     });
   });
 });

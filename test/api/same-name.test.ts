@@ -34,7 +34,9 @@ describe("a new cluster with the name of one that lives", () => {
         const { code, output } = await belt(line, { cwd: checkout });
         expect([code, output]).toEqual([
           4,
-          expect.stringContaining("world already has a cluster named shop, of another folder: box[1:2]"),
+          expect.stringContaining(
+            "world already has a cluster named shop, which this folder does not manage: box[1:2]",
+          ),
         ]);
         expect(output).toMatch(/belt refresh --id \w{32}.*--allow-same-name/s);
       }

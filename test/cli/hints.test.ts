@@ -69,7 +69,7 @@ describe("commands in hints", () => {
 
   it("name the cluster for every command that is about one", () => {
     const others =
-      "adopt cluster completion doctor down image import init policy provider restore schema template use version".split(
+      "adopt cluster completion doctor down explain image import init policy provider restore schema template use version".split(
         " ",
       );
     expect([...aboutCluster, ...others].toSorted()).toEqual(topCommands().toSorted());

@@ -46,7 +46,7 @@ it("belt status names an interrupted command with its arguments", async () => {
 it("belt status after an interrupted down names down, and mends nothing", async () => {
   const { output } = await interrupted("down shop --yes", "remove mg1");
   expect(output).toMatch(
-    /^STATUS .*\nmissing .*\n`belt down` of .* has not removed everything\. To resume it: belt down shop\n$/,
+    /^STATUS .*\nmissing .*\n`belt down` run by .* has not removed everything\. To resume it: belt down shop\n$/,
   );
 });
 
@@ -93,7 +93,7 @@ it.each([1, 2, 3])(
     }));
     const { output } = await run("status");
     expect(output).toMatch(/^STATUS /);
-    expect(output).toMatch(/\n`belt down` of tester on operator is taking the cluster down\.\n$/);
+    expect(output).toMatch(/\n`belt down` run by tester on operator is taking the cluster down\.\n$/);
     expect(output).not.toContain("recover");
     expect(JSON.parse((await run("status --json")).output)).toMatchObject({
       takenDownBy: { user: "tester", host: "operator" },

@@ -194,7 +194,7 @@ describe("belt status", () => {
   ])("tells what was interrupted, and that %s goes on, with the exit code of the swarm", async (next, how) => {
     const interrupted = async () => ({ command: "belt up", user: "anna", host: "laptop", next });
     const healthy = await belt(["status"], { library: libraryOf(fakeCluster({ state: { interrupted } })) });
-    expect([healthy.code, healthy.stderr]).toEqual([0, `\`belt up\` of anna on laptop was interrupted. ${how}\n`]);
+    expect([healthy.code, healthy.stderr]).toEqual([0, `\`belt up\` run by anna on laptop was interrupted. ${how}\n`]);
   });
 
   test("tells of a rollout that is not finished, unless it was already told as interrupted", async () => {
@@ -209,15 +209,15 @@ describe("belt status", () => {
       return (await belt(["status"], setting(...given))).stderr;
     };
     const rest = "still to do: mg0,node[1:2]. To resume it: belt rollout resume\n";
-    expect(await told("paused")).toBe(`\`belt up\` of anna on laptop is paused; ${rest}`);
+    expect(await told("paused")).toBe(`\`belt up\` run by anna on laptop is paused; ${rest}`);
     expect(await told("failed")).toBe(
-      `\`belt up\` of anna on laptop has failed on node1; ${rest.replace("To resume it", "See why, and the way back: belt rollout status. To try again")}`,
+      `\`belt up\` run by anna on laptop has failed on node1; ${rest.replace("To resume it", "See why, and the way back: belt rollout status. To try again")}`,
     );
     const elsewhere = await belt(["status", "--cluster", "shop"], setting("paused"));
     expect(elsewhere.stderr).toMatch(/^`belt up` .*: belt --cluster shop rollout resume\n$/);
     const interrupted = async () => ({ ...by, next: "belt up" });
     expect(await told("interrupted", { interrupted })).toBe(
-      "`belt up` of anna on laptop was interrupted. To resume it: belt up\n",
+      "`belt up` run by anna on laptop was interrupted. To resume it: belt up\n",
     );
   });
 

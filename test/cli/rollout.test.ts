@@ -36,7 +36,7 @@ describe("belt rollout status", () => {
     expect([code, stdout]).toEqual([
       0,
       [
-        "`belt upgrade engine` of anna on laptop, started at 2026-12-17T06:00:00.000Z: paused, as ben on desk asked",
+        "`belt upgrade engine` run by anna on laptop, started at 2026-12-17T06:00:00.000Z: paused, as ben on desk asked",
         "       MACHINES",
         "done   node1",
         "begun  none",
@@ -152,7 +152,7 @@ describe("belt rollout resume", () => {
 });
 
 it.each([
-  ["undo", /could be undone\nnext: .*from there\. .*cluster file, then run: belt up\n/],
+  ["undo", /can be undone\nnext: .*undo it there\. .*cluster file, then run: belt up\n/],
   ["resume", /no rollout of shop\nnext: To start one, run belt upgrade engine/],
 ])("belt rollout %s says what to do instead if there never was one", async (word, told) => {
   const run = await belt(["rollout", word], inCluster({ state: { undoable: async () => rolloutToUndo(noRollouts) } }));
@@ -163,7 +163,7 @@ it.each([
 it("belt rollout pause says whose command stops", async () => {
   const pauseRollout = async () => rollout;
   const { code, stderr } = await belt(["rollout", "pause"], inCluster({ state: { pauseRollout } }));
-  expect([code, stderr]).toEqual([0, "`belt upgrade engine` of anna on laptop pauses after its current machine.\n"]);
+  expect([code, stderr]).toEqual([0, "`belt upgrade engine` run by anna on laptop pauses after its current machine.\n"]);
 });
 
 it("belt rollout undo names the machines that were changed and still exist, without those that were replaced, and asks before it restores them", async () => {
@@ -195,10 +195,10 @@ it("belt rollout undo names the machines that were changed and still exist, with
     );
   const shown = await undo("--dry-run");
   expect(shown.stderr).toMatch(
-    /before `belt up` of anna on laptop, started at .*\.\n.*cluster file(.*\n)+ +node1 +worker +back to 28\.5\.2\n/,
+    /before `belt up` run by anna on laptop, started at .*\.\n.*cluster file(.*\n)+ +node1 +worker +back to 28\.5\.2\n/,
   );
   expect(shown.stderr).toContain(
-    "Not undone: node2 was replaced by a new machine. To have a new one as it was, put this",
+    "Not undone: node2 was replaced by a new machine. To recreate the machine as it was, put this",
   );
   expect(asked).toEqual([]);
   expect((await undo("--yes")).stdout).toContain("Restored 1 engine");

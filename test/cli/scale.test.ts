@@ -65,12 +65,12 @@ describe("belt scale", () => {
   it("asks again where the guard says that no manager may fail any more", async () => {
     const guard: GuardReport = {
       verdict: "ask",
-      reasons: ["managers that may fail: 1 now, 0 with mg2 removed"],
+      reasons: ["manager failures that the swarm can tolerate: 1 now, 0 with mg2 removed"],
       offer: undefined,
     };
     const asked = scene({ guard }, { answers: ["y", "n"] });
     const run = await belt(["scale", "managers=2"], asked);
-    expect(run.stderr).toContain("managers that may fail: 1 now, 0 with mg2 removed");
+    expect(run.stderr).toContain("manager failures that the swarm can tolerate: 1 now, 0 with mg2 removed");
     expect([run.code, asked.acted]).toEqual([1, []]);
   });
 

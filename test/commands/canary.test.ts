@@ -125,7 +125,7 @@ it("a restart pauses, and holds only if the file says so", async () => {
   });
   await expect(restart(world)).rejects.toMatchObject({
     code: "partial",
-    message: expect.stringMatching(/^paused after/),
+    message: expect.stringMatching(/^the rollout was paused after/),
   });
   expect(await resume(world)).toMatchObject({ kind: "done" });
   expect(restarted(world)).toEqual(workers);
@@ -178,7 +178,7 @@ it("tasks that keep failing on a changed machine stop the rollout, even if other
   expect(restarted(world)).toEqual(["node1"]);
   await expect(restart(world, ["node2"])).rejects.toMatchObject({
     code: "guard.unhealthy",
-    message: expect.stringContaining("tasks of web failed there"),
+    message: expect.stringContaining("tasks of web failed on node1"),
   });
   expect((await restart(world, ["node1"])).kind).toBe("done");
   expect((await resume(world)).kind).toBe("done");

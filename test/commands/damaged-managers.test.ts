@@ -26,8 +26,8 @@ it("up tells what the engine of a damaged manager said last, and leaves it to re
     ["mg1", `mg1: the engine does not start: ${last}`, "Recover the manager: belt recover"],
     [
       "node1",
-      "there is no manager to join: mg1 may be in the swarm, but failed",
-      "See what mg1 needs first; then run the same command again.",
+      "there is no manager to join: mg1 failed, and may already be in a swarm, so no new swarm is started",
+      "Fix the failure on mg1 first, then run the same command again.",
     ],
   ]);
 });

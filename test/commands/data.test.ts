@@ -49,7 +49,9 @@ describe("the data guard", () => {
     arrange(all, kinds["a bind mount"], "container");
     expect(await bound()).toEqual([]);
     arrange(all, kinds["a bind mount"], "task");
-    expect(await bound()).toEqual(["tasks on node1 keep data there: bind mount /srv/db (service db, 2.0 MiB)"]);
+    expect(await bound()).toEqual([
+      "tasks on node1 would leave their local data behind: bind mount /srv/db (service db, 2.0 MiB)",
+    ]);
   });
 
   it("lets a global service stop, since its data stays, but does not destroy that", async () => {

@@ -25,7 +25,7 @@ it("a new cluster rotates logs, also on later machines, and names nodes whose MT
   const { changes, findings } = await planOf(all);
   expect(changes).toEqual([]);
   expect(findings.filter(({ name }) => name === "mtu")).toMatchObject([
-    { what: expect.stringMatching(/^the network of node2 carries packets of 1400 bytes, but .* on mg1.*node1 /) },
+    { what: expect.stringMatching(/^the network of node2 has an MTU of 1400, but .* on mg1.*node1 /) },
   ]);
 });
 

@@ -27,7 +27,7 @@ it("leads a surviving manager that knows only lost ones to the new leader, and e
   const redirected: string[] = [];
   const { exec } = connection;
   connection.exec = async (argv, options) => {
-    if (!String(options.stdin).includes("lead the engine to the new manager"))
+    if (!String(options.stdin).includes("redirect the engine to the new manager"))
       return await exec.call(connection, argv, options);
     redirected.push(...argv.slice(3));
     survivor.enter(swarm, "manager", "10.0.0.3:2377"); // its engine tries again by itself

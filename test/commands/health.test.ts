@@ -47,7 +47,7 @@ it("reads all disks only if it is asked to, and calls those unknown that do not 
   set(world, "node2", { isSilent: true });
   expect(await health(world)).toEqual([]);
   expect(await health(world, { allDisks: true })).toEqual([
-    expect.stringMatching(/^unknown nodes: node2 does not answer; from mg1, .* it may only be slow/),
+    expect.stringMatching(/^unknown nodes: node2 does not answer; from mg1, .* node2 may just be slow/),
     expect.stringMatching(/^problem disks: \/ on node1 is full/),
   ]);
 });

@@ -203,7 +203,7 @@ it("runs hooks in their places, again only once their text changes, and asks aft
     failures: [
       {
         machine: "node1",
-        error: { message: "node1: the hook healthy ended with code 1: it does not answer" },
+        error: { message: "node1: the hook healthy exited with code 1: it does not answer" },
       },
     ],
   });

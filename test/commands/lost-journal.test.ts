@@ -65,8 +65,8 @@ it("the plan of a new cluster tells of one with the same name, which would go on
     {
       kind: "namesake",
       name: "memory",
-      what: "already has a cluster named shop, of another folder: mg1",
-      fix: `if it is yours and its .belt was lost: belt refresh --id ${theirs}`,
+      what: "already has a cluster named shop, which this folder does not manage: mg1",
+      fix: `if it is yours and its .belt folder was lost: belt refresh --id ${theirs}`,
     },
   ]);
 });

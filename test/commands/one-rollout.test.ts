@@ -134,7 +134,9 @@ it("undo says what happens to tasks that start nowhere else", async () => {
   world.change(() => ({ tasks: [{ on: "node1", service: "api", isBroken: true }] }));
   await upgrade("undo");
   const notes = world.events.flatMap((event) => (event.event === "note" ? event.message : []));
-  expect(notes).toContainEqual(expect.stringMatching(/^new tasks .*; they stop until their machine is back$/));
+  expect(notes).toContainEqual(
+    expect.stringMatching(/^new tasks .*; the old tasks are stopped until their machine is back$/),
+  );
   expect(notes.join("\n")).not.toContain("continuing anyway");
 });
 
@@ -275,6 +277,6 @@ describe("a rollout of host settings that is interrupted", () => {
     await world.describe(groups + tuning, debug);
     await interrupted(world);
     const undo = world.with((cluster) => cluster.machines.upgrade(workers, { ...accepting, what: "undo" }, signal));
-    await expect(undo).rejects.toMatchObject({ message: expect.stringContaining("only settings of hosts") });
+    await expect(undo).rejects.toMatchObject({ message: expect.stringContaining("only host settings") });
   });
 });

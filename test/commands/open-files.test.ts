@@ -18,7 +18,7 @@ it.runIf(process.platform === "linux")(
     const env = { DIGITALOCEAN_ACCESS_TOKEN: goodToken, BELT_DIGITALOCEAN_ENDPOINT: cloud.url };
     const tested = ["sh", "-c", 'ulimit -n 256; ulimit -Sn 100; exec "$@"', "sh", ...program] as const;
     const { code, stderr } = await startBelt(folder.path, ["up", "--yes"], { env, tested }).ended;
-    expect(stderr).toContain("200 machines need 300 open files on this host, and belt may open 256");
+    expect(stderr).toContain("200 machines need 300 open files on this computer, but the limit is 256");
     expect([code, cloud.account.counters.droplet]).toEqual([1, 0]);
   },
 );

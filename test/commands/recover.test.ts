@@ -92,7 +92,7 @@ it("does nothing while somebody else recovers the same swarm", async () => {
   world.change(({ machines }) => ({ machines: { ...machines, mg3: { ...mg3, claimedBy: "anna on laptop" } } }));
   await expect(recover(world)).rejects.toMatchObject({
     code: "guard.lock",
-    message: expect.stringContaining("anna on laptop is bringing this swarm back"),
+    message: expect.stringContaining("anna on laptop is already recovering or restoring this swarm"),
   });
   expect(world.news()).toEqual([]);
 });
@@ -117,7 +117,7 @@ it.each(["gone", "none"] as const)(
     await expect(plan("mg1", "node1", "mg9")).rejects.toMatchObject({
       code: "usage.invalid",
       message: "not managers of this swarm: mg9,node1",
-      hint: "Name only managers that are lost: mg[1:3]",
+      hint: "--lost takes only managers. The managers are: mg[1:3]",
     });
     await expect(plan("mg1", "192.0.2.7")).resolves.toMatchObject({
       situation: how === "gone" ? "rebuild" : "healthy",
@@ -249,7 +249,7 @@ it("tells of secrets that are gone, and of managers that differ from the file", 
     return AbortSignal.abort();
   });
   const notes = () => world.events.flatMap((event) => (event.event === "note" ? [event.message] : []));
-  expect(notes()).toContain("the secret key (id-of-key) is missing");
+  expect(notes()).toContain("the secret key (id-of-key) is missing from the recovered swarm");
   expect(notes().join()).not.toContain("password");
   await world.describe(groupsOf("mg[1:2]", "node[1:2]"));
   await recover(world);
@@ -285,7 +285,7 @@ it("leads the workers to the survivor before it starts alone, so that none finds
   await lose(world, "stopped", "mg1", "mg2");
   let ledBefore: number | undefined;
   world.watch((call) => {
-    if (call === "POST /swarm/init on mg3") ledBefore = world.world().looks["lead the engine to the new manager"];
+    if (call === "POST /swarm/init on mg3") ledBefore = world.world().looks["redirect the engine to the new manager"];
   });
   await recover(world, "mg1", "mg2");
   expect([ledBefore, world.world().looks["end the redirection"]]).toEqual([2, 2]);

@@ -206,7 +206,7 @@ describe("resizing the only machine that takes tasks", () => {
     all.news();
     expect(await judged(all)).toMatchObject({
       verdict: "ask",
-      reasons: ["only mg1 takes tasks: every service stops until it is back"],
+      reasons: ["only mg1 can run tasks: every service stops until that machine is back"],
       isOutage: true,
     });
     const unasked = all.with(async (cluster) => {

@@ -54,7 +54,7 @@ test("belt restart does not wait forever for a task that does not stop", async (
       event: "note",
       machine: "node1",
       message: expect.stringMatching(
-        /did not stop within 120 s: web is running \(was told to stop\); continuing anyway$/,
+        /did not stop within 120 s: web is running \(shutdown requested\); continuing anyway$/,
       ),
     }),
   );
@@ -105,7 +105,7 @@ test("belt restart --together stops all services only if the user says so", asyn
   expect(await judged("restart")).toMatchObject({ verdict: "allowed" });
   expect(await judged("restart-at-once")).toMatchObject({ verdict: "ask", isOutage: true });
   await expect(restart(all, names, { atOnce: true, acceptNoSpare: false })).rejects.toMatchObject({
-    message: "only node[1:3] take tasks: every service stops until they are back",
+    message: "only node[1:3] can run tasks: every service stops until the restart is over",
   });
   expect(await restart(all, names, { atOnce: true })).toMatchObject({ kind: "done" });
 });
@@ -117,7 +117,7 @@ test("belt restart says which service stops until its machine is back", async ()
     expect.objectContaining({
       event: "note",
       machine: "node1",
-      message: "db stops there until it is back: no other node fits node.hostname==node1",
+      message: "db stops on this node until the node is back: no other node satisfies node.hostname==node1",
     }),
   );
   expect(all.world().tasks).toContainEqual(bound);

@@ -51,7 +51,7 @@ it("refuses to start a second swarm while a manager may have the first, and touc
   const restore = () => all.with((cluster) => cluster.backups.restore(aBackup(), watching, signal));
   await expect(restore()).rejects.toMatchObject({
     code: "guard.quorum",
-    message: "mg[1:3] still have the swarm; a restore would start a second one",
+    message: "mg[1:3] are still in a swarm; a restore would start a second swarm",
   });
   expect(all.news()).toEqual([]);
   all.change(({ machines }) => {
@@ -69,15 +69,15 @@ it("refuses to start a second swarm while a manager may have the first, and touc
   });
   await expect(restore()).rejects.toMatchObject({
     code: "guard.quorum",
-    hint: expect.stringMatching(/^Switch it on\. If it is lost, .* --lost mg3$/),
+    hint: expect.stringMatching(/^Switch it on\. If it is lost for good, .* --lost mg3$/),
   });
   all.change(({ machines }) => {
     const mg2 = mustHave(machines, "mg2");
     return { machines: { ...machines, mg2: { ...mg2, machine: { ...mg2.machine, state: { kind: "stopped" } } } } };
   });
   await expect(restore()).rejects.toMatchObject({
-    message: "mg[2:3] are off and may still have the swarm",
-    hint: expect.stringMatching(/^Switch them on\. If they are lost, make sure that they stay off/),
+    message: "mg[2:3] are off or unreachable, and may still hold the swarm's state",
+    hint: expect.stringMatching(/^Switch them on\. If they are lost for good, make sure that they stay off/),
   });
   expect(all.news()).toEqual([]);
 });
@@ -90,7 +90,7 @@ it("does nothing while somebody else restores the same cluster", async () => {
   all.news();
   await expect(all.with((cluster) => cluster.backups.restore(aBackup(), watching, signal))).rejects.toMatchObject({
     code: "guard.lock",
-    message: "anna on laptop is bringing this swarm back, says node1",
+    message: "anna on laptop is already recovering or restoring this swarm, and holds the recovery lock on node1",
   });
   expect(all.news()).toEqual([]);
 });
@@ -106,7 +106,8 @@ it("refuses a cluster whose file has its managers elsewhere now: the former ones
   const restore = all.with((cluster) => cluster.backups.restore({ ...aBackup(), id, clusterFile }, watching, signal));
   await expect(restore).rejects.toMatchObject({
     code: "guard.quorum",
-    message: "the managers in the backup are at elsewhere, where the cluster file has none now",
+    message:
+      "the managers in the backup use the provider elsewhere, but no manager in the cluster file does, so belt cannot check whether they still run",
   });
   expect(all.news()).toEqual([]);
 });
@@ -125,7 +126,7 @@ it("gives up only managers that do not answer, also those that the file no longe
   await all.describe(groupsOf("mg2", "node1"));
   for (const lost of [[], ["mg1"]])
     await expect(restore(...lost)).rejects.toMatchObject({
-      message: expect.stringContaining("mg1 still has the swarm"),
+      message: expect.stringContaining("mg1 is still in a swarm"),
     });
   changeMachine(all.folder, "mg1", () => ({ isSilent: true }));
   await expect(restore()).rejects.toMatchObject({ hint: expect.stringMatching(/--lost mg1$/) });

@@ -70,7 +70,7 @@ describe("a rollout", () => {
     expect(stopped).toMatchObject({
       code: "partial",
       hint: "Resume with: belt rollout resume",
-      message: `paused after ${compressNames(done)}, as ${by} asked; still to do: ${rest}`,
+      message: `the rollout was paused after ${compressNames(done)}, as requested by ${by}; still to do: ${rest}`,
     });
     const next = ["upgrade", "engine", rest, "--hold", "2s"];
     expect(paused).toMatchObject({ state: "paused", underWay: [], stop: { by }, next });
@@ -140,8 +140,8 @@ describe("a rollout", () => {
     expect([exitCodeOf(early), world.news()]).toEqual([3, []]);
     expect(renderError(early, { paint: (_, text) => text, debug: false })).toMatch(
       new RegExp(
-        `^belt: paused before the first machine, as the cluster file \\(window ${clock}-.* UTC\\) asked; still to do: mg1,node\\[1:2\\]\n` +
-          `next: It opens at ${opens.slice(0, 16).replace("T", " ")} UTC\\. Resume then with: belt rollout resume\\.`,
+        `^belt: the rollout was paused before the first machine, as requested by the cluster file \\(window ${clock}-.* UTC\\); still to do: mg1,node\\[1:2\\]\n` +
+          `next: The window opens at ${opens.slice(0, 16).replace("T", " ")} UTC\\. Resume then with: belt rollout resume\\.`,
       ),
     );
     expect(await status(world)).toMatchObject({ state: "paused", done: [], next: ["up", "cluster.yml"] });
@@ -162,7 +162,7 @@ describe("a rollout", () => {
     await expect(world.up()).rejects.toMatchObject({
       code: "partial",
       message: expect.stringMatching(
-        /^paused before the first machine, as the cluster file .*; still to do: mg1,node1$/,
+        /^the rollout was paused before the first machine, as requested by the cluster file .*; still to do: mg1,node1$/,
       ),
     });
     const [, newer] = engines;
@@ -192,7 +192,9 @@ describe("a rollout", () => {
     const before = world.events.length;
     await expect(world.up()).rejects.toMatchObject({
       code: "partial",
-      message: expect.stringMatching(/^paused after .*node\d.*, as tester on operator asked; still to do: .*mg1/),
+      message: expect.stringMatching(
+        /^the rollout was paused after .*node\d.*, as requested by tester on operator; still to do: .*mg1/,
+      ),
     });
     const restarted = () => world.news().filter((entry) => entry.startsWith("restart "));
     const first = restarted();

@@ -28,7 +28,7 @@ describe("a plan to scale", () => {
   it.for<[string, readonly string[]]>([
     ["workers=3", []],
     ["workers=5", ["+node4", "+node5"]],
-    ["workers=2", ["-node2 0 tasks, fewer than those that stay"]],
+    ["workers=2", ["-node2 0 tasks, fewer than the machines that stay"]],
     ["workers=node[2:4]", ["+node4", "-node1 not in the new range"]],
   ])("of three workers, the second of them idle: %s", async ([word, expected]) => {
     await using all = await openInWorld(groupsOf("mg1", "node[1:3]"));
@@ -63,7 +63,7 @@ describe("a plan to scale", () => {
   });
 
   it.for<[string, string, readonly string[]]>([
-    ["mg1", "managers=2", ["2 managers survive no more failures than 1: add or demote one"]],
+    ["mg1", "managers=2", ["2 managers tolerate no more failures than 1 would: add or demote a manager"]],
     ["mg[1:2]", "managers=3", []],
     ["mg[1:2]", "workers=2", []],
   ])("warns of an even number of managers only where it leads to one: from %s, %s", async ([managers, word, told]) => {

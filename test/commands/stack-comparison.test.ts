@@ -78,7 +78,7 @@ describe("a network that exists", () => {
     const { code, message, hint } = await refusal(services, back(second));
     expect([code, message]).toEqual(["usage.invalid", expect.stringContaining(found)]);
     expect(await deploy(services, back({ ...second, name: suggestedName(hint) }))).toMatch(
-      /^the network shop_back stays.*belt docker network rm shop_back$/,
+      /^the network shop_back is no longer used.*belt docker network rm shop_back$/,
     );
     expect(stacks.spec("shop_web").TaskTemplate.Networks[0].Target).toBe("id-shop_back_2");
   });
@@ -139,7 +139,9 @@ describe("a volume on a node", () => {
     changeMachine("node2", { volumes: [{ Name: "shop_rows", Driver: "local" }] });
     expect((await refusal(services({}), rows(nfs("addr=a")))).message).toContain("shop_rows on node2 differs");
     changeMachine("node2", { isSilent: true });
-    expect(await deploy(services({}), rows(nfs("addr=a")))).toMatch(/^the volumes and paths on node2 are unknown/);
+    expect(await deploy(services({}), rows(nfs("addr=a")))).toMatch(
+      /^the volumes and paths on node2 could not be read/,
+    );
   });
 
   it("that somebody has prepared is a warning, if the files give it no settings", async () => {
@@ -149,7 +151,7 @@ describe("a volume on a node", () => {
 
   it("that is external must be there", async () => {
     expect(await refusal(services(), rows({ external: true }))).toMatchObject({
-      message: "the external volume rows is missing on node1, where shop_db would start with an empty one",
+      message: "the external volume rows is missing on node1, where shop_db would start with an empty volume",
       hint: expect.stringMatching(/belt ssh --sudo node1 -- docker volume create rows$/),
     });
     changeMachine("node1", { volumes: [{ Name: "rows", Driver: "local" }] });
@@ -195,13 +197,21 @@ describe("ports", () => {
   const publishing = (port: unknown, deploy = {}) => app({ ports: [port], deploy });
 
   it.each([
-    [host(8080), "8080:80", "cannot publish port 8080/tcp: blog_a has it in host mode"],
-    ["8079-8081:79-81", host(8080), "cannot publish host port 8080/tcp: blog_a has it in the routing mesh"],
+    [host(8080), "8080:80", "cannot publish port 8080/tcp: blog_a already publishes that port in host mode"],
+    [
+      "8079-8081:79-81",
+      host(8080),
+      "cannot publish host port 8080/tcp: blog_a already publishes that port in the routing mesh",
+    ],
     [host(53, "udp"), "53:53/udp", "cannot publish port 53/udp"],
-    [host(8080), host(8080), "needs host port 8080/tcp on 1 of its nodes, and 0 can give it; blog_a has it on node1"],
+    [
+      host(8080),
+      host(8080),
+      "needs host port 8080/tcp on 1 of its nodes, but the port is available on 0; blog_a uses the port on node1",
+    ],
   ])("%j and %j are refused, in one stack and in two", async (first, second, found) => {
     const [a, b] = [publishing(first, on("node1")), publishing(second, on("node1"))];
-    expect((await refusal({ a, b })).message).toMatch(/shop_a.*shop_b has it/);
+    expect((await refusal({ a, b })).message).toMatch(/shop_a.*shop_b (already publishes that|uses the) port/);
     await deploy({ a }, {}, "blog");
     expect((await refusal({ b })).message).toContain(found);
   });
@@ -214,8 +224,8 @@ describe("ports", () => {
   it.each([
     [app({ ports: ["80:80", host(80)] }), "publishes port 80/tcp twice"],
     [publishing("80:80", { endpoint_mode: "dnsrr" }), "with endpoint_mode: dnsrr"],
-    [publishing(host(80), { replicas: 4 }), "on 4 of its nodes, and 3 can give it"],
-    [app({ deploy: { mode: "replicated-job", update_config: { delay: "1s" } } }), "no update_config for a job"],
+    [publishing(host(80), { replicas: 4 }), "on 4 of its nodes, but the port is available on 3"],
+    [app({ deploy: { mode: "replicated-job", update_config: { delay: "1s" } } }), "not allow update_config for jobs"],
   ])("and other settings that cannot work are refused before the first service (%#)", async (last, found) => {
     expect((await refusal({ first: app(), last })).message).toContain(found);
   });
@@ -245,16 +255,18 @@ describe("a secret or config that keeps its name", () => {
     await content("old");
     expect(await deploy({ web: app() }, { configs: shared })).toBe("");
     await content("new");
-    expect((await refusal({ web: app() }, { configs: shared })).message).toContain("config shared has other content");
+    expect((await refusal({ web: app() }, { configs: shared })).message).toContain(
+      "config shared already exists with different content",
+    );
   });
 
   it("is said to be unknown if it is such a secret, and to stay in the stacks that use it", async () => {
     changeSwarm(() => ({ secrets: byDocker }));
     await content("new");
-    expect(await deploy({ web: app() }, { secrets: shared })).toContain("cannot be read");
+    expect(await deploy({ web: app() }, { secrets: shared })).toContain("does not show its content");
     const web = app({ secrets: ["shared"] });
     await deploy({ web }, { secrets: { shared: { external: true } } }, "blog");
-    expect(await deploy({ web }, { secrets: shared })).toContain("the old one stays in blog_web");
+    expect(await deploy({ web }, { secrets: shared })).toContain("the old content is still used by blog_web");
   });
 });
 
@@ -265,9 +277,9 @@ describe("the data guard", () => {
   const size = "volume shop_rows (2.0 MiB) on node1";
 
   it.each([
-    [["other:/rows"], `gets volume shop_other at /rows, and leaves ${size} behind`],
-    [["rows:/moved"], `finds ${size} at /moved, no longer at /rows`],
-    [[], `mounts nothing at /rows any more, and leaves ${size} behind`],
+    [["other:/rows"], `will mount volume shop_other at /rows, and leaves ${size} behind`],
+    [["rows:/moved"], `will mount ${size} at /moved instead of /rows`],
+    [[], `will no longer mount anything at /rows, and leaves ${size} behind`],
   ])("names the data and its size for the mounts %j, and refuses for belt.data=keep", async (mounts, found) => {
     await deploy({ db: db() }, volumes);
     expect(await diff({ db: db(mounts) }, volumes)).toEqual([expect.stringContaining(found)]);
@@ -310,7 +322,7 @@ describe("the data guard", () => {
     expect(warning).toContain(`starts with the empty volume store_rows, while another stack has ${size}`);
     expect(await diff({ wiki: db() }, volumes, "blog")).toEqual([]);
     const named = { volumes: { rows: { name: suggestedName(warning) } } };
-    expect(await diff({ db: db() }, named, "store")).toEqual([expect.stringContaining("beside shop_db")]);
+    expect(await diff({ db: db() }, named, "store")).toEqual([expect.stringContaining("at the same time as shop_db")]);
     changeSwarm(() => ({ services: {}, tasks: [] }));
     expect(await deploy({ db: db() }, named, "store")).toBe("");
   });
@@ -335,7 +347,9 @@ describe("the data guard", () => {
 
   it("warns of a service that begins to write to another's volume", async () => {
     await deploy({ db: db() }, volumes);
-    expect(await diff({ db: db(), copy: db() }, volumes)).toEqual([expect.stringContaining("beside shop_db")]);
+    expect(await diff({ db: db(), copy: db() }, volumes)).toEqual([
+      expect.stringContaining("at the same time as shop_db"),
+    ]);
     expect(await diff({ db: db(), copy: db(["rows:/rows:ro"]) }, volumes)).toEqual([]);
   });
 
@@ -474,10 +488,10 @@ describe("a run", () => {
     expect(JSON.stringify(world.events.slice(told))).toContain("Running on node2, with volume shop_rows");
   });
 
-  it("is refused if that node takes no tasks, or as a second task of a service that forbids one", async () => {
+  it("is refused if that node is not accepting tasks, or as a second task of a service that forbids one", async () => {
     await deploy(db(on("node2", { labels: { "belt.move": "stop-first" } })), { volumes: { rows: {} } });
     expect(await constraintsOfRun([])).toBe("a second task of shop_db would write to volume shop_rows");
     changeSwarm(({ nodes }) => ({ nodes: nodes.map((node) => ({ ...node, availability: "pause" })) }));
-    expect(await constraintsOfRun()).toBe("shop_db has volume shop_rows on node2, which takes no tasks");
+    expect(await constraintsOfRun()).toBe("shop_db has volume shop_rows on node2, which is not accepting tasks");
   });
 });

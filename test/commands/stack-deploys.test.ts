@@ -101,7 +101,9 @@ describe("a service that someone else changes meanwhile", () => {
 
   it("fails the deploy with the names of other fields", async () => {
     waiting.looks[2] = () => byHand(["TaskTemplate", "ContainerSpec", "Env"], ["MODE=hush"]);
-    expect((await failure({ web: app(1) })).message).toMatch(/someone else has changed it: environment\.MODE$/m);
+    expect((await failure({ web: app(1) })).message).toMatch(
+      /someone else changed the service during the deploy: environment\.MODE$/m,
+    );
   });
 });
 
@@ -139,13 +141,13 @@ describe("a deploy of some services", () => {
   it("may join a volume that the files share, with a warning", async () => {
     const [shared, rest] = [app(1, { volumes: ["data:/data"] }), { volumes: { data: {} } }];
     await deploy({ db: shared }, {}, rest);
-    expect(await deploy({ db: shared, web: shared }, only, rest)).toContain("beside shop_db");
+    expect(await deploy({ db: shared, web: shared }, only, rest)).toContain("at the same time as shop_db");
   });
 
   it.each([
-    [{ services: ["wbe"] }, { message: 'the files have no service "wbe"', hint: 'Did you mean "web"?' }],
-    [{ services: [] }, { message: "no service is named" }],
-    [{ ...only, prune: true }, { message: "--prune and --service exclude each other" }],
+    [{ services: ["wbe"] }, { message: 'the Compose files have no service "wbe"', hint: 'Did you mean "web"?' }],
+    [{ services: [] }, { message: "the list of services to deploy is empty" }],
+    [{ ...only, prune: true }, { message: "--prune cannot be combined with --service" }],
   ])("refuses %j", async (options, error) => {
     expect(await failure({ web: app(1) }, options)).toMatchObject({ code: "usage.invalid", ...error });
     expect(stacks.stored()).toEqual([]);
@@ -155,8 +157,10 @@ describe("a deploy of some services", () => {
 it("names the old tasks that outlast a deploy", async () => {
   const rest = { stop_grace_period: "1h", deploy: { update_config: { order: "start-first" } } };
   changeSwarm(() => ({ behaviors: [{ image: "localhost:1/app:1", stopMs: 3_600_000 }] }));
-  expect(await deploy({ web: app(1, rest) })).not.toContain("still run");
-  expect(await deploy({ web: app(2, rest) })).toMatch(/old tasks still run.*: shop_web\.1 on (mg|node)1$/);
+  expect(await deploy({ web: app(1, rest) })).not.toContain("still shutting down");
+  expect(await deploy({ web: app(2, rest) })).toMatch(
+    /old tasks are still shutting down.*: shop_web\.1 on (mg|node)1$/,
+  );
   expect(stacks.running()["shop_web"]).toHaveLength(2);
 });
 
@@ -169,7 +173,7 @@ it("offers a rollback after Docker's own only for what that has left changed", a
   expect(alone.hint).toMatch(/--push.*belt push.*login/);
   for (const _ of ["changes db", "finds it changed"])
     expect((await failure({ web: app("bad", rest), db: app(2) })).hint).toContain(
-      "Docker's rollback leaves the changes to shop_db; to undo those: belt stack rollback shop",
+      "Docker's automatic rollback does not undo the changes to shop_db; to undo those changes: belt stack rollback shop",
     );
   await rollBack();
   expect([tagOf("web"), tagOf("db")]).toEqual(["1", "1"]);
@@ -221,7 +225,9 @@ describe("an update to an image without a digest", () => {
     ["no registry is to be asked", lacking, { resolveImage: "never" }],
   ])("goes on with a warning if %s", async (_, node1, options) => {
     await running(lacking, node1);
-    expect(await deploy({ web: { image: typo } }, options)).toContain("the update may stop tasks and start none");
+    expect(await deploy({ web: { image: typo } }, options)).toContain(
+      "the update may stop the old tasks and fail to start new ones",
+    );
     expect(stacks.spec("shop_web").TaskTemplate.ContainerSpec.Image).toContain(typo);
   });
 
@@ -244,7 +250,7 @@ describe("a deploy that does not converge", () => {
     changeSwarm(() => ({ behaviors: [slow] }));
     const web = app("slow", { ...first, healthcheck: { test: ["CMD", "false"] } });
     const { message } = await failure({ web }, { timeoutMs: 20_000 });
-    expect(message).toMatch(/shop_web\.1 on \w+: it waits for its health check/);
+    expect(message).toMatch(/shop_web\.1 on \w+: it is waiting for its health check/);
     expect(message).not.toContain("no such image");
   });
 

@@ -171,7 +171,7 @@ describe("a service with data on a stopped machine", () => {
     for (const name of names.filter((one) => one !== "node2")) await power(all, "start", [name]);
     expect(await placesOf(all, "db")).toEqual([""]);
     expect(await placesOf(all, "web")).not.toContain("");
-    const message = "db may start only on node2, where its data is. To bring it back: belt start node2";
+    const message = "db may start only on node2, where its data is. To bring the service back: belt start node2";
     expect(all.events).toContainEqual(expect.objectContaining({ message }));
     expect(await power(all, "start", ["node2"])).toMatchObject(done);
     expect(await placesOf(all, "db")).toEqual(["node2"]);

@@ -160,7 +160,7 @@ describe("undoing a rollout", () => {
     await world.describe(grown);
     expect(await world.up(true)).toMatchObject({ kind: "done" });
     const hint =
-      "To have new ones as they were, put this back into the cluster file: size 1gb for node[1:3]. Then run: belt up --allow-remove";
+      "To recreate the machines as they were, put this back into the cluster file: size 1gb for node[1:3]. Then run: belt up --allow-remove";
     await expect(undo(world)).rejects.toMatchObject({
       code: "usage.invalid",
       hint,
@@ -171,7 +171,9 @@ describe("undoing a rollout", () => {
         const own = mustHave(machines, name);
         return { machines: { ...machines, [name]: { ...own, machine: { ...own.machine, size: "1gb" } } } };
       });
-    await expect(undo(world)).rejects.toMatchObject({ hint: "Nothing is left to put back: they are as before." });
+    await expect(undo(world)).rejects.toMatchObject({
+      hint: "Nothing is left to revert: the new machines already match the old ones.",
+    });
   });
 
   it("asks to put nothing back once replaced machines are what they were before", async () => {
@@ -187,7 +189,7 @@ describe("undoing a rollout", () => {
     await world.describe(before);
     expect(await world.up(true)).toMatchObject({ kind: "done" });
     await expect(toUndo(world)).rejects.toMatchObject({
-      hint: "Nothing is left to put back: they are as before.",
+      hint: "Nothing is left to revert: the new machines already match the old ones.",
     });
   });
 
@@ -197,7 +199,7 @@ describe("undoing a rollout", () => {
     await upgrade(world, "hosts");
     await expect(undo(world)).rejects.toMatchObject({
       code: "usage.invalid",
-      message: "`belt upgrade hosts` cannot be undone: packages and kernels of hosts do not go back",
+      message: "`belt upgrade hosts` cannot be undone: belt does not downgrade host packages or kernels",
     });
   });
 });

@@ -45,7 +45,7 @@ describe("upgrading engines", () => {
     expect(await upgrade(all, ...names)).toMatchObject({ kind: "done" });
     expect(all.news()).toEqual([...["node1", "node2"].flatMap(onWorker), ...["mg2", "mg3", "mg1"].flatMap(onManager)]);
     const said = all.events.flatMap((event) => (event.event === "note" ? [event.message] : []));
-    expect(said).toContain("managers that may fail: 1 now, 0 with mg1 upgraded");
+    expect(said).toContain("manager failures that the swarm can tolerate: 1 now, 0 with mg1 upgraded");
     expect(await upgrade(all, ...names)).toMatchObject({ kind: "unchanged" });
     const current = Object.fromEntries(names.map((name) => [name, "26.1.9"]));
     expect([all.news(), await plan()]).toMatchObject([[], { upgrades: [], current }]);
@@ -110,7 +110,8 @@ groups:
     await drain(["web2", "web3"]);
     await expect(run(["web5"])).rejects.toMatchObject({
       code: "guard.unhealthy",
-      message: "web5 has to wait: of web, web[2:4] are unavailable, and rollout.maxUnavailable is 3",
+      message:
+        "web5 cannot be changed yet: web[2:4] in the group web are already unavailable, and rollout.maxUnavailable is 3",
     });
   });
 
@@ -170,7 +171,7 @@ groups:
     const refused = await upgrade(all, "node1").catch((error: unknown) => error);
     expect(refused).toMatchObject({
       code: "guard.window",
-      hint: expect.stringMatching(/^It opens at .* UTC\. .*--now/),
+      hint: expect.stringMatching(/^The window opens at .* UTC\. .*--now/),
     });
     expect(exitCodeOf(refused)).toBe(4);
     expect(all.news()).toEqual([]);
@@ -181,9 +182,9 @@ groups:
     );
     await expect(slowly).rejects.toMatchObject({
       code: "partial",
-      hint: expect.stringMatching(/^It opens at .*belt rollout resume --wait-for-window --yes$/),
+      hint: expect.stringMatching(/^The window opens at .*belt rollout resume --wait-for-window --yes$/),
       message: expect.stringMatching(
-        /^paused after node1, as the cluster file \(window .* UTC\) asked; still to do: node2$/,
+        /^the rollout was paused after node1, as requested by the cluster file \(window .* UTC\); still to do: node2$/,
       ),
     });
     expect(all.news()).toEqual(onWorker("node1"));

@@ -198,7 +198,9 @@ describe("installed watchers", () => {
     await expect(shop.install("mg9")).rejects.toMatchObject({ code: "usage.no-such-machine" });
     const install = (options) => shop.with(({ watch }) => watch.install(["mg1"], options, signal));
     await expect(install({ program: "missing" })).rejects.toThrow(/there is no file .*missing/);
-    await expect(install({})).rejects.toThrow("belt cannot be copied to mg1: this belt runs from its sources");
+    await expect(install({})).rejects.toThrow(
+      "belt cannot be copied to mg1: this belt runs from source code, not from a package or an executable",
+    );
     await writeFile(shop.file, text.replace("node1", '"node[1:9]"'));
     await expect(shop.install("mg1")).rejects.toMatchObject({ hint: "Apply it first: belt up" });
     await writeFile(shop.file, text);
@@ -261,7 +263,7 @@ describe("what a watcher gets", () => {
     ["azure", { AZURE_SUBSCRIPTION_ID: "s" }, {}, "needs AZURE_TENANT_ID, AZURE_CLIENT_ID, AZURE_CLIENT_SECRET"],
     ["aws", { ...keys, AWS_PROFILE: "me" }, {}, "AWS_PROFILE is set"],
     ["aws", { ...keys, AWS_SESSION_TOKEN: "t" }, {}, "AWS_SESSION_TOKEN is set"],
-    ["ssh", { BELT_PASSPHRASE: "p" }, backup("backups"), "backup.to is a folder beside the cluster file"],
+    ["ssh", { BELT_PASSPHRASE: "p" }, backup("backups"), "backup.to is a relative path on this host"],
     ["ssh", {}, backup("/srv/backups"), "needs BELT_PASSPHRASE for the backups"],
     ["ssh", { BELT_PASSPHRASE: "p" }, backup("s3://b"), "AWS_SECRET_ACCESS_KEY for the bucket"],
   ])("is refused on %s with %j and %j", async (provider, env, change, message) => {
@@ -269,7 +271,7 @@ describe("what a watcher gets", () => {
   });
 
   it("is refused beside a host that lacks the cluster's key", async () => {
-    await expect(handover("ssh", {}, {}, { given: { taken: false } })).rejects.toThrow("only your own SSH key");
+    await expect(handover("ssh", {}, {}, { given: { taken: false } })).rejects.toThrow("only your personal SSH key");
   });
 
   it("is no more than it needs", async () => {

@@ -38,7 +38,7 @@ it("adds what waiting tasks need at once, keeps it through swings and an up, and
 });
 
 it.for([
-  ["a task fits no group", "", [1, 8], [], "no extra machine is left"],
+  ["a task fits no group", "", [1, 8], [], "no unused extra machine"],
   ["the price limit is reached", "limits: { maxHourlyPrice: 3 }\n", [16, 1], ["create node2"], "maxHourlyPrice"],
   ["the most machines exist", "limits: { maxMachines: 3 }\n", [16, 1], ["create node2"], "maxMachines"],
 ])("says once why it adds no machine if %s", async ([, limits, [replicas, cpus], made, reason]) => {
@@ -67,7 +67,9 @@ it("adds no more machines while a new one rejects the tasks", async () => {
   cluster.replicate(16);
   await cluster.minutes(6);
   expect(machineNews(cluster)).toEqual([]);
-  expect(cluster.alerts).toContainEqual("begins: no machine is added for web: nodes with room reject its tasks");
+  expect(cluster.alerts).toContainEqual(
+    "begins: no machine is added for web: available nodes reject its tasks; belt ps shows why",
+  );
 });
 
 it("belt scale sets the floor, and an extra with data stays, with an alert", async () => {
@@ -84,7 +86,7 @@ it("belt scale sets the floor, and an extra with data stays, with an alert", asy
   cluster.replicate(2);
   await cluster.minutes(15);
   expect(machineNews(cluster)).toEqual([]);
-  expect(cluster.alerts).toContainEqual(expect.stringMatching(/^begins: the extra node2 .* holds data/));
+  expect(cluster.alerts).toContainEqual(expect.stringMatching(/^begins: the extra machine node2 .* holds data/));
   cluster.set("node2", { volumes: [] });
   await cluster.minutes(7);
   expect(machineNews(cluster)).toEqual(["remove node2"]);

@@ -66,7 +66,7 @@ describe("a database whose node is away", () => {
     cluster.powerOff(home);
     await cluster.minutes(12);
     const moved = `db has moved to ${cluster.placesOf("db")[0]} without its data, which is on ${home}`;
-    const back = `To return it: belt docker service update --constraint-add node.hostname==${home} db`;
+    const back = `To move it back: belt docker service update --constraint-add node.hostname==${home} db`;
     expect(cluster.alerts.filter((one) => one.includes(moved))).toEqual([`begins: ${moved}. ${back}`]);
     cluster.serve("db", 1, { volume: "pgdata", constraints: [`node.hostname!=${home}`] });
     await cluster.minutes(3);
@@ -129,12 +129,12 @@ describe("a setting under which no container runs", () => {
     expect((await cluster.ann.up()).failures[0].error.message).toContain("no container runs on node1");
     await undo(cluster, ["node1"]);
     await cluster.ann.describe(`${head}${small}`);
-    expect(await warnings(cluster)).toEqual([expect.stringMatching(/has not passed a whole belt up$/)]);
+    expect(await warnings(cluster)).toEqual([expect.stringMatching(/has not yet completed a full belt up$/)]);
     await cluster.minutes(2);
     cluster.destroy("node3");
     await cluster.minutes(3);
     expect(settingsOf(cluster, "node3")).not.toContain("fluentd");
-    expect(told(cluster, /resolved: node3 was recreated, and a container ran on it/)).toHaveLength(1);
+    expect(told(cluster, /resolved: node3 was recreated, and a test container ran on it/)).toHaveLength(1);
     await cluster.ann.up();
     expect(await warnings(cluster)).toEqual([]);
   });
@@ -159,7 +159,7 @@ describe("a setting under which no container runs", () => {
     await cluster.minutes(3);
     expect(settingsOf(cluster, "node3")).toContain("warn");
     await undo(cluster, ["node1", "node2", "mg1"]);
-    expect(await warnings(cluster)).toEqual([expect.stringMatching(/was undone$/)]);
+    expect(await warnings(cluster)).toEqual([expect.stringMatching(/was rolled back$/)]);
     await cluster.minutes(2);
     cluster.destroy("node2");
     await cluster.minutes(3);
@@ -192,11 +192,14 @@ describe("a setting under which no container runs", () => {
     expect(cluster.ann.reports.filter((one) => one.startsWith("repaired"))).toEqual([]);
     expect(cluster.alerts).toEqual([
       "begins: node1 is down; it is being started",
-      expect.stringMatching(/^begins: the try to start node1 has failed: no container runs on node1: .*logging driver/),
+      expect.stringMatching(/^begins: the attempt to start node1 failed: no container runs on node1: .*logging driver/),
     ]);
     cluster.set("node1", { files });
     await cluster.minutes(6);
-    expect(cluster.sent.at(-1)).toMatchObject({ state: "ends", outcome: "node1 is back, and a container ran on it" });
+    expect(cluster.sent.at(-1)).toMatchObject({
+      state: "ends",
+      outcome: "node1 is back, and a test container ran on it",
+    });
   });
 });
 
@@ -212,7 +215,7 @@ describe("nothing starves", () => {
     expect(told(cluster, /node1/)).toMatchObject([
       { condition: expect.stringMatching(/^node1 has left the swarm; .*belt up/) },
     ]);
-    expect(told(cluster, /cannot back up to .*needs backup.recipients/)).toHaveLength(1);
+    expect(told(cluster, /cannot back up to .*set backup.recipients/)).toHaveLength(1);
   });
 
   it("with a full disk: each try is counted and told", async () => {
@@ -222,8 +225,8 @@ describe("nothing starves", () => {
     cluster.faults.isDiskFull = true;
     cluster.powerOff("node1");
     await cluster.minutes(45);
-    expect(told(cluster, /the try to start node1 has failed: .*ENOSPC/)).toHaveLength(3);
-    expect(cluster.alerts.at(-1)).toMatch(/3 tries did not help/);
+    expect(told(cluster, /the attempt to start node1 failed: .*ENOSPC/)).toHaveLength(3);
+    expect(cluster.alerts.at(-1)).toMatch(/gave up after 3 repair attempts/);
   });
 
   it("in a group that is powered off, but for a machine that an operator has stopped", async () => {
@@ -241,7 +244,7 @@ describe("nothing starves", () => {
     cluster.set("node1", { isEngineOff: true });
     await cluster.minutes(7);
     expect(machineNews(cluster)).toEqual([]);
-    expect(cluster.sent.at(-1).outcome).toBe("node1 had its engine restarted, and a container ran on it");
+    expect(cluster.sent.at(-1).outcome).toBe("node1 had its engine restarted, and a test container ran on it");
   });
 });
 
@@ -323,7 +326,9 @@ describe("alerts", () => {
       cluster.set("node1", { isEngineOff });
     }
     await cluster.minutes(8);
-    expect(cluster.alerts).toEqual(["begins: node1 has gone down 3 times within 10 minutes: belt doctor"]);
+    expect(cluster.alerts).toEqual([
+      "begins: node1 has gone down 3 times within 10 minutes. Find the cause: belt doctor",
+    ]);
     await cluster.minutes(3);
     expect(cluster.sent.at(-1)).toMatchObject({ key: "flapping node1", state: "ends" });
   });
@@ -357,9 +362,9 @@ describe("an idle extra", () => {
     scene.cluster.set("node2", { containers: [{ Id: "c", Names: ["/render"], State: "running", Mounts: [] }] });
     await scene.cluster.minutes(13);
     expect(machineNews(scene.cluster)).toEqual([]);
-    expect(told(scene.cluster, /the extra node2 is not removed, because it runs containers .*\(render\)/)).toHaveLength(
-      1,
-    );
+    expect(
+      told(scene.cluster, /the extra machine node2 is not removed, because it runs standalone containers \(render\)/),
+    ).toHaveLength(1);
   });
 });
 

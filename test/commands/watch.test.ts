@@ -81,7 +81,7 @@ describe("a machine that is gone", () => {
     await cluster.minutes(45);
     expect([...cluster.ann.reports, ...cluster.bob.reports].filter((one) => one.startsWith("repairs"))).toHaveLength(3);
     expect(cluster.news()).toEqual(["create node1"]);
-    expect(cluster.alerts).toContainEqual(expect.stringMatching(/^begins: node1 .*3 tries did not help/));
+    expect(cluster.alerts).toContainEqual(expect.stringMatching(/^begins: node1 .*gave up after 3 repair attempts/));
     cluster.faults.onCall = () => {};
     await cluster.ann.with((one) => one.watch.resume(signal));
     await cluster.minutes(7);
@@ -165,7 +165,7 @@ describe("a node that is down", () => {
       [],
       [
         expect.stringMatching(
-          /^begins: node1 is down; this watcher runs on it\. Found: node1 does not answer; .*cause not found/,
+          /^begins: node1 is down; this watcher cannot repair the machine that it runs on\. Found: node1 does not answer; .*cause not found/,
         ),
       ],
     ]);
@@ -187,7 +187,7 @@ describe("a node that is down", () => {
     const six = [1, 2, 3, 4, 5, 6].map((number) => `node${number}`);
     for (const name of six) cluster.set(name, hang);
     await cluster.minutes(12);
-    expect(cluster.alerts).toEqual([expect.stringMatching(/^begins: 6 of the 10 machines of workers/)]);
+    expect(cluster.alerts).toEqual([expect.stringMatching(/^begins: 6 of the 10 machines in group workers/)]);
     for (const name of six.slice(1)) cluster.set(name, { isEngineOff: false, isSilent: false });
     await cluster.minutes(4);
     expect(cluster.news()).toEqual([]);
@@ -236,7 +236,9 @@ describe("nothing is changed", () => {
     await cluster.minutes(15);
     expect(cluster.news()).toEqual([]);
     expect(lists).toBeLessThan(6);
-    expect(cluster.alerts).toContainEqual(expect.stringMatching(/^begins: the provider /));
+    expect(cluster.alerts).toContainEqual(
+      expect.stringMatching(/^begins: (could not get the list|the provider lists no)/),
+    );
   });
 
   it("for a machine that the provider forgets while its node answers, also not by belt up", async () => {
@@ -301,7 +303,7 @@ describe("nothing is changed", () => {
     await cluster.minutes(10);
     expect([cluster.news(), [...calls]]).toEqual([[], ["list"]]);
     await watcher.ended;
-    expect(cluster.alerts.at(-1)).toBe("ends: the cluster was removed, so the watcher ends");
+    expect(cluster.alerts.at(-1)).toBe("ends: the cluster was removed, so the watcher exits");
   });
 
   it("without a leader and with an empty list, but stays to watch", async () => {
@@ -359,7 +361,7 @@ it("follows the applied file, which no older one replaces unasked, and only the 
   const { findings } = await cluster.ann.with((one) => one.plan({}, signal));
   expect(findings.at(-1)).toMatchObject({
     kind: "warning",
-    what: expect.stringMatching(/^tester on bob applied another/),
+    what: expect.stringMatching(/^tester on bob applied a different/),
   });
   const other = await cluster.ann.with((one) => one.watch.otherRevision(signal));
   expect(other).toMatchObject({ by: "tester on bob", text: expect.stringContaining("node[1:2]") });
@@ -391,7 +393,10 @@ it("a file without watch is refused while a watcher is installed", async () => {
   const installed = await cluster.another("mg1", "root");
   await installed.with((one) => one.watch.run({ once: true }, signal));
   await cluster.ann.describe(small);
-  await expect(cluster.ann.up()).rejects.toMatchObject({ code: "guard.watcher", hint: "belt watch uninstall mg1" });
+  await expect(cluster.ann.up()).rejects.toMatchObject({
+    code: "guard.watcher",
+    hint: "Uninstall the watcher first: belt watch uninstall mg1",
+  });
 });
 
 it("an idle watcher asks the provider every two minutes", async () => {

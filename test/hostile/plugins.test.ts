@@ -64,8 +64,8 @@ const exported = (exports: unknown): object => ({ ...module, exports });
 const writing = (file: string, text: string): string =>
   `import fs from "node:fs"; fs.writeFileSync("${folder}/${file}", ${JSON.stringify(text)});`;
 
-const notOwn = /cannot be loaded: its main module \S+ is not one of its own files$/;
-const leadsOut = /cannot be loaded: its \S+ is a link to something outside its own files$/;
+const notOwn = /cannot be loaded: its main module \S+ is outside the package's own files$/;
+const leadsOut = /cannot be loaded: its file \S+ is a symbolic link that points outside the provider's folder$/;
 const notAgreed = /cannot be run: \S+ is not one of the trusted files$/;
 const changed = /cannot be run: \S+ has changed since it was checked$/;
 

@@ -1,7 +1,12 @@
 import { describeFaults, localScene } from "../support/faults.ts";
 
 describeFaults(localScene, [
-  { title: "a power failure", rung: "provider", cause: /^the provider lists it so$/, put: ({ node1 }) => node1.kill() },
+  {
+    title: "a power failure",
+    rung: "provider",
+    cause: /^the provider reports this state$/,
+    put: ({ node1 }) => node1.kill(),
+  },
   {
     title: "a blackhole route to the manager, beside iptables rules that are about something else",
     rung: "paths",

@@ -117,11 +117,11 @@ describe("a manager's disk", () => {
     const slow = await look(150);
     expect(slow.writeMs).toBeGreaterThanOrEqual(150);
     expect(risksOf("mg1", { ...slow, freeMiB: 5000 })).toEqual([
-      `mg1 takes ${slow.writeMs} ms for each write to its disk, and the swarm's changes wait for that: use a faster disk`,
+      `mg1 takes ${slow.writeMs} ms for each write to its disk, which can delay every change to the swarm: use a faster disk`,
     ]);
     expect(await look(1000)).toMatchObject({ writeMs: 250 }); // it was given up
     expect(risksOf("mg1", { freeMiB: 80, writeMs: 4 })).toEqual([
-      "mg1 has only 80 MiB free for its engine, which is a manager",
+      "the manager mg1 has only 80 MiB of disk space left for Docker",
     ]);
   });
 });

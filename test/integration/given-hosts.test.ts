@@ -73,7 +73,7 @@ describe("hosts that exist already", () => {
     expect(endingOf(first), first.stderr).toBe("done");
     const pools = "docker info --format '{{.Swarm.Cluster.DefaultAddrPool}} {{.Swarm.Cluster.SubnetSize}}'";
     expect(await on("alpha", pools)).toBe("[10.240.0.0/12] 24\n");
-    expect(first.stdout).toContain("the usual 10.0.0.0/8 overlaps the machines' networks");
+    expect(first.stdout).toContain("Docker's default 10.0.0.0/8 overlaps the machines' networks");
     expect(await answersOver("chosen", { beta: "node1", alpha: "mg1" })).toMatch(/^10\.24\d\./);
     expect(await on("alpha", "docker node ls --format '{{.Hostname}} {{.Status}} {{.ManagerStatus}}'")).toMatch(
       /alpha.* Ready Leader/,
@@ -197,7 +197,7 @@ async function behindFirewall(): Promise<void> {
   const tables = "nft list tables 2>/dev/null | grep -c beltkit; true";
   expect([await on("alpha", tables), await on("gamma", tables)]).toEqual(["0\n", "2\n"]);
   const { stderr } = await belt("status");
-  expect(stderr).toMatch(/alpha.* open to .*7789.*\/udp.*beltkit changes nothing on a host that was adopted as a node/);
+  expect(stderr).toMatch(/alpha.* open to .*7789.*\/udp.*beltkit manages no firewall on a host that was adopted/);
   expect(stderr).not.toContain("box9");
 }
 

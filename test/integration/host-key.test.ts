@@ -87,7 +87,7 @@ describe("a host key that came to a machine where others can read it", () => {
     await machine.script("printf '#!/bin/sh\\n' >/usr/local/sbin/systemctl; chmod 755 /usr/local/sbin/systemctl");
     const run = await rig.up();
     expect(run.code).toBe(1);
-    expect(run.stdout).toContain("still uses the host key that it was created with");
+    expect(run.stdout).toContain("still uses the temporary SSH host key that it was created with");
     expect(await pins()).toContain(`${old} bootstrap`);
     await machine.script("rm /usr/local/sbin/systemctl");
     expect(endingOf(await rig.up())).toBe("done");

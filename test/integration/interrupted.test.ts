@@ -64,7 +64,7 @@ describe("an up that is cut short", () => {
     await moment(rig, running);
     running.kill();
     expect((await running.ended).code).toBeNull();
-    expect((await rig.belt("status")).stderr).toMatch(/^`belt up` of .* was interrupted\. To resume it: belt up$/m);
+    expect((await rig.belt("status")).stderr).toMatch(/^`belt up` run by .* was interrupted\. To resume it: belt up$/m);
     const keys = await keysOf(rig);
     expect(Object.keys(keys)).toContain("ssh");
     const journal = await readFile(path.join(rig.state, "journal"), "utf8");

@@ -79,14 +79,16 @@ it.each([
   );
   await hosts.run(odd, wall);
   const adopted = await belt("adopt", "box1");
-  const told = /note: its .* what they do not name, .*type there: (?<commands>.*); and add/.exec(adopted.stdout);
+  const told = /note: its .* incoming traffic by default, .*run on the host: (?<commands>.*); then add/.exec(
+    adopted.stdout,
+  );
   expect(told, adopted.stdout).not.toBeNull();
   const { findings } = JSON.parse((await belt("plan", "--json")).stdout);
   expect(findings).toContainEqual(
     expect.objectContaining({ name: "box1", fix: expect.stringContaining(told?.groups?.["commands"] ?? "-") }),
   );
   await hosts.run(odd, (told?.groups?.["commands"] ?? "").replaceAll("sudo ", ""));
-  expect((await belt("adopt", "box1")).stdout).not.toContain("do not name");
+  expect((await belt("adopt", "box1")).stdout).not.toContain("incoming traffic by default");
   await hosts.run(odd, undo);
 });
 
@@ -141,7 +143,7 @@ it("a host and a computer with habits of their own: each one in the way is told 
   expect((await belt("adopt", "box1")).stderr).toMatch(/works only at a terminal.*\n.*Defaults:Jane\.Doe !requiretty/);
   await on("echo 'Defaults:Jane.Doe !requiretty' >/etc/sudoers.d/later");
   const adopted = (await belt("adopt", "box1", "box2")).stdout;
-  expect(adopted).toContain("it has the machine ID of box1, so one is a copy");
+  expect(adopted).toContain("the same /etc/machine-id as box1, as cloned VMs do");
   expect(adopted).toContain("--live-restore (/etc/default/docker:1), which swarm mode");
   await on("sed -i 's/ --live-restore//' /etc/default/docker; systemctl daemon-reload; systemctl restart docker");
 
@@ -149,14 +151,14 @@ it("a host and a computer with habits of their own: each one in the way is told 
   await writeFile(file, `${text}swarm: { addressPools: [{ base: ${network}, size: 26 }] }\n`);
   const planned = await belt("plan");
   expect(planned.stdout, planned.stderr).toMatch(
-    /addressPools: (\S+) overlaps \1, a network of box1 +This one is free/,
+    /addressPools: (\S+) overlaps \1, a network of box1 +This pool is free/,
   );
-  expect(planned.stdout).toMatch(/box2 +it has the machine ID of box1/);
+  expect(planned.stdout).toMatch(/box2 +this host has the same \/etc\/machine-id as box1/);
   await writeFile(file, `${text}swarm: { dataPathAddr: storage, dataPathPort: 7790 }\n`);
 
   const made = await belt("up", "--yes", "--json");
   expect(endingOf(made), made.stderr).toBe("done");
-  expect(made.stdout).toMatch(/it has the machine ID of box[12], so one is a copy/);
+  expect(made.stdout).toMatch(/the same \/etc\/machine-id as box[12], as cloned VMs do/);
   expect(endingOf(await belt("up", "--yes", "--json"))).toBe("unchanged");
   expect(await on("docker info --format '{{.DockerRootDir}} {{.Swarm.LocalNodeState}}'")).toBe("/srv/docker active\n");
   expect(await on("cat /srv/docker/swarm/docker-state.json")).toContain('"DataPathAddr":"10.9.0.5"');

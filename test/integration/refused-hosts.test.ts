@@ -64,7 +64,7 @@ const installed = (name: string) => ({ "dpkg-query": `#!/bin/sh\necho 'installed
 
 it.each<[string, SshdOptions["programs"], string, string]>([
   ["no systemd", {}, "rmdir /run/systemd/system", "does not run systemd"],
-  ["podman-docker", installed("podman-docker"), "true", "podman-docker, which the engine's packages cannot"],
+  ["podman-docker", installed("podman-docker"), "true", "podman-docker, which conflicts with the Docker Engine"],
   ["a masked unit", {}, "ln -sf /dev/null /etc/systemd/system/docker.service", "docker.service is masked"],
   ["another system", {}, "rm -f /etc/os-release; echo ID=plan9 >/etc/os-release", "box1 runs plan9: beltkit cannot"],
 ])("a host with %s is refused, and has nothing of beltkit on it", async (_, programs, first, why) => {

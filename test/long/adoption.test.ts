@@ -44,7 +44,7 @@ afterAll(async () => {
 
 it("adopt and plan say the same of a manager of another swarm", async () => {
   const unlisted = await belt("adopt", address("alpha"));
-  expect([unlisted.code, unlisted.stdout]).toEqual([0, expect.stringContaining("note: is in a swarm")]);
+  expect([unlisted.code, unlisted.stdout]).toEqual([0, expect.stringContaining("note: already belongs to a swarm")]);
   await withManager(`address: ${address("alpha")}`);
   const problems = (await problemsOfPlan()).map(({ what, fix }) => `${what} (${fix})`);
   expect(problems).toEqual([expect.stringContaining("mg1 is in another swarm")]);
@@ -87,7 +87,7 @@ it("a swarm that advertises loopback takes no worker until the printed commands 
   const tar = await busyboxTar(folder.path);
   const adopted = await belt("adopt", "--swarm", address("alpha"), "--name", "shop");
   const [, message = "", command = ""] =
-    /^# Warning: (.*? no other node)\..* cluster file: (.*)$/m.exec(adopted.stdout) ?? [];
+    /^# Warning: (.*? no other node can join the swarm)\..* cluster file, then run: (.*)$/m.exec(adopted.stdout) ?? [];
   expect(message).toContain("advertises 127.0.0.1");
   await writeFile(file(), adopted.stdout);
   const bare = await readFile(file(), "utf8");

@@ -219,7 +219,10 @@ it("brings the swarm back on new machines with new addresses, from a backup made
   await using folder = await temporaryFolder(); // of another operator, who has only the backups
   await mkdir(path.join(folder.path, ".belt"));
   const other = await startBelt(folder.path, ["restore", backups, "--yes", ...flags]).ended;
-  expect([other.code, other.stderr]).toEqual([4, expect.stringMatching(/ on .* is bringing this swarm back, says /)]);
+  expect([other.code, other.stderr]).toEqual([
+    4,
+    expect.stringMatching(/ on .* is already recovering .* recovery lock on /),
+  ]);
   expect(await restoring).toContain("cluster backup");
   const after = await inventory();
   expect(before).toMatchObject({ secrets: after.secrets, configs: after.configs, worker: after.worker });

@@ -20,10 +20,11 @@ function expected(command: string, { machine, kind, owner }: (typeof cases)[numb
   const { named, size = "2.0 MiB" } = kinds[kind];
   const isAtRisk = destroying.includes(command) || command === "down" || owner === "task";
   if (machine === "gone" || !isAtRisk) return undefined;
-  if (machine !== "running") return /unknown whether node1 holds data|node1 cannot be asked|"unreachable":\["node1"\]/;
+  if (machine !== "running")
+    return /unknown whether node1 holds data|node1 could not be checked|"unreachable":\["node1"\]/;
   // Nothing tells of a folder that no container and no service mounts.
   if (!named || owner === "disposable task" || (owner === "nobody" && named.startsWith("bind"))) return undefined;
-  if (command === "rebalance") return new RegExp(`db stays where it is: it keeps data on node1: ${named}`);
+  if (command === "rebalance") return new RegExp(`db is not rebalanced: it keeps data on node1: ${named}`);
   const isOrphan = owner === "nobody" || (owner === "service at 0" && named.startsWith("anonymous"));
   const who = isOrphan ? "" : `${owner.includes("container") ? "container" : "service"} db, `;
   const use = owner === "task" || owner === "container" ? "" : "not in use, ";

@@ -105,7 +105,7 @@ it("names every kind of data on a machine, and nothing else; no command parts a 
   const down = said(await rig.belt("down"));
   expect(named(down), down).toEqual(all);
   const rebalanced = said(await rig.belt("rebalance"));
-  expect(rebalanced).toMatch(/^0 .*bound stays where it is: it keeps data on node1: bind mount \/srv\/db/);
+  expect(rebalanced).toMatch(/^0 .*bound is not rebalanced: it keeps data on node1: bind mount \/srv\/db/);
   expect(await places()).toBe(before);
   await removeServices();
 });

@@ -156,9 +156,7 @@ describe("kill -9 around the call that makes droplets, then the same command", (
     killed.kill();
     await killed.ended;
     const again = opened.start("up", "--yes", "--json");
-    await again.event(
-      (event) => event.event === "note" && event.message.includes("an earlier command that was cut off"),
-    );
+    await again.event((event) => event.event === "note" && event.message.includes("an interrupted earlier command"));
     held.release();
     const ended = await again.ended;
     expect(endingOf(ended), said(ended)).toBe("done");

@@ -121,7 +121,7 @@ it("names a wrong clock, a full disk, one without inodes, and a runtime that sta
     );
     expect(await type(inodes)).toContain(`${volumes}/many`);
     expect(await type(space)).toContain(`${volumes}/big`);
-    expect(await type(runtime.replace(/^By hand: .* Its log: /, ""))).toContain("runc");
+    expect(await type(runtime.replace(/^By hand: .* Engine log: /, ""))).toContain("runc");
   } finally {
     await on("node1", `rm /usr/local/bin/date; umount ${volumes}`);
     await on("mg1", `umount ${volumes}`);
@@ -248,7 +248,7 @@ it("names links that are too narrow for overlays, as the trial of up does, and s
   expect(await trialOfUp()).toEqual({ deaf: [], narrow: [], unable: [] });
   await onAll("ip link set eth0 mtu 1400");
   expect(await trialOfUp()).toEqual({ deaf: [], narrow: names, unable: [] });
-  const [fix] = await finds(/^problem: between mg1,node\[1:2\], .* 1450 bytes, while 1350 arrive/);
+  const [fix] = await finds(/^problem: between mg1,node\[1:2\], .* 1450 bytes, while packets of 1350 bytes arrive/);
   await type(fix, "--yes");
   await expect.poll(states, patiently).toEqual(healthy);
   expect(await trialOfUp()).toEqual({ deaf: [], narrow: [], unable: [] });

@@ -116,7 +116,7 @@ it("names an older docker.list whose key is gone, and does not blame the network
   const { code, stdout, stderr } = await rig.belt("up", "--yes");
   expect(code).not.toBe(0);
   expect(stdout + stderr).toContain("correct or remove that entry in /etc/apt/sources.list.d/docker.list");
-  expect(stdout + stderr).not.toContain("reach the repository");
+  expect(stdout + stderr).not.toContain("Give the host access");
 });
 
 it("gives a machine without an engine the cluster's, through its older docker.list", async () => {

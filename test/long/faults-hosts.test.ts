@@ -54,7 +54,7 @@ describeFaults(givenScene, [
   {
     title: "daemon.json is no JSON",
     rung: "engine",
-    cause: /^it refuses its configuration \(.*invalid character/,
+    cause: /^dockerd rejects its configuration \(.*invalid character/,
     put: ({ node1 }) =>
       node1.script(`cp /etc/docker/daemon.json /run/; sed -i '1s/{/{,/' /etc/docker/daemon.json; ${stopEngine}`),
     mend: ({ node1 }) => node1.script("cp /run/daemon.json /etc/docker/"),

@@ -32,7 +32,7 @@ describeFaults(givenScene, [
   {
     title: "the manager's large packets are lost",
     rung: "paths",
-    cause: /^packets of 1500 bytes do not reach node1 from mg1, while those of 576 do$/,
+    cause: /^packets of 1500 bytes do not reach node1 from mg1, while packets of 576 bytes do$/,
     put: ({ node1, address }) =>
       node1.script(
         `iptables -t raw -I PREROUTING -s ${address.mg1} -m length --length 1000:65535 -j DROP; systemctl restart --no-block docker`,
@@ -51,14 +51,14 @@ describeFaults(givenScene, [
     title: "the engine's masquerading was flushed",
     rung: "network",
     isHidden: true,
-    cause: /^the engine's iptables rules are gone/,
+    cause: /^the engine's iptables rules are missing/,
     put: ({ node1 }) => node1.script("iptables -t nat -F POSTROUTING"),
   },
   {
     title: "the engine's rule that forwards for the gateway bridge was deleted",
     rung: "network",
     isHidden: true,
-    cause: /^the engine's iptables rules are gone/,
+    cause: /^the engine's iptables rules are missing/,
     put: ({ node1 }) =>
       node1.script(
         "iptables -P FORWARD DROP; iptables -S | grep -e '-i docker_gwbridge.*ACCEPT' | sed 's/^-A/-D/' | xargs -L1 iptables",
@@ -68,7 +68,7 @@ describeFaults(givenScene, [
     title: "the owner's own rule drops what containers send",
     rung: "network",
     isHidden: true,
-    cause: /^the iptables rule "-A DOCKER-USER -i docker_gwbridge -j DROP" drops their packets$/,
+    cause: /^the iptables rule "-A DOCKER-USER -i docker_gwbridge -j DROP" drops the containers' packets$/,
     put: ({ node1 }) => node1.script("iptables -I DOCKER-USER -i docker_gwbridge -j DROP"),
     mend: ({ node1 }) => node1.script("iptables -D DOCKER-USER 1"),
   },
@@ -97,7 +97,7 @@ describeFaults(givenScene, [
   {
     title: "a running worker was removed from the swarm",
     rung: "membership",
-    cause: /^it was removed from the swarm/,
+    cause: /^the node was removed from the swarm/,
     put: ({ mg1 }) => mg1.run("docker", "node", "rm", "--force", "node1"),
   },
   {
@@ -138,7 +138,7 @@ describeFaults(givenScene, [
     title: "a worker was joined with its address on another network",
     rung: "network",
     isHidden: true,
-    cause: /^node1 gives the swarm the address 198.51.100.3, which is not the cluster file's$/,
+    cause: /^node1 advertises 198.51.100.3 to the swarm, which is not its address in the cluster file$/,
     put: async (scene) => {
       // Otherwise the neighbours learn the new interface for the first address, and lose the host with it.
       for (const [index, one] of [scene.mg1, scene.node1].entries())
@@ -163,7 +163,7 @@ ip link set eth1 up; ip address add 198.51.100.${index + 2}/24 dev eth1`,
   {
     title: "the only manager's address comes after its engine",
     rung: "membership",
-    cause: /^its address came only after its engine had started$/,
+    cause: /^the engine started before the machine had its IP address$/,
     put: ({ mg1 }) =>
       mg1.script(`${stopEngine}; cd /proc/sys/net/ipv4; before=$(cat ip_nonlocal_bind); echo 0 >ip_nonlocal_bind
 own=$(ip -o -4 address show eth0 | awk '{ print $4 }') routes=$(ip route show default)
@@ -173,7 +173,7 @@ echo $before >ip_nonlocal_bind`),
   {
     title: "another program has the managers' port",
     rung: "membership",
-    cause: /^perl \(pid \d+\) holds the swarm's port$/,
+    cause: /^perl \(pid \d+\) is using the swarm's port$/,
     put: async ({ mg1 }) => {
       await mg1.script(stopEngine);
       const listener =
@@ -187,7 +187,7 @@ echo $before >ip_nonlocal_bind`),
     title: "a node is down while the root certificate is rotated",
     rung: "quorum",
     beside: ["engine"],
-    cause: /^it waits for node1/,
+    cause: /^the rotation is waiting for node1/,
     put: async ({ mg1, node1 }) => {
       await node1.script(`${stopEngine}; systemctl mask docker.service`);
       await mg1.run("docker", "swarm", "ca", "--rotate", "--detach");

@@ -118,7 +118,7 @@ it("the swarm scales and is backed up, and the watcher recreates a container tha
   );
   const watching = `belt watch >watch.log 2>&1 & docker rm -f $(docker ps -qf name=node3)
 timeout 200 sh -c 'until grep -q "node3 was recreated" watch.log; do sleep 1; done' || true; kill $!; cat watch.log`;
-  expect(await run(watching)).toContain("node3 was recreated, and a container ran on it");
+  expect(await run(watching)).toContain("node3 was recreated, and a test container ran on it");
 });
 
 it("machines reach the laptop by name, and say when a proxy at localhost is not theirs", async () => {
@@ -126,7 +126,9 @@ it("machines reach the laptop by name, and say when a proxy at localhost is not 
   const ask = `belt ssh node1 -- "bash -c 'cat </dev/tcp/host.docker.internal/3128'"`;
   expect(await run(ask)).toBe("laptop\n");
   const behind = (host: string) => run(`belt up --yes --set engine.proxy.http=http://${host}:3128`);
-  expect(await behind("localhost")).toMatch(/cannot connect to engine\.proxy.*; localhost is this machine/);
+  expect(await behind("localhost")).toMatch(
+    /cannot connect to the proxy set in engine\.proxy.*; localhost means the machine itself/,
+  );
   expect(await behind("host.docker.internal")).not.toContain("cannot connect");
 });
 

@@ -28,7 +28,7 @@ describe("two commands at once", () => {
     );
     expect([second.code, second.stderr]).toEqual([
       4,
-      expect.stringMatching(/`belt up` of \S+ on \S+ .*has been changing/),
+      expect.stringMatching(/`belt up` run by \S+ on \S+ .*has been changing/),
     ]);
     expect((await first.ended).code).toBe(0);
     expect(await rig.list()).toHaveLength(4);
@@ -48,7 +48,7 @@ describe("two commands at once", () => {
     await manager.queryEngine(`/swarm/update?version=${Version.Index}`, { ...Spec, Labels: labels });
     const expired = delay(61_000);
     const early = await rig.belt("rm", "node1", "--yes", "--json");
-    expect([early.code, early.stderr]).toEqual([4, expect.stringContaining("`belt up` of ann on desk")]);
+    expect([early.code, early.stderr]).toEqual([4, expect.stringContaining("`belt up` run by ann on desk")]);
     const { UpdatedAt } = await manager.queryEngine("/swarm");
     await manager.run("systemctl", "restart", "docker");
     await expired;
@@ -69,7 +69,7 @@ describe("two commands at once", () => {
     expect(endingOf(again), again.stderr).toBe("done");
     const told = again.events.flatMap((event) => (event.event === "note" ? [event.message] : []));
     expect(told).toContainEqual(
-      expect.stringMatching(/took over the lock of `belt up` of .* which ended without releasing/),
+      expect.stringMatching(/took over the lock of `belt up` run by .* which ended without releasing/),
     );
   });
 

@@ -85,12 +85,12 @@ it("restores without a dead manager, leaves the new one's engine as it was, and 
 it("names the dead manager when it returns with the former swarm", async () => {
   await rig.describe(`${groups}  others: { role: manager, machines: mg2, size: 512mb }\n`);
   const up = async () => (await rig.belt("up", "--yes")).stderr;
-  expect((await rig.belt("plan")).stdout).toContain("mg1 was given up by a restore");
-  expect(await up()).toContain("mg1 was given up by a restore");
+  expect((await rig.belt("plan")).stdout).toContain("mg1 was declared lost in a restore");
+  expect(await up()).toContain("mg1 was declared lost in a restore");
   expect((await rig.belt("start", "mg1", "--yes")).code).toBe(0);
   const warned = async () => (await rig.belt("status")).stderr;
-  await expect.poll(warned).toContain("mg1 was given up, but is back");
-  expect(await up()).toMatch(/belt: mg1 was given up, but is back/);
+  await expect.poll(warned).toContain("mg1 was declared lost, but is back");
+  expect(await up()).toMatch(/belt: mg1 was declared lost, but is back/);
   expect((await rig.belt("ssh", "mg1", "--", "docker", "swarm", "leave", "--force")).code).toBe(0);
-  expect(await warned()).not.toContain("given up");
+  expect(await warned()).not.toContain("declared lost");
 });

@@ -48,7 +48,7 @@ async function nodes(): Promise<readonly string[]> {
 
 it("demotes and promotes one manager at a time, says what may still fail, and asks when nothing may", async () => {
   const unasked = await rig.belt("swarm", "demote", "mg3");
-  expect(said(unasked)).toMatch(/managers that may fail: 1 now, 0 with mg3 demoted/);
+  expect(said(unasked)).toMatch(/manager failures that the swarm can tolerate: 1 now, 0 with mg3 demoted/);
   expect(unasked.code).toBe(2);
   expect((await rig.belt("swarm", "demote", "mg3", "--yes")).code).toBe(0);
   expect(await nodes()).toContain("mg3 worker Active");

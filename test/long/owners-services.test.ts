@@ -125,7 +125,7 @@ it("waits for a job, says so, and leaves it running with --force", async () => {
   expect(await belt("evacuate", "node1", "--dry-run")).toMatch(/report +1 of 1 +run to their end/);
   await belt("evacuate", "node1", "--force");
   const running = rig.start("evacuate", "node1", "--json");
-  await running.event(({ message }) => /the job report runs to its end/.test(message));
+  await running.event(({ message }) => /for the job report to finish/.test(message));
   expect(await runningReplicas([node1], "report")).toBe(1);
   await node1.run("touch", "/run/job-ends");
   expect((await running.ended).code).toBe(0);
@@ -202,7 +202,7 @@ it("keeps the old tasks and the previous spec if Docker rolls a move back", asyn
   await update("--label-add", "team=shop", "web");
   const { least } = await leastWhile([node1], "web", async () => {
     expect(said(await rig.belt("evacuate", "node1"))).toMatch(
-      /do not start elsewhere: web[\s\S]*No\s+task\s+was\s+stopped/,
+      /fail to start on other nodes: web[\s\S]*No\s+task\s+was\s+stopped/,
     );
   });
   expect([least, await availabilities()]).toEqual([2, "Active\nActive"]);

@@ -121,7 +121,7 @@ it("names a damaged manager, copies another, and never lets it lead until the fi
     expect.stringContaining("state on node1 does not load"),
   ]);
   const refused = await rig.belt("swarm", "demote", "mg1", "--yes");
-  expect(refused.stdout + refused.stderr).toContain("not fit to lead: the swarm's state on node1");
+  expect(refused.stdout + refused.stderr).toContain("damaged or unchecked state could win: the swarm's state on node1");
   expect((await rig.belt("docker", "node", "ls")).stdout).toMatch(/mg1 .* Leader/);
   const [found] = await findings();
   expect(found).toMatchObject({ state: "problem", found: expect.stringContaining("node1") });

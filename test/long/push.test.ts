@@ -251,7 +251,7 @@ it("lets a machine join if no node has an image any more, or has another one und
   const ended = await rig.up();
   expect(endingOf(ended)).toBe("done");
   expect(ended.events.map(({ message }) => message)).toContain(
-    "joins without the image localhost:1/plain:2: no node that answers has it. To send it: belt push localhost:1/plain:2 --nodes node1",
+    "joins without the image localhost:1/plain:2: no reachable node has the image. To send the image: belt push localhost:1/plain:2 --nodes node1",
   );
   expect(ended.stdout).toContain(`on mg1, ${forged} is not the image that was pushed`);
   expect(await on("node1", "image", "ls", "-q", forged)).toBe("");

@@ -221,7 +221,7 @@ it("does not follow lost managers that are switched on without the rebuilt swarm
     async () => (await votersBy(lost[0] ?? "")) === 3,
     () => "the former swarm has no leader",
   );
-  const before = "the swarm from before it was rebuilt";
+  const before = "outdated state from before the swarm was rebuilt";
   expect((await rig.belt("status")).stdout).toContain(before);
   const refused = await rig.belt("up", "--yes");
   expect([refused.code, refused.stderr]).toEqual([4, expect.stringContaining(before)]);

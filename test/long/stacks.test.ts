@@ -309,7 +309,7 @@ it("names each cause with the end of the log, and hides secrets there", async ()
   const output = await deploy(1, "bad");
   expect(output).toMatch(/bad_memory\.1 on \w+: it ran out of memory/);
   expect(output).toMatch(/bad_sick\.1 on \w+: its health check fails: no pulse/);
-  expect(output).toContain("bad_port.1 on mg1: port 9090 is taken");
+  expect(output).toContain("bad_port.1 on mg1: port 9090 is already in use");
   expect(output).toMatch(/bad_large\.1: no node fits: no room for its reservation/);
   expect(output).toMatch(/bad_ends\.1 on \w+: it ended with exit code 0/);
   expect(output).toContain("bad_crash.1 | cannot log in with [secret]");
@@ -390,7 +390,7 @@ systemctl reload docker`);
     web: { image: `${server}/shop:1`, command: ["/bin/busybox", "sleep", "1d"], deploy: { placement } },
   });
   await login("hunter2");
-  expect(await deploy(1, "private")).toContain("no registry gave");
+  expect(await deploy(1, "private")).toContain("could not get the digest of");
   await login("hunter3");
   expect(await deploy(0, "private")).not.toMatch(/hunter|did not keep/);
   const { TaskTemplate } = JSON.parse(await docker("service", "inspect", "private_web"))[0].Spec;

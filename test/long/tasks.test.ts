@@ -164,8 +164,8 @@ it("belt cp copies files and folders both ways, and no link that leads out", asy
 
   for (const [from, to, message] of [
     ["shop_db:/none", ".", "shop_db.1 has no /none"],
-    ["shop_db:/run/secrets/key", ".", "exists only in the task's memory"],
-    ["one", "shop_db:/dev/shm", "exists only in the task's memory"],
+    ["shop_db:/run/secrets/key", ".", "which docker cp cannot access"],
+    ["one", "shop_db:/dev/shm", "which docker cp cannot access"],
     ["shop_db:/one", "none/x", "there is no folder"],
     ["one", "shop_db:/none/x", "shop_db.1 has no folder /none"],
     ["shop_db:/data/site", "one", "is no folder"],
@@ -239,7 +239,9 @@ describe("belt run", () => {
     killed.child.kill("SIGKILL");
     await killed.code;
     expect(await runs()).toHaveLength(2);
-    expect((await rig.belt("run", "web", "true")).stderr).toMatch(/^Removed belt-run-shop_db-\w+, which a killed run/);
+    expect((await rig.belt("run", "web", "true")).stderr).toMatch(
+      /^Removed the service belt-run-shop_db-\w+, left over from/,
+    );
     expect(await runs()).toEqual([own]);
 
     stopped.child.kill("SIGINT");

@@ -61,6 +61,6 @@ it("does not stop a manager whose key cannot be had", async () => {
   await (await rig.machine("mg2")).kill();
   await expect.poll(() => docker(rig, "node", "ls").catch(String)).toContain("does not have a leader");
   const { code, stderr } = await rig.belt("stop", "mg[1:2]", "--yes");
-  expect([code === 0, stderr]).toEqual([false, expect.stringContaining("an unlock key that is not known here")]);
+  expect([code === 0, stderr]).toEqual([false, expect.stringContaining("does not have the swarm's unlock key")]);
   expect(await docker(rig, ...state)).toBe("active");
 });

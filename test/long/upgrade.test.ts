@@ -91,7 +91,7 @@ it("shows the order, the versions, and which services are short", async () => {
     said(shown),
   ).toEqual(["node1", "node2", ...["mg1", "mg2", "mg3"].filter((name) => name !== leader), leader]);
   expect(new Set(order.map(([, , from, to]) => `${from} ${to}`))).toEqual(new Set([`${old} ${newer}`]));
-  expect(shown.stderr).toContain("db stops until node1 is back: no other node fits node.hostname==node1");
+  expect(shown.stderr).toContain("db stops until node1 is back: no other node satisfies node.hostname==node1");
 });
 
 it("refuses to remove a package that somebody installed there, and names it", async () => {

@@ -103,7 +103,7 @@ systemctl daemon-reload && systemctl enable --now relay.socket`;
     server("mg1").status = "off";
     const offAt = Date.now();
     await until("mg1 is restarted", async () =>
-      (await log("mg2")).includes("mg1 was started, and a container ran on it"),
+      (await log("mg2")).includes("mg1 was started, and a test container ran on it"),
     );
     await until("mg1 is a manager again", async () => {
       const nodes = await rig.machine("mg2").run("docker", "node", "ls", "--format", "{{.Status}} {{.ManagerStatus}}");
@@ -157,7 +157,9 @@ systemctl daemon-reload && systemctl enable --now relay.socket`;
     const { id } = server("mg1");
     const headers = { authorization: `Bearer ${goodToken}` };
     expect((await fetch(`${rig.cloud.url}/v1/servers/${id}`, { method: "DELETE", headers })).ok).toBe(true);
-    await until("mg1 is recreated", async () => (await log("mg2")).includes("mg1 was recreated, and a container ran"));
+    await until("mg1 is recreated", async () =>
+      (await log("mg2")).includes("mg1 was recreated, and a test container ran"),
+    );
     expect(server("mg1").id).not.toBe(id);
     await until("it has its watcher", async () =>
       (await log("mg2")).includes("install the watcher on mg1 again: done"),
@@ -210,7 +212,7 @@ groups:
 
   const { stderr } = await belt("watch", "install", "box1", "--yes");
   expect(stderr).toContain("ODD_PASSWORD, for the cluster file");
-  expect(stderr).toContain("The keys are encrypted here, but not there");
+  expect(stderr).toContain("encrypted on this host, but will be unencrypted");
   expect([await reaches(box1, mg1), await reaches(box1, node1), await reaches(node1, mg1)]).toEqual([
     true,
     true,

@@ -82,7 +82,7 @@ it("a database that Docker has moved returns as the alert says, and a node that 
   await sh(`belt docker node update --availability drain ${home}`);
   await alerted(/^free has moved to node\d without its data/);
   await sh(`belt docker node update --availability active ${home}`);
-  await sh(`${/To return it: (.*)/.exec(cluster.alerts.join("\n"))[1]} --detach`);
+  await sh(`${/To move it back: (.*)/.exec(cluster.alerts.join("\n"))[1]} --detach`);
   await expect.poll(place, patiently).toBe(home);
   await alerted(/^resolved: free has moved/);
   await sh("belt docker service rm free");
@@ -103,11 +103,11 @@ it("a log driver that failed at the canary is not given to a recreated machine",
   expect((await rig.belt("up", "--yes")).stderr).toContain("no container runs on");
   expect((await rig.belt("rollout", "undo", "--yes")).code).toBe(0);
   await rig.describe(cluster.text);
-  expect((await rig.belt("plan")).stdout).toContain("has not passed a whole belt up");
+  expect((await rig.belt("plan")).stdout).toContain("has not yet completed a full belt up");
   await using _ = watching();
   await expect.poll(() => sh("belt docker node inspect node2"), patiently).toContain("belt.data-seen");
   await removeAtProvider(cluster.cwd, rig.name, "node2");
-  await alerted(/^resolved: node2 was recreated, and a container ran on it$/);
+  await alerted(/^resolved: node2 was recreated, and a test container ran on it$/);
   expect(await (await rig.machine("node2")).run("docker", "info", "-f", "{{.LoggingDriver}}")).not.toContain("fluentd");
 });
 
@@ -120,7 +120,7 @@ it("a worker that has left holds up neither another repair nor the backups", asy
   await (await rig.machine("node2")).kill();
   await using watcher = watching();
   await alerted(/^node1 has left the swarm; to bring it back: belt up/);
-  await alerted(/^resolved: node2 was started, and a container ran on it$/);
+  await alerted(/^resolved: node2 was started, and a test container ran on it$/);
   expect(await readdir(path.join(cluster.cwd, "kept"))).toHaveLength(1);
   expect(await sh("belt up --yes")).toContain("3 of 3 nodes ready");
   await alerted(/^resolved: node1 has left/);
@@ -139,7 +139,7 @@ it("a watcher with a full disk counts its try, and says why it failed", async ()
     await expect.poll(() => sh("belt watch status"), patiently).toMatch(/(watcher: .*){2}/s);
     await expect(writeFile(path.join(folder, "fill"), Buffer.alloc(2 ** 23))).rejects.toThrow("ENOSPC");
     await (await cluster.rig.machine("node1")).kill();
-    await alerted(/^the try to start node1 has failed: .*(space|full)/);
+    await alerted(/^the attempt to start node1 failed: .*(space|full)/);
     expect(await sh("belt watch status")).toContain("tried on node1: 1 restarts");
   } finally {
     await sh(`umount ${folder}`);

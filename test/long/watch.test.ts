@@ -44,9 +44,9 @@ it("belt watch restarts an engine that is down, recreates one that is gone, and 
     );
     expect(alerts).toEqual([
       expect.stringMatching(/^node1 is down; its engine is being restarted\. Found: .*docker.service was stopped/),
-      "resolved: node1 had its engine restarted, and a container ran on it",
+      "resolved: node1 had its engine restarted, and a test container ran on it",
       "node1 is gone; it is being recreated",
-      "resolved: node1 was recreated, and a container ran on it",
+      "resolved: node1 was recreated, and a test container ran on it",
     ]);
     const text = await (await fetch(`http://${metrics}/metrics`)).text();
     expect(text).toMatch(/^belt_watch_repairs_total\{.*\} 2$/m);
@@ -77,14 +77,14 @@ it("belt watch keeps a machine with data, and holds while a firewall cuts most w
   const cut = (verb) =>
     Promise.all(others.map((one) => one.script(`iptables ${verb} OUTPUT -p tcp --dport 2377 -j DROP`)));
   await cut("-I");
-  await expect.poll(() => alerts, patiently).toEqual([expect.stringMatching(/^2 of the 3 machines of workers/)]);
+  await expect.poll(() => alerts, patiently).toEqual([expect.stringMatching(/^2 of the 3 machines in group workers/)]);
   await delay(25_000); // more than the time until a restart, and one more round
   await cut("-D");
   await expect.poll(() => alerts, patiently).toHaveLength(2);
   expect((await rig.belt("watch", "status")).stdout).not.toContain("tried");
 
   await first.script("systemctl mask --quiet --now docker.socket docker");
-  await expect.poll(() => alerts.at(-1), { ...patiently, timeout: 300_000 }).toMatch(/3 tries did not help/);
+  await expect.poll(() => alerts.at(-1), { ...patiently, timeout: 300_000 }).toMatch(/gave up after 3 repair attempts/);
   expect(alerts).toContainEqual(expect.stringMatching(/^node1 .* may hold data\. Found: .* masked/));
   watcher.interrupt();
   expect((await watcher.ended).stdout).not.toMatch(/repairs +(replace|restart node[23])/);

@@ -45,7 +45,7 @@ export function watchInvariants(cluster, mostMachines: number) {
   const read = new Map();
   const checkReports = ({ name: watcher, reports }) => {
     for (const report of reports.slice(Math.min(read.get(watcher) ?? 0, reports.length))) {
-      const [, name] = /^repaired: (\S+) .*a container ran on it/.exec(report) ?? [];
+      const [, name] = /^repaired: (\S+) .*a test container ran on it/.exec(report) ?? [];
       const { machine, isEngineOff, files = {} } = machines()[name] ?? {};
       const works =
         machine?.state.kind === "running" && !isEngineOff && !atob(files[daemonJsonFile] ?? "").includes("fluentd");

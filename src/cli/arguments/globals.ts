@@ -5,7 +5,10 @@ import { levels } from "../log/levels.ts";
 
 /** The options that every command takes, before or after the command. */
 export const globalOptions: readonly OptionSpec[] = [
-  { flags: "--cluster <name>", summary: "Act on this cluster (default: that of ./cluster.yml, else the one in use)" },
+  {
+    flags: "--cluster <name>",
+    summary: "The cluster to act on (default: that of ./cluster.yml, else the one selected with belt use)",
+  },
   { flags: "-y, --yes", summary: "Answer yes to prompts (up also needs --allow-remove to remove machines)" },
   { flags: "--json", summary: "Print JSON" },
   { flags: "--no-color", summary: "Disable color (also: NO_COLOR)" },
@@ -13,47 +16,49 @@ export const globalOptions: readonly OptionSpec[] = [
   { flags: "-h, --help", summary: "Show help" },
 ];
 
-/** Valid only before `docker`, but listed here so that the help of belt shows it. */
+/** Valid only before `docker`, but listed here so that `belt help --all` shows it. */
 export const hostOption: OptionSpec = {
   flags: "--host <range>",
   summary: "For docker: run on each of these machines (repeatable)",
 };
 
-/** Valid for every command, but rarely needed: only the help of belt itself shows it. */
+// The following options are rarely needed, so only `belt help --all` shows them.
+
+/** Lets the code of a third-party provider run. */
 export const trustOption: OptionSpec = {
   flags: "--trust-provider <name>",
   summary: "Trust this third-party provider in its current state (repeatable)",
   repeatable: true,
 };
 
-/** The same. */
+/** Admits a `.belt` folder that was created elsewhere. */
 export const trustFolderOption: OptionSpec = {
   flags: "--trust-folder",
-  summary: "Use this .belt folder, which came with a clone, a copy or an archive",
+  summary: "Use the .belt folder even if it came with a clone, a copy or an archive",
 };
 
-/** The same. */
+/** Lengthens every timeout on an answer. */
 export const answerTimeoutOption: OptionSpec = {
   flags: "--answer-timeout <time>",
   summary: "For slow hosts or links: wait at least this long for each answer, such as 60s (also: BELT_ANSWER_TIMEOUT)",
 };
 
-/** The same. */
+/** Waits for the cluster's lock. */
 export const lockWaitOption: OptionSpec = {
   flags: "--wait-for-lock <time>",
   summary: "If another command is changing the cluster, wait this long for it, such as 10m (also: BELT_WAIT_FOR_LOCK)",
 };
 
-/** Valid for commands that leave a log, but rarely needed: only the help of belt itself shows them. */
+/** Valid only for commands that leave a log. */
 export const logOptions: readonly OptionSpec[] = [
   {
     flags: "--log-format <format>",
-    summary: "For changes: print the log as JSON on stderr instead of progress",
+    summary: "For commands that change something: print a JSON log on stderr instead of progress",
     choices: ["json"],
   },
   {
     flags: "--log-level <level>",
-    summary: "For changes: print the JSON log from this level up (default: info)",
+    summary: "Print that JSON log from this level up (default: info)",
     choices: Object.keys(levels),
   },
 ];
@@ -64,6 +69,8 @@ export interface Leading {
   readonly hosts: readonly string[];
   readonly args: readonly string[];
   readonly wantsHelp: boolean;
+  /** Whether the help is to list all commands: `belt --help --all`. */
+  readonly wantsAll: boolean;
   readonly wantsVersion: boolean;
 }
 
@@ -93,13 +100,14 @@ const version = ["--version", "-V", "-v"];
 export function splitLeading(argv: readonly string[]): Leading {
   const options: string[] = [];
   const hosts: string[] = [];
-  const seen = { wantsHelp: false, wantsVersion: false };
+  const seen = { wantsHelp: false, wantsAll: false, wantsVersion: false };
   let index = 0;
   for (; index < argv.length; index += 1) {
     const arg = argv[index] ?? "";
     if (!arg.startsWith("-")) break;
     const [name = arg, inline] = splitInline(arg);
     if (help.includes(name)) seen.wantsHelp = true;
+    else if (name === "--all" && seen.wantsHelp) seen.wantsAll = true;
     else if (version.includes(name)) seen.wantsVersion = true;
     else if (plain.includes(name)) options.push(name);
     else if (optionsWithValue.includes(name)) {
@@ -119,12 +127,12 @@ function splitInline(arg: string): readonly [name: string, value: string | undef
 
 function required(name: string, value: string | undefined): string {
   if (value !== undefined && value !== "") return value;
-  throw new BeltError("usage.invalid", `${name} needs a value`, { hint: "belt --help" });
+  throw new BeltError("usage.invalid", `${name} needs a value`, { hint: "belt help --all" });
 }
 
 function unknownOption(name: string): BeltError {
   const near = nearest(name, [...plain, ...optionsWithValue, ...version]);
   return new BeltError("usage.invalid", `unknown option ${name}${near ? ` (did you mean ${near}?)` : ""}`, {
-    hint: "Options of a command come after it; `belt --help` lists the commands.",
+    hint: "Put a command's own options after the command. `belt help --all` lists the options that may come before it.",
   });
 }

@@ -1,72 +1,75 @@
-import { type Entry, families, headings, membersOf, program, topCommands } from "../program.ts";
+import { type Entry, everyday, families, headings, membersOf, program } from "../program.ts";
 import { explainedTerm, helpWidth, wrapText } from "../render/wrap.ts";
 import { leadingOptions } from "./globals.ts";
 
-/**
- * The help of belt itself, built from tables only, so that no command has to be loaded.
- *
- * @param columns the characters of a line, on a terminal.
- */
+// All of this is built from the program's table, so that no command has to be loaded. `columns` is the width of the terminal.
+
+type Row = readonly [term: string, meaning: string];
+
+const usage = "Usage: belt [options] COMMAND ...";
+
+/** `belt --help`: one screen, for those who are new. */
 export function mainHelp(columns: number | undefined): string {
   const width = helpWidth(columns);
-  const topics = topCommands().flatMap((word) => topicOf(word) ?? []);
-  const sections = headings.map((heading) => {
-    const rows = topics
-      .filter((topic) => topic.heading === heading)
-      .map(({ name, summary }) => [name, summary] as const);
-    return `${heading}:\n${listed(rows, width)}`;
-  });
+  const start: readonly Row[] = [
+    ["belt up", "Create a swarm on this computer, or apply ./cluster.yml"],
+    ["belt template ls", "List cluster files to start from, also for clouds"],
+  ];
+  const daily = everyday.flatMap((name) => program.filter((entry) => entry.name === name)).map(rowOf);
+  const grouped = Object.entries(families).map(([name, summary]): Row => [`${name} ...`, summary]);
+  const more: readonly Row[] = [
+    ["belt COMMAND --help", "Options and examples of a command or a family"],
+    ["belt help --all", "All commands, and the options that they share"],
+    ["belt explain KEY", "A key of the cluster file, or an error code"],
+  ];
+  return paragraphs([
+    `${usage}\n${wrapText("Create machines, form a Docker Swarm from them, and keep it running.", width)}`,
+    `Start here:\n${listed(start, width)}`,
+    `Everyday commands:\n${listed(daily, width)}`,
+    `Families of commands:\n${listed(grouped, width)}`,
+    listed(more, width).replace(/^ {2}/gm, ""),
+  ]);
+}
 
-  const start = [
-    ["belt up", "One manager and two workers on this host, or ./cluster.yml"],
-    ["belt up ha --dry-run", "The plan for a cluster of three managers and five workers"],
-    ["belt COMMAND --help", "Options and examples of one command"],
-  ] as const;
-  return [
-    "Usage: belt [options] COMMAND ...",
-    "",
-    wrapText(
-      "Create machines in ranges, install Docker Engine and certificates over SSH, and form a Docker Swarm.",
-      width,
-    ),
-    "",
-    ...sections.flatMap((section) => [section, ""]),
-    `Options:\n${listed(
-      leadingOptions.map(({ flags, summary }) => [flags, summary]),
-      width,
-    )}`,
-    "",
-    `Start with:\n${listed(start, width)}`,
-    "",
-  ].join("\n");
+/** `belt help --all`: every command, and the options that all of them take. */
+export function fullHelp(columns: number | undefined): string {
+  const width = helpWidth(columns);
+  const sections = headings.map(
+    (heading) => `${heading}:\n${listed(program.filter((entry) => entry.heading === heading).map(rowOf), width)}`,
+  );
+  const options = leadingOptions.map(({ flags, summary }): Row => [flags, summary]);
+  return paragraphs([usage, ...sections, `Options:\n${listed(options, width)}`]);
 }
 
 /** The help of a family such as `belt cluster`. */
 export function familyHelp(family: string, columns: number | undefined): string {
   const width = helpWidth(columns);
-  const rows = membersOf(family).map((entry) => [entry.name, entry.summary] as const);
-  return [
+  return paragraphs([
     `Usage: belt ${family} COMMAND ...`,
-    "",
-    wrapText(`${families[family]?.summary ?? ""}.`, width),
-    "",
-    `Commands:\n${listed(rows, width)}`,
-    "",
+    wrapText(`${families[family] ?? ""}.`, width),
+    membersSection(family, width),
     wrapText(`\`belt ${family} COMMAND --help\` shows the options and examples of one command.`, width),
-    "",
-  ].join("\n");
+  ]);
 }
 
-/** The command or the family that a word after `belt` names. */
-function topicOf(word: string): Pick<Entry, "name" | "heading" | "summary"> | undefined {
-  const family = Object.hasOwn(families, word) ? families[word] : undefined;
-  return family ? { ...family, name: `${word} ...` } : program.find(({ name }) => name === word);
+/** The commands that begin with this word, under a heading; empty if there are none. */
+export function membersSection(family: string, width: number): string {
+  const rows = membersOf(family).map(rowOf);
+  return rows.length === 0 ? "" : `Commands:\n${listed(rows, width)}`;
 }
 
 /** Terms with what they mean; in lines of any length, unless there is a limit. */
-export function listed(rows: readonly (readonly [string, string])[], width = Number.POSITIVE_INFINITY): string {
+export function listed(rows: readonly Row[], width = Number.POSITIVE_INFINITY): string {
   const longest = Math.max(...rows.map(([term]) => term.length));
   return rows
     .map(([term, meaning]) => explainedTerm(`  ${term.padEnd(longest)}  `, meaning, longest + 4, width))
     .join("\n");
+}
+
+function rowOf({ name, summary }: Entry): Row {
+  return [name, summary];
+}
+
+function paragraphs(texts: readonly string[]): string {
+  return `${texts.join("\n\n")}\n`;
 }

@@ -2,11 +2,17 @@ import type { Leniency } from "../../core/run/overrides.ts";
 import type { DataForecast } from "../../ops/drain/data-guard.ts";
 import type { Call } from "../command.ts";
 
+/** The flag of every command that changes something. */
+export const dryRun = {
+  flags: "--dry-run",
+  summary: "Show what would change, and change nothing",
+};
+
 /** The flag that allows the loss of local data. */
 export const allowDataLoss = {
   flags: "--allow-data-loss",
   alias: "--move-local-volumes",
-  summary: "Go on even if local data is left behind or destroyed",
+  summary: "Continue even if data in volumes or bind mounts is destroyed or left behind",
 };
 
 /** The flag that allows engines that are known to break swarms. */
@@ -42,7 +48,7 @@ export const allowSameName = {
 /** The flag that continues when the drain timeout is over. */
 export const force = {
   flags: "--force",
-  summary: "Remove nodes even if tasks remain after the drain timeout",
+  summary: "Continue even if tasks have not left the nodes after the drain timeout",
 };
 
 /** What the user has agreed to when work starts: the guard's question was answered before. */

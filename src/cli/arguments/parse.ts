@@ -16,7 +16,7 @@ import {
   trustFolderOption,
   trustOption,
 } from "./globals.ts";
-import { listed } from "./main-help.ts";
+import { listed, membersSection } from "./main-help.ts";
 
 /** One parsed command line: either help to print, or a call. */
 export type Parsed =
@@ -25,7 +25,7 @@ export type Parsed =
       readonly kind: "call";
       readonly call: Call;
       readonly globals: Globals;
-      /** About options that have no effect, one line each. */
+      /** Warnings about options that have no effect, one line each. */
       readonly warnings: readonly string[];
       /** The command line again, without global options; `undefined` if an argument may be a secret. */
       readonly typed: string | undefined;
@@ -103,9 +103,13 @@ function refuseAmbiguous({ entry, definition, args }: Typed): void {
   );
   const option = second === undefined ? undefined : args.slice(second).find((arg) => arg.startsWith("-"));
   if (option === undefined) return;
-  throw new BeltError("usage.invalid", `${option} could be an option of belt or of the command`, {
-    hint: quoteCommand(["belt", entry.name, ...args.slice(0, second), "--", ...args.slice(second)]),
-  });
+  throw new BeltError(
+    "usage.invalid",
+    `${option} could be an option of belt or of the remote command; put -- before that command`,
+    {
+      hint: quoteCommand(["belt", entry.name, ...args.slice(0, second), "--", ...args.slice(second)]),
+    },
+  );
 }
 
 const globalGroup = "Global options:";
@@ -136,7 +140,12 @@ function buildCommand(entry: Entry, definition: CliCommand, columns: number | un
   }
   for (const spec of [trustOption, trustFolderOption, answerTimeoutOption, lockWaitOption, ...logOptions])
     command.addOption(optionOf(spec).hideHelp());
-  command.addHelpText("after", `\nExamples:\n${listed(definition.examples, columns)}`);
+  const sections = [
+    membersSection(entry.name, width),
+    `Examples:\n${listed(definition.examples, columns)}`,
+    definition.seeAlso && `See also:\n${listed(definition.seeAlso, width)}`,
+  ];
+  command.addHelpText("after", `\n${sections.filter(Boolean).join("\n\n")}`);
   return command.action(() => {});
 }
 
@@ -172,7 +181,7 @@ function wrongArguments(error: unknown, { entry, definition }: Typed): unknown {
   return new BeltError("usage.invalid", message, { hint: `belt ${entry.name} --help`, cause: error });
 }
 
-/** No machine is named. */
+/** The error for a command that needs machines and got none. */
 function unnamed({ name }: Entry, { forAll, examples }: CliCommand): BeltError {
   const ways = ["`belt ls` lists them", ...(forAll === undefined ? [] : [forAll])].join("; ");
   return new BeltError("usage.invalid", `${name} needs the names of machines`, {
@@ -185,8 +194,9 @@ function globalsOf(command: Command, hosts: readonly string[]): Globals {
     Partial<Globals> & { trustProvider?: string[]; logLevel?: Level; logFormat?: string; trace?: string }
   >();
   const { cluster, trustProvider: trust = [], trustFolder = false, json = false, yes = false, debug = false } = options;
+  const { dryRun = false } = options;
   const log = options.logLevel ?? (options.logFormat === undefined ? undefined : "info");
-  return { cluster, hosts, trust, trustFolder, json, yes, debug, log, traceFile: options.trace };
+  return { cluster, hosts, trust, trustFolder, json, yes, dryRun, debug, log, traceFile: options.trace };
 }
 
 function refuseMisplaced(typed: Typed, globals: Globals): void {
@@ -196,7 +206,7 @@ function refuseMisplaced(typed: Typed, globals: Globals): void {
     });
   }
   if (globals.log !== undefined && !leavesLog(typed.definition)) {
-    throw new BeltError("usage.invalid", `belt ${typed.entry.name} leaves no log`, {
+    throw new BeltError("usage.invalid", `belt ${typed.entry.name} writes no log, so it takes no log options`, {
       hint: "Leave --log-format and --log-level out: they are for commands that change a cluster.",
     });
   }

@@ -81,6 +81,7 @@ async function namesOf(
   const { library } = context;
   if (kind === undefined) return [];
   if (kind === "shells") return completionShells;
+  if (kind === "topics") return (await import("../commands/tools/explain.ts")).topicsOf(await library.schema());
   if (kind === "clusters") return await library.clusterNames();
   if (kind === "providers") return await library.providers();
   if (kind === "templates") return (await library.templates()).map(({ name }) => name);

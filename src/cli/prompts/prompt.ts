@@ -15,12 +15,12 @@ export interface Question {
 }
 
 /**
- * Whether the user agrees: `--yes` (unless the question has a flag of its own), or an answer at the terminal.
+ * Whether the user agrees: `--yes` (unless the question has a flag of its own), or an answer at the terminal. A dry run asks nothing.
  *
  * @throws BeltError `usage.confirmation-needed`, naming the flag, without a terminal to ask on.
  */
 export async function confirm(context: CliContext, question: Question): Promise<boolean> {
-  if (context.globals.yes && !question.isOwn) return true;
+  if (context.globals.dryRun || (context.globals.yes && !question.isOwn)) return true;
   demandTerminal(context, question);
   const agreed = await askYesOrNo(context, question.text);
   if (!agreed) say(context, "Nothing was done.");
@@ -33,6 +33,7 @@ export async function confirm(context: CliContext, question: Question): Promise<
  * @throws BeltError `usage.confirmation-needed`, naming the flag, without a terminal to ask on.
  */
 export async function confirmByTyping(context: CliContext, word: string, question: Question): Promise<boolean> {
+  if (context.globals.dryRun) return true;
   demandTerminal(context, question);
   const answer = await context.io.ask(`${question.text} `, context.signal);
   const agreed = answer?.trim() === word;

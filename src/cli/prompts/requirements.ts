@@ -27,6 +27,7 @@ export async function meetRequirements(context: CliContext, checked: Checked): P
   refuseUnfixable(problems);
   const fixes = problems.flatMap((problem) => problem.fix ?? []);
   for (const fix of fixes) say(context, `  to do: ${fix.title}`);
+  if (context.globals.dryRun) return true;
   const agreed = await confirm(context, {
     text: fixes.length === 1 ? "Do this now?" : "Do all of this now?",
     what: `preparing this host (${fixes.map((fix) => fix.title).join("; ")})`,

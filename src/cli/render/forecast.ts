@@ -37,7 +37,7 @@ function removalLines(going: ScalePlan["going"]): readonly string[] {
   if (going.length <= fewMachines) return going.map(({ name, why }) => `Remove: ${name} (${why})`);
   return gather(going, ({ name, why }) => ({ name, text: why })).map(
     ({ first, names, equal }) =>
-      `Remove: ${briefNames(names)} (${equal ? "" : `${first.name}, for one: `}${first.why})`,
+      `Remove: ${briefNames(names)} (${equal ? "" : `${first.name}, for example: `}${first.why})`,
   );
 }
 
@@ -77,7 +77,10 @@ export function moveLines(moves: readonly Move[]): readonly string[] {
   if (rows.length === 0) return [];
   const rollbacks = moves
     .filter(({ endsRollback }) => endsRollback)
-    .map(({ service }) => `  Afterwards, belt rollback ${service} takes the place of docker service rollback.`);
+    .map(
+      ({ service }) =>
+        `  To roll ${service} back afterwards, use belt rollback ${service} instead of docker service rollback.`,
+    );
   return [...table(["  SERVICE", "TASKS", "WHAT HAPPENS"], rows).trimEnd().split("\n"), ...rollbacks];
 }
 
@@ -96,7 +99,7 @@ export function stepTimeLines(
     .filter(({ machines }) => machines > 0)
     .map((kind) => (state.stepMs(kind) ?? Number.NaN) * kind.machines);
   const ms = times.reduce((sum, one) => sum + one, 0);
-  return ms > 0 ? [`This takes about ${durationText(ms)}, going by the last time.`] : [];
+  return ms > 0 ? [`This takes about ${durationText(ms)}, based on the last rollout.`] : [];
 }
 
 /** {@link stepTimeLines} for the machines whose engines `up` restarts, and those that it replaces. */

@@ -33,7 +33,7 @@ export function planText(
       ? undefined
       : line === undefined && findings.every(({ rung }) => rung === undefined)
         ? "No changes: everything matches the file.\n"
-        : "No changes in the file, but not all machines work.\n";
+        : "No changes are planned, but not all machines work.\n";
   const parts = [
     line === undefined ? undefined : `${withBriefNames(line)}\n`,
     changes.length === 0 ? nothing : changesText(changes, width),
@@ -69,13 +69,13 @@ function getEngines(changes: readonly Change[]): boolean {
 }
 
 function engineText({ version, install }: PlannedEngine): string {
-  const dockers = "the newest without a known fault from Docker's repository";
+  const dockers = "the newest release without a known fault from Docker's repository";
   const rule = {
     docker: dockers,
     distro: "the distribution's",
-    auto: `the distribution's if it has no known fault, else ${dockers}`,
+    auto: `the distribution's package if it has no known fault, else ${dockers}`,
   };
-  return `Machines without an engine get ${version === undefined ? rule[install] : `Docker Engine ${version}`}.\n`;
+  return `Machines without Docker Engine get ${version === undefined ? rule[install] : `Docker Engine ${version}`}.\n`;
 }
 
 function imageText({ provider, image, id }: PlannedImage): string {

@@ -71,7 +71,7 @@ export function renderFailures(outcome: Outcome, style: ErrorStyle): string {
   });
   const next = outcome.next ? `${style.paint("cyan", "then:")} ${forCluster(outcome.next, style.cluster)}\n` : "";
   const back = outcome.back
-    ? `${style.paint("cyan", "or:")} ${forCluster(outcome.back, style.cluster)}, which returns engines to what they were\n`
+    ? `${style.paint("cyan", "or:")} ${forCluster(outcome.back, style.cluster)}, which restores the former engine versions and settings\n`
     : "";
   return `${shown.join("")}${next}${back}`;
 }

@@ -31,7 +31,7 @@ export function unfinishedLines(
 function interruptedText({ command, user, host, next }: Interrupted, cluster: string | undefined): string {
   const how = next === undefined ? "Run the same command again" : `To resume it: ${forCluster(next, cluster)}`;
   const state = isEnding({ command }) ? "has not removed everything" : "was interrupted";
-  return `\`${command}\` of ${user} on ${host} ${state}. ${how}`;
+  return `\`${command}\` run by ${user} on ${host} ${state}. ${how}`;
 }
 
 function rolloutText(
@@ -44,9 +44,10 @@ function rolloutText(
     interrupted: "is not finished",
     "under way": "is under way",
   };
-  const resuming = state === "failed" ? "See why, and the way back: belt rollout status. To try again" : "To resume it";
-  const then = state === "under way" ? "See how far it is" : resuming;
-  return `\`${command}\` of ${user} on ${host} ${how[state]}; still to do: ${briefNames(machines)}. ${forCluster(`${then}: ${next}`, cluster)}`;
+  const resuming =
+    state === "failed" ? "To see why, and how to undo it: belt rollout status. To try again" : "To resume it";
+  const then = state === "under way" ? "To see its progress" : resuming;
+  return `\`${command}\` run by ${user} on ${host} ${how[state]}; still to do: ${briefNames(machines)}. ${forCluster(`${then}: ${next}`, cluster)}`;
 }
 
 /** `repair` is the command that undoes them; `undefined` if the advice before does that, too. */

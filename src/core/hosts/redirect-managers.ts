@@ -50,7 +50,11 @@ export async function redirectManagers(
 ): Promise<void> {
   const tables = isIPv6(to) ? "ip6tables" : "iptables";
   const args = [tables, hostAndPort(to, managementPort), String(arriving ?? ""), ...former];
-  await mustRunScript(connection, { title: "lead the engine to the new manager", text: redirectScript, args }, signal);
+  await mustRunScript(
+    connection,
+    { title: "redirect the engine to the new manager", text: redirectScript, args },
+    signal,
+  );
 }
 
 /** Ends a redirection, if there is one. */

@@ -67,6 +67,18 @@ export async function importCluster(
   return await importBundle(home, parseBundle(await unseal(sealed, passphrase)), deps, identity);
 }
 
+/** The name of the cluster that {@link importCluster} would unpack, after the same checks. Changes nothing. */
+export async function checkImport(
+  home: Home,
+  { sealed, passphrase, identity }: Sealed,
+  deps: Dependencies,
+): Promise<string> {
+  const bundle = parseBundle(await unseal(sealed, passphrase));
+  await ownKeyFor(bundle, identity, deps);
+  await refuseKnown(home, { bundle, text: (await placeFile(bundle, deps)).text }, deps);
+  return bundle.name;
+}
+
 /**
  * Unpacks a bundle into a home, atomically.
  *

@@ -4,6 +4,7 @@ import { type Approval, requireApproved } from "../../core/run/approval.ts";
 import { templateHeader } from "../../core/run/file-edit.ts";
 import { conclude } from "../../core/run/outcome.ts";
 import { RunResults } from "../../core/run/results.ts";
+import type { Machine } from "../../providers/provider.ts";
 import { putOutOfUse } from "../../state/home/home.ts";
 import type { Outcome } from "../../state/result.ts";
 import { BeltError } from "../../util/errors.ts";
@@ -22,19 +23,12 @@ import { refuseProtected } from "./protection.ts";
  */
 export async function down(
   context: ClusterContext,
-  { forget: mayForget, ...approval }: Approval & { readonly forget: boolean },
+  options: Approval & { readonly forget: boolean },
   signal: AbortSignal,
 ): Promise<Outcome> {
-  refuseProtected(context.spec);
   const results = new RunResults(context);
-  const existing = await machinesByName(context, signal);
+  const existing = await checkDown(context, options, signal);
   const machines = [...existing.values()];
-  const { plugin } = await context.fleet.open(context.spec.provider);
-  if (!mayForget) refuseUnseen(context.spec, context.journal.state, { listed: machines.length, plugin });
-  requireApproved(
-    approval,
-    machines.map(({ name, id }) => ({ action: "destroy", name, id })),
-  );
   if (await leaveAll(context, existing, results, signal)) await removeMachines(context, machines, results, signal);
   if (results.failures.length === 0) {
     await removeShared(context, results, signal);
@@ -44,6 +38,24 @@ export async function down(
   const outcome = conclude(context, results, machines, `belt down ${context.spec.name}`);
   if (outcome.failures.length === 0) await forget(context);
   return outcome;
+}
+
+/** The guards of {@link down}. Changes nothing, and resolves with the machines to remove, by name. */
+export async function checkDown(
+  context: ClusterContext,
+  { forget: mayForget, ...approval }: Approval & { readonly forget: boolean },
+  signal: AbortSignal,
+): Promise<ReadonlyMap<string, Machine>> {
+  refuseProtected(context.spec);
+  const existing = await machinesByName(context, signal);
+  const machines = [...existing.values()];
+  const { plugin } = await context.fleet.open(context.spec.provider);
+  if (!mayForget) refuseUnseen(context.spec, context.journal.state, { listed: machines.length, plugin });
+  requireApproved(
+    approval,
+    machines.map(({ name, id }) => ({ action: "destroy", name, id })),
+  );
+  return existing;
 }
 
 async function removeShared(

@@ -45,6 +45,12 @@ export interface Backups {
     options: Watching & Allowing & { readonly again: string; readonly lost?: readonly string[] },
     signal: AbortSignal,
   ): Promise<RestoreOutcome>;
+  /** Throws what `restore` would refuse. Changes nothing. */
+  checkRestore(
+    backup: Backup,
+    options: { readonly again: string; readonly lost?: readonly string[] },
+    signal: AbortSignal,
+  ): Promise<void>;
 }
 
 /** The backups of an open cluster, loaded at first use. */
@@ -60,6 +66,8 @@ export function backupsOn(context: ClusterContext): Backups {
       context.journal.state.rebuilt
         ? (await import("../membership/mark-rebuilt.ts")).strayManagers(context, observed, signal)
         : [],
+    checkRestore: async (backup, { again, lost = [] }, signal) =>
+      (await import("./restore-swarm.ts")).checkRestore(context, { backup, again, lost }, signal),
     restore: (backup, { again, allowBadEngine, lost = [], ...watching }, outer) => {
       const machines = context.spec.machines.map(({ name }) => name);
       return underLock(

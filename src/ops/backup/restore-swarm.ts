@@ -78,17 +78,9 @@ export async function restoreSwarm(
   restoring: Restoring,
   signal: AbortSignal,
 ): Promise<RestoreOutcome> {
-  const { backup: whole, again, lost, allowBadEngine = false } = restoring;
-  const holders = await possibleHolders(cluster, whole, cluster.id !== whole.id);
-  const givenUp = new Set(lost);
-  requireManagers(givenUp, holders);
-  const context = {
-    ...cluster,
-    spec: { ...cluster.spec, machines: cluster.spec.machines.filter(({ name }) => !givenUp.has(name)) },
-  };
+  const { backup: whole, again, allowBadEngine = false } = restoring;
+  const { context, holders, givenUp, managers } = await withoutLost(cluster, restoring);
   const { swarm: backup } = whole;
-  const managers = managersOf(context.spec);
-  if (managers.length === 0) throw noManagerLeft();
   const running = (all: ReadonlyMap<string, Machine>) =>
     [...all.values()].filter(({ name, state }) => state.kind === "running" && !givenUp.has(name));
   const there = await machinesByName(context, signal);
@@ -119,6 +111,42 @@ export async function restoreSwarm(
   }
   await context.journal.closeOpen(isRestore);
   return await bringUpRest(context, { machines, workers, results }, restoring, signal);
+}
+
+/** Throws what {@link restoreSwarm} refuses before its first change. */
+export async function checkRestore(
+  cluster: ClusterContext,
+  restoring: Pick<Restoring, "again" | "backup" | "lost">,
+  signal: AbortSignal,
+): Promise<void> {
+  const { context, holders, givenUp } = await withoutLost(cluster, restoring);
+  const managers = present(holders, await machinesByName(context, signal));
+  await findBegun(context, { managers, givenUp, again: restoring.again }, restoring.backup.swarm, signal);
+}
+
+/** The cluster without the managers that the user has given up. */
+interface Remaining {
+  readonly context: ClusterContext;
+  /** All machines that may have the swarm's state. */
+  readonly holders: readonly string[];
+  readonly givenUp: ReadonlySet<string>;
+  readonly managers: readonly string[];
+}
+
+async function withoutLost(
+  cluster: ClusterContext,
+  { backup: whole, lost }: Pick<Restoring, "backup" | "lost">,
+): Promise<Remaining> {
+  const holders = await possibleHolders(cluster, whole, cluster.id !== whole.id);
+  const givenUp = new Set(lost);
+  requireManagers(givenUp, holders);
+  const context = {
+    ...cluster,
+    spec: { ...cluster.spec, machines: cluster.spec.machines.filter(({ name }) => !givenUp.has(name)) },
+  };
+  const managers = managersOf(context.spec);
+  if (managers.length === 0) throw noManagerLeft();
+  return { context, holders, givenUp, managers };
 }
 
 /** Leads the workers to the restored swarm, brings up the rest of the cluster, and watches it. */

@@ -4,8 +4,9 @@ import { type ManagerClient, managerAmong } from "../../core/observe/manager-cli
 import { until } from "../../core/run/node-wait.ts";
 import { conclude } from "../../core/run/outcome.ts";
 import { RunResults } from "../../core/run/results.ts";
+import type { Machine } from "../../providers/provider.ts";
 import type { Outcome } from "../../state/result.ts";
-import type { SwarmService } from "../../swarm/engine.ts";
+import type { RawObject, ServiceSpecs, SwarmService } from "../../swarm/engine.ts";
 import { election } from "../../swarm/managers.ts";
 import { judgeAll } from "../../swarm/tasks/judge.ts";
 import { isSameSpec } from "../../swarm/tasks/previous-spec.ts";
@@ -31,18 +32,10 @@ export async function rollBack(
   { name, timeoutMs = 300_000 }: RollbackOptions & { readonly name: string },
   signal: AbortSignal,
 ): Promise<Outcome> {
-  const machines = await machinesByName(context, signal);
-  const manager = await managerAmong(context, machines, "", signal);
   const results = new RunResults(context);
+  const { machines, manager, service, first, previous } = await checkRollback(context, name, signal);
   const answered = <T>(call: () => Promise<T>): Promise<T> => retry(election, context.deps, signal, call);
-  const service = serviceNamed(await answered(() => manager.services.list(signal)), name);
   const read = () => answered(() => manager.services.specs(service.id, signal));
-  const first = await read();
-  const previous = first && ownersPrevious(first);
-  if (!first || !previous)
-    throw new BeltError("usage.invalid", `${name} has no previous spec`, {
-      hint: "The service was never updated, or Docker has already rolled it back, or belt 0.1.0 has moved its tasks since the update. Deploy the spec that you want.",
-    });
   // Docker's own rollback has the service's rollback settings, and the former registry login.
   const isNative = isOwnersUpdate(first) && !hasNote(first);
   await context.journal.around("update", `${ofService}${name}`, () =>
@@ -64,6 +57,28 @@ export async function rollBack(
     await untilRolledBack(context, { manager, service, isNative, timeoutMs }, signal);
   if (hasNote(first)) await endInterrupted(context, { manager }, signal);
   return conclude(context, results, [...machines.values()], `belt docker service ps ${name}`);
+}
+
+/** A service that can be rolled back, with its specs as they are now and the spec to return to. */
+interface CheckedRollback extends Pick<RollingBack, "manager" | "service"> {
+  readonly machines: ReadonlyMap<string, Machine>;
+  readonly first: ServiceSpecs;
+  readonly previous: RawObject;
+}
+
+/** Finds what {@link rollBack} needs. Changes nothing. @throws BeltError `usage.invalid` */
+export async function checkRollback(context: LiveCluster, name: string, signal: AbortSignal): Promise<CheckedRollback> {
+  const machines = await machinesByName(context, signal);
+  const manager = await managerAmong(context, machines, "", signal);
+  const answered = <T>(call: () => Promise<T>): Promise<T> => retry(election, context.deps, signal, call);
+  const service = serviceNamed(await answered(() => manager.services.list(signal)), name);
+  const first = await answered(() => manager.services.specs(service.id, signal));
+  const previous = first && ownersPrevious(first);
+  if (!first || !previous)
+    throw new BeltError("usage.invalid", `${name} has no previous spec`, {
+      hint: "The service was never updated, or Docker has already rolled it back, or belt 0.1.0 has moved its tasks since the update. Deploy the spec that you want.",
+    });
+  return { machines, manager, service, first, previous };
 }
 
 interface RollingBack {

@@ -19,7 +19,7 @@ import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { bringBack } from "../drain/bring-back.ts";
 import { guardStop } from "../drain/data-guard.ts";
-import { holdServices, releaseReturned } from "../drain/held-services.ts";
+import { type Holds, holdServices, releaseReturned } from "../drain/held-services.ts";
 import { changeEach, unpaused } from "../drain/move-tasks.ts";
 import { withTasksStopped } from "../drain/stop-tasks.ts";
 import { lastLook } from "../drain/stopped-empty.ts";
@@ -44,16 +44,13 @@ export interface PowerChange {
 /** Starts or stops machines. Those that are already in that state are left alone. @throws BeltError `guard.*` */
 export async function changePower(
   context: LiveCluster & HostKeeper,
-  { action, names, acceptNoSpare, moveLocalVolumes = false }: PowerChange,
+  change: PowerChange,
   signal: AbortSignal,
 ): Promise<Outcome> {
-  const observed = await observe(context, action === "stop", signal);
-  const targets = pickViews(names, observed.machines);
-  await requirePower(context, action, targets);
+  const { action } = change;
+  const { observed, targets, holds } = await checkPower(context, change, signal);
   const mark = `${context.deps.username} ${new Date(context.deps.clock.now()).toISOString()}`;
   if (action === "stop") {
-    enforce(judgeChange(action, targets, observed), acceptNoSpare);
-    const holds = await guardStop(context, { observed, targets }, { moveLocalVolumes }, signal);
     await keepLockBeyond(context, targets, observed, signal);
     if (holds) await holdServices(context, holds, signal);
     await markStopped(context, targets, mark, signal);
@@ -62,6 +59,24 @@ export async function changePower(
   const results = new RunResults(context);
   const done = await powerAll(context, { action, targets, observed, results, mark }, signal);
   return conclude(context, results, done, quoteCommand(["belt", action, compressNames([...results.failed])]));
+}
+
+/** The guards of {@link changePower}. Changes nothing. `holds` are the services to tie to their nodes before a stop. */
+export async function checkPower(
+  context: LiveCluster,
+  { action, names, acceptNoSpare, moveLocalVolumes = false }: PowerChange,
+  signal: AbortSignal,
+): Promise<{
+  readonly observed: Observed;
+  readonly targets: readonly PresentView[];
+  readonly holds: Holds | undefined;
+}> {
+  const observed = await observe(context, action === "stop", signal);
+  const targets = pickViews(names, observed.machines);
+  await requirePower(context, action, targets);
+  if (action !== "stop") return { observed, targets, holds: undefined };
+  enforce(judgeChange(action, targets, observed), acceptNoSpare);
+  return { observed, targets, holds: await guardStop(context, { observed, targets }, { moveLocalVolumes }, signal) };
 }
 
 /** Tells watchers to leave these nodes alone, and other operators that what they know of an earlier stop is outdated. */

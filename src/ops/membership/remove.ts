@@ -33,20 +33,52 @@ export async function removeNamed(
   overrides: Approval,
   signal: AbortSignal,
 ): Promise<Outcome> {
-  const observed = await observe(context, true, signal);
-  const targets = pickViews(names, observed.machines);
-  requireApproved(overrides, actionsOn("destroy", targets));
-  enforce(judgeChange("remove", targets, observed), overrides.acceptNoSpare);
+  const removal = await removalOf(context, names, overrides, signal);
+  const { observed } = removal;
   const results = new RunResults(context);
   if (file && file.change.before !== file.change.after) results.changed = true;
-  const removal = { observed, targets, whole: areAll(targets, observed), save };
-  const removed = await remove(context, removal, { overrides, results }, signal);
+  const removed = await remove(context, { ...removal, save }, { overrides, results }, signal);
   if (results.failures.length === 0) await closeRemovals(context, names, observed);
   const { failed } = results;
   const gone = new Set(removed.map(({ name }) => name).filter((name) => !failed.has(name)));
   const left = names.filter((name) => !gone.has(name));
   const resumeCommand = ["belt", "rm", compressNames(left), ...flagsOf(overrides, file !== undefined)];
   return conclude(context, results, removed, quoteCommand(resumeCommand));
+}
+
+/** Throws what {@link removeNamed} refuses before its first change. */
+export async function checkRemoval(
+  context: LiveCluster,
+  names: readonly string[],
+  approval: Approval,
+  signal: AbortSignal,
+): Promise<void> {
+  await guardTasks(context, await removalOf(context, names, approval, signal), approval, signal);
+}
+
+/** The named machines as they are now. @throws BeltError `guard.changed`, `guard.quorum`, `guard.no-spare` */
+async function removalOf(
+  context: LiveCluster,
+  names: readonly string[],
+  approval: Approval,
+  signal: AbortSignal,
+): Promise<Removal> {
+  const observed = await observe(context, true, signal);
+  const targets = pickViews(names, observed.machines);
+  requireApproved(approval, actionsOn("destroy", targets));
+  enforce(judgeChange("remove", targets, observed), approval.acceptNoSpare);
+  return { observed, targets, whole: areAll(targets, observed) };
+}
+
+/** @throws BeltError `guard.data` if data would be lost, `guard.quorum` if tasks cannot move. */
+async function guardTasks(
+  context: LiveCluster,
+  { observed, targets, whole }: Removal,
+  overrides: Overrides,
+  signal: AbortSignal,
+): Promise<void> {
+  await guardVolumes(context, { observed, targets, removed: true }, overrides, signal);
+  if (!whole && !observed.nodes && !overrides.force) await refuseBusy(context, targets, signal);
 }
 
 /** Closes open intents for these machines, and for removals that were killed after their machines were gone. */
@@ -96,8 +128,7 @@ async function remove(
   { overrides, results }: Work,
   signal: AbortSignal,
 ): Promise<readonly Machine[]> {
-  await guardVolumes(context, { observed, targets, removed: true }, overrides, signal);
-  if (!whole && !observed.nodes && !overrides.force) await refuseBusy(context, targets, signal);
+  await guardTasks(context, { observed, targets, whole }, overrides, signal);
   await save?.();
   const among = machinesIn(observed);
   const left = whole

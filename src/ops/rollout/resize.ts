@@ -45,17 +45,8 @@ export async function resize(
   signal: AbortSignal,
 ): Promise<Outcome> {
   const { file } = request;
-  const observed = await observe(context, true, signal);
-  const targets = pickViews(request.names, observed.machines);
-  const sizes = await sizesCalled(context, targets, request.size);
-  const stopping = await stoppedFor(context, targets, sizes);
+  const { observed, targets, sizes, stopping } = await checkResize(context, request, signal);
   const whole = areAll(targets, observed);
-  enforce(judgeStopped(context, { targets, stopping }, observed), request.acceptNoSpare);
-  await guardVolumes(context, { observed, targets: stopping, returns: true }, request, signal);
-  await refuseUnmakeable(context, asDesired(context, targets, request.size), signal);
-  await refuseUnfit(context, targets, sizes, signal);
-  const others = [...machinesIn(observed)].filter(([name]) => !request.names.includes(name));
-  await guardPrice(context, new Map(others), signal);
   await request.save();
   const results = new RunResults(context);
   if (file && file.change.before !== file.change.after) results.changed = true;
@@ -94,6 +85,34 @@ export async function resize(
   const done = targets.filter(({ name }) => sized.has(name) && !failed.has(name)).map(({ machine }) => machine);
   const resumeCommand = [compressNames(request.names), request.size, ...flagsOf(request, file !== undefined)];
   return conclude(context, results, done, quoteCommand(["belt", "resize", ...resumeCommand]));
+}
+
+/** A resize that the guards and the providers allow. */
+interface CheckedResize {
+  readonly observed: Observed;
+  readonly targets: readonly PresentView[];
+  readonly sizes: Sizes;
+  /** The targets that have to stop for it. */
+  readonly stopping: readonly PresentView[];
+}
+
+/** The checks of {@link resize}. Changes nothing. */
+export async function checkResize(
+  context: LiveCluster & HostKeeper & Pick<ClusterContext, "authorizedKeys" | "source">,
+  request: Resizing,
+  signal: AbortSignal,
+): Promise<CheckedResize> {
+  const observed = await observe(context, true, signal);
+  const targets = pickViews(request.names, observed.machines);
+  const sizes = await sizesCalled(context, targets, request.size);
+  const stopping = await stoppedFor(context, targets, sizes);
+  enforce(judgeStopped(context, { targets, stopping }, observed), request.acceptNoSpare);
+  await guardVolumes(context, { observed, targets: stopping, returns: true }, request, signal);
+  await refuseUnmakeable(context, asDesired(context, targets, request.size), signal);
+  await refuseUnfit(context, targets, sizes, signal);
+  const others = [...machinesIn(observed)].filter(([name]) => !request.names.includes(name));
+  await guardPrice(context, new Map(others), signal);
+  return { observed, targets, sizes, stopping };
 }
 
 /** The guard's verdict on a new size. It considers only machines that are stopped for the change. */

@@ -2,6 +2,7 @@ import { type HostKeeper, type LiveCluster, machinesByName } from "../../core/co
 import { type ManagerClient, managerNow } from "../../core/observe/manager-client.ts";
 import { guardElection } from "../../core/observe/manager-state.ts";
 import { observe } from "../../core/observe/observe.ts";
+import type { Observed } from "../../core/observe/observed.ts";
 import { enforce, judgeChange } from "../../core/plan/guards.ts";
 import { areAll, managersInOrder, type PresentView, pickViews } from "../../core/plan/pick.ts";
 import { checkSwarmLock, keepLockBeyond } from "../../core/run/check-swarm-lock.ts";
@@ -16,7 +17,7 @@ import { BeltError, isBeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { guardStop, guardVolumes, takesAllWorkers } from "../drain/data-guard.ts";
-import { holdServices } from "../drain/held-services.ts";
+import { type Holds, holdServices } from "../drain/held-services.ts";
 import { endInterrupted } from "../drain/move-tasks.ts";
 import { applyPower, requirePower, undrain } from "../membership/power.ts";
 import { type Certified, noteCertificates } from "../membership/reach-again.ts";
@@ -45,28 +46,13 @@ export interface Restarting extends Pick<Overrides, "acceptNoSpare" | "moveLocal
  */
 export async function restartMachines(
   context: HostKeeper & LiveCluster,
-  { names, atOnce = false, engineOnly = false, ...overrides }: Restarting,
+  request: Restarting,
   signal: AbortSignal,
 ): Promise<Outcome> {
-  const observed = await observe(context, true, signal);
-  const targets = pickViews(names, observed.machines);
-  if (!engineOnly) await requirePower(context, "restart", targets);
-  const isAtOnce = !engineOnly && (atOnce || context.spec.drain.how === "at-once");
-  const change = engineOnly ? "restart-engine" : "restart";
-  enforce(
-    judgeChange(change, targets, { ...observed, together: isAtOnce, inTurn: engineOnly }),
-    overrides.acceptNoSpare,
-  );
-  const whole = !engineOnly && areAll(targets, observed);
-  const running = targets.filter(({ node }) => node?.status === "ready");
-  // The managers then give the tasks to whichever nodes are back first, unless their services are held.
-  const isLikeStop = whole || (isAtOnce && takesAllWorkers(observed, targets));
-  const guardData = async () =>
-    isLikeStop
-      ? await guardStop(context, { observed, targets }, overrides, signal)
-      : void (await guardVolumes(context, { observed, targets: running, returns: true }, overrides, signal));
-  let holds = await guardData();
-  if (whole) await guardElection(context, targets, async () => observed.machines, signal);
+  const { names, atOnce = false, engineOnly = false, ...overrides } = request;
+  const checked = await checkRestart(context, request, signal);
+  const { observed, targets, running, whole, isAtOnce, change, guardData } = checked;
+  let { holds } = checked;
   // A node that is off since an interrupted restart would stay paused.
   const { nodes: seen } = observed;
   if (seen && (await endInterrupted(context, { manager: await managerNow(context, signal), seen }, signal)))
@@ -126,6 +112,50 @@ export async function restartMachines(
   const resume = quoteCommand(["belt", "restart", left, ...flagsFor({ change: kind.change, options })]);
   const machines = targets.filter(({ name }) => done.has(name)).map(({ machine }) => machine);
   return conclude(context, results, machines, resume);
+}
+
+/** A restart that the guards allow. */
+interface CheckedRestart {
+  readonly observed: Observed;
+  readonly targets: readonly PresentView[];
+  /** The targets whose nodes are ready. */
+  readonly running: readonly PresentView[];
+  /** Whether all machines of the cluster reboot. */
+  readonly whole: boolean;
+  readonly isAtOnce: boolean;
+  readonly change: "restart" | "restart-engine";
+  /** The services to tie to their nodes first. */
+  readonly holds: Holds | undefined;
+  /** Asks the data guard again. */
+  guardData(): Promise<Holds | undefined>;
+}
+
+/** The guards of {@link restartMachines}. Changes nothing. */
+export async function checkRestart(
+  context: HostKeeper & LiveCluster,
+  { names, atOnce = false, engineOnly = false, ...overrides }: Restarting,
+  signal: AbortSignal,
+): Promise<CheckedRestart> {
+  const observed = await observe(context, true, signal);
+  const targets = pickViews(names, observed.machines);
+  if (!engineOnly) await requirePower(context, "restart", targets);
+  const isAtOnce = !engineOnly && (atOnce || context.spec.drain.how === "at-once");
+  const change = engineOnly ? "restart-engine" : "restart";
+  enforce(
+    judgeChange(change, targets, { ...observed, together: isAtOnce, inTurn: engineOnly }),
+    overrides.acceptNoSpare,
+  );
+  const whole = !engineOnly && areAll(targets, observed);
+  const running = targets.filter(({ node }) => node?.status === "ready");
+  // The managers then give the tasks to whichever nodes are back first, unless their services are held.
+  const isLikeStop = whole || (isAtOnce && takesAllWorkers(observed, targets));
+  const guardData = async () =>
+    isLikeStop
+      ? await guardStop(context, { observed, targets }, overrides, signal)
+      : void (await guardVolumes(context, { observed, targets: running, returns: true }, overrides, signal));
+  const holds = await guardData();
+  if (whole) await guardElection(context, targets, async () => observed.machines, signal);
+  return { observed, targets, running, whole, isAtOnce, change, holds, guardData };
 }
 
 /** Waits until the managers list these nodes as ready, and returns the names of those that are not. Each must report to a new leader. */

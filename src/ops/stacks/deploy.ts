@@ -1,7 +1,7 @@
 import { emit, type LiveCluster } from "../../core/context.ts";
 import type { Outcome } from "../../state/result.ts";
 import { type Applying, applyStack } from "./apply.ts";
-import { askAhead, compareStack } from "./compare/compare.ts";
+import { askAhead, type Comparing, compareStack } from "./compare/compare.ts";
 import { Disks } from "./compare/disks.ts";
 import { findingText } from "./compare/finding.ts";
 import { convertStack, requireStackName } from "./compose/convert.ts";
@@ -15,14 +15,30 @@ import { selectServices } from "./select.ts";
 import type { StackDiff, StackFiles, StackOptions } from "./types.ts";
 
 /** What a deploy would do. */
-export async function diffStack(context: LiveCluster, stack: StackFiles, signal: AbortSignal): Promise<StackDiff> {
+export async function diffStack(
+  context: LiveCluster,
+  stack: StackFiles & Consent,
+  signal: AbortSignal,
+): Promise<StackDiff> {
   const prepared = await prepare(context, stack, signal);
-  const { findings, misfits } = await compareStack(context, prepared, signal);
+  return await diffWithWarnings(context, { ...prepared, moveLocalVolumes: stack.moveLocalVolumes ?? false }, signal);
+}
+
+/** Whether services may leave their data behind. */
+export type Consent = Pick<StackOptions, "moveLocalVolumes">;
+
+/** A plan's changes, with the warnings and refusals that applying it would meet. */
+export async function diffWithWarnings(
+  context: LiveCluster,
+  comparing: Comparing,
+  signal: AbortSignal,
+): Promise<StackDiff> {
+  const { findings, misfits } = await compareStack(context, comparing, signal);
   const refusals = [
     ...findings.filter(({ refusal }) => refusal).map(findingText),
-    ...misfits.filter(({ isCertain }) => isCertain).map(misfitText),
+    ...misfits.filter(({ isCertain }) => isCertain && comparing.restores === undefined).map(misfitText),
   ];
-  const diff = diffOf(prepared.plan, [...findings.map(findingText), ...misfits.map(misfitText)]);
+  const diff = diffOf(comparing.plan, [...findings.map(findingText), ...misfits.map(misfitText)]);
   return refusals.length > 0 ? { ...diff, refusals } : diff;
 }
 

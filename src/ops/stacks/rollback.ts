@@ -4,23 +4,42 @@ import { BeltError } from "../../util/errors.ts";
 import { visibleLine } from "../../util/text/visible.ts";
 import { registryAuthFor } from "../images/login.ts";
 import { type Applying, applyStack, isSame } from "./apply.ts";
-import { findStack } from "./deploy.ts";
+import type { Comparing } from "./compare/compare.ts";
+import { type Consent, diffWithWarnings, findStack } from "./deploy.ts";
 import { type LiveStack, withConfigs } from "./live.ts";
 import { diffOf, planStack } from "./plan.ts";
 import { type Content, contentOf, type Revision } from "./revisions.ts";
 import { imageOf, nameOf, withValue } from "./spec.ts";
-import type { ServiceChange, StackOptions } from "./types.ts";
+import type { ServiceChange, StackDiff, StackOptions } from "./types.ts";
 
 /** Returns a stack to an earlier revision. Services that later revisions have added are removed. */
 export async function rollBackStack(
   context: LiveCluster,
-  {
-    name,
-    to,
-    ...wait
-  }: StackOptions & Pick<Applying, "aside"> & { readonly name: string; readonly to?: number | undefined },
+  { name, to, ...wait }: StackOptions & Pick<Applying, "aside"> & Returning,
   signal: AbortSignal,
 ): Promise<Outcome> {
+  const prepared = await prepare(context, { name, to }, signal);
+  const outcome = await applyStack(context, { ...wait, ...prepared }, signal);
+  for (const message of diffOf(prepared.plan).services.flatMap(changeText)) emit(context, { event: "note", message });
+  return outcome;
+}
+
+/** What {@link rollBackStack} would do. Changes nothing. */
+export async function diffRollback(
+  context: LiveCluster,
+  request: Returning & Consent,
+  signal: AbortSignal,
+): Promise<StackDiff> {
+  return await diffWithWarnings(context, { ...request, ...(await prepare(context, request, signal)) }, signal);
+}
+
+/** A stack, and the revision to return to if it is not the default. */
+interface Returning {
+  readonly name: string;
+  readonly to?: number | undefined;
+}
+
+async function prepare(context: LiveCluster, { name, to }: Returning, signal: AbortSignal): Promise<Comparing> {
   const { managers, disks, before, nodesOf, live: own } = await findStack(context, name, signal);
   const target = targetOf(own, to);
   const { services, networks, salt } = contentOf(target);
@@ -42,13 +61,7 @@ export async function rollBackStack(
   });
   const other = to === undefined && otherWayBack(live, target);
   if (other) emit(context, { event: "note", message: other });
-  const outcome = await applyStack(
-    context,
-    { ...wait, managers, disks, before, plan, restores: target.number },
-    signal,
-  );
-  for (const message of diffOf(plan).services.flatMap(changeText)) emit(context, { event: "note", message });
-  return outcome;
+  return { managers, disks, before, plan, restores: target.number };
 }
 
 /** Where else to go, if the user may have expected another revision. */

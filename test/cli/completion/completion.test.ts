@@ -62,6 +62,7 @@ describe("the candidates", () => {
     [["scale", "managers=3", "w"], ["workers="]],
     [["--cluster", "shop", "scale", "workers=1"], []],
     [["recover", "--lost", "m"], ["mg0"]],
+    [["explain", "guard.q"], ["guard.quorum"]],
     [["nonsense", ""], []],
   ])("after %j are %j", async (words, expected) => {
     const run = await belt(["__complete", "--", ...words]);

@@ -124,9 +124,9 @@ describe("the guard of the managers", () => {
     expect(judgeChange("remove", [m1, m2, m3], { ...now, joining })).toMatchObject({
       verdict: "allowed",
       reasons: [
-        "managers that may fail: 2 now, 2 with m2 removed",
-        "managers that may fail: 2 now, 1 with m3 removed",
-        "managers that may fail: 1 now, 1 with m1 removed",
+        "manager failures that the swarm can tolerate: 2 now, 2 with m2 removed",
+        "manager failures that the swarm can tolerate: 2 now, 1 with m3 removed",
+        "manager failures that the swarm can tolerate: 1 now, 1 with m1 removed",
       ],
     });
     expect(judgeChange("remove", [m2], { ...world(m1, m2, dead), joining: joining.slice(0, 1) }).verdict).toBe("ask");

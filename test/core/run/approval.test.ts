@@ -69,13 +69,13 @@ describe("up does what was agreed to", () => {
     const plan = await show(all);
     expect(plan.disturbs).toMatchObject({
       actions: [{ action: "demote", name: "mg3" }],
-      guard: { verdict: "ask", reasons: ["managers that may fail: 1 now, 0 with mg3 demoted"] },
+      guard: { verdict: "ask", reasons: ["manager failures that the swarm can tolerate: 1 now, 0 with mg3 demoted"] },
     });
     all.news();
     await expect(upAsAgreed(all, plan, false)).rejects.toMatchObject({
       code: "guard.changed",
       message: expect.stringContaining(
-        "leave the swarm unable to survive the loss of a manager (managers that may fail: 1 now, 0 with mg3 demoted)",
+        "leave the swarm unable to survive the loss of a manager (manager failures that the swarm can tolerate: 1 now, 0 with mg3 demoted)",
       ),
     });
     expect(taking(all)).toEqual([]);

@@ -12,7 +12,7 @@ it.each([
   ["authority", 29, 3650, "warning: mv /k/ca.pem /k/ca.pem.old && mv /k/ca-key.pem /k/ca-key.pem.old && belt up"],
   ["engine", -1, 365, "problem: belt up"],
   ["granted", 29, 30, undefined],
-  ["granted", 6, 30, "warning: Ask whoever gave you access for a new file from: belt access add ann"],
+  ["granted", 6, 30, "warning: Ask whoever gave you access to send you a new file, made with: belt access add ann"],
   ["worker", 19, 90, undefined],
   ["worker", 10, 90, "warning: belt restart --engine n1"],
   ["worker", 0.02, 1 / 12, undefined],

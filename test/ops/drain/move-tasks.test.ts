@@ -83,7 +83,9 @@ describe("evacuating nodes", () => {
       await go(["node1"]);
       expect(now()).toMatchObject({ nodes: ["drain", "active", "active"], fewest: whole });
       expect(now().on.filter((task) => task.includes("n-node1"))).toEqual([]);
-      expect(deps.events).toMatchObject([{ event: "note", message: expect.stringContaining("a new leader") }]);
+      expect(deps.events).toMatchObject([
+        { event: "note", message: expect.stringContaining("the swarm's new leader") },
+      ]);
     },
   );
 

@@ -23,7 +23,7 @@ it("belt swarm leave asks before it stops all services, and not about what is re
   const refused = { code: 4, output: expect.stringMatching(/^belt: mg1 is the only manager/) };
   expect(await belt("swarm leave node2 mg1")).toMatchObject(refused);
   const asked = expect.stringMatching(
-    /^no other node takes tasks: .*\nbelt: stopping all services needs confirmation/m,
+    /^no other node can run tasks: .*\nbelt: stopping all services needs confirmation/m,
   );
   expect(await belt("swarm leave node2")).toEqual({ code: 2, output: asked });
   expect(readWorld(folder.path).ledger).toEqual(before);

@@ -33,7 +33,7 @@ export function examinationScript(
     case "start a trial container":
       if (host.isDiskFull) return ["result=fails", "why=Error response from daemon: no space left on device"];
       return ["result=runs", ...(args[1] === "none" ? [] : [`container=100 ${host.machine.privateAddress} 1450`])];
-    case "look at the way out of containers":
+    case "check outbound traffic from containers":
       return ["forward=1", "masquerades=yes"];
     case "read the MTU":
       return ["mtu=1500"];

@@ -179,13 +179,13 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
       }));
       return said(folder, title, { dockerd: `Docker version ${next.replace(/^5:/, "")}`, active: "inactive" });
     }
-    case "keep what the engine is": {
+    case "save the engine's current version and settings": {
       const [rollout = "", label = ""] = argv.slice(3);
       const kept = host.kept?.rollout === rollout ? host.kept : { rollout, label, engine, files: host.files ?? {} };
       changeMachine(folder, name, () => ({ kept }));
       return said(folder, title, {});
     }
-    case "read what the engine was": {
+    case "read the engine's saved version and settings": {
       const { kept } = host;
       if (!kept || kept.rollout !== argv[3]) return said(folder, title, {});
       const isOther = JSON.stringify(kept.files) !== JSON.stringify(host.files ?? {});
@@ -197,7 +197,7 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
         ...(isOther ? { settings: "other" } : {}),
       });
     }
-    case "bring back what the engine was":
+    case "restore the engine's previous settings":
       changeWorld(folder, ({ machines, ledger }) => {
         const { kept, ...before } = mustHave(machines, name);
         return {
@@ -206,7 +206,7 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
         };
       });
       return said(folder, title, {});
-    case "look at the files of the cluster file": {
+    case "check the files listed in host.files": {
       const found = argv.slice(3).flatMap((file) => {
         const content = host.files?.[file];
         if (content === undefined) return [];
@@ -215,7 +215,7 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
       });
       return { ...said(folder, title, {}), stdout: found.join("") };
     }
-    case "write the files of the cluster file":
+    case "write the files listed in host.files":
       changeWorld(folder, ({ machines, ledger }) => {
         const before = mustHave(machines, name);
         return {
@@ -224,7 +224,7 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
         };
       });
       return said(folder, title, {});
-    case "look which hook has run": {
+    case "check which hooks have run": {
       const file = / "\$\(cat (\S+)/.exec(String(stdin))?.[1] ?? "";
       return said(folder, title, { done: Buffer.from(host.files?.[file] ?? "", "base64").toString() });
     }
@@ -235,7 +235,7 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
       return { code: host.isStubborn ? 1 : 0, stdout: "", stderr: "it does not answer" };
     case "write the certificates":
     case "prepare the engine for a reboot":
-    case "note that the hook has run":
+    case "record that the hook has run":
       changeMachine(folder, name, (before) => ({ files: written(before, String(stdin)) }));
       return said(folder, title, {});
     case "set the kernel's settings":
@@ -283,7 +283,7 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
     }
     case "claim the machine":
       return said(folder, title, host.claimedBy === undefined ? {} : { holder: host.claimedBy });
-    case "lead the engine to the new manager":
+    case "redirect the engine to the new manager":
     case "end the redirection":
     case "try the overlay":
     case "end the claim of the machine":
@@ -303,7 +303,7 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
       );
     case "look for an engine's data":
       return said(folder, title, host.volumes || host.containers ? { found: "yes" } : {});
-    case "look at the disk":
+    case "check the disk":
       return said(folder, title, { freeKiB: "20000000" });
     case "take the swarm's state away":
       changeWorld(folder, ({ machines, ledger }) => {
@@ -312,7 +312,7 @@ function runOne(folder: string, name: string, argv: readonly string[], options: 
         return { machines: { ...machines, [name]: after }, ledger: [...ledger, `clear ${name}`] };
       });
       return { code: 0, stdout: "", stderr: "" };
-    case "try the engine's new settings": {
+    case "validate the engine's new settings": {
       const [, text = ""] = /printf %s (\S+)/.exec(String(stdin)) ?? [];
       const isRefused = Buffer.from(text, "base64").includes('"loud"');
       return { code: isRefused ? 3 : 0, stdout: isRefused ? "invalid logging level: loud\n" : "", stderr: "" };

@@ -1,9 +1,11 @@
 import type { Cluster } from "../../../api/types.ts";
 import type { Operator } from "../../../ops/access/operators.ts";
 import { BeltError } from "../../../util/errors.ts";
+import { dryRun } from "../../arguments/options.ts";
 import { firstArgument, readNamedFile } from "../../arguments/values.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
+import { endIfDryRun } from "../../dry-run.ts";
 import { clusterName, openCluster } from "../../open-cluster.ts";
 import { printJson, printTable, printText, say } from "../../output.ts";
 import { perform } from "../../perform.ts";
@@ -16,6 +18,7 @@ export const accessAdd: CliCommand = {
   details:
     "Adds a new SSH key to all machines and writes an encrypted file for belt import (default: CLUSTER-NAME.age), with the key, a client certificate for the engines, and everything else the operator needs. Key and certificate expire. An operator who already has access gets a new key and expiry date. Operators are root on the machines but cannot create new ones: the certificate authority's key is not in the file.",
   options: [
+    dryRun,
     { flags: "--days <number>", summary: "Days until the access expires (default: 30)" },
     { flags: "--public-key <file>", alias: "--key", summary: "The operator's own public key, instead of a new one" },
     passphraseFile,
@@ -33,6 +36,7 @@ export const accessAdd: CliCommand = {
     const cluster = await clusterName(context);
     const file = call.args[1] ?? `${cluster}-${name}.age`;
     await refuseOverwriting(context, call, file);
+    await endIfDryRun(context, `give ${name} access to all machines of ${cluster} for ${days} days, and write ${file}`);
     const passphrase = await readPassphrase(context, call, true);
     return await perform(context, async (open) => {
       const { outcome, sealed } = await open.access.give({ name, days, publicKey }, passphrase, context.signal);
@@ -68,6 +72,7 @@ export const accessRm: CliCommand = {
   usage: "<name>",
   details:
     "Removes the key from all machines; if a machine does not answer, the next up removes it there. The certificate stays valid until it expires, because Docker cannot revoke certificates. To end it at once, delete ca.pem and ca-key.pem in the cluster's folder .belt/NAME/keys and run belt up: engines restart one at a time, and other operators need new certificates. An operator was root on the machines and may have left other ways in.",
+  options: [dryRun],
   examples: [["belt access rm anna", "Anna's key no longer works"]],
   json: "lines",
   completes: "operators",
@@ -76,6 +81,12 @@ export const accessRm: CliCommand = {
     let left: string | undefined;
     const code = await perform(context, async (open) => {
       const operator = (await open.access.list()).find((one) => one.name === name);
+      await endIfDryRun(context, `remove the key of ${name} from all machines of ${open.name}`, async () => {
+        if (!operator)
+          throw new BeltError("usage.invalid", `${name} has no access to ${open.name}`, {
+            hint: "List the operators: belt access ls",
+          });
+      });
       const outcome = await open.access.end(name, context.signal);
       const watched = `A watcher in another folder still lets ${name} in on the machines that it creates: import or install it again.`;
       left = [operator && certificateLeft(open, operator), open.spec.watch && watched].filter(Boolean).join("\n");

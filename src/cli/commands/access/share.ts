@@ -1,7 +1,9 @@
 import { BeltError } from "../../../util/errors.ts";
+import { dryRun } from "../../arguments/options.ts";
 import { firstArgument, readNamedFile } from "../../arguments/values.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
+import { endIfDryRun } from "../../dry-run.ts";
 import { notesTo, openCluster } from "../../open-cluster.ts";
 import { printText, say } from "../../output.ts";
 import { passphraseFile, readPassphrase } from "../../prompts/passphrase.ts";
@@ -9,7 +11,7 @@ import { passphraseFile, readPassphrase } from "../../prompts/passphrase.ts";
 /** @throws BeltError `usage.invalid` if the file exists, unless `--overwrite` was given. */
 export async function refuseOverwriting({ io }: CliContext, call: Call, file: string): Promise<void> {
   if (call.flag("--overwrite") || !(await io.host.exists(file))) return;
-  throw new BeltError("usage.invalid", `${file} already exists`, { hint: "Use another name, or --overwrite." });
+  throw new BeltError("usage.invalid", `${file} already exists`, { hint: "Use another name, or add --overwrite." });
 }
 
 /** Exports a cluster to one encrypted file. */
@@ -18,6 +20,7 @@ export const exportCommand: CliCommand = {
   details:
     "Contains the cluster file with its values and the files that it copies, its SSH key, a client certificate, its known hosts, and which machines and swarm belong to it, encrypted with a passphrase in the age format. Cloud credentials are not included: whoever imports the file uses their own. Without the certificate authority's key, the cluster can be managed but no machines can be created; for a backup, use --with-ca. To give someone their own key with an expiry date, see belt access add. Use - for standard output.",
   options: [
+    dryRun,
     { flags: "--with-ca", summary: "Include the certificate authority's key, which is needed to create machines" },
     passphraseFile,
     { flags: "--overwrite", alias: "--force", summary: "Overwrite an existing file" },
@@ -32,6 +35,7 @@ export const exportCommand: CliCommand = {
     const file = firstArgument(call);
     if (file !== "-") await refuseOverwriting(context, call, file);
     await using cluster = await openCluster(context, notesTo(context));
+    await endIfDryRun(context, `export cluster ${cluster.name} to ${file === "-" ? "standard output" : file}`);
     const sealed = await cluster.export(await readPassphrase(context, call, true), {
       withAuthority: call.flag("--with-ca"),
     });
@@ -55,10 +59,11 @@ export const importCommand: CliCommand = {
   details:
     "The cluster works here at once, with the same machines, swarm and keys. Creating machines needs an export that includes the certificate authority's key (--with-ca). Cloud credentials are read from this environment. While the original folder is still used, the lock in the swarm lets only one of the two change the cluster at a time.",
   options: [
+    dryRun,
     passphraseFile,
     {
       flags: "--key <file>",
-      summary: "Your own private SSH key, if it was given access; it is not copied",
+      summary: "Your private SSH key, if access was given to its public key; the file is not copied",
     },
   ],
   examples: [
@@ -70,6 +75,10 @@ export const importCommand: CliCommand = {
   run: async (call, context) => {
     const sealed = await readNamedFile(context, firstArgument(call), "Create one with: belt export FILE");
     const passphrase = await readPassphrase(context, call, false);
+    if (context.globals.dryRun) {
+      const name = await context.library.checkImport(sealed, passphrase, call.text("--key"));
+      await endIfDryRun(context, `import cluster ${name} into ${await context.library.home()}`);
+    }
     const { name, file: own, needs = [] } = await context.library.importCluster(sealed, passphrase, call.text("--key"));
     for (const need of needs) say(context, need);
     printText(context, `Imported cluster ${name}; its file is ${own}\nNext: belt status --cluster ${name}\n`);

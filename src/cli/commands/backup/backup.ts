@@ -12,10 +12,11 @@ import { BeltError, isBeltError, messageOf } from "../../../util/errors.ts";
 import { Secret } from "../../../util/secret.ts";
 import { bytesText } from "../../../util/text/bytes-text.ts";
 import { decodeText } from "../../../util/text/decode.ts";
-import { setValue } from "../../arguments/options.ts";
+import { dryRun, setValue } from "../../arguments/options.ts";
 import { count } from "../../arguments/units.ts";
 import type { Call, CliCommand, OptionSpec } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
+import { endIfDryRun } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { notesTo, openCluster, quiet } from "../../open-cluster.ts";
 import { printJson, printTable, printText, say } from "../../output.ts";
@@ -26,8 +27,9 @@ import { confirm } from "../../prompts/prompt.ts";
 export const backup: CliCommand = {
   usage: "",
   details:
-    "Writes one encrypted file with everything that is needed if all managers are lost: the state of the swarm with its services, secrets and configs, the cluster file with its values, files and credentials, and all keys. The state is copied from a manager that is not the leader, whose engine is paused for about a second; containers keep running. If the swarm has only one manager, belt asks first. A throwaway engine on that machine then loads the copy; if it does not find what the leader holds, another manager is tried. Data in volumes is not included.",
+    "Writes one encrypted file with everything that you need if all managers are lost: the swarm's services, secrets and configs, the cluster file with its values, files and credentials, and all keys. Data in volumes is not included.\n\nThe state is copied from a manager other than the leader, whose engine pauses for about a second; containers keep running. If the swarm has only one manager, belt asks first. A temporary engine on that machine then loads the copy to verify it. If the copy does not match the leader's state, belt tries another manager.",
   options: [
+    dryRun,
     {
       flags: "--to <place>",
       summary:
@@ -42,14 +44,14 @@ export const backup: CliCommand = {
     passphraseFile,
     {
       flags: "--skip-proof",
-      summary: "Store the copy without loading it in an engine, as on a disk that is nearly full",
+      summary: "Do not verify the copy in a temporary engine, for example if the disk is nearly full",
     },
     { flags: "--overwrite", alias: "--force", summary: "Overwrite an existing file" },
   ],
   examples: [
     ["belt backup", "A file with the date in its name; asks for the passphrase"],
     ["belt backup --to /srv/backups --yes", "Into a folder; unattended with BELT_PASSPHRASE set"],
-    ["belt backup ls", "List the backups; also: belt backup verify, prune, timer"],
+    ["belt backup ls", "List the backups"],
   ],
   json: "document",
   changes: () => true,
@@ -58,6 +60,8 @@ export const backup: CliCommand = {
     const to = call.text("--to");
     const target = to === undefined ? storeOf(cluster, context.io) : storeNamed(to, context.io);
     if (!call.flag("--overwrite")) await refuseExisting(target, context.signal);
+    const where = target.file === undefined ? target.place.name : `${target.place.name}/${target.file}`;
+    await endIfDryRun(context, `back up ${cluster.name} to ${where}`, () => showSource(context, cluster));
     const readers = await readersFor(context, call, cluster);
     const { view, report } = await cluster.backups.source(context.signal);
     if (report.verdict === "ask" && !(await agreeToPause(context, view.name, report.reasons)))
@@ -75,6 +79,14 @@ export const backup: CliCommand = {
   },
 };
 
+/** @throws BeltError `guard.quorum` if no manager may pause. */
+async function showSource(context: CliContext, { backups }: Cluster): Promise<void> {
+  const { view, report } = await backups.source(context.signal);
+  (await import("../../../core/plan/guards.ts")).enforce(report, true);
+  for (const reason of report.reasons) say(context, reason);
+  say(context, `The swarm's state is copied from ${view.name}, whose engine pauses for about a second.`);
+}
+
 /** What an engine found in a backup, as a line. */
 function proofText({ machine, counts, durationMs, lacks }: BackupProof): string {
   const but = lacks === undefined ? "" : `; it lacks ${lacks}, which was made last`;
@@ -84,7 +96,7 @@ function proofText({ machine, counts, durationMs, lacks }: BackupProof): string 
 async function refuseExisting({ place, file }: NamedStore, signal: AbortSignal): Promise<void> {
   if (file === undefined || !(await place.list(signal)).some(({ name }) => name === file)) return;
   throw new BeltError("usage.invalid", `${place.name}/${file} already exists`, {
-    hint: "Give a folder, in which each backup gets its own name, or --overwrite.",
+    hint: "Give a folder instead, where each backup gets its own name, or add --overwrite.",
   });
 }
 
@@ -132,7 +144,7 @@ export const backupLs: CliCommand = {
 export const backupVerify: CliCommand = {
   usage: "[file]",
   details:
-    "Checks the newest backup of the cluster, unless a file is named. It does what belt restore does before it turns to the machines, and says what a restore on another host needs besides the backup. If a manager of its cluster answers, a throwaway engine there loads the state of the swarm and counts what it holds. Otherwise only the file is checked, and belt says so.",
+    "Checks the named file, or the cluster's newest backup. It runs the checks of belt restore, and lists what a restore on another host would need besides the backup. If a manager of the cluster answers, a temporary engine there loads the swarm's state and counts its contents. Otherwise only the file is checked, and belt says so.",
   options: [passphraseFile, identityFile, setValue],
   examples: [
     ["belt backup verify", "The newest backup of this cluster"],
@@ -157,7 +169,7 @@ export const backupVerify: CliCommand = {
         : `Only the file was checked; no engine has opened it: ${proof.untried}\n`;
       printText(
         context,
-        `${file} is whole: cluster ${name} with ${count(made.length, "machine")}, copied from ${machine} (engine ${engineVersion}) at ${at}\n${more}`,
+        `${file} is intact: cluster ${name} with ${count(made.length, "machine")}, copied from ${machine} (engine ${engineVersion}) at ${at}\n${more}`,
       );
       for (const need of needs) say(context, need);
     }
@@ -180,7 +192,7 @@ export const backupPrune: CliCommand = {
   usage: "[place]",
   details:
     "Keeps the newest backup of each hour (h), day (d) or week (w), for as many of them as you say, and always the newest of all. Hours, days and weeks without a backup do not count.",
-  options: [{ flags: "--keep <rules>", summary: "Such as 7d,4w (default: backup.keep in the cluster file)" }],
+  options: [dryRun, { flags: "--keep <rules>", summary: "Such as 7d,4w (default: backup.keep in the cluster file)" }],
   examples: [["belt backup prune --keep 7d,4w", "One a day for seven days, and one a week for four weeks"]],
   json: "document",
   changes: () => true,
@@ -191,6 +203,8 @@ export const backupPrune: CliCommand = {
     const going = [...clusters.values()].flatMap((backups) => superfluous(backups, rules));
     const text = `Remove ${count(going.length, "backup")} of ${found.backups.length}?`;
     if (!context.globals.json) printText(context, going.map(({ name }) => `${name}\n`).join(""));
+    else if (context.globals.dryRun) for (const { name } of going) say(context, name);
+    await endIfDryRun(context, `remove ${count(going.length, "backup")} of ${found.backups.length}`);
     const what = { text, what: `removing ${count(going.length, "backup")}` };
     if (going.length > 0 && !(await confirm(context, what))) return exitCodes.declined;
     for (const { name } of going) await found.store.remove(name, context.signal);

@@ -23,8 +23,8 @@ import { table } from "../../render/table.ts";
 
 /** The options of commands that end by watching the whole swarm. */
 export const watchingOptions: readonly OptionSpec[] = [
-  { flags: "--verify <time>", summary: "How long to wait at the end for the complete swarm (default: 2m)" },
-  { flags: "--steady <time>", summary: "How long it must then stay complete (default: 1m; 0 skips this)" },
+  { flags: "--verify <time>", summary: "How long to wait at the end for all nodes to be ready (default: 2m)" },
+  { flags: "--steady <time>", summary: "How long all nodes must then stay ready (default: 1m; 0 skips this)" },
 ];
 
 /** How the end of a command is watched. Ctrl-C then ends only the watching. */
@@ -50,11 +50,11 @@ export function watchingOf(call: Call, { io }: Pick<CliContext, "io">, emit: Emi
 export const recover: CliCommand = {
   usage: "[cluster]",
   details:
-    "Shows what was lost and what it will do, then asks. If enough managers are only off, they are started, and nothing else is touched. If the majority of the managers is lost for good, the swarm starts again from the best remaining one, with its services, secrets and nodes; the other managers then join again. Containers on living workers keep running. If it is interrupted, run the same command again.",
+    "Shows what was lost and what it will do, then asks. If enough managers are merely switched off, belt starts them and touches nothing else. If the majority of the managers is lost for good, belt rebuilds the swarm from the best remaining manager, with its services, secrets and nodes; the other managers then join again. Containers on running workers are not touched. If the command is interrupted, run the same command again.",
   options: [
     {
       flags: "--lost <range>",
-      summary: "Managers that are switched off and will not come back soon: go on without them (repeatable)",
+      summary: "Continue without these managers, which must stay switched off (repeatable)",
       repeatable: true,
     },
     { flags: "--dry-run", summary: "Show what was lost and the steps, and stop" },
@@ -66,8 +66,9 @@ export const recover: CliCommand = {
   examples: [
     ["belt recover", "The cluster in use"],
     ["belt recover shop --dry-run", "Only show what was lost, and the steps"],
-    ["belt recover --lost 'mg[2:3]'", "Go on without two managers that cannot be started"],
+    ["belt recover --lost 'mg[2:3]'", "Continue without two managers that cannot be started"],
   ],
+  seeAlso: [["belt restore", "If all managers are lost, and you have a backup"]],
   json: "lines",
   completes: "clusters",
   run: async (call, context) => {
@@ -167,7 +168,7 @@ function shownOf({ fix, ...finding }: Finding, steps: Recovery["steps"]): readon
 const titles: Readonly<Record<Recovery["situation"], (cluster: string) => string>> = {
   healthy: (cluster) => `The swarm of ${cluster} works: there is nothing to recover.`,
   rebuilt: (cluster) =>
-    `The swarm of ${cluster} works: a recovery has rebuilt it, and was interrupted. What it left open is done now.`,
+    `The swarm of ${cluster} works: an interrupted recovery has rebuilt it. Its remaining steps are done now.`,
   off: (cluster) => `Machines of ${cluster} only have to be started, restarted or unlocked:`,
   repair: (cluster) => `The swarm of ${cluster} works, but lacks managers:`,
   rebuild: (cluster) => `The swarm of ${cluster} has lost the majority of its managers:`,

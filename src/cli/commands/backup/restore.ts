@@ -6,10 +6,11 @@ import { quoteCommand } from "../../../util/process/shell.ts";
 import { compressNames, parseRanges } from "../../../util/ranges/ranges.ts";
 import { decodeText } from "../../../util/text/decode.ts";
 import type { Announcement } from "../../announcement.ts";
-import { allowBadEngine, setValue } from "../../arguments/options.ts";
+import { allowBadEngine, dryRun, setValue } from "../../arguments/options.ts";
 import { firstArgument } from "../../arguments/values.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
+import { endIfDryRun } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { notesTo, quiet } from "../../open-cluster.ts";
 import { say } from "../../output.ts";
@@ -23,8 +24,9 @@ import { watchingOf, watchingOptions } from "./recover.ts";
 export const restore: CliCommand = {
   usage: "<backup>",
   details:
-    "For a cluster that has lost all its managers; nothing is done while one is alive. Creates the machines that are missing and starts the swarm with everything that the backup has: services, secrets, configs, networks, and nodes with their ids and labels. Workers that still run find the new managers, also at other addresses, and keep their containers. Works without the cluster's .belt folder. Changes to the swarm since the backup are lost, and data in volumes is not restored. With --as, the backup is tried on new machines beside the living cluster; its services start there, too.",
+    "For a cluster that has lost all its managers; belt refuses while a manager is alive. It creates the missing machines and starts the swarm from the backup, with its services, secrets, configs, networks, and nodes with their ids and labels. Workers that still run reconnect to the new managers, even at other addresses, and keep their containers. The cluster's .belt folder is not needed.\n\nChanges to the swarm since the backup are lost, and data in volumes is not restored. With --as, you can test a backup on new machines beside the running cluster; its services start there too.",
   options: [
+    dryRun,
     { flags: "--as <name>", summary: "Restore a copy under another name, with machines of its own" },
     {
       flags: "--onto <file>",
@@ -33,7 +35,7 @@ export const restore: CliCommand = {
     },
     {
       flags: "--lost <range>",
-      summary: "Managers that are switched off for good: go on without them (repeatable)",
+      summary: "Continue without these managers, which must stay switched off (repeatable)",
       repeatable: true,
     },
     setValue,
@@ -50,6 +52,7 @@ export const restore: CliCommand = {
     ["belt restore /srv/backups --as drill", "A copy to try the backup; remove it with: belt down drill"],
     ["belt restore /srv/backups --onto moved.yml", "A copy on other machines, such as hosts of your own"],
   ],
+  seeAlso: [["belt recover", "If at least one manager still has its disk"]],
   json: "lines",
   run: async (call, context) => {
     const lost = parseRanges(call.list("--lost"));
@@ -65,13 +68,21 @@ export const restore: CliCommand = {
     say(context, `${file}: cluster ${backup.name}, copied from ${backup.swarm.machine} at ${backup.swarm.at}`);
     const question = { text: `Restore it as ${name}?`, what: `restoring ${name}` };
     if (!(await confirm(context, question))) return exitCodes.declined;
-    const isNewCopy = copy.as !== undefined && !(await context.library.clusterNames()).includes(name);
-    await context.library.clusterOfBackup({ backup, ...copy });
+    const isHere = (await context.library.clusterNames()).includes(name);
     const { target = { kind: "cluster", name } as const } = copy;
+    const without = lost.length > 0 ? ["--lost", compressNames(lost)] : [];
+    const values = plainSets.flatMap((set) => ["--set", set]);
+    const again = quoteCommand(["belt", "restore", `${place.name}/${file}`, ...copy.flags, ...without, ...values]);
+    const would = `create the missing machines of cluster ${name}, and start its swarm from this backup`;
+    await endIfDryRun(context, would, async () => {
+      if (!isHere)
+        return say(context, `There is no cluster ${name} in this folder yet, so its machines were not checked.`);
+      await using cluster = await context.library.openDescribed({ target, sets, unset: [] }, notesTo(context));
+      await cluster.backups.checkRestore(backup, { again, lost }, context.signal);
+    });
+    const isNewCopy = copy.as !== undefined && !isHere;
+    await context.library.clusterOfBackup({ backup, ...copy });
     const work = async (cluster: Cluster, intro: Announcement): Promise<Performed> => {
-      const without = lost.length > 0 ? ["--lost", compressNames(lost)] : [];
-      const values = plainSets.flatMap((set) => ["--set", set]);
-      const again = quoteCommand(["belt", "restore", `${place.name}/${file}`, ...copy.flags, ...without, ...values]);
       const options = {
         ...watchingOf(call, context, intro.emit),
         allowBadEngine: call.flag("--allow-bad-engine"),

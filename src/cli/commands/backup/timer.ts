@@ -26,7 +26,7 @@ export const backupTimer: CliCommand = {
     await using cluster = await openCluster(context);
     const { spec, folder, name } = cluster;
     if (spec.backup?.everyMs === undefined)
-      throw new BeltError("usage.invalid", `the file of ${name} does not say how often to make backups`, {
+      throw new BeltError("usage.invalid", `the cluster file of ${name} does not say how often to make backups`, {
         hint: 'Add for example: backup: { to: /srv/backups, every: 6h, keep: "7d,4w" }',
       });
     const { everyMs, keep, recipients } = spec.backup;

@@ -66,7 +66,10 @@ export async function approveRestarts(
 export async function approveRevision(context: CliContext, { text, ownText }: OtherRevision): Promise<boolean> {
   const same = "The text is the same, but its variables or the files that it names differ.";
   if (text !== undefined) say(context, lineDiff(text, ownText).trimEnd() || same);
-  return await confirm(context, { text: "Replace it with yours?", what: "replacing the applied cluster file" });
+  return await confirm(context, {
+    text: "Replace the applied cluster file with yours?",
+    what: "replacing the applied cluster file",
+  });
 }
 
 /** Asks about new machines and hosts. */

@@ -3,9 +3,11 @@ import type { Observed } from "../../../core/observe/observed.ts";
 import { mapBounded } from "../../../util/async/concurrency.ts";
 import { BeltError, messageOf } from "../../../util/errors.ts";
 import { nearest } from "../../../util/text/nearest.ts";
+import { dryRun } from "../../arguments/options.ts";
 import { firstArgument, parseSettings } from "../../arguments/values.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
+import { endIfDryRun } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { clusterName, quiet } from "../../open-cluster.ts";
 import { printJson, printTable, printText, say } from "../../output.ts";
@@ -14,15 +16,16 @@ import { printJson, printTable, printText, say } from "../../output.ts";
 export const clusterNew: CliCommand = {
   usage: "<name>",
   options: [
+    dryRun,
     {
       flags: "--provider <provider>",
       alias: "--driver",
-      summary: "The provider of its machines (default: local)",
+      summary: "The provider that creates the machines (default: local)",
     },
     {
       flags: "--set <key=value>",
       alias: "--define",
-      summary: "A setting of its file, as for belt cluster update (repeatable)",
+      summary: "Set a key of the new cluster file, as belt cluster update does (repeatable)",
       repeatable: true,
     },
   ],
@@ -38,6 +41,9 @@ export const clusterNew: CliCommand = {
     if (!providers.includes(provider)) throw noProvider(provider, providers);
     const name = firstArgument(call);
     const settings = parseSettings(call.list("--set"), "--set");
+    await endIfDryRun(context, `create the empty cluster ${name} on ${provider}, and select it`, async () =>
+      say(context, (await context.library.draftCluster({ name, provider, settings })).trimEnd()),
+    );
     const { file, notes } = await context.library.newCluster({ name, provider, settings });
     for (const note of notes) say(context, note);
     if (call.text("--provider") === undefined && (await context.library.firstTemplate()) === "laptop")
@@ -152,14 +158,17 @@ function printRows(context: CliContext, rows: readonly Row[]): void {
 /** Shows or selects the cluster that commands act on. */
 export const use: CliCommand = {
   usage: "[cluster]",
+  options: [dryRun],
   examples: [
-    ["belt use", "Print it"],
-    ["belt use swarm2k", "Select it"],
+    ["belt use", "Print the selected cluster"],
+    ["belt use swarm2k", "Select swarm2k"],
   ],
   json: "none",
   completes: "clusters",
   run: async (call, context) => {
     const [name] = call.args;
+    if (name !== undefined)
+      await endIfDryRun(context, `select cluster ${name}`, () => context.library.knownNames(name));
     if (name !== undefined) await context.library.useCluster(name);
     printText(context, `${name ?? (await clusterName(context))}\n`);
   },

@@ -5,10 +5,11 @@ import type { MachineView } from "../../../core/observe/observed.ts";
 import { refuseProtected } from "../../../ops/apply/protection.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
-import { trace } from "../../arguments/options.ts";
+import { dryRun, trace } from "../../arguments/options.ts";
 import { count } from "../../arguments/units.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
+import { endIfDryRun } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { clusterName, clusterNamed } from "../../open-cluster.ts";
 import { say } from "../../output.ts";
@@ -20,8 +21,8 @@ import type { SummaryTexts } from "../../render/summary.ts";
 export const down: CliCommand = {
   usage: "[cluster]",
   details:
-    "Shows what will be removed, with the data in volumes and bind mounts there, and asks you to type the cluster's name. --yes skips that only if the cluster is named on the command line.",
-  options: [{ flags: "--forget", summary: "Forget a cluster whose machines were deleted without belt" }, trace],
+    "Lists the machines that will be destroyed, with the data in their volumes and bind mounts, and asks you to type the cluster's name. Existing hosts are released, and keep running. To skip the question, give both the cluster's name and --yes.",
+  options: [dryRun, { flags: "--forget", summary: "Forget a cluster whose machines were deleted without belt" }, trace],
   examples: [
     ["belt down", "The cluster in use, after you type its name"],
     ["belt down quickstart --yes", "This cluster, without prompts"],
@@ -38,7 +39,10 @@ export const down: CliCommand = {
       const agreed =
         present.length === 0 || (await confirmDown(context, cluster, { present, named: named !== undefined }));
       if (!agreed) return exitCodes.declined;
-      const outcome = await cluster.down({ shown: idsOf(present), forget: call.flag("--forget") }, context.signal);
+      const options = { shown: idsOf(present), forget: call.flag("--forget") };
+      const would = `take down cluster ${name}, with ${count(present.length, "machine")} and all else that belt created for it`;
+      await endIfDryRun(context, would, () => cluster.checkDown(options, context.signal));
+      const outcome = await cluster.down(options, context.signal);
       return { outcome, ...summaryOf(name, present), isGone: true };
     };
     return await perform(context, remove, name);
@@ -94,7 +98,7 @@ function endsSwarm(hosts: readonly MachineView[]): boolean {
 async function reportVolumes(context: CliContext, { nodes }: Cluster, names: readonly string[]): Promise<void> {
   const found = await nodes.localVolumes(context.signal);
   if (found.kind === "unknown") {
-    say(context, `It is unknown what data they hold: no machine answers (${found.why}).`);
+    say(context, `The data on these machines could not be listed, because none of them answers (${found.why}).`);
     return;
   }
   const lines = found.volumes
@@ -102,5 +106,6 @@ async function reportVolumes(context: CliContext, { nodes }: Cluster, names: rea
     .map(({ name, node, description = name }) => `  ${node}: ${description}`);
   if (lines.length > 0) say(context, `With this data:\n${lines.join("\n")}`);
   const unreachable = found.unreachable?.filter((name) => names.includes(name)) ?? [];
-  if (unreachable.length > 0) say(context, `Not asked, and may hold data: ${compressNames(unreachable)}`);
+  if (unreachable.length > 0)
+    say(context, `These machines could not be checked, and may hold data: ${compressNames(unreachable)}`);
 }

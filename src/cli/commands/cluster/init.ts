@@ -15,7 +15,7 @@ import { printText, say } from "../../output.ts";
 export const init: CliCommand = {
   usage: "[host...]",
   details:
-    "Name hosts as for ssh, optionally with a machine name, a user and a port: mg1=ops@203.0.113.11:2222. Or name a file with the hosts, or pipe it in: Terraform's outputs as JSON, an Ansible inventory, a launchpad or k0sctl file, a table, or a list. Or name the folder of docker-machine's store. Their names say which hosts are managers and which are workers. If they do not, the first host is the manager, or the first three of five or more; --managers chooses others. It connects to nothing and writes only to standard output.",
+    "Name the hosts as you would for ssh, optionally with a machine name, a user and a port: mg1=ops@203.0.113.11:2222. You can also name a file or pipe it in (Terraform's outputs as JSON, an Ansible inventory, a launchpad or k0sctl file, a table, or a list), or name the folder of docker-machine's store.\n\nbelt takes the roles from the hosts' names. If the names say nothing, the first host is the manager, or the first three if there are five or more; --managers chooses others. The command connects to nothing, and writes only to standard output.",
   options: [
     { flags: "--name <name>", summary: "The cluster's name (default: the working folder's name)" },
     {
@@ -91,7 +91,7 @@ async function inputOf(args: readonly string[], context: CliContext): Promise<Sa
   if (others.length > 0) {
     const file = args.find(isFileName);
     if (file === undefined) return undefined;
-    throw new BeltError("usage.invalid", `${file} is a file name among other arguments`, {
+    throw new BeltError("usage.invalid", `${file} is a file, and init takes either one file or a list of hosts`, {
       hint: "Name one file by itself, or only hosts.",
     });
   }

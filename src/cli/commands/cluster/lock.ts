@@ -1,7 +1,9 @@
 import type { LockState } from "../../../core/run/lock-state.ts";
 import { BeltError } from "../../../util/errors.ts";
+import { dryRun } from "../../arguments/options.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
+import { endIfDryRun } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printJson, printText, say } from "../../output.ts";
@@ -28,8 +30,11 @@ export const lockShow: CliCommand = {
 export const lockBreak: CliCommand = {
   usage: "",
   details:
-    "For a lock whose owner cannot release it. You do not need this if the owner's process has ended: the next command takes over its lock, and a lock that is not renewed expires. An owner that is still running makes no further changes.",
-  options: [{ flags: "--even-if-running", alias: "--force", summary: "Even if the lock's owner is still running" }],
+    "You rarely need this: if the owner's process has ended, the next command takes over the lock, and a lock that is not renewed expires. If you break the lock of a running command, that command stops before its next change.",
+  options: [
+    dryRun,
+    { flags: "--even-if-running", alias: "--force", summary: "Break the lock even if its owner is still running" },
+  ],
   examples: [["belt lock break", "After a confirmation"]],
   json: "none",
   changes: () => true,
@@ -40,6 +45,7 @@ export const lockBreak: CliCommand = {
     if (!state.folder && !state.swarm) return exitCodes.done;
     const isAlive = state.folder?.owner === "alive" || (state.swarm !== undefined && !state.swarm.expired);
     if (isAlive && !call.flag("--even-if-running")) throw atWork(cluster.name);
+    await endIfDryRun(context, `break the lock of ${cluster.name}`);
     const question = { text: "Break the lock?", what: "breaking the lock" };
     if (!(await confirm(context, question))) return exitCodes.declined;
     await cluster.state.breakLock(context.signal);
@@ -68,7 +74,7 @@ function show(context: CliContext, name: string, { folder, swarm, swarmError }: 
 }
 
 function atWork(name: string): BeltError {
-  return new BeltError("guard.lock", `the owner of the lock of ${name} is still running`, {
-    hint: "Wait until it ends, stop it, or run: belt lock break --even-if-running",
+  return new BeltError("guard.lock", `the command that holds the lock of ${name} is still running`, {
+    hint: "Wait until that command ends, stop it, or run: belt lock break --even-if-running",
   });
 }

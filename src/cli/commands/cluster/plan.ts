@@ -21,7 +21,7 @@ import { planText } from "../../render/plan.ts";
 export const plan: CliCommand = {
   usage: "[file-or-template]",
   details:
-    "What does not match is listed below the changes, with one way to fix it. DRIFTED: differs from the file. HELD: drained or paused by hand. UNNAMED: a machine that is not in the file. ORPHAN: a machine that is not in the swarm. GHOST: a node whose machine is gone or has left it. STRANGER: a node that belt did not create. COPY: runs with the state of another machine. EXPOSED: its ports are open to anyone. NAMESAKE: another cluster of the same name. REQUIREMENT and PROBLEM stop belt up; ADVICE and WARNING do not.",
+    "Changes nothing. Below the changes it lists what does not match the file, each with a fix:\n\nDRIFTED: differs from the file. HELD: drained or paused by hand. UNNAMED: a machine that is not in the file. ORPHAN: a machine that is not in the swarm. GHOST: a node whose machine is gone or has left the swarm. STRANGER: a node that belt did not create. COPY: a machine that runs with another machine's state. EXPOSED: a machine whose ports are open to anyone. NAMESAKE: another cluster with the same name. REQUIREMENT and PROBLEM stop belt up; ADVICE and WARNING do not.",
   options: [
     setValue,
     { flags: "--detailed-exit-code", summary: "Exit with code 10 if up would change something" },
@@ -31,6 +31,12 @@ export const plan: CliCommand = {
     ["belt plan", "For ./cluster.yml, or the cluster in use"],
     ["belt plan shop.yml --detailed-exit-code", "For a script that acts on drift"],
     ["belt plan --out plan.json", "Review it, then apply it with belt up --plan plan.json"],
+  ],
+  seeAlso: [
+    [
+      "belt up --dry-run",
+      "To also find changes made by hand on the machines; it connects to each one, so it is slower",
+    ],
   ],
   json: "document",
   completes: "templates",

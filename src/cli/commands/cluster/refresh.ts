@@ -1,9 +1,11 @@
 import type { Cluster } from "../../../api/types.ts";
 import { healthLine, isHealthy } from "../../../core/plan/swarm-health.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
+import { dryRun } from "../../arguments/options.ts";
 import { count } from "../../arguments/units.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
+import { endIfDryRun } from "../../dry-run.ts";
 import { notesTo, resolveTargetAt } from "../../open-cluster.ts";
 import { printJson, printText, say } from "../../output.ts";
 import { findingsText } from "../../render/plan.ts";
@@ -13,8 +15,8 @@ import { describeCluster } from "./plan.ts";
 export const refresh: CliCommand = {
   usage: "[file-or-template]",
   details:
-    "For a lost or outdated journal. Asks the providers for the cluster's machines and the swarm for its nodes, then lists each mismatch with one way to fix it. Changes only the journal.",
-  options: [{ flags: "--id <id>", summary: "The cluster's id, if several clusters have this name" }],
+    "Asks the providers for the cluster's machines and the swarm for its nodes, writes them to the journal, and lists each mismatch with a fix. No machine is changed.",
+  options: [dryRun, { flags: "--id <id>", summary: "The cluster's id, if several clusters have this name" }],
   examples: [
     ["belt refresh", "For ./cluster.yml, or the cluster in use"],
     ["belt refresh --cluster shop", "For a cluster by its name"],
@@ -25,9 +27,13 @@ export const refresh: CliCommand = {
   run: async (call, context) => {
     const { target, why } = await resolveTargetAt(context, call.args[0], true);
     const description = { target, sets: [] };
-    await context.library.findLostId(description, call.text("--id"), context.signal);
+    if (!context.globals.dryRun) await context.library.findLostId(description, call.text("--id"), context.signal);
     await using cluster = await context.library.openDescribed(description, notesTo(context));
     say(context, describeCluster(cluster, why));
+    await endIfDryRun(
+      context,
+      `rebuild the journal of ${cluster.name} from its provider and its swarm, and change no machine`,
+    );
     const { kind } = await cluster.state.refresh(context.signal);
     await show(context, cluster, kind === "unchanged");
   },
@@ -54,6 +60,9 @@ async function show(context: CliContext, cluster: Cluster, unchanged: boolean): 
   printText(context, `${count(present.length, "machine")}${which}, ${swarm}\n`);
   if (!isHealthy(health)) printText(context, `${healthLine(health)}\n`);
   else if (findings.length === 0)
-    printText(context, nodes || swarmless ? "Everything matches.\n" : "The machines match; the swarm is not known.\n");
+    printText(
+      context,
+      nodes || swarmless ? "Everything matches.\n" : "The machines match the file; the swarm could not be checked.\n",
+    );
   if (findings.length > 0) printText(context, findingsText(findings, context.io.columns));
 }

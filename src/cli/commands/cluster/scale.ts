@@ -27,7 +27,7 @@ import { scaleJson, scaleLines } from "../../render/forecast.ts";
 export const scale: CliCommand = {
   usage: "<group=number-or-range...>",
   details:
-    "Writes the new size to the cluster file, shows the change, and applies it. New machines are created first; surplus machines are then drained, leave the swarm and are removed. New names continue after the group's highest number; gaps are not filled. The first to be removed are machines that are not ready, then those not in the file, then those with the fewest tasks, then those with the highest numbers. Managers are removed one at a time, the leader last, and only while the quorum holds.",
+    "Writes the new size to the cluster file, shows the change, and applies it. New machines are created first. Surplus machines are then drained, leave the swarm, and are destroyed.\n\nNew names continue after the group's highest number; gaps are not filled. belt removes machines in this order: those that are not ready, those that are not in the file, those with the fewest tasks, those with the highest numbers. Managers are removed one at a time, the leader last, and only while the quorum holds.",
   options: [
     { flags: "--dry-run", summary: "Show what would change and stop" },
     noFile,

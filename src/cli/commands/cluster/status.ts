@@ -34,7 +34,7 @@ const electionMs = 3000;
 export const status: CliCommand = {
   usage: "",
   details:
-    "Machines are active, stopped, creating, removing, failed, silent (a host that did not answer in time) or missing; nodes of the swarm are ready, down, disconnected or unknown. Nodes that get no new tasks are listed again as drained or paused. --wait returns when at least that many machines are active, or nodes are ready. Without --wait, the exit code is 6 if a manager does not answer, a node is not ready, a running machine has not joined, or the managers have formed no swarm yet, and 0 otherwise. For a machine that fails, it says what was measured, the cause if one was found, and the fix. It also names services that are short of tasks, with the reason, full disks, certificates that expire, and an overdue backup; with --check, each of these is exit code 6 too. If a command was interrupted or a rollout is not finished, it says how to resume, and what was left in the swarm.",
+    "Prints the swarm's health in one line, and counts machines and nodes by status. For a machine that fails, it shows what was measured, the cause if one was found, and the fix. It also reports services with missing replicas, full disks, expiring certificates, an overdue backup, and how to resume an interrupted command or rollout.\n\nA machine is active, stopped, creating, removing, failed, silent (it did not answer in time) or missing. A node is ready, down, disconnected or unknown; drained and paused nodes are listed a second time.\n\nThe exit code is 6 if a manager does not answer, a node is not ready, a running machine has not joined, or there is no swarm yet. With --check, every other problem is exit code 6 too. With --wait, the exit code is 0 as soon as at least that many machines are active, or nodes are ready.",
   options: [
     {
       flags: "--check",
@@ -59,6 +59,10 @@ export const status: CliCommand = {
     ["belt status --wait active=3", "Wait until three machines run"],
     ["belt status --wait ready=5 --timeout 2m", "Wait until five nodes are ready, two minutes at most"],
   ],
+  seeAlso: [
+    ["belt swarm status", "To list each node with its role, availability and engine version"],
+    ["belt doctor", "To test the network, disks and containers of every node; it takes longer"],
+  ],
   json: "document",
   run: async (call, context) => {
     const goals = parseGoals(call.list("--wait"));
@@ -79,7 +83,7 @@ export const status: CliCommand = {
     const isGoing = takenDownBy !== undefined || isEnding(interrupted);
     const line = isUnformed ? "swarm: not formed yet: belt up" : healthLine(health);
     const head = line === undefined || isGoing || !asksSwarm(goals) ? "" : `${line}\n`;
-    // Before the rest, for which more machines are asked.
+    // Printed first, because the remaining checks contact more machines.
     const extras = extrasAmong(cluster.spec, observed.machines);
     const foot = extras.length > 0 ? `extras, added by a watcher: ${compressNames(extras)}\n` : "";
     if (!context.globals.json) printText(context, `${head}${statusTable(counts, context.io.columns)}${foot}`);
@@ -90,7 +94,7 @@ export const status: CliCommand = {
       warningsOf(cluster, observed, context),
       cluster.health(observed, { allDisks: isCheck }, context.signal),
     ]);
-    // The first line and the diagnosis tell of the others.
+    // Managers and nodes are covered by the health line and the diagnosis.
     const unseen = conditions.filter(({ name }) => name !== "managers" && name !== "nodes");
     const texts = unseen.map(({ what, fix }) =>
       fix === undefined ? what : `${what}. Next: ${forCluster(fix, context.globals.cluster)}`,
@@ -112,7 +116,7 @@ export const status: CliCommand = {
         conditions,
       });
     else if (takenDownBy) {
-      say(context, `\`belt down\` of ${takenDownBy.user} on ${takenDownBy.host} is taking the cluster down.`);
+      say(context, `\`belt down\` run by ${takenDownBy.user} on ${takenDownBy.host} is taking the cluster down.`);
     } else if (isEnding(interrupted)) {
       const only = { interrupted, rollout: undefined, leftovers: undefined };
       for (const line of unfinishedLines(only, context.globals.cluster)) say(context, line);
@@ -130,12 +134,12 @@ export const status: CliCommand = {
   },
 };
 
-/** Whether machines that are to be managers exist, and were asked for their swarm in vain. */
+/** Whether the managers' machines exist, but none of them reported a swarm. */
 function hasIdleManagers({ machines, trouble }: Observed): boolean {
   return trouble !== undefined && machines.some(({ role, machine }) => role === "manager" && machine);
 }
 
-/** A manager that does not answer any more is in the swarm's health; all else is told anyway. */
+/** Errors are ignored here: the health line already reports a manager that does not answer. */
 async function leftoversIn(context: CliContext, cluster: Cluster, observed: Observed): Promise<Leftovers | undefined> {
   return await cluster.state.leftovers(observed, context.signal).catch(() => void context.signal.throwIfAborted());
 }
@@ -174,7 +178,7 @@ function asksSwarm(goals: readonly Goal[]): boolean {
 async function observeSoon(context: CliContext, cluster: Cluster, isGoing: boolean): Promise<Observed> {
   const { io, signal } = context;
   const done = new AbortController();
-  const report = () => say(context, "Not all machines have answered yet; one may be unreachable.");
+  const report = () => say(context, "Not all machines have answered yet; some may be unreachable.");
   io.sleepInBackground(firstMs.report, done.signal).then(report, () => {});
   const first = await cluster.observe({ swarm: true, timeoutMs: firstMs.answer }, signal).finally(() => done.abort());
   if (isGoing || isConclusive(first)) return first;
@@ -216,11 +220,16 @@ async function waitForGoals(
 ): Promise<Observed> {
   let counts: readonly StatusCount[] = [];
   const unmet = () => goals.filter((goal) => found(counts, goal) < goal.count);
-  const observed = await poll(io, { ms, everyMs: pollMs, what: "the counts are not reached" }, signal, async () => {
-    const now = await cluster.observe({ swarm: asksSwarm(goals) }, signal);
-    counts = countAll(now);
-    return unmet().length === 0 && now;
-  });
+  const observed = await poll(
+    io,
+    { ms, everyMs: pollMs, what: () => missingText(counts, unmet()) },
+    signal,
+    async () => {
+      const now = await cluster.observe({ swarm: asksSwarm(goals) }, signal);
+      counts = countAll(now);
+      return unmet().length === 0 && now;
+    },
+  );
   if (observed) return observed;
   throw timedOut(counts, unmet(), ms);
 }
@@ -230,10 +239,16 @@ function found(counts: readonly StatusCount[], goal: Goal): number {
   return counts.find((entry) => entry.of === of && entry.status === goal.status)?.count ?? 0;
 }
 
+function missingText(counts: readonly StatusCount[], unmet: readonly Goal[]): string {
+  const nouns = { ready: "nodes", active: "machines" };
+  return unmet
+    .map((goal) => `${found(counts, goal)} of ${goal.count} ${nouns[goal.status]} are ${goal.status}`)
+    .join(", ");
+}
+
 function timedOut(counts: readonly StatusCount[], unmet: readonly Goal[], timeoutMs: number): BeltError {
-  const missing = unmet.map((goal) => `${found(counts, goal)} of ${goal.count} ${goal.status}`).join(", ");
-  return new BeltError("timeout", `after ${timeoutMs / 1000} s there are ${missing}`, {
-    hint: "See which ones with belt status, or set a longer --timeout.",
+  return new BeltError("timeout", `timed out after ${timeoutMs / 1000} s: ${missingText(counts, unmet)}`, {
+    hint: "Run belt status to see which are missing, or set a longer --timeout.",
     retryable: true,
   });
 }
@@ -243,7 +258,7 @@ function exposedIn({ spec }: Cluster, observed: Observed): readonly Exposure[] {
   return exposuresOf(spec, machinesIn(observed), observed.walled ?? new Set(), observed);
 }
 
-/** What is said of a machine below the table. */
+/** A finding about a machine, printed below the table. */
 interface Found {
   readonly name: string;
   readonly message: string;

@@ -37,9 +37,9 @@ import { describeCluster, readPlanFile } from "./plan.ts";
 export const up: CliCommand = {
   usage: "[file-or-template]",
   details:
-    "Without an argument: ./cluster.yml or the cluster.yml beside .belt, else the cluster in use, else one manager and two workers on this host: the built-in template quickstart as root, or laptop on your own Docker. Later commands act on this cluster. Safe to run again: whatever matches the file is not changed, and interrupted work continues.",
+    "Creates the machines of the cluster file, installs Docker Engine, and forms the swarm. It is safe to run again: what already matches the file is left alone, and interrupted work continues.\n\nWithout an argument, belt uses ./cluster.yml, then the cluster.yml beside the .belt folder, then the selected cluster. If there is none, it creates one manager and two workers on this computer, from the template quickstart as root, or laptop on your own Docker. Later commands act on this cluster.",
   options: [
-    { flags: "--dry-run", summary: "Show the plan and stop" },
+    { flags: "--dry-run", summary: "Show the plan, with changes made by hand on the machines, and change nothing" },
     allowRemove,
     allowSameName,
     allowDataLoss,
@@ -48,7 +48,7 @@ export const up: CliCommand = {
     setValue,
     {
       flags: "--unset <key>",
-      summary: "Forget the value that an earlier belt up got for this key (repeatable)",
+      summary: "Forget a value that an earlier belt up stored from --set or the environment (repeatable)",
       repeatable: true,
     },
     {
@@ -66,6 +66,12 @@ export const up: CliCommand = {
     ["belt up --dry-run", "Show what it would do"],
     ["belt up --allow-remove", "Also remove machines that are no longer in the file"],
     ["belt up --plan plan.json", "Apply a reviewed plan, without prompts"],
+  ],
+  seeAlso: [
+    [
+      "belt plan",
+      "For a quicker preview than --dry-run, which you can save; it misses changes made by hand on the machines",
+    ],
   ],
   json: "lines",
   completes: "templates",

@@ -1,10 +1,11 @@
 import { agreementTo } from "../../../api/approvals.ts";
 import type { Cluster } from "../../../api/types.ts";
 import type { EditedFile } from "../../../core/run/file-edit.ts";
-import { agreed, allowBadEngine, allowDataLoss, allowRemove } from "../../arguments/options.ts";
+import { agreed, allowBadEngine, allowDataLoss, allowRemove, dryRun } from "../../arguments/options.ts";
 import { parseSettings } from "../../arguments/values.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
+import { endIfDryRun } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { printText, say } from "../../output.ts";
 import { type Performed, perform } from "../../perform.ts";
@@ -19,6 +20,7 @@ export const clusterUpdate: CliCommand = {
   details:
     "Keys are paths in the file, such as engine.version; a provider option, such as region, goes into the provider's block. Comments are kept, and the change is shown. If the cluster has machines, the changes to them are shown too, and applied after you confirm.",
   options: [
+    dryRun,
     {
       flags: "--no-apply",
       summary: "Only write the file; the next belt up changes the machines",
@@ -40,7 +42,7 @@ export const clusterUpdate: CliCommand = {
       const file = await cluster.file.edit({ kind: "set", settings });
       const { path, before, after } = file.change;
       if (before === after) {
-        say(context, `Nothing changed: ${path} already says so.`);
+        say(context, `Nothing changed: ${path} already has these values.`);
         return exitCodes.done;
       }
       showFileChange(context, file.change);
@@ -52,6 +54,7 @@ export const clusterUpdate: CliCommand = {
 async function act(context: CliContext, call: Call, cluster: Cluster, file: EditedFile): Promise<Performed | number> {
   const { machines } = await cluster.observe({ swarm: false }, context.signal);
   if (call.flag("--no-apply") || machines.every(({ machine }) => machine === undefined)) {
+    await endIfDryRun(context, `write ${file.change.path}`);
     await cluster.file.write(file, context.signal);
     return exitCodes.done;
   }
@@ -61,9 +64,12 @@ async function act(context: CliContext, call: Call, cluster: Cluster, file: Edit
     allowRemove: call.flag("--allow-remove"),
   };
   const plan = await cluster.plan({ file, inspect: true, overrides }, context.signal);
-  printText(context, planText({ ...plan, blockers: [] }, context.io.columns));
+  const text = planText({ ...plan, blockers: [] }, context.io.columns);
+  if (context.globals.json) say(context, text.trimEnd());
+  else printText(context, text);
   refuseBlocked(plan);
   if (!(await approveRemovals(context, plan))) return exitCodes.declined;
+  await endIfDryRun(context, `write ${file.change.path} and apply the change`);
   const question = { text: "Save the file and apply the change?", what: "applying the new file" };
   if (!(await confirm(context, question))) return exitCodes.declined;
   return {

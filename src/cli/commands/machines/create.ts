@@ -2,11 +2,12 @@ import type { Cluster } from "../../../api/types.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
 import { parseNewArgument } from "../../../util/ranges/ranges.ts";
-import { noFile, trace } from "../../arguments/options.ts";
+import { dryRun, noFile, trace } from "../../arguments/options.ts";
 import { count } from "../../arguments/units.ts";
 import { quotedNames } from "../../arguments/values.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
+import { endIfDryRun } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { workOnNamed } from "../../named-work.ts";
 import { perform } from "../../perform.ts";
@@ -24,6 +25,7 @@ export const create: CliCommand = {
   details:
     "The provider and all other settings come from the cluster in use. The machines are added to its file, in a group that is not part of the swarm. On local, sizes are limits: 512mb, 2gb, 2cpu-4gb. More than 100 machines need confirmation or --yes.",
   options: [
+    dryRun,
     { flags: "--bare", summary: "Machines only: no engine, no certificates" },
     { flags: "--no-wait", summary: "With --bare: do not wait for SSH on them", needs: "--bare" },
     noFile,
@@ -47,6 +49,7 @@ export const create: CliCommand = {
       intro.printIfAsking();
       if (!(await agreedTo(context, cluster, names))) return exitCodes.declined;
       if (file) intro.add(...fileChangeLines(file.change));
+      await endIfDryRun(context, `create ${machines}, except those that exist`);
       const outcome = await cluster.machines.create(names, { ...options, file }, context.signal);
       const done = `Created ${count(names.length, "machine")}`;
       const unchanged = "Nothing changed: the machines already exist";
@@ -69,7 +72,7 @@ function looksLikeRange(size: string): boolean {
 
 function noSize(size: string, args: readonly string[]): BeltError {
   const swapped = [...args.slice(1), ...args.slice(0, 1)];
-  return new BeltError("usage.invalid", `"${size}" is a range; the size comes first`, {
+  return new BeltError("usage.invalid", `"${size}" is a range of names, but create takes the size first`, {
     hint: quoteCommand(["belt", "create", ...swapped]),
   });
 }
@@ -79,15 +82,16 @@ export const bootstrap: CliCommand = {
   usage: "<range...>",
   details:
     "Each step checks before it acts: a machine that already has everything is not changed. Changes that restart the engines of swarm nodes are shown and need confirmation.",
-  options: [trace],
+  options: [dryRun, trace],
   examples: [["belt bootstrap 'node[1:4]'", "Engine and certificates on four machines"]],
   json: "lines",
   completes: "machines",
-  forAll: "`belt up` does it for all",
+  forAll: "`belt up` bootstraps all of them",
   run: async (call, context) =>
     await workOnNamed(context, {
       ranges: call.args,
       doing: "Bootstrapping",
+      would: "install or repair Docker Engine and certificates on",
       agree: async (cluster, names, intro) => {
         intro.print();
         const plan = await cluster.plan({ patient: true }, context.signal);

@@ -1,10 +1,11 @@
 import type { JudgedChange } from "../../../core/plan/guards.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
-import { agreed, allowDataLoss, noFile } from "../../arguments/options.ts";
+import { agreed, allowDataLoss, dryRun, noFile } from "../../arguments/options.ts";
 import { alreadyText, count } from "../../arguments/units.ts";
 import { selectNames } from "../../arguments/values.ts";
 import type { Call, CliCommand, OptionSpec } from "../../command.ts";
+import { endIfDryRun } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { settleGuard, workOnNamed } from "../../named-work.ts";
 import { perform } from "../../perform.ts";
@@ -26,7 +27,7 @@ export const stop = powerCommand({
   done: "Stopped",
   state: "stopped",
   details:
-    "Shuts the machines down with their tasks. To start those elsewhere first, run belt evacuate before. Asks before it stops a whole cluster. If no worker stays, services with data wait for their nodes.",
+    "Shuts the machines down, and their tasks with them. To move the tasks first, run belt evacuate. belt asks before it stops a whole cluster. If all workers stop, services with local data wait until their own nodes are back.",
   options: [allowDataLoss],
 });
 
@@ -37,7 +38,7 @@ export const restart = powerCommand({
   done: "Restarted",
   state: "running",
   details:
-    "Reboots the machines one at a time, managers last. Tasks start elsewhere first where they can; the others stop until their machine is back. All services have to run again before the next machine. If you name all machines of a cluster, every service stops until they are back, and the workers restart together: belt asks first.",
+    "Reboots the machines one at a time, managers last. Tasks start elsewhere first; those that cannot move stop until their machine is back. The next machine follows once all services run again. If you name all machines of a cluster, every service stops until they are back, and the workers restart together: belt asks first.",
   options: [
     {
       flags: "--together",
@@ -79,6 +80,7 @@ function powerCommand({ action, doing, done, state, ...more }: PowerTexts): CliC
   });
   return {
     ...more,
+    options: [dryRun, ...(more.options ?? [])],
     usage: "<range...>",
     examples: [
       [`belt ${action} node2`, "One machine"],
@@ -90,6 +92,13 @@ function powerCommand({ action, doing, done, state, ...more }: PowerTexts): CliC
       await workOnNamed(context, {
         ranges: call.args,
         doing,
+        would: action === "restart" && call.flag("--engine") ? "restart Docker Engine on" : action,
+        check: ({ machines }, names) =>
+          machines.check(
+            names,
+            { kind: action, ...(action !== "start" && agreed(call)), ...(action === "restart" && restarting(call)) },
+            context.signal,
+          ),
         ...(action === "start" ? {} : { guard: action === "restart" ? restartKind(restarting(call)) : action }),
         run: async ({ machines }, names, accepted) => {
           const how = { ...(action === "start" ? {} : agreed(call)), ...accepted };
@@ -110,7 +119,7 @@ export const resize: CliCommand = {
   usage: "<range> <size>",
   details:
     "Writes the size to the cluster file, shows the change, and applies it. On local, sizes are limits and change while a machine runs. If the provider has to stop machines, they are resized one at a time: tasks start elsewhere first, and a manager is a worker until its machine is back. The leader is the last one. Asks before it stops the only machine that takes tasks.",
-  options: [noFile, allowDataLoss],
+  options: [dryRun, noFile, allowDataLoss],
   examples: [
     ["belt resize node3 2gb", "One machine"],
     ["belt resize 'node[1:4]' 2cpu-4gb --yes", "Four machines, without prompts"],
@@ -125,10 +134,14 @@ export const resize: CliCommand = {
       const machines = count(names.length, "machine");
       const file = call.flag("--no-file") ? undefined : await cluster.file.edit({ kind: "size", names, size });
       if (file) intro.add(...fileChangeLines(file.change));
-      intro.add(`Resizing ${machines} of cluster ${cluster.name} to ${size}: ${names.join(" ")}`);
+      const what = `${machines} of cluster ${cluster.name} to ${size}: ${names.join(" ")}`;
+      if (!context.globals.dryRun) intro.add(`Resizing ${what}`);
       const accepted = await settleGuard(context, cluster, names, { kind: "resize", size }, intro);
       if (!accepted) return exitCodes.declined;
       const options = { ...agreed(call), ...accepted, size, file };
+      await endIfDryRun(context, `resize ${what}`, () =>
+        cluster.machines.check(names, { ...options, kind: "resize" }, context.signal),
+      );
       const outcome = await cluster.machines.resize(names, options, context.signal);
       return {
         outcome,
@@ -142,5 +155,5 @@ export const resize: CliCommand = {
 
 function badOrder(range: string, size: string): BeltError {
   const hint = quoteCommand(["belt", "resize", size, range]);
-  return new BeltError("usage.invalid", "the machines come first, then their new size", { hint });
+  return new BeltError("usage.invalid", "resize takes the machines first, then their new size", { hint });
 }

@@ -3,11 +3,12 @@ import type { Cluster } from "../../../api/types.ts";
 import type { MachineView } from "../../../core/observe/observed.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { compressNames, parseRanges } from "../../../util/ranges/ranges.ts";
-import { agreedByForce, allowDataLoss, force, noFile } from "../../arguments/options.ts";
+import { agreedByForce, allowDataLoss, dryRun, force, noFile } from "../../arguments/options.ts";
 import { alreadyText, count } from "../../arguments/units.ts";
 import { pickMachines } from "../../arguments/values.ts";
 import type { Call, CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
+import { endIfDryRun } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { acceptedBy, acceptNoSpare, confirmNamed } from "../../named-work.ts";
 import { perform } from "../../perform.ts";
@@ -18,12 +19,16 @@ import { guardLines, shortageLines } from "../../render/forecast.ts";
 export const rm: CliCommand = {
   usage: "<range...>",
   details:
-    "Removes the machines from the cluster file, shows the change, and applies it. Machines in the swarm are drained, demoted if they are managers, and leave the swarm before they are removed. Managers are removed one at a time, the leader last, and only if the quorum does not need them. A machine is not removed while it holds data in volumes or bind mounts, or cannot be asked.",
-  options: [noFile, allowDataLoss, force],
+    "Removes the machines from the cluster file, shows the change, and applies it. Each node is drained, demoted if it is a manager, and removed from the swarm before its machine is destroyed. Managers go one at a time, the leader last, and only if the quorum does not need them. belt refuses to destroy a machine that holds data in volumes or bind mounts, or that cannot be checked for data.",
+  options: [dryRun, noFile, allowDataLoss, force],
   examples: [
     ["belt rm 'node[3:4]'", "Two machines, after a confirmation"],
     ["belt rm node4 --yes", "One machine, without prompts"],
     ["belt rm node4 --no-file", "The machine only: the next belt up recreates it"],
+  ],
+  seeAlso: [
+    ["belt scale", "To shrink a group, and let belt choose the machines"],
+    ["belt stop", "To switch machines off and keep them"],
   ],
   json: "lines",
   completes: "machines",
@@ -37,7 +42,7 @@ export const release: CliCommand = {
   usage: "<range...>",
   details:
     "Removes the hosts from the cluster file, shows the change, and applies it. Hosts in the swarm leave it first, under the same guards as for rm. Then beltkit undoes its changes: certificates, its keys in daemon.json, the engine's TLS endpoint, the hold on its packages, authorized SSH keys and its marker. Docker Engine stays installed, and so does nftables if the cluster file had a firewall; host names, containers and volumes stay. An engine with running containers is not restarted: it uses its own configuration from its next start.",
-  options: [noFile, allowDataLoss, force],
+  options: [dryRun, noFile, allowDataLoss, force],
   examples: [
     ["belt release box3", "One host, after a confirmation"],
     ["belt release 'node[3:4]' --yes", "Two hosts, without prompts"],
@@ -55,7 +60,7 @@ function refuseMade(views: readonly MachineView[], present: readonly string[]): 
   const made = views.filter(({ name, machine }) => present.includes(name) && machine && !machine.given);
   if (made.length === 0) return;
   const names = compressNames(made.map(({ name }) => name));
-  throw new BeltError("usage.invalid", `${names} did not exist before the cluster and can only be removed`, {
+  throw new BeltError("usage.invalid", `belt created ${names}, and release is only for existing hosts`, {
     hint: `belt rm ${names}`,
   });
 }
@@ -87,8 +92,8 @@ export async function removeByName(call: Call, context: CliContext, texts: Remov
     enforce(report, true); // before any question; and if no valid file would be left, this says more than the file's error
     const file = call.flag("--no-file") ? undefined : await cluster.file.edit({ kind: "remove", names: named });
     if (file) intro.add(...fileChangeLines(file.change));
-    if (present.length > 0)
-      intro.add(`${doing} ${count(present.length, thing)} of cluster ${cluster.name}: ${present.join(" ")}`);
+    const what = `${count(present.length, thing)} of cluster ${cluster.name}: ${present.join(" ")}`;
+    if (present.length > 0 && !context.globals.dryRun) intro.add(`${doing} ${what}`);
     intro.add(...(await shortageLines(context, cluster, { names: present, emit: intro.emit })));
     intro.printIfAsking();
     if (present.length > 0 && !(await confirmNamed(context, ask, present))) return exitCodes.declined;
@@ -96,6 +101,9 @@ export async function removeByName(call: Call, context: CliContext, texts: Remov
     intro.printIfAsking();
     if (!(await acceptNoSpare(context, report))) return exitCodes.declined;
     const overrides = { ...agreedByForce(call), ...acceptedBy(report), shown: idsOf(machines) };
+    await endIfDryRun(context, `${ask.toLowerCase()} ${present.length > 0 ? what : `no ${thing}`}`, () =>
+      cluster.machines.check(present, { ...overrides, kind: "remove" }, context.signal),
+    );
     const outcome = await cluster.machines.remove(present, { ...overrides, file }, context.signal);
     return {
       outcome,

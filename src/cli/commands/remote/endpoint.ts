@@ -1,11 +1,13 @@
 import { BeltError } from "../../../util/errors.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
+import { dryRun } from "../../arguments/options.ts";
 import { exactlyOne, selectNames } from "../../arguments/values.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { contextArguments, runDockerContext } from "../../docker/context.ts";
 import { shellLines, shellOf, shellOption } from "../../docker/shell-env.ts";
 import { tlsEndpoint } from "../../docker/tls-endpoint.ts";
+import { endIfDryRun } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printText, say } from "../../output.ts";
@@ -14,16 +16,20 @@ import { printText, say } from "../../output.ts";
 export const active: CliCommand = {
   usage: "[name]",
   details: "The default is the leader of the swarm, else the first manager in the file.",
+  options: [dryRun],
   examples: [
-    ["belt active", "Print it"],
-    ["belt active mg0", "Select it"],
+    ["belt active", "Print the active node"],
+    ["belt active mg0", "Select mg0"],
   ],
   json: "none",
   completes: "machines",
   run: async (call, context) => {
     await using cluster = await openCluster(context);
-    if (call.args.length > 0)
-      await cluster.nodes.setActive(exactlyOne(await selectNames(cluster, call.args, context.signal), "belt active"));
+    if (call.args.length > 0) {
+      const name = exactlyOne(await selectNames(cluster, call.args, context.signal), "belt active");
+      await endIfDryRun(context, `make ${name} the active node`);
+      await cluster.nodes.setActive(name);
+    }
     printText(context, `${await cluster.nodes.active(context.signal)}\n`);
   },
 };
@@ -35,7 +41,7 @@ export const env: CliCommand = {
   usage: "[name]",
   details:
     "Without a name: the active node. The engine must be reachable at port 2376: at the machine's private address, or at its public one with engine.api: operators.",
-  options: [shellOption, { flags: "--clear", alias: "--unset", summary: "Unset the variables" }],
+  options: [shellOption, { flags: "--clear", alias: "--unset", summary: "Print commands that unset the variables" }],
   examples: [
     ['eval "$(belt env mg0)"', "docker talks to mg0 from now on"],
     ["belt env mg0 --shell fish | source", "The same in fish"],
@@ -69,7 +75,7 @@ export const dockerContext: CliCommand = {
   usage: "[name]",
   details:
     "Creates or updates a docker context with the cluster's name. docker --context NAME and docker context use NAME then talk to the active node, or to the machine you name, over mutual TLS. If that manager no longer answers, belt status and every command that changes the cluster point the context at another one. The certificates are copied into docker's own store.",
-  options: [{ flags: "--remove", summary: "Remove the context" }],
+  options: [dryRun, { flags: "--remove", summary: "Remove the context" }],
   examples: [
     ["belt context && docker --context shop node ls", "For the active node of the cluster shop"],
     ["belt context mg2", "For another manager"],
@@ -86,7 +92,9 @@ export const dockerContext: CliCommand = {
 
     await using cluster = await openCluster(context);
     const isThere = await hasDockerContext(context, cluster.name);
-    if (call.flag("--remove")) {
+    const action = call.flag("--remove") ? "remove" : isThere ? "update" : "create";
+    await endIfDryRun(context, `${action} the docker context ${cluster.name}`);
+    if (action === "remove") {
       const code = isThere ? await runDockerContext(context, ["rm", "--force", cluster.name]) : exitCodes.done;
       say(
         context,
@@ -96,7 +104,7 @@ export const dockerContext: CliCommand = {
     }
     const endpoint = await tlsEndpoint(context, cluster, call.args[0]);
     const { name } = endpoint;
-    const args = [isThere ? "update" : "create", ...contextArguments(cluster.name, endpoint)];
+    const args = [action, ...contextArguments(cluster.name, endpoint)];
     const code = await runDockerContext(context, args, (chunk) => void io.stderr.write(chunk));
     if (code === exitCodes.done) say(context, `docker --context ${cluster.name} talks to ${name}.`);
     return code;

@@ -2,9 +2,12 @@ import path from "node:path";
 import { mapBounded } from "../../../util/async/concurrency.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { parseRange } from "../../../util/ranges/ranges.ts";
+import { dryRun } from "../../arguments/options.ts";
+import { count } from "../../arguments/units.ts";
 import { selectMachines } from "../../arguments/values.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
+import { endIfDryRun } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { stoppable } from "../../host/stoppable.ts";
 import { openCluster } from "../../open-cluster.ts";
@@ -20,7 +23,7 @@ export const scp: CliCommand = {
   usage: "<place...>",
   details:
     "The last argument is the destination; all others are sources. A path on machines is written RANGE:PATH. Copying to several machines gives each one a copy; copying from several puts each machine's files into a folder with its name. Uses this host's scp with the cluster's key and pinned host keys. The exit code is the highest of all copies.",
-  options: [{ flags: "-r, --recursive", summary: "Copy folders with their contents" }],
+  options: [dryRun, { flags: "-r, --recursive", summary: "Copy folders with their contents" }],
   examples: [
     ["belt scp site.tar.gz 'node[1:4]:/srv/'", "One file to four machines"],
     ["belt scp 'node[1:4]:/var/log/syslog' logs/", "Their logs, into logs/node1/ and so on"],
@@ -35,6 +38,10 @@ export const scp: CliCommand = {
     const program = await context.io.host.findProgram("scp");
     if (program === undefined) throw noScp();
     const views = await selectMachines(cluster, names, context.signal);
+    await endIfDryRun(
+      context,
+      `copy ${call.args.slice(0, -1).join(" ")} to ${call.args.at(-1)}, with ${count(names.length, "machine")}: ${names.join(" ")}`,
+    );
     const folder = path.resolve(context.io.cwd, cluster.folder);
     const config = path.join(folder, "ssh_config");
     await context.io.host.writeFile(config, await plainConfig(context, cluster, views), 0o600);
@@ -70,7 +77,7 @@ function namesOf(from: readonly Location[], to: Location): readonly string[] {
   const [first, ...others] = remote;
   const isOne = others.every(({ names }) => names?.join() === first?.names?.join());
   if (!to.names && first?.names && remote.length === from.length && isOne) return first.names;
-  throw new BeltError("usage.invalid", "one side must be on machines, and the other one local", {
+  throw new BeltError("usage.invalid", "scp needs one side on machines (NAME:PATH) and the other on this host", {
     hint: "belt scp FILE 'node[1:4]:/srv/', or belt scp node1:/etc/hosts .",
   });
 }

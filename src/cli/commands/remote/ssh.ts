@@ -33,6 +33,7 @@ export const ssh: CliCommand = {
     ],
     ["belt ssh node2 -- tar -xzf - -C /srv < site.tar.gz", "Standard input goes to the machine"],
   ],
+  seeAlso: [["belt exec", "To run a command in a service's container"]],
   json: "none",
   rest: "after-dashes",
   completes: "machines",

@@ -6,10 +6,11 @@ import type { RolloutStatus, StoredRollout } from "../../../ops/rollout/status.t
 import { culprit } from "../../../state/journal/rollouts.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
-import { now } from "../../arguments/options.ts";
+import { dryRun, now } from "../../arguments/options.ts";
 import { count } from "../../arguments/units.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
+import { endIfDryRun } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { forCluster } from "../../for-cluster.ts";
 import { logsOf } from "../../log/logs-of.ts";
@@ -42,7 +43,7 @@ export const rolloutStatus: CliCommand = {
     if (context.globals.json)
       printJson(context, { cluster: cluster.name, rollout: rollout ? json(rollout, failures) : null });
     else if (rollout) printText(context, forCluster(rolloutText(rollout, failures), context.globals.cluster));
-    else say(context, `There was no rollout of ${cluster.name} yet.`);
+    else say(context, `Cluster ${cluster.name} has had no rollout yet.`);
   },
 };
 
@@ -50,14 +51,24 @@ export const rolloutStatus: CliCommand = {
 export const rolloutPause: CliCommand = {
   usage: "",
   details:
-    "The rollout ends after the machine that it is on, with exit code 3, in whichever terminal or on whichever host it runs. Its services run then, and no node is left drained.",
+    "The rollout finishes its current machine and then exits with 3, even if it runs in another terminal or on another host. All services are running at that point, and no node is left drained.",
+  options: [dryRun],
   examples: [["belt rollout pause", "Then continue with belt rollout resume"]],
   json: "none",
   changes: () => true,
   run: async (_call, context) => {
     await using cluster = await openCluster(context);
+    if (context.globals.dryRun) {
+      const rollout = await cluster.state.rollout(context.signal);
+      await endIfDryRun(
+        context,
+        rollout?.state === "under way"
+          ? `pause \`${rollout.command}\` after its current machine`
+          : "pause nothing: no rollout is under way",
+      );
+    }
     const { command, user, host } = await cluster.state.pauseRollout(context.signal);
-    say(context, `\`${command}\` of ${user} on ${host} pauses after its current machine.`);
+    say(context, `\`${command}\` run by ${user} on ${host} pauses after its current machine.`);
   },
 };
 
@@ -65,18 +76,22 @@ export const rolloutPause: CliCommand = {
 export const rolloutUndo: CliCommand = {
   usage: "",
   details:
-    "Brings the engines that the last rollout changed back to their former version and settings, in step, as they were upgraded, and at any time. Engines that run no containers come first, and need no manager. If earlier ones were neither finished nor undone, all goes back to what was before the first of them. Packages of hosts and kernels do not go back: belt upgrade hosts cannot be undone. The cluster file stays as it is, so change it before the next belt up. A failure stops it; the same command continues.",
+    "Returns the engines that the last rollout changed to their former version and settings, one machine after another. Engines that cannot run containers are restored first, even if no manager answers. If earlier rollouts were neither finished nor undone, belt returns to the state before the first of them. A failure stops the undo; run the same command to continue.\n\nbelt upgrade hosts cannot be undone: packages and kernels stay upgraded. The cluster file is not changed, so edit it before the next belt up.",
   options: rollingOptions,
   examples: [
     ["belt rollout undo --dry-run", "Show what would go back on which machine"],
     ["belt rollout undo", "After a failure, a pause, or when the new version does not do well"],
+  ],
+  seeAlso: [
+    ["belt stack rollback STACK", "To undo the last deploy of a whole stack"],
+    ["belt rollback SERVICE", "To undo the last update of one service"],
   ],
   json: "lines",
   run: async (call, context) => {
     const { command, startedAt, user, host, machines, replaced } = await toUndo(context);
     say(
       context,
-      `Brings engines back to what they were before \`${command}\` of ${user} on ${host}, started at ${startedAt}.`,
+      `Returning engines to their version and settings from before \`${command}\` run by ${user} on ${host}, started at ${startedAt}.`,
     );
     say(
       context,
@@ -107,15 +122,15 @@ async function toUndo(context: CliContext): Promise<Undoable> {
 export const rolloutResume: CliCommand = {
   usage: "",
   details:
-    "Continues the rollout that was paused, interrupted or has failed, with its own options, for the machines that are left. It may be another operator's. Shows what it will do, and asks.",
-  options: [now, wait],
+    "Continues a paused, interrupted or failed rollout on the remaining machines, with its original options. This also works for another operator's rollout. belt shows what it will do, and asks.",
+  options: [dryRun, now, wait],
   examples: [
     ["belt rollout resume", "Continue what belt rollout status shows"],
     ["belt rollout resume --yes", "Without asking"],
   ],
   json: "lines",
   run: async (call, context) => {
-    if (call.flag("--wait-for-window")) await untilWindow(context, []);
+    if (call.flag("--wait-for-window") && !context.globals.dryRun) await untilWindow(context, []);
     const { requireResumable } = await import("../../../ops/rollout/status.ts");
     return await perform(context, async (cluster) => {
       const status = await cluster.state.rollout(context.signal);
@@ -123,6 +138,7 @@ export const rolloutResume: CliCommand = {
       say(context, quoteCommand(["belt", ...(status?.next ?? [])]));
       const accepted = await showRest(context, cluster, rollout);
       const machines = count(rollout.targets.length, "machine");
+      await endIfDryRun(context, `resume the rollout on ${machines}`);
       const question = { text: `Resume it on ${machines}?`, what: "resuming the rollout" };
       if (!accepted || !(await confirm(context, question))) return exitCodes.declined;
       const options = { acceptNoSpare: true, acceptPause: true, outsideWindow: call.flag("--now"), ...accepted };
@@ -222,7 +238,7 @@ export function rolloutText(rollout: RolloutStatus, failures: readonly ReportedF
   ];
   const why = [...pauseText(rollout), ...failures.map(failureText)].join("; ");
   const lines = [
-    `\`${command}\` of ${user} on ${host}, started at ${startedAt}: ${state}${why === "" ? "" : `, ${why}`}`,
+    `\`${command}\` run by ${user} on ${host}, started at ${startedAt}: ${state}${why === "" ? "" : `, ${why}`}`,
     table(["", "MACHINES"], rows).trimEnd(),
     ...(next ? [`Next: belt rollout resume, which runs ${quoteCommand(["belt", ...next])}`] : []),
     ...undoText(rollout),
@@ -239,7 +255,7 @@ function undoText({ startedAt, state, next, undo }: RolloutStatus): readonly str
 }
 
 function namesOf(names: readonly string[] | undefined): string {
-  if (!names) return "known where it was started";
+  if (!names) return "unknown here; see the folder where the rollout was started";
   return names.length === 0 ? "none" : compressNames(names);
 }
 

@@ -23,7 +23,7 @@ import { table } from "../../render/table.ts";
 export const wait: OptionSpec = {
   flags: "--wait-for-window",
   alias: "--wait",
-  summary: "Wait until rollout.window in the cluster file opens; asks only then, so add --yes",
+  summary: "Wait until rollout.window in the cluster file opens; add --yes, since belt asks only after the wait",
   excludes: ["--now"],
 };
 
@@ -31,7 +31,7 @@ const toVersion = {
   flags: "--to-version <version>",
   alias: "--to",
   summary:
-    "The version, such as 29.10 (default: engine.version of the cluster file, or the newest sound one of a major version that belt knows)",
+    "The version, such as 29.10 (default: engine.version of the cluster file, else the newest release without a known fault, up to the highest major version that belt knows)",
 };
 /** The options of everything that changes machines one after another. */
 export const rollingOptions = [
@@ -50,7 +50,7 @@ export const rollingOptions = [
 export const upgradeEngine: CliCommand = {
   usage: "[range...]",
   details:
-    "Upgrades the engines of these machines, or of all that run, in turn: workers first, one at a time or in batches as rollout in the cluster file says, then managers one at a time, the leader last. The tasks of a machine start elsewhere before its engine stops, and a manager is demoted while it is upgraded. The next machine follows once all services have run again for a while. If the distribution's package has a known fault, Docker's own packages take its place. containerd and runc are upgraded too, also if only they are outdated. A failure stops the upgrade; the same command continues it.",
+    "Upgrades the named machines, or all that run, one after another: workers first, alone or in batches as rollout in the cluster file says, then the managers, the leader last. A machine's tasks start elsewhere before its engine stops, and a manager is demoted while it is upgraded. The next machine follows once all services have run again for a while. A failure stops the upgrade; run the same command to continue.\n\ncontainerd and runc are upgraded too, even if the engine is up to date. If the distribution's package has a known fault, belt installs Docker's own packages instead.",
   options: [toVersion, ...rollingOptions, allowBadEngine],
   examples: [
     ["belt upgrade engine", "All engines, with containerd and runc"],
@@ -70,7 +70,7 @@ export const upgradeEngine: CliCommand = {
 export const upgradeHosts: CliCommand = {
   usage: "[range...]",
   details:
-    "Upgrades the packages of these machines, or of all that run, with apt, and reboots those that need it: in turn and without their tasks, as belt upgrade engine does. Packages on hold stay as they are, such as Docker Engine and Docker's containerd.io: belt upgrade engine upgrades those.",
+    "Upgrades the packages of the named machines, or of all that run, with apt, and reboots the machines that need it. As in belt upgrade engine, machines go one after another, and their tasks move away first. Packages on hold, such as Docker Engine and Docker's containerd.io, are left to belt upgrade engine.",
   options: rollingOptions,
   examples: [
     ["belt upgrade hosts", "All hosts"],
@@ -162,7 +162,7 @@ async function targetsFor(context: CliContext, cluster: Cluster, ranges: readonl
   const all = machines.filter(({ name }) => !bare.has(name));
   const isOn = ({ machine }: MachineView): boolean => machine?.state.kind === "running";
   const off = all.filter((view) => !isOn(view)).map(({ name }) => name);
-  if (off.length > 0) say(context, `Not upgraded, because not running: ${compressNames(off)}`);
+  if (off.length > 0) say(context, `Skipped, because they are not running: ${compressNames(off)}`);
   return { views: all.filter(isOn), off };
 }
 
@@ -177,7 +177,7 @@ export async function untilWindow(context: CliContext, ranges: readonly string[]
   const { clock } = context.io;
   const closed = await closedFor(context, ranges);
   if (!closed) return;
-  say(context, `Waiting for the window, ${closed.window}`);
+  say(context, `Waiting for the maintenance window, ${closed.window}`);
   // In short steps: this host may sleep meanwhile.
   for (let left = closed.opensAtMs - clock.now(); left > 0; left = closed.opensAtMs - clock.now())
     await clock.sleep(Math.min(60_000, left), context.signal);
@@ -215,7 +215,7 @@ export function currentText(current: UpgradePlan["current"]): string {
 }
 
 function changeText(change: PlannedUpgrade["change"]): string {
-  if (!change) return "finish the last one";
+  if (!change) return "finish the interrupted upgrade";
   if ("to" in change) return upgradeText(change);
   if ("former" in change) return `back to ${change.former}`;
   const { packages, needsReboot } = change;

@@ -4,11 +4,12 @@ import { BeltError } from "../../../util/errors.ts";
 import { BoundedBytes } from "../../../util/text/bounded-bytes.ts";
 import { decodeText } from "../../../util/text/decode.ts";
 import { visibleLine } from "../../../util/text/visible.ts";
-import { allowDataLoss } from "../../arguments/options.ts";
+import { allowDataLoss, dryRun } from "../../arguments/options.ts";
 import { count, parseDuration } from "../../arguments/units.ts";
 import { firstArgument } from "../../arguments/values.ts";
 import type { Call, CliCommand, OptionSpec } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
+import { endIfDryRun } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { notesTo, openCluster } from "../../open-cluster.ts";
 import { printJson, printTable, printText, say } from "../../output.ts";
@@ -25,12 +26,12 @@ const fileOptions: readonly OptionSpec[] = [
   },
   {
     flags: "--env-file <file>",
-    summary: "Read variables from this file; the environment wins (repeatable)",
+    summary: "Read variables from this file; the environment takes precedence (repeatable)",
     repeatable: true,
   },
   {
     flags: "--service <name>",
-    summary: "Only this service and what it needs; the others stay as they run (repeatable)",
+    summary: "Deploy only this service and what it needs, and leave the others alone (repeatable)",
     repeatable: true,
   },
   { flags: "--prune", summary: "Remove the services that the files no longer have" },
@@ -44,7 +45,10 @@ const fileOptions: readonly OptionSpec[] = [
 ];
 
 const waitOptions: readonly OptionSpec[] = [
-  { ...allowDataLoss, summary: "Go on even if a service leaves its data behind, or the data gets a second writer" },
+  {
+    ...allowDataLoss,
+    summary: "Continue even if a service leaves its data behind, or two tasks would write to the same data",
+  },
   {
     flags: "--grace <duration>",
     summary: "How long tasks may fail or lack a node before that is a failure (default: 30s)",
@@ -56,7 +60,7 @@ const mostInputBytes = 16 * 2 ** 20;
 
 async function filesOf(call: Call, { io }: CliContext): Promise<StackFiles> {
   const [name, files] = [firstArgument(call), call.list("--compose-file")];
-  if (files.length === 0) throw new BeltError("usage.invalid", "name a Compose file", { hint: "Add -c FILE." });
+  if (files.length === 0) throw new BeltError("usage.invalid", "a Compose file is needed", { hint: "Add -c FILE." });
   const services = call.list("--service");
   const input = new BoundedBytes(mostInputBytes);
   if (files.includes("-"))
@@ -83,6 +87,10 @@ function subjectOf({ name, services }: StackFiles): string {
   return services ? `${name} (only ${services.join(", ")})` : name;
 }
 
+function consentOf(call: Call): Pick<StackOptions, "moveLocalVolumes"> {
+  return { moveLocalVolumes: call.flag("--allow-data-loss") };
+}
+
 function durationOf(call: Call, option: `--${string}`): number | undefined {
   const text = call.text(option);
   return text === undefined ? undefined : parseDuration(text, option);
@@ -101,7 +109,7 @@ async function waiting(
   const wait = {
     timeoutMs: durationOf(call, "--timeout"),
     graceMs: durationOf(call, "--grace"),
-    moveLocalVolumes: call.flag("--allow-data-loss"),
+    ...consentOf(call),
     onFailure,
     onWarning: (warning: string): void => void warnings.push(warning),
   };
@@ -113,20 +121,48 @@ async function waiting(
   }
 }
 
+/** With `--dry-run`, shows the changes to a stack and ends the command. */
+async function previewIfDryRun(
+  context: CliContext,
+  would: string,
+  diffOf: (stacks: Cluster["stacks"]) => Promise<StackDiff>,
+): Promise<void> {
+  if (!context.globals.dryRun) return;
+  await using cluster = await openCluster(context, notesTo(context));
+  const diff = await diffOf(cluster.stacks);
+  const lines = diffLines(diff, context);
+  for (const line of lines) say(context, line);
+  for (const line of warningLines(diff)) say(context, line);
+  await endIfDryRun(
+    context,
+    lines.length > 0 ? `${would} with these changes` : `${would}, which changes no service's spec`,
+  );
+}
+
+function warningLines({ warnings, refusals = [] }: StackDiff): readonly string[] {
+  return warnings.map(
+    (warning) => `${refusals.includes(warning) ? "A deploy would be refused" : "Warning"}: ${warning}`,
+  );
+}
+
 /** Deploys a stack, and waits for it. */
 export const stackDeploy: CliCommand = {
   usage: "<stack>",
   details:
     "Creates or updates the services of Compose files, and exits with 0 once all of them run and have kept running. Otherwise it names the failing task, its node and the cause, with the end of its log. Secrets and configs are named after their content, so a changed file updates the services that use it. The files are read by the docker client of this host.",
-  options: [...fileOptions, ...waitOptions],
+  options: [dryRun, ...fileOptions, ...waitOptions],
   examples: [
     ["belt stack deploy -c stack.yml shop", "Deploy the stack shop"],
     ["belt stack deploy -c stack.yml -c production.yml --env-file .env --prune shop", "Two files, with variables"],
     ["belt stack deploy -c stack.yml --push shop", "With images from this host, without a registry"],
   ],
+  seeAlso: [["belt stack diff", "To compare the files with the running stack, with an exit code for scripts"]],
   json: "lines",
   run: async (call, context) => {
     const stack = await filesOf(call, context);
+    await previewIfDryRun(context, `deploy ${subjectOf(stack)}`, (stacks) =>
+      stacks.diff({ ...stack, ...consentOf(call) }, context.signal),
+    );
     return await waiting(call, context, async ({ stacks }, wait, warned) => ({
       outcome: await stacks.deploy(stack, wait, context.signal),
       done: `Deployed ${subjectOf(stack)}${warned()}`,
@@ -165,11 +201,14 @@ export const stackDiff: CliCommand = {
           .join(""),
       );
     for (const { service, action } of diff.services)
-      if (action === "keep") say(context, `${service} has left the files, and stays unless you add --prune.`);
-    for (const warning of diff.warnings)
-      say(context, `${refusals.includes(warning) ? "A deploy is refused" : "Warning"}: ${warning}`);
+      if (action === "keep")
+        say(context, `${service} is no longer in the Compose files; a deploy keeps it unless you add --prune.`);
+    for (const line of warningLines(diff)) say(context, line);
     if (diff.isUnfinished)
-      say(context, `The last deploy of ${stack.name} has not ended well. To see its tasks: belt ps ${stack.name}`);
+      say(
+        context,
+        `The last deploy of ${stack.name} failed or did not finish. To see its tasks: belt ps ${stack.name}`,
+      );
     else if (!hasChanges) {
       const isExact = diff.warnings.length + diff.services.length === 0;
       say(
@@ -198,7 +237,7 @@ function diffLines(
     ];
   };
   const renames = services.some(({ fields }) => fields.some(({ field }) => /^(?:secrets|configs)\[/.test(field)));
-  const takeover = `${stack} was deployed without belt. Its services with secrets or configs roll once, as those get names that follow their content.`;
+  const takeover = `${stack} was deployed without belt. Services that use secrets or configs are restarted once, because belt names those after their content.`;
   return [
     ...(isTakeover && renames ? [takeover] : []),
     ...creates.map(({ kind, name }) => paint("green", visibleLine(`+ ${kind} ${name}`))),
@@ -249,14 +288,19 @@ function noStack(name: string): BeltError {
 export const stackRollback: CliCommand = {
   usage: "<stack>",
   details:
-    "Returns to the previous release, whatever was scaled or updated by hand since, and says what it changed. After a failed deploy, that is the last good revision. Running it again undoes the rollback; --to-revision goes further back. Services that were added since are removed. Needs no files and no docker client.",
+    "Returns the stack to its previous deploy, or after a failed deploy to the last good one, and lists what changed. Changes made by hand since then are reverted, and services that were added since are removed. Running it again undoes the rollback; --to-revision goes further back. It needs no Compose files and no docker client.",
   options: [
+    dryRun,
     { flags: "--to-revision <revision>", alias: "--to", summary: "The number of the revision to return to" },
     ...waitOptions,
   ],
   examples: [
     ["belt stack rollback shop", "Undo the last deploy"],
     ["belt stack rollback shop --to-revision 7", "Return to a revision that belt stack ls shop lists"],
+  ],
+  seeAlso: [
+    ["belt rollback SERVICE", "To undo the last update of one service"],
+    ["belt rollout undo", "To undo an upgrade of Docker Engine or its settings on machines"],
   ],
   json: "lines",
   run: async (call, context) => {
@@ -265,8 +309,12 @@ export const stackRollback: CliCommand = {
       throw new BeltError("usage.invalid", "--to-revision takes the number of a revision", {
         hint: "belt stack ls STACK lists them.",
       });
+    const target = { to: to === undefined ? undefined : Number(to) };
+    await previewIfDryRun(context, `roll back ${name}`, (stacks) =>
+      stacks.diffRollback(name, { ...target, ...consentOf(call) }, context.signal),
+    );
     return await waiting(call, context, async ({ stacks }, wait, warned) => ({
-      outcome: await stacks.rollback(name, { ...wait, to: to === undefined ? undefined : Number(to) }, context.signal),
+      outcome: await stacks.rollback(name, { ...wait, ...target }, context.signal),
       done: `Rolled back ${name}${warned()}`,
       unchanged: `Nothing changed: ${name} is at that revision${warned()}`,
       next: `belt ps ${name}`,
@@ -279,15 +327,20 @@ export const stackRm: CliCommand = {
   usage: "<stack>",
   details:
     "Removes its services, waits until their tasks have stopped, and removes its networks, secrets, configs and revisions. Volumes stay.",
-  options: [{ flags: "--timeout <duration>", summary: "How long to wait for its tasks to stop (default: 2m)" }],
+  options: [dryRun, { flags: "--timeout <duration>", summary: "How long to wait for its tasks to stop (default: 2m)" }],
   examples: [["belt stack rm shop", "Remove the stack shop"]],
   json: "lines",
   run: async (call, context) => {
     const [name, timeoutMs] = [firstArgument(call), durationOf(call, "--timeout")];
     return await perform(context, async ({ stacks, name: cluster }) => {
-      const { services = [] } = context.globals.yes
-        ? {}
-        : ((await stacks.list(context.signal)).find((one) => one.name === name) ?? {});
+      const { services = [] } =
+        context.globals.yes && !context.globals.dryRun
+          ? {}
+          : ((await stacks.list(context.signal)).find((one) => one.name === name) ?? {});
+      await endIfDryRun(
+        context,
+        `remove the stack ${name} of cluster ${cluster}, with ${count(services.length, "service")}, and its networks, secrets and configs`,
+      );
       const text = `Remove the stack ${name} of cluster ${cluster}, with ${count(services.length, "service")} and its secrets? There is no rollback.`;
       if (!(await confirm(context, { text, what: `removing the stack ${name}` }))) return exitCodes.declined;
       return {

@@ -17,16 +17,20 @@ const defaultTimeout = "5m";
 export const evacuate: CliCommand = {
   usage: "<range...>",
   details:
-    "Drains nodes, but starts new tasks elsewhere before the old ones stop, so that services keep all their replicas. Lists the services for which that is impossible, such as those with the label belt.move=stop-first. Refuses to move a task away from its data. If new tasks do not start, the old ones run on. Waits up to an hour for running jobs. Asks first if no other node takes tasks. The nodes stay drained until belt swarm activate.",
+    "Drains nodes, but starts new tasks elsewhere before the old ones stop, so that services keep all their replicas. belt lists the services for which that is impossible, such as those with the label belt.move=stop-first. If the new tasks do not start, the old ones keep running.\n\nbelt refuses to move a task away from its data, waits up to an hour for running jobs, and asks first if no other node could run tasks. The nodes stay drained until belt swarm activate.",
   options: [
     { flags: "--dry-run", summary: "Show what would happen to each service and stop" },
     allowDataLoss,
-    { flags: "--force", summary: "Drain the nodes even if new tasks do not start elsewhere, and do not wait for jobs" },
+    { flags: "--force", summary: "Continue even if tasks have not left the nodes in time, and do not wait for jobs" },
     { flags: "--timeout <duration>", summary: `How long new tasks may take to start (default: ${defaultTimeout})` },
   ],
   examples: [
     ["belt evacuate node3", "One node, for example before you repair its machine"],
     ["belt evacuate 'node[3:5]' --dry-run", "What would happen to each service"],
+  ],
+  seeAlso: [
+    ["belt swarm drain", "To drain as drain.how in the cluster file says, without --timeout or --force"],
+    ["belt swarm activate", "To let the nodes run tasks again"],
   ],
   json: "lines",
   completes: "machines",
@@ -40,11 +44,12 @@ export const evacuate: CliCommand = {
     return await workOnNamed(context, {
       ranges: call.args,
       doing: "Evacuating",
+      would: "evacuate",
       ...emptying(context),
       run: async (cluster, names) => ({
         outcome: await cluster.nodes.evacuate(names, options, context.signal),
         done: `Evacuated ${count(names.length, "node")}`,
-        unchanged: "Nothing changed: nothing runs there",
+        unchanged: "Nothing changed: no tasks run on these nodes",
         next: quoteCommand(["belt", "swarm", "activate", compressNames(names)]),
       }),
     });
@@ -59,7 +64,7 @@ async function dryRun(context: CliContext, call: Call): Promise<number> {
   const { moves, bound } = plan;
   for (const line of moveLines(moves)) say(context, line);
   if (context.globals.json) printJson(context, { cluster: cluster.name, machines: names, moves, bound });
-  else if (moves.length === 0) say(context, "Nothing runs there.");
+  else if (moves.length === 0) say(context, "No tasks run on these nodes.");
   await refuseLeavingData(call, plan);
   return exitCodes.done;
 }

@@ -5,9 +5,9 @@ import type { Outcome } from "../../../state/result.ts";
 import type { Move } from "../../../swarm/tasks/moves.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { parseRanges, subject } from "../../../util/ranges/ranges.ts";
-import { agreed, allowBadEngine, allowDataLoss } from "../../arguments/options.ts";
+import { agreed, allowBadEngine, allowDataLoss, dryRun, refuseLeavingData } from "../../arguments/options.ts";
 import { alreadyText, count } from "../../arguments/units.ts";
-import { exactlyOne, firstArgument } from "../../arguments/values.ts";
+import { exactlyOne, firstArgument, selectNames } from "../../arguments/values.ts";
 import type { CliCommand } from "../../command.ts";
 import { emptying, workOnNamed } from "../../named-work.ts";
 import type { Performed } from "../../perform.ts";
@@ -15,6 +15,7 @@ import type { Performed } from "../../perform.ts";
 /** Creates a swarm with one machine as its first manager. */
 export const swarmInit: CliCommand = {
   usage: "<name>",
+  options: [dryRun],
   examples: [["belt swarm init mg0", "A new swarm, led by mg0"]],
   json: "lines",
   completes: "machines",
@@ -22,6 +23,8 @@ export const swarmInit: CliCommand = {
     await workOnNamed(context, {
       ranges: call.args,
       doing: "Creating a swarm on",
+      would: "create a swarm on",
+      check: async (_cluster, names) => exactlyOne(names, "belt swarm init"),
       run: async (cluster, names) => {
         const name = exactlyOne(names, "belt swarm init");
         const outcome = await cluster.nodes.init(name, context.signal);
@@ -35,7 +38,7 @@ export const swarmInit: CliCommand = {
 export const swarmJoin: CliCommand = {
   usage: "<leader> <range...>",
   details: "Workers join all at once, managers one at a time. The join token is sent only through the Engine API.",
-  options: [{ flags: "--manager", summary: "Join them as managers" }, allowBadEngine],
+  options: [dryRun, { flags: "--manager", summary: "Join them as managers" }, allowBadEngine],
   examples: [
     ["belt swarm join node1 'node[2:4]'", "Three workers into the swarm that node1 leads"],
     ["belt swarm join mg0 'mg[1:2]' --manager", "Two more managers"],
@@ -53,10 +56,12 @@ export const swarmJoin: CliCommand = {
     return await workOnNamed(context, {
       ranges: joining,
       doing: `Joining to the swarm of ${leader}:`,
+      would: `join to the swarm of ${leader}, as ${role}s,`,
+      check: (cluster) => selectNames(cluster, [leader], context.signal),
       run: async (cluster, names) => ({
         outcome: await cluster.nodes.join(names, options, context.signal),
         done: `Joined ${count(names.length, role)} to the swarm of ${leader}`,
-        unchanged: `Nothing changed: they are already in the swarm of ${leader}`,
+        unchanged: `Nothing changed: ${alreadyText(names, `in the swarm of ${leader}`)}`,
         next: "belt swarm status",
       }),
     });
@@ -83,7 +88,11 @@ export const swarmDemote = nodeCommand({
 
 /** Moves all tasks away from nodes and keeps new ones off. */
 export const swarmDrain = nodeCommand({
-  details: "Asks first if no other node takes tasks.",
+  details:
+    "New tasks start elsewhere before the old ones stop, unless the cluster file says drain.how: at-once. If no other node could run tasks, belt asks first. The nodes stay drained until belt swarm activate.",
+  seeAlso: [
+    ["belt evacuate", "To drain many nodes together, always with the new tasks first, and with --timeout or --force"],
+  ],
   kind: "drain",
   doing: "Draining",
   done: "Drained",
@@ -101,7 +110,7 @@ export const swarmActivate = nodeCommand({
 
 /** Removes nodes from the swarm; the machines stay. */
 export const swarmLeave = nodeCommand({
-  details: "Asks first if no other node takes tasks.",
+  details: "Tasks move away first. If no other node could run them, belt asks before it starts.",
   kind: "leave",
   doing: "Removing from the swarm:",
   done: "Removed from the swarm:",
@@ -115,6 +124,7 @@ export const swarmLabel: CliCommand = {
   usage: "<range...>",
   details:
     "After the machines, key=value sets a label, and key- removes it. Labels that start with belt. are reserved.",
+  options: [dryRun],
   examples: [
     ["belt swarm label 'node[1:2]' disk=ssd", "Two nodes"],
     ["belt swarm label node1 disk-", "Remove it again"],
@@ -129,6 +139,7 @@ export const swarmLabel: CliCommand = {
     return await workOnNamed(context, {
       ranges: call.args.filter((arg) => !isLabel(arg)),
       doing: "Labeling",
+      would: "change the labels of",
       run: async (cluster, names) => {
         const already = `${subject(names, "already has", "already have")} these labels`;
         return summary(await cluster.nodes.change(names, { change }, context.signal), "Labeled", names, already);
@@ -137,9 +148,8 @@ export const swarmLabel: CliCommand = {
   },
 };
 
-interface NodeTexts {
+interface NodeTexts extends Pick<CliCommand, "details" | "seeAlso"> {
   readonly kind: Exclude<NodeChange["kind"], "label">;
-  readonly details?: string;
   readonly doing: string;
   readonly done: string;
   /** The state that it leads to, for one node and, if it differs, for several. */
@@ -149,11 +159,11 @@ interface NodeTexts {
   readonly moves?: boolean;
 }
 
-function nodeCommand({ kind, details, doing, done, already, guard, moves = false }: NodeTexts): CliCommand {
+function nodeCommand({ kind, doing, done, already, guard, moves = false, ...help }: NodeTexts): CliCommand {
   return {
-    ...(details === undefined ? {} : { details }),
+    ...help,
     usage: "<range...>",
-    options: [...(moves ? [allowDataLoss] : []), ...(kind === "promote" ? [allowBadEngine] : [])],
+    options: [dryRun, ...(moves ? [allowDataLoss] : []), ...(kind === "promote" ? [allowBadEngine] : [])],
     examples: [[`belt swarm ${kind} node2`, "One node"]],
     json: "lines",
     completes: "machines",
@@ -161,6 +171,9 @@ function nodeCommand({ kind, details, doing, done, already, guard, moves = false
       await workOnNamed(context, {
         ranges: call.args,
         doing,
+        would: kind === "leave" ? "remove from the swarm" : kind,
+        check: async ({ nodes }, names) =>
+          moves && refuseLeavingData(call, await nodes.planEvacuation(names, context.signal)),
         movesTasks: moves,
         ...(kind === "drain" ? emptying(context, movesAsDrained) : {}),
         ...(guard === undefined ? {} : { guard }),

@@ -23,7 +23,7 @@ export const prune: CliCommand = {
   ],
   json: "lines",
   completes: "machines",
-  changes: (call) => !call.flag("--dry-run"),
+  changes: () => true,
   run: async (call, context) => {
     const names = call.args.length > 0 ? parseRanges(call.args) : undefined;
     if (call.flag("--dry-run")) return await forecast(context, names);

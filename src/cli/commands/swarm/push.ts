@@ -1,8 +1,11 @@
 import { BeltError } from "../../../util/errors.ts";
-import { parseRanges } from "../../../util/ranges/ranges.ts";
+import { compressNames, parseRanges } from "../../../util/ranges/ranges.ts";
 import { bytesText } from "../../../util/text/bytes-text.ts";
+import { dryRun } from "../../arguments/options.ts";
 import { count } from "../../arguments/units.ts";
+import { selectNames } from "../../arguments/values.ts";
 import type { CliCommand } from "../../command.ts";
+import { endIfDryRun } from "../../dry-run.ts";
 import { perform } from "../../perform.ts";
 
 /** Sends images to nodes, without a registry. */
@@ -11,6 +14,7 @@ export const push: CliCommand = {
   details:
     "Sends images from the engine that your docker client uses, or from a tar, to all nodes at once, over SSH. Each node gets only the layers that it lacks. An image keeps its name, and also gets localhost:1/NAME:HASH, which follows its content. Machines that join later get the pushed images that services use from another node. Running services are not restarted.",
   options: [
+    dryRun,
     { flags: "--nodes <range>", alias: "--to", summary: "Only these machines (default: all nodes)", repeatable: true },
     {
       flags: "--input <file>",
@@ -38,6 +42,11 @@ export const push: CliCommand = {
       input: file === "-" ? context.io.stdin : file,
     };
     return await perform(context, async (cluster) => {
+      const images = call.args.length > 0 ? call.args.join(", ") : `all images in ${file}`;
+      const where = options.to ? compressNames(options.to) : "all nodes";
+      await endIfDryRun(context, `send ${images} to ${where} of cluster ${cluster.name}`, () =>
+        selectNames(cluster, ranges, context.signal),
+      );
       const outcome = await cluster.push(call.args, options, context.signal);
       const sent = outcome.nodes.flatMap(({ images }) => images);
       const [references, nodes] = [new Set(sent.map(({ reference }) => reference)), outcome.nodes.length];

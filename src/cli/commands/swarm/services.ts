@@ -1,10 +1,12 @@
 import type { Cluster } from "../../../api/types.ts";
 import type { Shift } from "../../../ops/drain/rebalance-plan.ts";
 import { BeltError } from "../../../util/errors.ts";
+import { dryRun } from "../../arguments/options.ts";
 import { count, parseDuration } from "../../arguments/units.ts";
 import { firstArgument } from "../../arguments/values.ts";
 import type { CliCommand } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
+import { endIfDryRun } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printJson, say } from "../../output.ts";
@@ -71,18 +73,30 @@ const defaultTimeout = "5m";
 export const rollback: CliCommand = {
   usage: "<service>",
   details:
-    "Undoes the last update of a service, and waits until its tasks run. Unlike docker service rollback, this also works after belt has moved the service's tasks. A second run goes forth again. To undo a change of machines, see belt rollout undo.",
-  options: [{ flags: "--timeout <duration>", summary: `How long to wait for the result (default: ${defaultTimeout})` }],
+    "Undoes the last update of a service, and waits until its tasks run. Unlike docker service rollback, this also works after belt has moved the service's tasks. Running it again reapplies the update.",
+  options: [
+    dryRun,
+    { flags: "--timeout <duration>", summary: `How long to wait for the result (default: ${defaultTimeout})` },
+  ],
   examples: [["belt rollback web", "Undo the last update of the service web"]],
+  seeAlso: [
+    ["belt stack rollback STACK", "To undo the last deploy of a whole stack"],
+    ["belt rollout undo", "To undo an upgrade of Docker Engine or its settings on machines"],
+  ],
   json: "lines",
   run: async (call, context) => {
     const service = firstArgument(call);
     const timeoutMs = parseDuration(call.text("--timeout") ?? defaultTimeout, "--timeout");
-    return await perform(context, async ({ nodes }) => ({
-      outcome: await nodes.rollback(service, { timeoutMs }, context.signal),
-      done: `Rolled back ${service}`,
-      unchanged: "Nothing changed",
-      next: `belt docker service ps ${service}`,
-    }));
+    return await perform(context, async ({ nodes }) => {
+      await endIfDryRun(context, `undo the last update of the service ${service}`, () =>
+        nodes.checkRollback(service, context.signal),
+      );
+      return {
+        outcome: await nodes.rollback(service, { timeoutMs }, context.signal),
+        done: `Rolled back ${service}`,
+        unchanged: "Nothing changed",
+        next: `belt docker service ps ${service}`,
+      };
+    });
   },
 };

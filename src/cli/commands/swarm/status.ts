@@ -5,8 +5,10 @@ import { healthLine, swarmHealth } from "../../../core/plan/swarm-health.ts";
 import type { SwarmNode } from "../../../swarm/engine.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { naturalCompare } from "../../../util/ranges/natural-compare.ts";
+import { dryRun } from "../../arguments/options.ts";
 import { rotates } from "../../arguments/values.ts";
 import type { CliCommand } from "../../command.ts";
+import { endIfDryRun } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printJson, printTable, printText, say } from "../../output.ts";
@@ -16,6 +18,7 @@ import { heldText, managerStatus, nodeJson } from "../../render/machine-json.ts"
 export const swarmStatus: CliCommand = {
   usage: "",
   examples: [["belt swarm status", "Every node with its role, status and engine"]],
+  seeAlso: [["belt status", "To check the health of the whole cluster; it also works while no manager answers"]],
   json: "document",
   run: async (_call, context) => {
     await using cluster = await openCluster(context);
@@ -63,7 +66,7 @@ export const swarmTokens: CliCommand = {
   usage: "[rotate]",
   details:
     "belt's own joins do not need this command: they read the tokens from a manager and send them in the body of an API call.",
-  options: [{ flags: "--quiet", summary: "Print only the worker token" }],
+  options: [dryRun, { flags: "--quiet", summary: "Print only the worker token" }],
   examples: [
     ["belt swarm tokens", "The tokens for workers and managers"],
     ["belt swarm tokens rotate", "Replace them; nodes that have joined stay"],
@@ -75,6 +78,7 @@ export const swarmTokens: CliCommand = {
     await using cluster = await openCluster(context);
     const { manager } = await viewSwarm(cluster, context.signal);
     const engine = await cluster.machines.engine(manager, context.signal);
+    await endIfDryRun(context, `${rotate ? "replace" : "print"} the join tokens of ${cluster.name}`);
     if (rotate) {
       await engine.swarm.rotateTokens(context.signal);
       say(context, "The old tokens no longer work; nodes that have joined stay. See the new ones: belt swarm tokens");

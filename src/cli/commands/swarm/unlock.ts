@@ -1,7 +1,9 @@
 import { BeltError } from "../../../util/errors.ts";
+import { dryRun } from "../../arguments/options.ts";
 import { count } from "../../arguments/units.ts";
 import { rotates } from "../../arguments/values.ts";
 import type { CliCommand } from "../../command.ts";
+import { endIfDryRun } from "../../dry-run.ts";
 import { workOnNamed } from "../../named-work.ts";
 import { openCluster } from "../../open-cluster.ts";
 import { printText, say } from "../../output.ts";
@@ -11,6 +13,7 @@ export const swarmUnlock: CliCommand = {
   usage: "[range...]",
   details:
     "In a swarm with autolock, a manager that was restarted waits for the unlock key. belt keeps that key with the cluster's other keys, and unlocks the managers that it restarts itself; this command is for restarts by others. Without names, all managers of the cluster file are unlocked.",
+  options: [dryRun],
   examples: [
     ["belt swarm unlock", "All managers that wait for the key"],
     ["belt swarm unlock mg2", "One of them"],
@@ -22,6 +25,7 @@ export const swarmUnlock: CliCommand = {
       ranges: call.args,
       unnamed: ({ spec }) => spec.machines.filter(({ role }) => role === "manager").map(({ name }) => name),
       doing: "Unlocking",
+      would: "unlock, where it is locked,",
       run: async (cluster, names) => ({
         outcome: await cluster.nodes.unlock(names, context.signal),
         done: `Unlocked ${count(names.length, "manager")}`,
@@ -34,7 +38,9 @@ export const swarmUnlock: CliCommand = {
 /** Prints the swarm's unlock key, or replaces it. */
 export const swarmUnlockKey: CliCommand = {
   usage: "[rotate]",
-  details: "belt needs it for nothing: it has the key. Keep a copy where you keep the passphrase of your backups.",
+  details:
+    "belt has its own copy of the key, and does not need this command. Keep another copy with the passphrase of your backups.",
+  options: [dryRun],
   examples: [
     ["belt swarm unlock-key", "The key, from a running manager"],
     ["belt swarm unlock-key rotate", "Replace it"],
@@ -44,11 +50,12 @@ export const swarmUnlockKey: CliCommand = {
   run: async (call, context) => {
     const rotate = rotates(call, "belt swarm unlock-key");
     await using cluster = await openCluster(context);
-    const key = await cluster.nodes.unlockKey({ rotate }, context.signal);
+    const key = await cluster.nodes.unlockKey({ rotate: rotate && !context.globals.dryRun }, context.signal);
     if (!key)
       throw new BeltError("usage.invalid", `the swarm of ${cluster.name} has no autolock, and no unlock key`, {
         hint: "Set swarm.autolock to true in the cluster file, then run belt up.",
       });
+    await endIfDryRun(context, `${rotate ? "replace" : "print"} the unlock key of ${cluster.name}`);
     if (rotate) say(context, "The unlock key was replaced. See the new one: belt swarm unlock-key");
     else printText(context, `${key.reveal()}\n`);
   },

@@ -1,9 +1,11 @@
 import type { TaskCommand } from "../../../ops/tasks/exec.ts";
 import { BeltError, isBeltError } from "../../../util/errors.ts";
+import { dryRun } from "../../arguments/options.ts";
 import { parseDuration } from "../../arguments/units.ts";
 import { firstArgument } from "../../arguments/values.ts";
 import type { Call, CliCommand, OptionSpec } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
+import { endIfDryRun } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { stoppable } from "../../host/stoppable.ts";
 import { notesTo, openCluster } from "../../open-cluster.ts";
@@ -13,7 +15,7 @@ import { writeAll } from "../../render/machine-output.ts";
 const commandOptions: readonly OptionSpec[] = [
   {
     flags: "-e, --env <key=value>",
-    summary: "Set a variable; a name alone takes its value from here (repeatable)",
+    summary: "Set a variable; a name alone takes its value from your environment (repeatable)",
     repeatable: true,
   },
   { flags: "-u, --user <user>", summary: "Run as this user, or USER:GROUP" },
@@ -30,19 +32,23 @@ export const exec: CliCommand = {
     {
       flags: "-t, --tty",
       alias: "--terminal",
-      summary: "Give the command a terminal in any case",
+      summary: "Always give the command a terminal",
       excludes: ["--no-tty"],
     },
     { flags: "-T, --no-tty", summary: "Give the command no terminal" },
     {
       flags: "-i, --interactive",
-      summary: "No effect, as input is always passed on; for the habit of docker exec -it",
+      summary: "Accepted as in docker exec -it; input is always passed on",
     },
   ],
   examples: [
     ["belt exec web.2", "A shell in the second replica"],
     ["belt exec agent.node3 -- ls -l /data", "A command in the task on node3"],
     ["belt exec db -- psql -U app < dump.sql", "Standard input goes to the command"],
+  ],
+  seeAlso: [
+    ["belt run", "To run a command in a new task"],
+    ["belt ssh", "To run a command on a machine"],
   ],
   json: "none",
   rest: "after-dashes",
@@ -65,6 +71,7 @@ export const run: CliCommand = {
   details:
     "Starts one task with the service's image, environment, secrets, configs, mounts, constraints and networks, and without its ports, network aliases, health check and labels. The command replaces the service's, after the entrypoint, and has no input. The task is removed afterwards, also if belt is interrupted. The exit code is the command's.",
   options: [
+    dryRun,
     ...commandOptions,
     { flags: "--entrypoint <program>", summary: "Run this program in place of the entrypoint" },
     { flags: "--timeout <duration>", summary: "How long the task may take to start (default: 5m)" },
@@ -80,6 +87,9 @@ export const run: CliCommand = {
       startTimeoutMs: timeout === undefined ? undefined : parseDuration(timeout, "--timeout"),
     };
     await using cluster = await openCluster(context, notesTo(context));
+    await endIfDryRun(context, `start one new task of ${firstArgument(call)}, and remove it when it has ended`, () =>
+      cluster.tasks.list([firstArgument(call)], {}, context.signal),
+    );
     context.endHeartbeat?.(); // the wait for the task reports by itself
     return await attached(context, (output, signal) =>
       cluster.tasks.run(firstArgument(call), { ...options, ...output }, signal),
@@ -90,13 +100,13 @@ export const run: CliCommand = {
 function commandOf(call: Call, { io }: CliContext): TaskCommand {
   const [, ...words] = call.args;
   if (call.rest && words.length > 0)
-    throw new BeltError("usage.invalid", `only one name comes before --, and ${words[0]} is a second`, {
+    throw new BeltError("usage.invalid", `unexpected argument ${words[0]}: only one name may come before --`, {
       hint: "Put the whole command after --.",
     });
   const variables = call.list("--env").map((entry) => {
     const [, key = "", value = io.env[key]] = /^([^=]*)(?:=(.*))?$/s.exec(entry) ?? [];
     if (key !== "" && value !== undefined) return [key, value] as const;
-    const what = key === "" ? "a variable needs a name" : `${key} is not set here`;
+    const what = key === "" ? "a variable needs a name" : `${key} is not set in your environment`;
     throw new BeltError("usage.invalid", `--env: ${what}`, { hint: "Write it as --env NAME=value." });
   });
   const env = Object.fromEntries(variables);

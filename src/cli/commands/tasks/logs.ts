@@ -14,11 +14,11 @@ import { prefixLines, writeAll } from "../../render/machine-output.ts";
 export const logs: CliCommand = {
   usage: "<name...>",
   details:
-    'Names are those of belt ps. The lines of all tasks, also of ended ones, are merged by time and go to standard output, each after its task and node. Beside running tasks, those that have ended are marked with (ended). A node that does not answer is named on standard error, and the exit code is 3. With --json, each line is an object with "event": "log", time, taskId, task, node, stream and text.',
+    'A name is a service, a stack or a task, as for belt ps. The lines of all tasks, including ended ones, are merged by time, and each starts with its task and node. If running tasks are shown too, the ended ones are marked with (ended). If a node does not answer, belt names it on standard error and exits with 3. With --json, each line is an object with "event": "log", time, taskId, task, node, stream and text.',
   options: [
-    { flags: "-f, --follow", summary: "Go on with new lines and new tasks, until interrupted" },
-    { flags: "-n, --tail <lines>", summary: "Begin with the last lines of each task" },
-    { flags: "--since <time>", summary: "Begin at a time (2026-12-17T06:00Z), or so long ago (10m)" },
+    { flags: "-f, --follow", summary: "Keep printing new lines, also of new tasks, until Ctrl-C" },
+    { flags: "-n, --tail <lines>", summary: "Show only this many of the last lines of each task" },
+    { flags: "--since <time>", summary: "Show lines since a time (2026-12-17T06:00Z), or of a recent period (10m)" },
     { flags: "--running", summary: "Leave out the tasks that have ended" },
     { flags: "-t, --timestamps", summary: "Show the time of each line, in UTC" },
   ],
@@ -62,7 +62,7 @@ export const logs: CliCommand = {
       },
       onFailure: ({ node, message }) => {
         code = exitCodes.partial;
-        say(outer, visibleLine(`belt: lines are missing from ${node}: ${message}`));
+        say(outer, visibleLine(`belt: log lines from ${node} are missing: ${message}`));
       },
     };
     return await stoppable(outer, async (context) => {

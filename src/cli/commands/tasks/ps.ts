@@ -9,7 +9,7 @@ import { printJson, printTable, say } from "../../output.ts";
 export const ps: CliCommand = {
   usage: "[name...]",
   details:
-    "A name is a service, a stack or a task: SERVICE.SLOT, SERVICE.NODE or the start of its id. Without a name, all services are listed. A task that waits or has failed comes with the reason. Of the ended tasks, only the last one of a slot is shown, while nothing runs in its place or for a minute.",
+    "A name is a service, a stack or a task: SERVICE.SLOT, SERVICE.NODE or the start of its id. Without a name, all services are listed. Pending and failed tasks are shown with the reason. The last ended task of a slot is shown for a minute, or for as long as no task replaces it.",
   options: [{ flags: "-a, --all", summary: "Show all ended tasks that the swarm remembers" }],
   examples: [
     ["belt ps", "The tasks of all services"],
@@ -65,7 +65,7 @@ export const stats: CliCommand = {
     else if (rows.length > 0)
       printTable(context, ["TASK", "NODE", "CPU", "MEMORY / LIMIT", "NET IN / OUT", "READ / WRITTEN", "PIDS"], rows);
     else if (failures.length === 0) say(context, "No task is running.");
-    for (const { node, message } of failures) say(context, visibleLine(`belt: no figures from ${node}: ${message}`));
+    for (const { node, message } of failures) say(context, visibleLine(`belt: no statistics from ${node}: ${message}`));
     return failures.length > 0 ? exitCodes.partial : exitCodes.done;
   },
 };

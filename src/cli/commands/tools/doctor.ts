@@ -16,11 +16,12 @@ import { warningsOf } from "../../warnings.ts";
 export const doctor: CliCommand = {
   usage: "",
   details:
-    "Also examines the cluster in use, from its machines: the swarm's ports in both directions, overlay traffic at full size, discovery by name, that containers get beyond their node, clocks, disks, that a container starts, known faults of engines, and certificates that expire within 30 days. It tells which services are short of tasks, what endangers the managers, and why belt up would refuse to run. It needs no registry and no lock, and leaves nothing behind: a temporary overlay network and a container on each node are removed again. Each manager writes 80 KiB to a file that is removed again, to measure its disk. A manager with another snapshot than the leader's has its state loaded in a throwaway engine and compared. Exits with 1 if there is a problem, and with 0 if there are only warnings or unknowns. What only local machines need is no problem if all clusters are on other providers.",
+    "Checks this host, and then tests the selected cluster from its machines: the swarm's ports in both directions, overlay traffic with full-size packets, service discovery, outbound connections of containers, clocks, disks, that a container starts, known faults of engines, and certificates that expire within 30 days. It also reports services with missing replicas, risks to the managers, and why belt up would refuse to run.\n\nIt needs no registry and no lock. It creates a temporary overlay network, a container on each node, and a file of 80 KiB on each manager to measure its disk, and removes them all again. If a manager's snapshot differs from the leader's, a temporary engine loads its state for a comparison.\n\nThe exit code is 1 if there is a problem, and 0 if there are only warnings or unknowns. The requirements of local machines count only if a cluster uses that provider.",
   examples: [
     ["belt doctor", "Each finding with the next command"],
     ["belt doctor --json", "The same for a script"],
   ],
+  seeAlso: [["belt status", "For a quick check that starts no container"]],
   json: "document",
   run: async (_call, context) => {
     const findings = [...(await context.library.checkHost()), ...(await checkCluster(context))];

@@ -24,6 +24,7 @@ export const explain: CliCommand = {
     ["belt explain guard.quorum", "An error code"],
   ],
   json: "document",
+  completes: "topics",
   run: async (call, context) => {
     const file = fileSection(await context.library.schema());
     const [topic] = call.args;

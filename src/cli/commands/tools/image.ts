@@ -1,8 +1,10 @@
 import type { Images } from "../../../core/machines/images.ts";
 import { bytesText } from "../../../util/text/bytes-text.ts";
+import { dryRun } from "../../arguments/options.ts";
 import { count, durationText } from "../../arguments/units.ts";
 import type { Call, CliCommand, OptionSpec } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
+import { endIfDryRun } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { quiet } from "../../open-cluster.ts";
 import { printJson, printTable, say } from "../../output.ts";
@@ -27,7 +29,7 @@ export const imageBake: CliCommand = {
   usage: "[image...]",
   details:
     "Without an argument: debian-13-docker, the default of the local provider, and the bare image that it is based on.",
-  options: [driverOption],
+  options: [dryRun, driverOption],
   examples: [
     ["belt image bake", "The default image"],
     ["belt image bake debian-12 debian-12-docker", "Others"],
@@ -39,6 +41,7 @@ export const imageBake: CliCommand = {
       await using images = await context.library.openImages(imageDriver(call), progress.emit);
       const names = call.args.length > 0 ? call.args : ["debian-13-docker"];
       const isFree = await meetRequirements(context, images);
+      await endIfDryRun(context, `build ${names.join(", ")}, except what is built already`);
       if (isFree) for (const name of names) await bakeOne(context, images, name);
       await progress.close({ kind: "stopped", outcome: isFree ? "unchanged" : "declined" });
       return isFree ? exitCodes.done : exitCodes.declined;
@@ -92,12 +95,13 @@ export const imageLs: CliCommand = {
 /** Removes base images that no machine uses. */
 export const imageRm: CliCommand = {
   usage: "<image...>",
-  options: [driverOption],
+  options: [dryRun, driverOption],
   examples: [["belt image rm debian-12-docker", "One image; it is rebuilt when a machine next needs it"]],
   json: "none",
   run: async (call, context) => {
     await using opened = await context.library.openImages(imageDriver(call), quiet);
     const images = count(call.args.length, "image");
+    await endIfDryRun(context, `remove ${images}: ${call.args.join(" ")}`);
     say(context, `Removing ${images}: ${call.args.join(" ")}`);
     const agreed = await confirm(context, { text: `Remove ${images}?`, what: `removing ${images}` });
     if (!agreed) return exitCodes.declined;

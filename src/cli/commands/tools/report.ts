@@ -53,7 +53,7 @@ async function writePage({ io }: Pick<CliContext, "io">, page: string, run: Run)
   const before = file.startsWith("/dev/") ? undefined : await io.host.readText(file); // a device may never answer
   if (before && !before.startsWith("<!doctype html>"))
     throw new BeltError("usage.invalid", `${page} exists, and is not a report`, {
-      hint: "Name another file with --out, or remove this one first.",
+      hint: "Name another file with --out, or remove the existing file first.",
     });
   await io.host.writeFile(file, reportPage(run), 0o600);
 }
@@ -80,7 +80,7 @@ async function lastRun(context: CliContext): Promise<RunInFile> {
   for (const file of logs) {
     const found = await runIn(context, file, name);
     if (!hasWorked(found.run)) continue;
-    if (file !== logs[0]) say(context, `This is about ${file}; the commands after it changed nothing.`);
+    if (file !== logs[0]) say(context, `Reporting on ${file}; later commands changed nothing.`);
     return found;
   }
   const [newest] = logs;

@@ -1,7 +1,9 @@
 import type { WatchReport } from "../../../ops/watch/reports.ts";
 import { visibleLine } from "../../../util/text/visible.ts";
+import { dryRun } from "../../arguments/options.ts";
 import { durationText } from "../../arguments/units.ts";
 import type { CliCommand } from "../../command.ts";
+import { endIfDryRun } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { openCluster, quiet } from "../../open-cluster.ts";
 import { printJson, printText, say } from "../../output.ts";
@@ -10,25 +12,25 @@ import { printJson, printText, say } from "../../output.ts";
 export const watch: CliCommand = {
   usage: "",
   details:
-    "Follows the last cluster file that has passed belt up, which needs the key watch. Recreates machines that are gone, restarts those whose nodes stay down, and replaces them if their group says heal: replace and they hold no data. Adds the machines in extra while tasks wait for a node, and removes them later. Makes the backups of backup.every, renews certificates, and prunes nodes as watch.prune says. Prints each decision with its reason, and sends alerts. It makes one repair at a time, and none while an operator's command runs, no manager answers, or too much of a group is down. Runs until it is interrupted, or the cluster is removed.",
+    "Keeps the cluster as the last successful belt up left it; the cluster file needs the key watch. The watcher recreates machines that are gone, and restarts those whose nodes stay down. If that does not help, it replaces a machine that holds no data and whose group says heal: replace. While tasks are pending for lack of room, it adds the group's extra machines, and removes them later. It also makes the backups of backup.every, renews certificates, and prunes nodes as watch.prune says.\n\nIt prints each decision with its reason, and sends alerts. It makes one repair at a time, and none while an operator's command runs, no manager answers, or too much of a group is down. It runs until you interrupt it, or the cluster is removed.",
   options: [
     { flags: "--dry-run", summary: "Print the decisions, but change nothing and send no alert" },
     { flags: "--metrics <address>", summary: "Serve Prometheus metrics at /metrics on this HOST:PORT" },
     { flags: "--once", summary: "End after one round and its repair; exit with 1 if something failed in it" },
     {
       flags: "--runs-on <machine>",
-      summary: "The machine of the cluster that this runs on, which it then leaves alone",
+      summary: "The cluster's machine that this watcher runs on, and must not restart or replace",
     },
   ],
   examples: [
     ["belt watch --dry-run", "See what it would do"],
     ["belt watch", "Heal the cluster until Ctrl-C"],
-    ["belt watch status", "Who watches; also: belt watch pause, resume"],
+    ["belt watch status", "Show the running watchers"],
   ],
   json: "lines",
   run: async (call, context) => {
     await using cluster = await openCluster(context, quiet);
-    const [dryRun, once] = [call.flag("--dry-run"), call.flag("--once")];
+    const once = call.flag("--once");
     let hasFailed = false;
     const onReport = ({ at, kind, message }: WatchReport): void => {
       hasFailed ||= kind === "error";
@@ -42,7 +44,13 @@ export const watch: CliCommand = {
       say(context, `Watching ${cluster.name}; Ctrl-C ends it.`);
     }
     await cluster.watch.run(
-      { dryRun, once, metrics: call.text("--metrics"), runsOn: call.text("--runs-on"), onReport },
+      {
+        dryRun: context.globals.dryRun,
+        once,
+        metrics: call.text("--metrics"),
+        runsOn: call.text("--runs-on"),
+        onReport,
+      },
       context.signal,
     );
     return hasFailed ? exitCodes.failed : exitCodes.done;
@@ -53,7 +61,7 @@ export const watch: CliCommand = {
 export const watchStatus: CliCommand = {
   usage: "",
   details: "Exits with 6 if no watcher has been heard from for three minutes.",
-  examples: [["belt watch status", "Who watches, the repairs that were tried, and the alerts that last"]],
+  examples: [["belt watch status", "The watchers, the repairs that they tried, and the open alerts"]],
   json: "document",
   run: async (_call, context) => {
     await using cluster = await openCluster(context);
@@ -66,12 +74,12 @@ export const watchStatus: CliCommand = {
         ({ who, ageMs, isAlive }) =>
           `watcher: ${who}, ${isAlive ? "last heard" : "silent since"} ${durationText(ageMs)} ago`,
       ),
-      ...(pausedBy === undefined ? [] : [`paused by ${pausedBy}; to go on: belt watch resume`]),
+      ...(pausedBy === undefined ? [] : [`paused by ${pausedBy}; to resume: belt watch resume`]),
       ...tries.map(
-        ({ machine, restarts, creates }) => `tried on ${machine}: ${restarts} restarts, ${creates} creations`,
+        ({ machine, restarts, creates }) => `repairs tried on ${machine}: ${restarts} restarts, ${creates} creations`,
       ),
       ...alerts.map((alert) => `alert: ${alert}`),
-      ...(status.undelivered ? [`alerts that a channel has not taken yet: ${status.undelivered}`] : []),
+      ...(status.undelivered ? [`alerts not delivered yet: ${status.undelivered}`] : []),
     ];
     if (context.globals.json) printJson(context, { cluster: cluster.name, ...status, pausedBy: pausedBy ?? null });
     else printText(context, lines.map((line) => `${visibleLine(line)}\n`).join(""));
@@ -83,11 +91,15 @@ function switching(action: "pause" | "resume", details: string, done: string): C
   return {
     usage: "",
     details,
+    options: [dryRun],
     examples: [[`belt watch ${action}`, "For all watchers, from any operator's folder"]],
     json: "document",
     changes: () => true,
     run: async (_call, context) => {
       await using cluster = await openCluster(context);
+      await endIfDryRun(context, `${action} the watchers of ${cluster.name}`, () =>
+        cluster.watch.status(context.signal),
+      );
       await cluster.watch[action](context.signal);
       if (context.globals.json) printJson(context, { cluster: cluster.name, paused: action === "pause" });
       else printText(context, `The watchers of ${cluster.name} ${done}.\n`);
@@ -98,7 +110,7 @@ function switching(action: "pause" | "resume", details: string, done: string): C
 /** Keeps the watchers from repairing. */
 export const watchPause = switching(
   "pause",
-  "A repair that has begun is completed. Alerts are still sent.",
+  "A repair that has begun is completed. Backups and the renewal of certificates pause too; alerts are still sent.",
   "are paused",
 );
 

@@ -2,7 +2,7 @@ import type { BeltEvent } from "../../../state/events.ts";
 import type { Progress } from "../../../state/progress.ts";
 import { visible, visibleData, visibleLines } from "../../../util/text/visible.ts";
 import type { CliContext } from "../../context.ts";
-import { quiet } from "../../open-cluster.ts";
+import { notesTo, quiet } from "../../open-cluster.ts";
 import { say } from "../../output.ts";
 import { traceText } from "../../report/trace.ts";
 import { renderError } from "../error.ts";
@@ -16,6 +16,7 @@ import { noteLines } from "./texts.ts";
 
 /** Chooses the renderer: JSON lines with `--json`, live rows on a terminal, plain lines otherwise; plus a trace if asked. */
 export function openProgress(context: CliContext, traceFile: string | undefined): Renderer {
+  if (context.globals.dryRun) return { emit: notesTo(context), close: async () => {} };
   const shown = withoutEchoes(chooseRenderer(context));
   if (traceFile === undefined) return shown;
   const events: BeltEvent[] = [];

@@ -154,7 +154,7 @@ async function bringUpAll(context: StepContext, application: Application, signal
     if (daemonJson !== undefined)
       await configureBy(
         context,
-        { title: "try the engine's new settings", text: validationScript(daemonJson) },
+        { title: "validate the engine's new settings", text: validationScript(daemonJson) },
         signal,
       );
     await context.rolling(work, signal);

@@ -46,7 +46,11 @@ export async function keepEngine(
 ): Promise<void> {
   await mustRunScript(
     connection,
-    { title: "keep what the engine is", text: withRuntime ? keepRuntimeScript : keepScript, args: [rollout, label] },
+    {
+      title: "save the engine's current version and settings",
+      text: withRuntime ? keepRuntimeScript : keepScript,
+      args: [rollout, label],
+    },
     signal,
   );
 }
@@ -104,7 +108,7 @@ export async function findKeptEngine(
   rollout: string,
   signal: AbortSignal,
 ): Promise<KeptEngine | undefined> {
-  const script = { title: "read what the engine was", text: findScript, args: [rollout] };
+  const script = { title: "read the engine's saved version and settings", text: findScript, args: [rollout] };
   const fields = await mustRunScript(connection, script, signal);
   const [was = [], is = [], staying = []] = [fields.get("was"), fields.get("is"), fields.get("staying")];
   const runtime = runtimeIn(fields);
@@ -165,7 +169,7 @@ say label "$(cat ${keptFolder}/label)"`;
  * interrupted command did that already. Its node must not have tasks then.
  */
 export function restoreEngine(rollout: string): Step {
-  const script = { title: "bring back what the engine was", text: restoreScript, args: [rollout] };
+  const script = { title: "restore the engine's previous settings", text: restoreScript, args: [rollout] };
   return inspectingFirst({
     phase: "configure",
     title: "Former engine configuration",

@@ -26,7 +26,7 @@ export function hook(name: Exclude<HookName, "healthy">): Step {
       title: `Hook ${name}`,
       look: async ({ connection, hostSpec }, signal) => {
         const text = hostSpec?.hooks[name];
-        const script = { title: "look which hook has run", text: `say done "$(cat ${done} 2>/dev/null)"` };
+        const script = { title: "check which hooks have run", text: `say done "$(cat ${done} 2>/dev/null)"` };
         const digest = sha256(text?.reveal() ?? "");
         if (!text || field(await mustRunScript(connection, script, signal), "done") === digest)
           return { detail, changes: [] };
@@ -38,7 +38,7 @@ export function hook(name: Exclude<HookName, "healthy">): Step {
               await context.beforeChange();
               await runHook(context.connection, { name, text, engine: context.engineSpec }, inner);
               const note = [stageFunctions, ...writeLines(done, digest, "600")].join("\n");
-              await mustRunScript(context.connection, { title: "note that the hook has run", text: note }, inner);
+              await mustRunScript(context.connection, { title: "record that the hook has run", text: note }, inner);
             };
             await (context.facts.swarmState && context.inPlace ? context.inPlace(work, inner) : work());
             return { effect: "changed", detail };

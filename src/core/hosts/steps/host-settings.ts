@@ -121,7 +121,7 @@ export async function differingFiles(
 ): Promise<readonly HostFile[]> {
   if (files.length === 0) return [];
   const script = {
-    title: "look at the files of the cluster file",
+    title: "check the files listed in host.files",
     text: inspectScript,
     args: files.map(({ path }) => path),
   };
@@ -144,5 +144,5 @@ export async function writeHostFiles(
   if (files.length === 0) return;
   const lines = files.flatMap(({ path, content, mode }) => writeLines(path, content.reveal(), mode));
   const text = [stageFunctions, ...lines].join("\n");
-  await mustRunScript(connection, { title: "write the files of the cluster file", text }, signal);
+  await mustRunScript(connection, { title: "write the files listed in host.files", text }, signal);
 }
