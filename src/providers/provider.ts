@@ -276,7 +276,7 @@ export interface ProviderPlugin {
    * `own`: the host already has a key, which `create` verifies and returns in `machine.hostKey`.
    */
   readonly hostKeys: "each" | "call" | "own";
-  /** Who enforces the cluster file's `firewall`: the `provider` (the key is then required), beltkit on each `host`, or `none` if unneeded. */
+  /** Who enforces the cluster file's `firewall`: the `provider` (the key is then required), beltkit on each `host`, or `none`. */
   readonly firewall: "provider" | "host" | "none";
   /** Set if the provider has no firewall, but forwards the ports in `firewall.publish` to its machines. */
   readonly publishes?: true;

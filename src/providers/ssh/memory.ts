@@ -88,7 +88,7 @@ function parse(file: string, text: string | undefined): readonly AdoptedHost[] {
     return schema.parse(JSON.parse(text)).hosts;
   } catch (cause) {
     throw new BeltError("state.damaged", `${file} is damaged`, {
-      hint: "Move the file away, then run belt up: belt adopts the hosts again, and they keep their identity in the cluster.",
+      hint: "Move the file away, then run belt up: it adopts the hosts again, and they keep their identity in the cluster.",
       cause,
     });
   }
