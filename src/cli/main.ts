@@ -124,8 +124,7 @@ async function runCommand(
     try {
       return (await definition.run(parsed.call, inner)) ?? exitCodes.done;
     } catch (error) {
-      if (!isBeltError(error, "usage.invalid", "usage.no-such-machine", "usage.no-such-task", "spec.invalid"))
-        throw error;
+      if (!isBeltError(error, "usage.invalid", "usage.no-such-machine", "usage.no-such-task")) throw error;
       const failed = { name: entry.name, call: parsed.call, takesMachines: definition.completes === "machines", error };
       throw await (await import("./mistaken-name.ts")).withCommandMeant(inner, failed);
     }

@@ -128,7 +128,9 @@ describe("the cluster file that is found", () => {
     for (const line of ["up --yes", "plan", "status", "down"]) {
       const run = await belt(line);
       expect(run, run.output).toMatchObject({ code: 2 });
-      expect(run.output).toContain("the file of cluster old names the cluster new: cluster.yml");
+      expect(run.output).toContain(
+        "the name in the cluster file of old has changed to new, but clusters cannot be renamed: cluster.yml",
+      );
     }
     expect(there()).toEqual(["old1"]);
     expect(await belt("up cluster.yml --yes")).toMatchObject({ code: 0 });

@@ -73,7 +73,9 @@ describe("a cluster that is named is the one that is acted on", () => {
     const before = await journals();
     const run = await belt(line.split(" "));
     expect(run, run.output).toMatchObject({ code: 2 });
-    expect(run.output).toContain("the file of cluster prod names the cluster dev: prod.yml");
+    expect(run.output).toContain(
+      "the name in the cluster file of prod has changed to dev, but clusters cannot be renamed: prod.yml",
+    );
     expect(run.output).toContain('make the file say "name: prod" again');
     expect(run.output).toContain("--cluster dev");
     expect(there()).toEqual(everything);
@@ -96,7 +98,9 @@ describe("a cluster that is named is the one that is acted on", () => {
       await write("cluster.yml", textOf("dev"));
       const run = await belt(line.split(" "));
       expect(run, run.output).toMatchObject({ code: 2 });
-      expect(run.output).toContain("the file of cluster prod names the cluster dev: cluster.yml");
+      expect(run.output).toContain(
+        "the name in the cluster file of prod has changed to dev, but clusters cannot be renamed: cluster.yml",
+      );
       expect(run.output).toContain("to act on dev, name it: --cluster dev");
       expect(there()).toEqual(everything);
       expect(await belt(["ls", "--cluster", "dev"])).toMatchObject({ code: 0 });

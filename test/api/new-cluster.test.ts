@@ -36,7 +36,7 @@ describe("a cluster that is made by hand", () => {
   it("is not made there while nobody is said to", async () => {
     await expect(make("digitalocean")).rejects.toMatchObject({
       code: "usage.invalid",
-      hint: "Set your own address: export OPERATORS=203.0.113.7/32",
+      hint: "Set OPERATORS to your own address: export OPERATORS=203.0.113.7/32",
     });
   });
 

@@ -64,7 +64,7 @@ it("lists, checks and prunes backups without the cluster's folder", async () => 
     expect.stringMatching(/^shop +2026-12-16 18:00 +\d+ B +shop-20261216T180000Z\.age$/),
   ]);
   const verified = await belt(["backup", "verify", "."], setting);
-  expect(verified.stdout).toContain("shop-20261216T180000Z.age is whole: cluster shop with 1 machine");
+  expect(verified.stdout).toContain("shop-20261216T180000Z.age is intact: cluster shop with 1 machine");
   const wrong = await belt(["backup", "verify", "."], { ...setting, env: { BELT_PASSPHRASE: "wrong passphrase" } });
   expect([wrong.code, wrong.stderr]).toEqual([2, expect.stringContaining("passphrase is wrong")]);
   expect((await belt(["backup", "prune", ".", "--keep", "7d"], setting)).code).toBe(2);

@@ -15,9 +15,9 @@ test.each([
   ["report --otlp --out page.html", "--otlp and --out exclude each other"],
   ["create 1gb node9 --no-wait", "--no-wait needs --bare"],
   ["ssh node1 --sudo", "--sudo needs a command"],
-  ["down dev --cluster prod --yes", "two clusters are named: dev and prod"],
-  ["recover dev --cluster prod --yes", "two clusters are named: dev and prod"],
-  ["up shop --cluster prod --yes", "two clusters are named: shop and prod"],
+  ["down dev --cluster prod --yes", "the command names two clusters: dev and prod"],
+  ["recover dev --cluster prod --yes", "the command names two clusters: dev and prod"],
+  ["up shop --cluster prod --yes", "the command names two clusters: shop and prod"],
 ])("belt %s is refused before anything is done: %s", async (line, message) => {
   const run = await belt(line.split(" "), { library });
   expect(run).toMatchObject({ code: 2, stderr: expect.stringContaining(`belt: ${message}\nnext: `) });

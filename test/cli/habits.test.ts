@@ -85,9 +85,9 @@ describe("belt scp", () => {
   });
 
   it.for([
-    [["a", "b"], "one side must be on machines"],
-    [["mg0:/a", "node1:/b"], "one side must be on machines"],
-    [["mg0:/a", "node1:/b", "."], "one side must be on machines"],
+    [["a", "b"], "scp needs one side on machines"],
+    [["mg0:/a", "node1:/b"], "scp needs one side on machines"],
+    [["mg0:/a", "node1:/b", "."], "scp needs one side on machines"],
   ] as const)("refuses %j", async ([words, why]) => {
     const run = await belt(["scp", ...words], scene(["scp"]).setting);
     expect(run).toMatchObject({ code: 2, stderr: expect.stringContaining(why) });

@@ -194,7 +194,7 @@ describe("belt init", () => {
   it.each([
     [["inventry.ini"], "the file inventry.ini does not exist"],
     [["./hosts"], "the file ./hosts does not exist"],
-    [["box1", "inventory.ini"], "inventory.ini is a file name among other arguments"],
+    [["box1", "inventory.ini"], "inventory.ini is a file, and init takes either one file or a list of hosts"],
   ])("takes no file name for a host: %j", async (words, message) => {
     const file = hostsFile();
     const { code, stderr } = await belt(["init", ...words], { library: { hostsFile: file } });

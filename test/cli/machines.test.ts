@@ -211,7 +211,7 @@ describe("belt status", () => {
     const rest = "still to do: mg0,node[1:2]. To resume it: belt rollout resume\n";
     expect(await told("paused")).toBe(`\`belt up\` run by anna on laptop is paused; ${rest}`);
     expect(await told("failed")).toBe(
-      `\`belt up\` run by anna on laptop has failed on node1; ${rest.replace("To resume it", "See why, and the way back: belt rollout status. To try again")}`,
+      `\`belt up\` run by anna on laptop has failed on node1; ${rest.replace("To resume it", "To see why, and how to undo it: belt rollout status. To try again")}`,
     );
     const elsewhere = await belt(["status", "--cluster", "shop"], setting("paused"));
     expect(elsewhere.stderr).toMatch(/^`belt up` .*: belt --cluster shop rollout resume\n$/);
@@ -279,7 +279,7 @@ describe("belt status", () => {
       belt(["status", "--wait", "ready=3", "--timeout", "3s"], { library: swarmLibrary, clock }),
     );
     expect(run.code).toBe(1);
-    expect(run.stderr).toContain("after 3 s there are 2 of 3 ready");
+    expect(run.stderr).toContain("timed out after 3 s: 2 of 3 nodes are ready");
     expect(clock.elapsed()).toBe(3000);
   });
 });

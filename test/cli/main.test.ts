@@ -31,8 +31,8 @@ describe("a command line", () => {
     [["destroy"], 'there is no command "destroy"', "Did you mean `belt down`?"],
     [["cluster"], "belt cluster needs one of: new, ls, update, config", "belt cluster --help"],
     [["ls", "--namse"], "(Did you mean --names?)", "belt ls --help"],
-    [["--clustr", "a", "ls"], "did you mean --cluster?", "belt --help"],
-    [["--cluster"], "--cluster needs a value", "belt --help"],
+    [["--clustr", "a", "ls"], "did you mean --cluster?", "belt help --all"],
+    [["--cluster"], "--cluster needs a value", "belt help --all"],
     [["ip"], "ip needs the names of machines", "`belt ls` lists them. For example: belt ip node2"],
     [
       ["start"],
@@ -63,9 +63,9 @@ describe("a command line", () => {
     [["cluster", "update", "region"], '"region" is not of the form key=value', "region=sgp1"],
     [["up", "--report", "x.html"], "--report", "belt up --help"],
     [["completion", "csh"], 'no completion for "csh"', "bash, zsh, fish"],
-    [["create", "512mb", "x y", "--yes"], "a machine's name has no spaces", "with commas: x,y"],
-    [["scale", "workers=x y", "--yes"], "a machine's name has no spaces", "with commas: x,y"],
-    [["create", "node[1:3]", "512mb"], "the size comes first", "belt create 512mb 'node[1:3]'"],
+    [["create", "512mb", "x y", "--yes"], "a machine's name cannot contain spaces", "with commas: x,y"],
+    [["scale", "workers=x y", "--yes"], "a machine's name cannot contain spaces", "with commas: x,y"],
+    [["create", "node[1:3]", "512mb"], "create takes the size first", "belt create 512mb 'node[1:3]'"],
   ])("belt %j is refused with code 2: %s", async (argv, message, hint) => {
     const run = await belt(argv, { library: libraryOf(fakeCluster()) });
     expect(run).toMatchObject({ code: 2, stdout: "" });

@@ -69,7 +69,7 @@ describe("a plan in a file", () => {
         return setting(files);
       },
       2,
-      "plan.json is not an unedited plan from belt plan --out",
+      "plan.json was not written by belt plan --out, or has been edited",
     ],
     [
       "of another cluster",
@@ -99,7 +99,7 @@ describe("a plan in a file", () => {
         return setting(files);
       },
       2,
-      "plan.json is not an unedited plan from belt plan --out",
+      "plan.json was not written by belt plan --out, or has been edited",
     ],
   ])("%s is refused, by the library too, and up does nothing", async (_, change, code, says) => {
     const files = new Map<string, string>();

@@ -100,7 +100,7 @@ describe("belt rollout status", () => {
   });
 
   it("says so if there was none, and knows little of one that was started elsewhere", async () => {
-    expect((await belt(["rollout", "status"], inCluster({}))).stderr).toBe("There was no rollout of shop yet.\n");
+    expect((await belt(["rollout", "status"], inCluster({}))).stderr).toBe("Cluster shop has had no rollout yet.\n");
     const elsewhere = {
       state: "under way",
       done: undefined,
@@ -109,7 +109,7 @@ describe("belt rollout status", () => {
       next: undefined,
     } as const;
     const { stdout } = await belt(["rollout", "status"], withRollout({ ...elsewhere, underWay: ["node2"] }));
-    expect(stdout).toMatch(/done +known where it was started\nunder way +node2\nleft +known/);
+    expect(stdout).toMatch(/done +unknown here; .*\nunder way +node2\nleft +unknown here/);
   });
 });
 
@@ -163,7 +163,10 @@ it.each([
 it("belt rollout pause says whose command stops", async () => {
   const pauseRollout = async () => rollout;
   const { code, stderr } = await belt(["rollout", "pause"], inCluster({ state: { pauseRollout } }));
-  expect([code, stderr]).toEqual([0, "`belt upgrade engine` run by anna on laptop pauses after its current machine.\n"]);
+  expect([code, stderr]).toEqual([
+    0,
+    "`belt upgrade engine` run by anna on laptop pauses after its current machine.\n",
+  ]);
 });
 
 it("belt rollout undo names the machines that were changed and still exist, without those that were replaced, and asks before it restores them", async () => {

@@ -23,8 +23,8 @@ it.each([
   ["run web -e MISSING -- ls", "MISSING is not set here"],
   ["logs web --tail -1", "not a number of lines"],
   ["logs web --since 5", "neither a time nor a duration"],
-  ["cp a ./b:c", "one side must be in a task"],
-  ["cp web:/a db:/b", "one side must be in a task"],
+  ["cp a ./b:c", "cp needs one path in a task"],
+  ["cp web:/a db:/b", "cp needs one path in a task"],
   ["cp web: .", "a path is empty"],
 ])("belt %s is refused", async (line, message) => {
   expect(await run(line)).toMatchObject({ code: 2, stderr: expect.stringContaining(message) });
@@ -48,7 +48,7 @@ it("belt logs aligns its lines, shows control characters, and exits with 3 witho
   expect(await run("logs web log", { logs })).toEqual({
     code: 3,
     stdout: "web.1@node1: a\\u001b[2J\\u009b\nlog.mg0:     b\n",
-    stderr: "belt: lines are missing from node2: node2 is down\n",
+    stderr: "belt: log lines from node2 are missing: node2 is down\n",
   });
   const [first] = (await run("logs web --json", { logs })).stdout.split("\n");
   expect(first).not.toContain("\u009b");

@@ -219,7 +219,7 @@ describe("belt up", () => {
     expect(run.stdout).toContain("Partly done (4.2 s). Still to do: node[1:2]");
     expect(run.stderr).toMatch(/^belt: node\[1:2\]: does not answer\nnext: belt console\nthen: belt up\nor: /m);
     expect(run.stderr).toMatch(
-      /\nor: belt rollout undo, which returns engines to what they were\nmore: belt report\n$/,
+      /\nor: belt rollout undo, which restores the former engine versions and settings\nmore: belt report\n$/,
     );
   });
 
@@ -427,7 +427,7 @@ With this data:
     const given = setting({ observe: async () => observed([aView("node1")]), nodes: { localVolumes } });
     const { stderr } = await belt(["down", "shop", "--yes"], given);
     expect(stderr).toContain(
-      "It is unknown what data they hold: no machine answers (the keys of shop are encrypted).\n",
+      "The data on these machines could not be listed, because none of them answers (the keys of shop are encrypted).\n",
     );
   });
 

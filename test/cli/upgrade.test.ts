@@ -28,7 +28,7 @@ it("names the machines that do not run, and what upgrades them later", async () 
   });
   const { stdout, stderr, code } = await belt(["upgrade", "engine", "--yes"], { library: libraryOf(cluster) });
   expect([code, asked]).toEqual([0, [["node1"]]]);
-  expect(stderr).toContain("Not upgraded, because not running: node2\n");
+  expect(stderr).toContain("Skipped, because they are not running: node2\n");
   expect(stdout).toContain("Next: belt up && belt upgrade engine node2\n");
 });
 
@@ -58,7 +58,10 @@ it("waits for the window of the file before it looks at anything", async () => {
     library: libraryOf(cluster),
     clock,
   });
-  expect([stderr, seenAt]).toEqual([expect.stringContaining("Waiting for the window, 02:00-05:00 UTC\n"), [7_200_000]]);
+  expect([stderr, seenAt]).toEqual([
+    expect.stringContaining("Waiting for the maintenance window, 02:00-05:00 UTC\n"),
+    [7_200_000],
+  ]);
 });
 
 it("says which engines run where there is nothing to upgrade", async () => {
@@ -76,7 +79,7 @@ it("says which engines run where there is nothing to upgrade", async () => {
   });
 });
 
-it("says beforehand how long it takes, going by the last time, and what cannot be undone", async () => {
+it("says beforehand how long it takes, based on the last rollout, and what cannot be undone", async () => {
   const planUpgrade = async (names: readonly string[]): Promise<UpgradePlan> => ({
     upgrades: names.map((name) => ({
       name,
@@ -92,5 +95,5 @@ it("says beforehand how long it takes, going by the last time, and what cannot b
     state: { stepMs: ({ kind }) => (kind === "hosts" ? 90_000 : undefined) },
   });
   const { stderr } = await belt(["upgrade", "hosts", "node[1:2]", "--dry-run"], { library: libraryOf(cluster) });
-  expect(stderr).toContain("This takes about 3 min 0 s, going by the last time.\nThis cannot be undone: ");
+  expect(stderr).toContain("This takes about 3 min 0 s, based on the last rollout.\nThis cannot be undone: ");
 });

@@ -7,6 +7,7 @@ convertInRealTime();
 let shop: Awaited<ReturnType<typeof openShop>>;
 beforeAll(async () => {
   shop = await openShop();
+  await shop.must("ps"); // loads its code, which in virtual time would take longer than any deadline
 });
 afterAll(() => shop[Symbol.asyncDispose]());
 

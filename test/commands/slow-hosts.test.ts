@@ -77,7 +77,7 @@ it("names --answer-timeout for hosts that say nothing in time, and waits for the
   await using cluster = await openUp();
   const pace = { greetingMs: 70_000 };
   const { output } = await cluster.run("doctor", pace);
-  expect(output).toMatch(/^unknown +nodes .* within 4 s \(--answer-timeout waits longer\)/m);
+  expect(output).toMatch(/^unknown +nodes .* within 4 s \(to wait longer, use --answer-timeout\)/m);
   expect(doubts(output).filter((line) => line.startsWith("problem"))).toEqual([]);
   const patient = await cluster.run("doctor --answer-timeout 2m", pace);
   expect(patient.output).toMatch(/^ok +overlay/m);

@@ -237,7 +237,7 @@ describe("belt watch install", () => {
     };
     const library = libraryOf(fakeCluster({ watch }));
     const run = await belt(["watch", "install", "mg[1:2]", ...flags], { ...setting, library });
-    expect(run.stderr).toContain("These will lie on mg[1:2], where only root can read them:\n  - the key\n");
+    expect(run.stderr).toContain("These credentials will be stored on mg[1:2], readable only by root:\n  - the key\n");
     expect([run.code, calls]).toEqual([code, Array(installs).fill(["mg1", "mg2"])]);
   });
 });

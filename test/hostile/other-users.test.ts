@@ -138,7 +138,9 @@ it("whoever waits for the host's lock is told for whom", async () => {
   const provider = await local.open(context);
   const held = await holdElsewhere(hostLockFile);
   const waiting = provider.shared?.remove(`${clusterId}-none`, signal);
-  await expect.poll(() => notes).toEqual([`waiting for process ${held.pid}, which is working on this host's machines`]);
+  await expect
+    .poll(() => notes)
+    .toEqual([`waiting for process ${held.pid}, which holds the lock on this host's local machines`]);
   await held[Symbol.asyncDispose]();
   await waiting;
 });

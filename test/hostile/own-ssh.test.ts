@@ -57,13 +57,13 @@ async function attackedBy(server: HostileServer, onWaiting?: (waiting: Waiting) 
 
 describe("the operator's ssh, at a server that falls silent", () => {
   it.concurrent.each(silences)("%s: it is told, and given up by then", async (_, behavior, owed) => {
-    const owes = owed.replace("USER", "ssh");
+    const owes = owed.replace("authenticate USER", "finish the SSH login");
     await using server = await startHostile(behavior);
     const waitings: Waiting[] = [];
     const error = await attackedBy(server, (waiting) => waitings.push(waiting));
     expect(waitings.at(-1)).toMatchObject({ machine: "box1", owes });
     expect(error.message).toMatch(
-      new RegExp(`^box1 did not ${owes} within (?:60 s|30 s \\(--answer-timeout waits longer\\))$`),
+      new RegExp(`^box1 did not ${owes} within (?:60 s|30 s \\(to wait longer, use --answer-timeout\\))$`),
     );
     expect(clock.now()).toBeLessThan((waitings.at(-1)?.until ?? 0) + 60_000);
   });

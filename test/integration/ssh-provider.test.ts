@@ -143,7 +143,7 @@ describe("a host that exists already", () => {
     });
     expect(await take(other, "one", { name: "f" })).toMatchObject({
       kind: "refused",
-      error: { message: expect.stringContaining("is already e in this cluster") },
+      error: { message: expect.stringContaining("is already in this cluster, under the name e") },
     });
     expect(await other.clusters?.("contract", signal)).toEqual(["one"]);
     if (outcome?.kind === "accepted") await provider.remove([outcome.machine], signal);

@@ -55,7 +55,9 @@ describe("a machine that answers with another host key", () => {
     const ended = await rig.up();
     expect(failuresOf(ended)).toEqual(["node1 reach ssh.host-key"]);
     expect([ended.code, endingOf(ended)]).toEqual([3, "partial node1"]);
-    expect(toldOf(ended, "node1")).toContain(`showed the host key ${await fingerprintOf(node1)}, but ${own} is pinned`);
+    expect(toldOf(ended, "node1")).toContain(
+      `showed the host key ${await fingerprintOf(node1)}, but the pinned key is ${own};`,
+    );
     const shell = await rig.belt("ssh", "node1", "--", "true");
     expect(shell.code).toBe(255);
 

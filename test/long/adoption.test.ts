@@ -57,7 +57,7 @@ it("adopt and plan say the same of a manager of another swarm", async () => {
 it.for([
   ["an expired password", "chage --lastday 0 guest", "the password of guest on box has expired"],
   ["an expired account", "chage --expiredate 1 guest", "the account guest has expired"],
-  ["the shell nologin", "usermod --shell /usr/sbin/nologin guest", "runs no commands"],
+  ["the shell nologin", "usermod --shell /usr/sbin/nologin guest", "does not run commands"],
 ] as const)("a user with %s gets in after the printed command", async ([, fault, words]) => {
   await on(
     "beta",

@@ -92,7 +92,7 @@ it("is listed, checked, pruned, made for others, and kept in a bucket, with the 
   const [file = ""] = await readdir(backups);
   const here = { "/srv/backups": backups, FILE: path.join(backups, file) };
   expect(await typed(rig, "belt backup ls /srv/backups", here)).toContain(file);
-  expect(await typed(rig, "belt backup verify FILE", here)).toContain("is whole: cluster backup with 4 machines");
+  expect(await typed(rig, "belt backup verify FILE", here)).toContain("is intact: cluster backup with 4 machines");
   const recipient = await identityToRecipient(await generateX25519Identity());
   await typed(rig, "belt backup --recipient age1…", { "age1…": recipient });
   expect((await typed(rig, "belt backup ls")).trim().split("\n")).toHaveLength(3);

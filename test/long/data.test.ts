@@ -158,7 +158,7 @@ it("keeps a machine whose task writes as it stops, and scales down past agents a
 
 it("removes a machine that is off only with consent", async () => {
   expect((await rig.belt("stop", "node1", "--yes")).code).toBe(0);
-  expect(said(await rig.belt("down"))).toContain("Not asked, and may hold data: node1");
+  expect(said(await rig.belt("down"))).toContain("These machines could not be checked, and may hold data: node1");
   expect(said(await rig.belt("rm", "node1", "--yes"))).toMatch(
     /^4 .*unknown whether node1 holds data: node1 is stopped/,
   );

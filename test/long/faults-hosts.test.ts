@@ -20,7 +20,7 @@ describeFaults(givenScene, [
   {
     title: "another host key",
     rung: "host-key",
-    cause: /showed the host key SHA256:\S+, but \S+ is pinned/,
+    cause: /showed the host key SHA256:\S+, but the pinned key is \S+;/,
     put: ({ node1 }) =>
       node1.script("cp -a /etc/ssh /run/ssh-before; rm /etc/ssh/ssh_host_*; ssh-keygen -A; systemctl restart ssh"),
     mend: ({ node1 }) =>
@@ -35,7 +35,7 @@ describeFaults(givenScene, [
   {
     title: "root has no shell",
     rung: "login",
-    cause: /runs no commands: it printed "This account is currently not available/,
+    cause: /does not run commands: it printed "This account is currently not available/,
     put: ({ node1 }) => node1.script("sed -i '1s|/bin/bash|/usr/sbin/nologin|' /etc/passwd"),
     mend: ({ node1 }) => node1.script("sed -i '1s|/usr/sbin/nologin|/bin/bash|' /etc/passwd"),
   },

@@ -84,7 +84,9 @@ describe("a new cluster", () => {
     ["that also in place of a faulty one in its image", { ...archives, image: "29.1.3" }, "5:29.7.2"],
   ])("gets %s", async (_, offered, engine) => {
     await using world = await open("mg1", { archives: offered });
-    expect(await world.must("plan")).toContain("get the distribution's if it has no known fault, else the newest");
+    expect(await world.must("plan")).toContain(
+      "get the distribution's package if it has no known fault, else the newest",
+    );
     await world.must("up --yes");
     expect(world.engines()).toEqual([engine]);
     expect(await world.must("status")).not.toContain("Docker Engine");
@@ -121,7 +123,7 @@ describe("a new cluster", () => {
     await world.must("up --yes");
     world.change({ archives: { distro: "29.9.0", docker: ["29.7.2", "29.8.0", "29.8.1", "29.9.0"] } });
     await world.write("", "mg[1:3]");
-    expect(await world.must("plan")).toContain("Machines without an engine get Docker Engine 29.7.2.");
+    expect(await world.must("plan")).toContain("Machines without Docker Engine get Docker Engine 29.7.2.");
     await world.must("up --yes");
     expect(world.engines()).toEqual(["5:29.7.2"]);
     world.change({ archives: { distro: "29.9.0", docker: ["29.8.0", "29.9.0", "29.10.0", "29.10.1"] } });

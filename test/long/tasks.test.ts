@@ -168,7 +168,7 @@ it("belt cp copies files and folders both ways, and no link that leads out", asy
     ["one", "shop_db:/dev/shm", "which docker cp cannot access"],
     ["shop_db:/one", "none/x", "there is no folder"],
     ["one", "shop_db:/none/x", "shop_db.1 has no folder /none"],
-    ["shop_db:/data/site", "one", "is no folder"],
+    ["shop_db:/data/site", "one", "is not a folder"],
     ["site", "shop_db:/one", "cannot overwrite non-directory"],
   ])
     expect((await rig.belt("cp", from, to)).stderr).toContain(message);
@@ -297,7 +297,7 @@ describe("belt logs", () => {
     using run = start([...program, "logs", "steady", "-f", "--json"]);
     await run.shows('"node":"node1"');
     await (await rig.machine("node1")).signalSshd("SIGKILL");
-    await run.shows(/^belt: lines are missing from node1: /, "stderr");
+    await run.shows(/^belt: log lines from node1 are missing: /, "stderr");
     await run.shows(` ${linesOf(run.seen.stdout).length + 70}"`);
     expectComplete(linesOf(run.seen.stdout), 1);
     await manager.script("docker service rm steady");
@@ -344,9 +344,9 @@ describe("belt logs", () => {
     const expectPartial = async () => {
       const [logs, stats] = await Promise.all([rig.belt("logs", "each", "web"), rig.belt("stats")]);
       expect([logs.code, stats.code]).toEqual([3, 3]);
-      expect(logs.stderr).toMatch(/^belt: lines are missing from node2: .*\n$/);
+      expect(logs.stderr).toMatch(/^belt: log lines from node2 are missing: .*\n$/);
       expect(logs.stdout).toContain("each.node1:");
-      expect(stats.stderr).toMatch(/^belt: no figures from node2: .*\n$/);
+      expect(stats.stderr).toMatch(/^belt: no statistics from node2: .*\n$/);
       expect(stats.stdout).toContain("each.node1");
     };
     await expectPartial(); // before the managers know
@@ -356,7 +356,7 @@ describe("belt logs", () => {
     expect((await rig.belt("exec", "each.node2", "true")).code).toBe(255);
     run.seen.stdout = "";
     await run.shows("each.node1:");
-    expect(run.seen.stderr).toMatch(/^belt: lines are missing from node2: .*\n$/);
+    expect(run.seen.stderr).toMatch(/^belt: log lines from node2 are missing: .*\n$/);
     await lost.link("up");
     await run.shows(/each\.node2: +\w+ 1\n/);
     run.child.kill("SIGINT");

@@ -164,7 +164,7 @@ describe("--log-format and --log-level", () => {
   });
 
   test.each([
-    ["ls", "leaves no log"],
+    ["ls", "writes no log"],
     ["up --log-level loud", "loud"],
   ])("belt %s is refused", async (line, says) => {
     const run = await belt([...line.split(" "), "--log-format", "json"]);

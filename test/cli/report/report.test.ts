@@ -46,7 +46,7 @@ describe("belt report", () => {
     };
     const run = await belt(["report"], { host: hostWith(files) });
     expect(run).toMatchObject({ code: 0, stdout: "shop-20261222T030000.000Z-up.html\n" });
-    expect(run.stderr).toContain("20261222T030000.000Z-up.log; the commands after it changed nothing");
+    expect(run.stderr).toContain("20261222T030000.000Z-up.log; later commands changed nothing");
     const only = Object.fromEntries(Object.entries(files).filter(([file]) => file.endsWith("refresh.log")));
     expect((await belt(["report"], { host: hostWith(only) })).stdout).toBe("shop-20261223T030000.000Z-refresh.html\n");
   });

@@ -425,12 +425,12 @@ describe("what the provider local can never make", () => {
     [
       "local: { subnet: 10.80.0.0/28 }",
       14,
-      "4:18 local.subnet: 14 machines do not fit into 10.80.0.0/28: it has room for 13; a new cluster can have a larger one, such as 10.80.0.0/27",
+      "4:18 local.subnet: 14 machines do not fit into 10.80.0.0/28: it has room for 13; a new cluster can have a larger subnet, such as 10.80.0.0/27",
     ],
     [
       "limits: { maxMachines: 300 }",
       254,
-      "1:1 local.subnet: 254 machines do not fit into the default network (/24): it has room for 253; a new cluster can have a larger one, such as 10.80.0.0/23",
+      "1:1 local.subnet: 254 machines do not fit into the default network (/24): it has room for 253; a new cluster can have a larger subnet, such as 10.80.0.0/23",
     ],
   ])("is more machines than its network holds: %s, %i machines", async (line, machineCount, problem) => {
     const groups = (count: number) => `groups: { a: { role: manager, machines: "a[1:${count}]" } }\n`;

@@ -92,13 +92,14 @@ export function read(state: Simulation, call: Call): unknown {
     case "distribution":
       throw new Refused(500, "dial tcp: network is unreachable");
     case "tasks": {
-      const { node, service, "desired-state": desired } = JSON.parse(query.get("filters") ?? "{}");
+      const { id, node, service, "desired-state": desired } = JSON.parse(query.get("filters") ?? "{}");
       const matches = (task: Task): boolean =>
         [node?.includes(task.nodeId), service?.includes(task.serviceId), desired?.includes(task.desired)].every(
           (one) => one !== false,
         );
+      const hasId = (task: Task): boolean => id?.some((start: string) => task.id.startsWith(start)) ?? true;
       const isOwn = ({ serviceId }: Task): boolean => isLabeled(swarm.services?.[serviceId]?.spec);
-      return (swarm.tasks ?? []).filter(matches).filter(isOwn).map(taskBody);
+      return (swarm.tasks ?? []).filter(matches).filter(hasId).filter(isOwn).map(taskBody);
     }
     default:
       throw new Error(`the simulated swarm has no ${path}`);

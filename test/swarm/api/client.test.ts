@@ -482,7 +482,7 @@ describe("an engine that does not answer", () => {
     await clock.advance(5_000);
     expect(await seen).toMatchObject({
       code: "engine.unreachable",
-      message: "node7: the engine did not answer GET /info within 5 s (--answer-timeout waits longer)",
+      message: "node7: the engine did not answer GET /info within 5 s (to wait longer, use --answer-timeout)",
       retryable: true,
     });
     await expect.poll(() => daemon.open.size).toBe(0);

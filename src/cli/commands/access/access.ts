@@ -81,12 +81,10 @@ export const accessRm: CliCommand = {
     let left: string | undefined;
     const code = await perform(context, async (open) => {
       const operator = (await open.access.list()).find((one) => one.name === name);
-      await endIfDryRun(context, `remove the key of ${name} from all machines of ${open.name}`, async () => {
-        if (!operator)
-          throw new BeltError("usage.invalid", `${name} has no access to ${open.name}`, {
-            hint: "List the operators: belt access ls",
-          });
-      });
+      await endIfDryRun(
+        context,
+        operator ? `remove the key of ${name} from all machines of ${open.name}` : `find no operator named ${name}`,
+      );
       const outcome = await open.access.end(name, context.signal);
       const watched = `A watcher in another folder still lets ${name} in on the machines that it creates: import or install it again.`;
       left = [operator && certificateLeft(open, operator), open.spec.watch && watched].filter(Boolean).join("\n");

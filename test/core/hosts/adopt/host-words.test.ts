@@ -43,7 +43,7 @@ describe("a host as a user types it", () => {
   it.each([
     ["mg[1:3]=10.0.0.[11:12]", '"mg[1:3]=10.0.0.[11:12]" has 3 names for 2 hosts'],
     ["box[1:", '"box[1:" is not a host'],
-    ["a[1:9999].b[1:9999]", '"a[1:9999].b[1:9999]" stands for more than 10000 hosts'],
+    ["a[1:9999].b[1:9999]", '"a[1:9999].b[1:9999]" expands to more than 10000 hosts'],
   ])("%s is refused with the reason", (word, message) => {
     expect(() => parseHostArguments([word])).toThrow(expect.objectContaining({ code: "usage.invalid", message }));
   });
