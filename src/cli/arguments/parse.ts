@@ -151,6 +151,7 @@ function buildCommand(entry: Entry, definition: CliCommand, columns: number | un
 
 function optionOf(spec: OptionSpec): Option {
   const option = new Option(spec.flags, spec.summary);
+  option.negate = false; // or --tty and --no-tty would share one value
   if (spec.choices) option.choices([...spec.choices]);
   if (spec.repeatable) {
     option.argParser((value: string, earlier: readonly string[] | undefined) => [...(earlier ?? []), value]);
@@ -226,8 +227,7 @@ function callOf(command: Command, rest: readonly string[] | undefined): Call {
   return {
     args: command.args,
     rest,
-    // Commander stores --no-… under its positive name: true by default, false if typed.
-    flag: (name) => optionValue(name) === !name.startsWith("--no-"),
+    flag: (name) => optionValue(name) === true,
     text: optionValue,
     list: (name) => optionValue(name) ?? [],
   };
