@@ -31,7 +31,9 @@ it("the tutorial works for an ordinary user with Docker, prints what it shows, a
     const printed: string[] = [];
     for (const [index, command] of commands.entries()) {
       const { code, output } = await type(command);
-      expect(code, `${command}\n${output}`).toBe(endsInError && index === commands.length - 1 ? 1 : 0);
+      expect(code, `${commands.slice(0, index + 1).join("\n")}\n${output}`).toBe(
+        endsInError && index === commands.length - 1 ? 1 : 0,
+      );
       printed.push(...output.split("\n").map(comparable));
     }
     for (const line of shown.filter((one) => !["", "…"].includes(one)))
