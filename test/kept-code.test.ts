@@ -66,10 +66,10 @@ it("compiled code is not run for another file of the same name and length, as af
   await cp(path.resolve(import.meta.dirname, "../dist"), copy, { recursive: true, filter });
   const help = (): string =>
     String(execFileSync(process.execPath, [path.join(copy, "bin.js"), "--help"], { env: { HOME: home } }));
-  expect(help()).toContain("Start with");
+  expect(help()).toContain("Start here");
   const start = path.join(copy, (await readdir(copy)).find((name) => name.startsWith("start-")) ?? "");
-  await writeFile(start, (await readFile(start, "utf8")).replaceAll("Start with", "Begin with"));
-  expect(help()).toContain("Begin with");
+  await writeFile(start, (await readFile(start, "utf8")).replaceAll("Start here", "Begin here"));
+  expect(help()).toContain("Begin here");
 });
 
 it("ls loads only the parts that every command about a cluster needs, without the engine's client", async () => {

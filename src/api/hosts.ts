@@ -74,7 +74,7 @@ function describeFoundHosts(
 ): readonly string[] {
   const managers = machines.filter(({ role }) => role === "manager").map(({ name }) => name);
   const chosen = `Managers, by the order of the hosts: ${compressNames(managers)}. To choose others: --managers NAMES`;
-  const risk = `${managers.length} managers survive no more failures than ${managers.length - 1}: change one role in the file.`;
+  const risk = `${managers.length} managers tolerate no more failures than ${managers.length - 1}: change one role in the file.`;
   return [
     ...(found ? describe(found, machines) : []),
     ...(isByOrder && machines.length > 1 ? [chosen] : []),

@@ -157,7 +157,7 @@ export interface ProviderSpec {
 
 /** The resources that all machines of a cluster share, such as network, firewall and SSH key. Created before the machines, removed last. */
 export interface SharedResources {
-  /** The changes that `ensure` would make, as lines for the user ("open 80/tcp to any on workers"); empty if there are none. */
+  /** The changes that `ensure` would make, as lines for the user ("open 80/tcp to any on workers"); empty if there are none. Saved plans are compared by these lines. */
   inspect(spec: ProviderSpec, signal: AbortSignal): Promise<readonly string[]>;
   /** Creates or updates the resources to match `spec`. Idempotent. */
   ensure(spec: ProviderSpec, signal: AbortSignal): Promise<void>;

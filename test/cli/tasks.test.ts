@@ -20,7 +20,7 @@ it.each([
 it.each([
   ["exec web rm -y", "belt exec web -- rm -y"],
   ["exec web other -- ls", "only one name"],
-  ["run web -e MISSING -- ls", "MISSING is not set here"],
+  ["run web -e MISSING -- ls", "MISSING is not set in your environment"],
   ["logs web --tail -1", "not a number of lines"],
   ["logs web --since 5", "neither a time nor a duration"],
   ["cp a ./b:c", "cp needs one path in a task"],

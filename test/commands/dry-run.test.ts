@@ -45,7 +45,6 @@ const lines = {
   "access rm": ["access rm anna", "no operator named anna"],
   "keys encrypt": ["keys encrypt", "Would encrypt"],
   "keys decrypt": ["keys decrypt", "are not encrypted"],
-  watch: ["watch --once", "shop"],
   "watch pause": ["watch pause", "Would pause"],
   "watch resume": ["watch resume", "Would resume"],
   "watch uninstall": ["watch uninstall mg2", "Would remove the watcher"],

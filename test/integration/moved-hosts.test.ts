@@ -83,7 +83,9 @@ it("hosts with other addresses come back as the nodes that they were, with their
   // With the former address, the worker is ready after this, and starts no task of an overlay network.
   for (const machine of moved) await hosts.run(machine, "systemctl restart docker");
   const planned = await belt("plan");
-  expect(planned.stdout).toContain(`its address changed from ${delta.privateAddress} to ${moved[1]?.privateAddress}`);
+  expect(planned.stdout).toContain(
+    `the swarm knows it at ${delta.privateAddress}, but it is at ${moved[1]?.privateAddress} now`,
+  );
   const again = await belt("up", "--yes", "--json");
   expect(endingOf(again), again.stderr).toBe("done");
   await untilItRuns();

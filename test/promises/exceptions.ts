@@ -56,6 +56,7 @@ export const handedOut: readonly string[] = [
   "Nodes",
   "Plan",
   "ScalePlan",
+  "Stacks",
   "State",
   "SwarmService",
   "SwarmTask",

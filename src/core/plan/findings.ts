@@ -58,7 +58,7 @@ export function isDead(node: SwarmNode, { machines, words = new Map() }: Observe
 /** Why a stale node has no machine. One that left the swarm by itself still exists. */
 export function whyStale(node: SwarmNode, { machines }: Observed): string {
   const exists = machines.some(({ machine }) => machine !== undefined && machine.id === machineOf(node));
-  return exists ? "a stale node: its machine no longer runs as this node" : "a node whose machine is gone";
+  return exists ? "a node that its machine has left" : "a node whose machine is gone";
 }
 
 /**
@@ -97,7 +97,7 @@ function required({ requirements = [] }: Observed): readonly Finding[] {
     kind: "requirement",
     name: provider,
     what: message,
-    fix: fix ? `belt up fixes this: ${fix.title}` : hint,
+    fix: fix ? `belt up, which does this first: ${fix.title}` : hint,
     ...(fix ? { byUp: true } : {}),
   }));
 }

@@ -186,7 +186,7 @@ function settingsChanges(
     ...parts.flatMap((part) => (moved && ofAddresses.has(part) ? [] : (restartReasons[part] ?? []))),
   ];
   return [
-    ...(parts.includes("firewall") ? [change("firewall", "the firewall rules in the cluster file changed")] : []),
+    ...(parts.includes("firewall") ? [change("firewall", "the firewall of the file changed")] : []),
     ...(parts.includes("host") ? [change("tune", "the host's settings or packages in the file changed")] : []),
     ...(parts.includes("registries") ? [change("bootstrap", "its logins to registries change")] : []),
     ...(reasons.length > 0 ? [change("restart-engine", reasons.join("; "), riskOf(view?.node))] : []),
@@ -197,21 +197,21 @@ function settingsChanges(
 function movedText(view: MachineView | undefined, nodes: readonly SwarmNode[]): string {
   const { given, privateAddress } = view?.machine ?? {};
   const isDemoted = view?.node && isMember(view.node) && nodes.filter(isMember).length > 1;
-  const again = isDemoted ? "; it is demoted for the restart, then promoted again" : "";
-  return `its address changed from ${given?.formerAddress} to ${privateAddress}, and the swarm still uses the old address${again}`;
+  const again = isDemoted ? "; it is demoted before that, and promoted again" : "";
+  return `the swarm knows it at ${given?.formerAddress}, but it is at ${privateAddress} now${again}`;
 }
 
 /** Text on a new machine's image, and on the provider's name for its size if the cluster file uses another. */
 function makeText({ name, size }: MachineSpec, { wanted: desired }: Observed): string {
   const { image = "", size: called } = desired?.get(name) ?? {};
   const isSame = size === undefined || called === undefined || called === size;
-  return `${image === "" ? "" : `; image ${image}`}${isSame ? "" : `; the size ${size} maps to ${called}`}`;
+  return `${image === "" ? "" : `; with ${image}`}${isSame ? "" : `; the size ${size} is ${called}`}`;
 }
 
 /** Nothing is planned for an existing host that cannot be seen, except the key that lets belt see it again. */
 function readmission({ error }: { readonly error?: unknown }, change: MakeChange): readonly Change[] {
   return isBeltError(error, "ssh.auth-refused")
-    ? [change("create", "it rejects the cluster's SSH key, so the key will be installed again")]
+    ? [change("create", "it refuses the cluster's key, which is added again")]
     : [];
 }
 
@@ -224,9 +224,7 @@ function updates(
   const reasons = [
     ...differing.map(([key, value]) => `label ${key} should be "${value}"`),
     ...keysToDrop(desired, node).map((key) => `label ${key} is no longer in the cluster file`),
-    ...([undefined, machine.id].includes(machineOf(node))
-      ? []
-      : ["its node is labelled with the id of another machine"]),
+    ...([undefined, machine.id].includes(machineOf(node)) ? [] : ["it is linked to another machine"]),
   ];
   const moves = availabilityToSet(desired, node);
   const since = wasCordoned(node) ? `an unfinished command set it to ${node.availability}, ` : "";
@@ -242,9 +240,9 @@ function updates(
 function roleChange(desired: NodeSpec, node: SwarmNode, change: MakeChange): readonly Change[] {
   // After a swarm was re-formed, the managers that it cut off keep their role but have no vote.
   if (desired.role === "manager" && node.role === "manager" && !isMember(node))
-    return [change("promote", "role is manager, but it is not a Raft member")];
+    return [change("promote", "role is manager, but it has no vote")];
   if (desired.role === "worker" && node.role === "worker" && isMember(node))
-    return [change("demote", "role is worker, but it is still a Raft member", "quorum")];
+    return [change("demote", "role is worker, but it still has a vote", "quorum")];
   if (node.role === desired.role) return [];
   const reason = `role is ${node.role}, should be ${desired.role}`;
   return [desired.role === "manager" ? change("promote", reason) : change("demote", reason, "quorum")];

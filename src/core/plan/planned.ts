@@ -117,6 +117,7 @@ export interface Change {
   readonly group: string;
   /** Its current or planned role in the swarm. */
   readonly role: Role | undefined;
+  /** Why it is needed. Saved plans are compared by this text, so rewording it makes those of earlier releases invalid. */
   readonly reason: string;
   readonly risk: Risk;
   /** Whether `create` takes in a host that exists already; absent for everything else. */

@@ -5,7 +5,7 @@ import type { Finding } from "./planned.ts";
 /** The settings that the file can change in a running swarm, each with a value as text. */
 const live = {
   certExpiryHours: (value) => `certificates of nodes are valid for ${value}`,
-  taskHistory: (value) => `task history keeps ${value} tasks per slot`,
+  taskHistory: (value) => `${value} tasks are kept for each slot`,
   snapshotInterval: (value) => `managers take a snapshot every ${value} log entries`,
   autolock: (value) => `autolock is ${value}`,
 } satisfies Record<keyof LiveSettings, (value: string) => string>;

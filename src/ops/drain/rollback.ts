@@ -108,6 +108,6 @@ async function untilRolledBack(
     const runs = ["done", "unclear"].includes(judged.state) || judged.desired === 0 || now.goal.isJob;
     return lasted(id, runs && now.update === "none") >= beginMs;
   };
-  const hint = `The rollback continues in the swarm; running belt rollback again would undo it. To watch its progress: ${details}`;
+  const hint = `The rollback continues in the swarm; running the same command again would undo it. To watch its progress: ${details}`;
   await until(context, `the rollback of ${name} did not finish`, signal, isOver, { ms: timeoutMs, hint });
 }

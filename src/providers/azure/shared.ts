@@ -41,7 +41,7 @@ async function inspect(cloud: Cloud, spec: ProviderSpec, signal: AbortSignal): P
     ...(found || subnet ? [] : [`create a private network with ${range}`]),
     ...(securityGroup === undefined || isGuarded(client, tenant, found)
       ? []
-      : [`attach the security group ${securityGroup} to the private network`]),
+      : [`put the security group ${securityGroup} around the private network`]),
     ...(await inspectSecurityGroups(client, { ...spec, ...tenant }, scope, signal)),
   ];
 }

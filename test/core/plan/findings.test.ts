@@ -135,7 +135,7 @@ describe("what does not fit", () => {
         kind: "requirement",
         name: "local",
         what: "this host lacks kmod",
-        fix: "belt up fixes this: Install kmod",
+        fix: "belt up, which does this first: Install kmod",
         byUp: true,
       },
       { kind: "requirement", name: "local", what: '"9tb" is no size', fix: "Write 1gb." },

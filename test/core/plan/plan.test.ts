@@ -33,9 +33,9 @@ it("says which image a machine gets, and what a provider calls a size that the f
   const seen: Observed = { ...observed([view("node1")]), wanted: new Map([["node1", make]]) };
   const reasonFor = (size: string) => plan(aSpec([aMachineSpec("node1", { size })]), seen)[0]?.reason;
   expect(reasonFor("2gb")).toBe(
-    "in group workers, but does not exist yet; image debian-13; the size 2gb maps to s-1vcpu-2gb",
+    "in group workers, but does not exist yet; with debian-13; the size 2gb is s-1vcpu-2gb",
   );
-  expect(reasonFor("s-1vcpu-2gb")).toBe("in group workers, but does not exist yet; image debian-13");
+  expect(reasonFor("s-1vcpu-2gb")).toBe("in group workers, but does not exist yet; with debian-13");
 });
 
 it("adopts a host that exists already", () => {
@@ -189,7 +189,7 @@ describe("the plan for settings that changed", () => {
   it("restarts nothing for a firewall, and nothing where nobody knows", () => {
     const settings = new Map([["node1", ["firewall"] as const]]);
     expect(words(plan(spec, { ...both, settings }))).toEqual([
-      "firewall node1: the firewall rules in the cluster file changed (none)",
+      "firewall node1: the firewall of the file changed (none)",
     ]);
     expect(plan(spec, both)).toEqual([]);
   });
@@ -249,7 +249,7 @@ describe("the plan for what the file does not name", () => {
   it("does not call a machine gone that has only left the swarm", () => {
     const left = aNode("node1", { status: "down", labels: settled });
     const changes = plan(aSpec([aMachineSpec("node1")]), observed([view("node1", aMachine("node1"))], [left]));
-    expect(words(changes)).toContain("remove node1: a stale node: its machine no longer runs as this node (none)");
+    expect(words(changes)).toContain("remove node1: a node that its machine has left (none)");
   });
 
   it("leaves nodes alone that were never ours, and ghosts that still answer", () => {

@@ -24,7 +24,7 @@ it.each<[string, Partial<SwarmSpec>, Partial<SwarmSettings>, readonly string[]]>
     {},
     [
       "configure swarm: certificates of nodes are valid for 2160h, should be 48h",
-      "configure swarm: task history keeps 5 tasks per slot, should be 0",
+      "configure swarm: 5 tasks are kept for each slot, should be 0",
       "configure swarm: autolock is off, should be on",
     ],
   ],

@@ -164,7 +164,7 @@ export async function inspectExisting(
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   return (await findExisting(client, spec, signal)).open.map(
-    ({ name }) => `apply the firewall ${name} to all machines`,
+    ({ name }) => `put the firewall ${name} around all machines`,
   );
 }
 
