@@ -36,7 +36,7 @@ export const cp: CliCommand = {
       for (const name of skipped)
         say(
           context,
-          `skipped ${visibleLine(name)}: it is a link that leads out of the copy, a device, or exists only in memory`,
+          `${visibleLine(name)} was not copied: belt skips devices, files on a tmpfs, and symlinks that point outside the copied folder`,
         );
       return exitCodes.done;
     });
