@@ -225,7 +225,7 @@ it("takes over a stack of plain docker with the same specs, and rolls only what 
   };
   const [dockers, others] = [await specs(), [...(await containers("old_rich")), ...(await containers("old_hosts"))]];
   const changes = await diff("old");
-  expect(changes).toContain("roll once");
+  expect(changes).toContain("are restarted once");
   expect(changes.match(/service \w+/g)).toEqual(["service old_keyed"]);
   await deploy(0, "old");
   expect(await containers("old_")).toEqual(expect.arrayContaining(others));

@@ -36,7 +36,7 @@ export const cp: CliCommand = {
       for (const name of skipped)
         say(
           context,
-          `${visibleLine(name)} was not copied: belt skips devices, files on a tmpfs, and symlinks that point outside the copied folder`,
+          `${visibleLine(name)} was not copied: belt skips devices, pipes, secrets, configs, tmpfs mounts, and symlinks that point outside the copied folder`,
         );
       return exitCodes.done;
     });
