@@ -4,6 +4,7 @@ import type { TaskDetails } from "../../swarm/api/task-details.ts";
 import { nanosecondsPerMillisecond } from "../../swarm/api/values.ts";
 import type { RawObject, SwarmNode } from "../../swarm/engine.ts";
 import { unclearText, type Verdict } from "../../swarm/tasks/judge.ts";
+import { fits, isOpen } from "../../swarm/tasks/placement.ts";
 import { poll } from "../../util/async/wait.ts";
 import { credentialsIn, hidingCredentials } from "../../util/credentials.ts";
 import { BeltError } from "../../util/errors.ts";
@@ -330,7 +331,9 @@ async function explain(
     const isLate = !isSettled(verdict);
     const task = culprit ?? (isLate ? laggard : undefined);
     if (!task || !service || !live) {
-      const isNowhere = verdict?.state === "unplaced" && service;
+      // A global service that was just created has no tasks yet either.
+      const isSuitable = (node: SwarmNode) => isOpen(node) && service?.constraints.every((one) => fits(one, node));
+      const isNowhere = verdict?.state === "unplaced" && !nodes.some(isSuitable) && service;
       const cause = isNowhere
         ? `no available node meets its constraints (${service.constraints.join(", ") || "none"})`
         : `${progress.slice(name.length + 1)} tasks run`;

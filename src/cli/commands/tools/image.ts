@@ -105,8 +105,11 @@ export const imageRm: CliCommand = {
     say(context, `Removing ${images}: ${call.args.join(" ")}`);
     const agreed = await confirm(context, { text: `Remove ${images}?`, what: `removing ${images}` });
     if (!agreed) return exitCodes.declined;
+    const listed = await opened.store.list(context.signal);
+    const absent = call.args.filter((image) => listed.some(({ name, state }) => name === image && state === "missing"));
     for (const image of call.args) await opened.store.remove(image, context.signal);
-    say(context, `Removed ${images}.`);
+    for (const image of absent) say(context, `There was no image ${image} to remove.`);
+    say(context, `Removed ${count(call.args.length - absent.length, "image")}.`);
     return exitCodes.done;
   },
 };
