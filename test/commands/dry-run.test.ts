@@ -54,7 +54,8 @@ const lines = {
   rm: ["rm node2", "Would remove 1 machine of cluster shop: node2"],
   start: ["start node1", "Would start 1 machine"],
   stop: ["stop mg2", "Would stop 1 machine"],
-  restart: ["restart node[1:2]", "Would restart 2 machines"],
+  restart: ["restart mg[1:3],node1", "shop_web"],
+  watch: ["watch --once", "found nothing to do"],
   resize: ["resize node1 2gb", "Would resize 1 machine of cluster shop to 2gb"],
   "upgrade engine": ["upgrade engine", "MACHINE"],
   "upgrade hosts": ["upgrade hosts", "MACHINE"],
@@ -125,6 +126,12 @@ it("belt import --dry-run opens the file, and imports nothing", async () => {
   const { output } = await dry("import ../shop.age", { cwd });
   expect(output).toContain("Would import cluster shop");
   expect(await dry("import shop.age")).toMatchObject({ code: 2 });
+});
+
+it("belt plan says when only the watcher's settings have changed", async () => {
+  const { output } = await shop.run("plan --set watch.restartAfter=20s");
+  expect(output).toContain("watchers do not follow it yet");
+  expect((await shop.run("plan")).output).not.toContain("watchers do not follow");
 });
 
 it("prints one document with --json", async () => {

@@ -35,3 +35,7 @@ it.each(["ssh nothing", "exec nothing", "release node1", "stack rollback shop --
     expect([code, output]).toEqual([2, expect.not.stringContaining("Did you mean:")]);
   },
 );
+
+it("suggests a stack's service with the slot that was typed", async () => {
+  expect((await shop.run("exec web.1")).output).toContain("Did you mean shop_web.1?");
+});

@@ -94,7 +94,7 @@ it("evacuates a node: what can run twice keeps all its replicas, the rest goes a
   expect(lines).toEqual(
     expect.arrayContaining([
       "db | 1 of 1 | stop before they start elsewhere: it keeps data there: volume pgdata",
-      "logs | 1 of 4 | stop: it runs on every node",
+      "logs | 1 of 4 | stop: it is a global service",
       "one | 1 of 1 | start elsewhere before they stop",
       "port | 1 of 4 | stop before they start elsewhere: port 8080/tcp is taken on the other nodes",
     ]),

@@ -19,7 +19,7 @@ export const globalOptions: readonly OptionSpec[] = [
 /** Valid only before `docker`, but listed here so that `belt help --all` shows it. */
 export const hostOption: OptionSpec = {
   flags: "--host <range>",
-  summary: "For docker: run on each of these machines (repeatable)",
+  summary: "Run docker on each of these machines; put it before docker (repeatable)",
 };
 
 // The following options are rarely needed, so only `belt help --all` shows them.

@@ -216,7 +216,7 @@ function ofNode(node: SwarmNode, isNamed: boolean, observed: Observed): Finding 
     kind: "ghost",
     name,
     what: `a node that is ${status}, but the provider has no machine for it`,
-    fix: `inspect it: belt docker node inspect ${id}`,
+    fix: `if the machine was just deleted, belt up waits until the node is down; otherwise: belt docker node inspect ${id}`,
   };
 }
 

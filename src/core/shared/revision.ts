@@ -154,6 +154,20 @@ export async function otherRevision(context: Sharing, signal: AbortSignal): Prom
   return { ...applied, text: other?.text, ownText: (await revisionHere(context)).text };
 }
 
+/** Whether the swarm holds no file for the watchers, or another version than this one. */
+export async function isUnpublished(
+  context: Sharing,
+  manager: Pick<Engine, "configs">,
+  signal: AbortSignal,
+): Promise<boolean> {
+  try {
+    return (await readRecord(manager, signal)).revision?.digest !== digest(await revisionHere(context));
+  } catch (error) {
+    if (isBeltError(error, "state.newer")) return false; // otherRevision reports it
+    throw error;
+  }
+}
+
 async function isBasedOn(context: Sharing, applied: string): Promise<boolean> {
   return (
     (await readTextIfThere(context.folder.revision)) === applied || digest(await revisionHere(context)) === applied

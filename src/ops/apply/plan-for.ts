@@ -175,7 +175,7 @@ async function unreserved(
   return [{ kind: "advice", name: "watch", what, fix: "belt docker service update --reserve-memory 256m SERVICE" }];
 }
 
-/** Warns if the watchers follow a file of somebody else, which this one is not based on; or an earlier one than the last applied. */
+/** Warns if the watchers follow a file of somebody else, which this one is not based on; or an earlier one than this. */
 async function supersedes(
   context: ClusterContext,
   observed: Observed,
@@ -183,9 +183,22 @@ async function supersedes(
 ): Promise<readonly Finding[]> {
   const manager = machinesIn(observed).get(observed.by ?? "");
   if (!context.spec.watch || !manager) return [];
-  const { otherRevision, whyWithheld } = await import("../../core/shared/revision.ts");
+  const { isUnpublished, otherRevision, whyWithheld } = await import("../../core/shared/revision.ts");
   const { engine } = await reach(context, manager, signal);
-  const [other, withheld] = await Promise.all([otherRevision(context, signal), whyWithheld(engine, signal)]);
+  const [other, withheld, isNew] = await Promise.all([
+    otherRevision(context, signal),
+    whyWithheld(engine, signal),
+    isUnpublished(context, engine, signal),
+  ]);
+  if (isNew && !other && !withheld)
+    return [
+      {
+        kind: "advice",
+        name: "watch",
+        what: "this version of the cluster file has not been applied, so watchers do not follow it yet",
+        fix: "belt up",
+      },
+    ];
   const ofOther =
     other &&
     `${other.by} applied a different cluster file at ${other.at}, and your cluster file is not based on that version`;

@@ -97,7 +97,12 @@ async function requireNodesDown(
     message: `the provider does not list ${names()}; waiting for the swarm to report the same machines as down`,
   });
   const { engine } = await leaderAmong(context, machinesIn(observed), signal);
-  const wait = { ms: downWithinMs, everyMs: 500, what: "no manager has answered", retryIf: mayPass };
+  const wait = {
+    ms: downWithinMs,
+    everyMs: 500,
+    what: () => `the swarm still lists ${names()} as ready`,
+    retryIf: mayPass,
+  };
   const isDown = await poll(context.deps, wait, signal, async (inner) => {
     const ready = new Set((await engine.nodes.list(inner)).flatMap(({ id, status }) => (status === "ready" ? id : [])));
     stillReady = stillReady.filter(({ id }) => ready.has(id));

@@ -182,7 +182,7 @@ export function refuseDataLoss(refusals: readonly DataRefusal[]): void {
         ]
       : []),
     ...(kinds.has("left") || kinds.has("destroyed")
-      ? ["To keep the data, copy it elsewhere, then delete it from this machine."]
+      ? ["To keep the data, copy it first, with belt cp from a task or belt scp from the machine."]
       : []),
     "To continue and accept the loss: --allow-data-loss",
   ];

@@ -163,7 +163,7 @@ export function noSuchName(name: string, known: readonly string[], kinds = "serv
   // Users often type a service's name as in the Compose file, without the stack's prefix.
   const near = known.find((one) => one.endsWith(`_${base}`)) ?? nearest(base, known);
   return new BeltError("usage.no-such-task", `there is no ${kinds} ${name}`, {
-    hint: `${near === undefined ? "" : `Did you mean ${near}? `}belt ps lists all tasks.`,
+    hint: `${near === undefined ? "" : `Did you mean ${near}${name.slice(base.length)}? `}belt ps lists all tasks.`,
   });
 }
 

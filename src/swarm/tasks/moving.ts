@@ -100,7 +100,7 @@ function hindranceOf(
 ): string | undefined {
   const { constraints, hostPorts, maxPerNode } = service;
   const volumes = [...new Set(moving.flatMap(({ localVolumes }) => localVolumes))];
-  if (!service.isReplicated) return service.isGlobal ? "it runs on every node" : jobReason;
+  if (!service.isReplicated) return service.isGlobal ? "it is a global service" : jobReason;
   if (fitting.length === 0)
     return constraints.length > 0 ? `no other node satisfies ${constraints.join(", ")}` : "no other node accepts tasks";
   if (volumes.length > 0 && service.dataLabel !== "disposable") return `it keeps data there: ${volumes.join(", ")}`;

@@ -39,7 +39,9 @@ describe("what does not fit", () => {
       "a ghost that answers is for a person to look at",
       [],
       [aNode("node1", { status: "ready" })],
-      ["ghost node1: inspect it: belt docker node inspect n-node1"],
+      [
+        "ghost node1: if the machine was just deleted, belt up waits until the node is down; otherwise: belt docker node inspect n-node1",
+      ],
     ],
     [
       "a stranger is not ours to touch",

@@ -65,7 +65,7 @@ describe("a name", () => {
 
   it.each([
     ["wbe", "Did you mean web?"],
-    ["db.1", "Did you mean shop_db?"],
+    ["db.1", "Did you mean shop_db.1?"],
     ["web.3", "belt ps web"],
     ["web.", "belt ps web"],
     ["bb", "belt ps lists"],

@@ -22,7 +22,7 @@ describe("when node1 is evacuated, a service", () => {
     ["with its only task there", {}, ["node1"], ["1/1 starts-first"]],
     ["with some there", {}, ["node1", "node1", "node2"], ["2/3 starts-first"]],
     ["with none there", {}, ["node2"], []],
-    ["that runs everywhere", { isReplicated: false, isGlobal: true }, ["node1"], ["1/1 ends: it runs on every node"]],
+    ["that runs everywhere", { isReplicated: false, isGlobal: true }, ["node1"], ["1/1 ends: it is a global service"]],
     ["that is a job", { isReplicated: false }, ["node1"], ["1/1 ends: it is a job"]],
     [
       "that fits only there",

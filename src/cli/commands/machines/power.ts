@@ -5,11 +5,13 @@ import { agreed, allowDataLoss, dryRun, noFile } from "../../arguments/options.t
 import { alreadyText, count } from "../../arguments/units.ts";
 import { selectNames } from "../../arguments/values.ts";
 import type { Call, CliCommand, OptionSpec } from "../../command.ts";
+import type { CliContext } from "../../context.ts";
 import { endIfDryRun } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
-import { settleGuard, workOnNamed } from "../../named-work.ts";
+import { type NamedWork, settleGuard, workOnNamed } from "../../named-work.ts";
 import { perform } from "../../perform.ts";
 import { fileChangeLines } from "../../render/file-change.ts";
+import { moveLines } from "../../render/forecast.ts";
 
 /** Powers machines on. */
 export const start = powerCommand({
@@ -92,6 +94,9 @@ function powerCommand({ action, doing, done, state, ...more }: PowerTexts): CliC
       await workOnNamed(context, {
         ranges: call.args,
         doing,
+        ...(context.globals.dryRun &&
+          action !== "start" &&
+          servicesAffected(context, action === "stop" || call.flag("--together"))),
         would: action === "restart" && call.flag("--engine") ? "restart Docker Engine on" : action,
         check: ({ machines }, names) =>
           machines.check(
@@ -112,6 +117,12 @@ function powerCommand({ action, doing, done, state, ...more }: PowerTexts): CliC
         },
       }),
   };
+}
+
+/** For a dry run: lists what happens to the services on the machines. */
+function servicesAffected({ signal }: CliContext, isAbrupt: boolean): Pick<NamedWork, "foresee" | "movesTasks"> {
+  if (isAbrupt) return { movesTasks: true };
+  return { foresee: async ({ nodes }, names) => moveLines((await nodes.planEvacuation(names, signal)).moves) };
 }
 
 /** Changes the size of machines. */

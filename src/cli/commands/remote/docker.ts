@@ -10,13 +10,14 @@ import { dockerOnMany } from "../../docker/many.ts";
 import { openTunnel } from "../../docker/tunnel.ts";
 import { stoppable } from "../../host/stoppable.ts";
 import { openCluster } from "../../open-cluster.ts";
+import { say } from "../../output.ts";
 import { execAttached } from "../../render/machine-output.ts";
 
 /** Runs the docker command on an engine of the cluster. */
 export const docker: CliCommand = {
   usage: "ARGS...",
   details:
-    "Runs this host's docker command through a tunnel to the engine, so local files, builds and terminals work as usual. Without a docker command here, the machine's own runs over SSH. Arguments after docker are passed on unchanged. The target is the active node (belt active), or each machine of belt --host RANGE docker. The token of a swarm join is sent only through the Engine API.",
+    "Runs this host's docker command through a tunnel to the engine, so local files, builds and terminals work as usual. Without a docker command here, the machine's own runs over SSH. Arguments after docker are passed on unchanged. The target is the active node, usually the leader (see belt active). Containers, images and volumes belong to one machine: for those, name machines with belt --host RANGE docker. The token of a swarm join is sent only through the Engine API.",
   examples: [
     ["belt docker node ls", "On the active node"],
     ["belt docker stack deploy -c stack.yml web", "With a local file"],
@@ -33,6 +34,9 @@ export const docker: CliCommand = {
       hosts.length > 0
         ? await selectNames(cluster, parseRanges(hosts), context.signal)
         : [await cluster.nodes.active(context.signal)];
+    const [flag, host] = args;
+    if ((flag === "--host" || flag === "-H") && cluster.spec.machines.some(({ name }) => name === host))
+      say(context, `note: docker reads this ${flag} itself. To run it on that machine: belt --host ${host} docker ...`);
     const join = findSwarmJoin(args);
     if (join) return await joinThroughApi(context, cluster, { names, join });
     const [only = ""] = names;

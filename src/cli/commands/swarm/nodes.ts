@@ -7,7 +7,7 @@ import { BeltError } from "../../../util/errors.ts";
 import { parseRanges, subject } from "../../../util/ranges/ranges.ts";
 import { agreed, allowBadEngine, allowDataLoss, dryRun, refuseLeavingData } from "../../arguments/options.ts";
 import { alreadyText, count } from "../../arguments/units.ts";
-import { exactlyOne, firstArgument, selectNames } from "../../arguments/values.ts";
+import { exactlyOne, firstArgument, quotedNames, selectNames } from "../../arguments/values.ts";
 import type { CliCommand } from "../../command.ts";
 import { emptying, workOnNamed } from "../../named-work.ts";
 import type { Performed } from "../../perform.ts";
@@ -123,7 +123,7 @@ export const swarmLeave = nodeCommand({
 export const swarmLabel: CliCommand = {
   usage: "<range...>",
   details:
-    "After the machines, key=value sets a label, and key- removes it. Labels that start with belt. are reserved.",
+    "After the machines, key=value sets a label, and key- removes it. Labels that start with belt. are reserved. belt up keeps these labels, but they are not written to the cluster file: for a whole group, set labels there. belt inspect shows a node's labels.",
   options: [dryRun],
   examples: [
     ["belt swarm label 'node[1:2]' disk=ssd", "Two nodes"],
@@ -142,7 +142,8 @@ export const swarmLabel: CliCommand = {
       would: "change the labels of",
       run: async (cluster, names) => {
         const already = `${subject(names, "already has", "already have")} these labels`;
-        return summary(await cluster.nodes.change(names, { change }, context.signal), "Labeled", names, already);
+        const outcome = await cluster.nodes.change(names, { change }, context.signal);
+        return { ...summary(outcome, "Labeled", names, already), next: `belt inspect ${quotedNames(names)}` };
       },
     });
   },

@@ -26,7 +26,7 @@ const commandOptions: readonly OptionSpec[] = [
 export const exec: CliCommand = {
   usage: "<task> [-- CMD...]",
   details:
-    "A task is SERVICE.SLOT, SERVICE.NODE, the start of its id, or SERVICE if only one of its tasks runs. The command, sh by default, reads standard input, and has a terminal if input and output are one. No shell reads its arguments. If belt is interrupted, the command is ended too. The exit code is the command's; 255 if its node cannot be reached.",
+    "A task is SERVICE.SLOT, SERVICE.NODE, the start of its id, or SERVICE if only one of its tasks runs; belt ps lists them. A stack's services are named STACK_SERVICE. The command, sh by default, reads standard input, and has a terminal if input and output are one. No shell reads its arguments. If belt is interrupted, the command is ended too. The exit code is the command's; 255 if its node cannot be reached.",
   options: [
     ...commandOptions,
     {

@@ -31,8 +31,9 @@ export const watch: CliCommand = {
   run: async (call, context) => {
     await using cluster = await openCluster(context, quiet);
     const once = call.flag("--once");
-    let hasFailed = false;
+    let [hasFailed, hasReported] = [false, false];
     const onReport = ({ at, kind, message }: WatchReport): void => {
+      hasReported = true;
       hasFailed ||= kind === "error";
       if (context.globals.json)
         printText(context, JSON.stringify({ version: 1, event: "watch", at, cluster: cluster.name, kind, message }));
@@ -53,6 +54,7 @@ export const watch: CliCommand = {
       },
       context.signal,
     );
+    if (once && !hasReported) say(context, "The watcher found nothing to do.");
     return hasFailed ? exitCodes.failed : exitCodes.done;
   },
 };
