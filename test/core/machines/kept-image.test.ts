@@ -18,7 +18,7 @@ test("later machines get the image that the cluster was made with, until its fil
   expect((await plan(all)).changes).toEqual([]);
   await all.describe(hosts("node[1:2]"));
   const { changes, findings } = await plan(all);
-  expect(changes[0]?.reason).toContain("image release-1");
+  expect(changes[0]?.reason).toContain("with release-1");
   expect(findings).toContainEqual({
     kind: "advice",
     name: "world",
