@@ -12,7 +12,8 @@ beforeEach(async () => {
   home = folder.path;
 });
 
-const belt = (...words: readonly string[]) => startBelt(home, words, { env: { HOME: home } }).ended;
+const belt = (...words: readonly string[]) =>
+  startBelt(home, words, { env: { HOME: home, BELT_LOCAL_ROOT: path.join(home, "machines") } }).ended;
 const cache = (): string => path.join(home, ".cache/beltkit");
 
 /** The size of each file that has compiled code, and when it was written, by the file's name. */
@@ -65,7 +66,11 @@ it("compiled code is not run for another file of the same name and length, as af
   const filter = (file: string): boolean => /^(dist$|bin\.js|package\.json|start-|rolldown-)/.test(path.basename(file));
   await cp(path.resolve(import.meta.dirname, "../dist"), copy, { recursive: true, filter });
   const help = (): string =>
-    String(execFileSync(process.execPath, [path.join(copy, "bin.js"), "--help"], { env: { HOME: home } }));
+    String(
+      execFileSync(process.execPath, [path.join(copy, "bin.js"), "--help"], {
+        env: { HOME: home, BELT_LOCAL_ROOT: path.join(home, "machines") },
+      }),
+    );
   expect(help()).toContain("Start here");
   const start = path.join(copy, (await readdir(copy)).find((name) => name.startsWith("start-")) ?? "");
   await writeFile(start, (await readFile(start, "utf8")).replaceAll("Start here", "Begin here"));
