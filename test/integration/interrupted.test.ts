@@ -95,7 +95,7 @@ describe("an up that is cut short", () => {
     const first = rig.start("up", "--yes", "--json");
     await first.event(isStarted);
     const second = await whileHeld(first, () => rig.up());
-    expect(second.stderr).toContain("`belt up` of");
+    expect(second.stderr).toContain("`belt up` run by");
     expect(second.code).toBe(4);
     expect((await first.ended).code).toBe(0);
   });

@@ -90,7 +90,7 @@ describe("two commands at once", () => {
     await sleeper.event(starts("configure", "node1"));
     sleeper.signal("SIGSTOP");
     const early = await rig.up();
-    expect([early.code, early.stderr]).toEqual([4, expect.stringContaining("`belt up` of")]);
+    expect([early.code, early.stderr]).toEqual([4, expect.stringContaining("`belt up` run by")]);
     const shown = async (): Promise<string> => (await rig.belt("lock", "show")).stdout;
     await expect.poll(shown, { interval: 2000 }).toMatch(/folder +belt up .* silent/); // after half a minute without a sign of life
     expect(endingOf(await rig.up())).toBe("done");

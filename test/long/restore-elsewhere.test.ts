@@ -39,7 +39,7 @@ it("a cluster with variables, a file and a credential is restored in an empty fo
   await belt(project, ["backup", "--to", backup, "--yes", ...opening], token);
   await belt(project, ["down", "lost", "--yes"]);
 
-  expect(await belt(empty, ["backup", "verify", backup, ...opening])).toContain("is whole");
+  expect(await belt(empty, ["backup", "verify", backup, ...opening])).toContain("is intact");
   try {
     await belt(empty, ["restore", backup, "--yes", ...opening]);
     expect(await belt(empty, ["docker", "config", "ls"])).toContain("greeting");

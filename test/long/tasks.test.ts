@@ -153,7 +153,7 @@ it("belt cp copies files and folders both ways, and no link that leads out", asy
   expect(listed.code).toBe(0);
 
   const back = await rig.belt("cp", "shop_db:/data/site", "back");
-  expect([back.code, back.stderr]).toEqual([0, expect.stringMatching(/^left out site\/out: /)]);
+  expect([back.code, back.stderr]).toEqual([0, expect.stringMatching(/^site\/out was not copied: /)]);
   expect((await readdir(at("back"))).sort()).toEqual(["in", "sub", "twin"]);
   expect(await readlink(at("back/in"))).toBe("sub/@a b");
   expect((await stat(at("back/twin"))).mode & 0o777).toBe(0o755);
