@@ -71,12 +71,12 @@ it("a database that Docker has moved returns as the alert says, and a node that 
   await node2.script(importImage);
   const create = "belt docker service create -d --no-resolve-image --stop-grace-period 0s";
   const place = () => sh("belt docker service ps free -f desired-state=running --format '{{.Node}}'");
+  await using _ = watching();
   await sh(`${create} --name free --mount src=loose,dst=/rows ${image} /bin/sleep 1d`);
   await expect.poll(place, patiently).toMatch(/^node\d$/);
   const home = await place();
   const rows = "/var/lib/docker/volumes/loose/_data";
   await (await rig.machine(home)).script(`until [ -d ${rows} ]; do sleep 1; done; echo one >${rows}/one`);
-  await using _ = watching(); // only now: a volume that it finds empty is looked at again minutes later
   const inspect = `belt docker node inspect ${home} -f '{{index .Spec.Labels "belt.data-of"}}'`;
   await expect.poll(() => sh(inspect), patiently).toContain(markOfFree);
   await sh(`belt docker node update --availability drain ${home}`);

@@ -29,8 +29,14 @@ type Labelled = Pick<SwarmNode, "availability" | "labels">;
 const markOf = (kind: "place" | "service", name: string): string =>
   digest([kind, name.startsWith("/") ? posix.resolve(name) : name]).slice(0, 8);
 
-/** The value of {@link dataOfLabel} for a node with this data, on which these services run. Pure. */
-export function dataNote(data: readonly Holding[], running: readonly SwarmService[]): string {
+/** The value of {@link dataOfLabel} for a node on which this data was found. Pure. */
+export function dataNote(
+  data: readonly Holding[],
+  node: SwarmNode,
+  { services, history }: Omit<Placements, "nodes">,
+): string {
+  // A task that is still starting may not have mounted its volume yet, so finding no data says nothing about it.
+  const running = keepersOn(node, { services, history: history.filter(({ state }) => state === "running") });
   // An anonymous volume ends with its task, wherever the next one starts.
   const lasting = data.filter(({ kind }) => kind !== "anonymous");
   const writers = new Set(lasting.flatMap(({ users }) => users.filter(keepsData).map(({ name }) => name)));

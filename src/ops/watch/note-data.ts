@@ -91,7 +91,7 @@ export async function noteData(
   const labels = {
     ...others,
     [seenLabel]: seen,
-    ...(unknown === undefined && { [dataOfLabel]: dataNote(data, keepersOn(node, { services, history })) }),
+    ...(unknown === undefined && { [dataOfLabel]: dataNote(data, node, { services, history }) }),
     ...(plain.length > 0 && {
       [containersLabel]: plain
         .slice(0, 3)
