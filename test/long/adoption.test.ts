@@ -67,7 +67,7 @@ it.for([
   const adopt = () => belt("adopt", `box=guest@${address("beta")}`);
   const { stderr } = await adopt();
   expect(stderr).toContain(words);
-  await on("beta", /there: (sudo .*)/.exec(stderr)?.[1] ?? "false");
+  await on("beta", /: (sudo .*)/.exec(stderr)?.[1] ?? "false");
   expect((await adopt()).code).toBe(0);
 });
 
