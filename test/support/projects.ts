@@ -36,7 +36,7 @@ export const projects = [
   { name: "gate:package", include: ["test/e2e/{package,provider-package}.test.ts"] },
   {
     name: "gate:clouds",
-    include: ["test/clouds/*.test.ts", "test/providers/{aws,azure,digitalocean,hetzner}/*.test.ts"],
+    include: ["test/clouds/*.test.ts", "test/providers/{aws,azure,digitalocean,hetzner,openstack}/*.test.ts"],
   },
   {
     name: "gate:machines",
@@ -55,6 +55,7 @@ export const projects = [
       "test/sweeps/*.test.ts",
       "test/long/{compose-reference,data-matrix,faulty-engines,template-pairs}.test.ts",
       "test/long/{large-swarm,thousands,watch-month}.test.ts",
+      "test/long/openstack-api.test.ts",
     ],
   },
   // More than four machines at once.
@@ -63,7 +64,7 @@ export const projects = [
     need: "machines",
     include: [
       "test/long/{backup,balancer,evacuate,identity,membership,recover,rolls,sixty,upgrade,watch}.test.ts",
-      "test/long/{aws,azure,digitalocean,hetzner}.test.ts",
+      "test/long/{aws,azure,digitalocean,hetzner,openstack}.test.ts",
     ],
   },
   {
