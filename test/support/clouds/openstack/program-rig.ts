@@ -1,0 +1,22 @@
+import { keyIn, paperMachines } from "../paper-machines.ts";
+import { openProgramBeside, type ProgramBeside } from "../program-beside.ts";
+import { type FakeOpenStack, type OpenStackFakeOptions, startOpenStack } from "./fake-openstack.ts";
+
+/** The whole program in this process, on virtual time, and an OpenStack with nothing behind its servers. */
+export type ProgramRig = ProgramBeside<FakeOpenStack>;
+
+/** What a test says about the rig: the cluster file from the provider's block on, and the project. */
+export interface ProgramRigOptions extends Omit<OpenStackFakeOptions, "clock" | "hosts"> {
+  /** Gets a block with an image unless it has one. */
+  readonly text: string;
+}
+
+/** Opens the rig with a cluster `shop`. */
+export async function openProgramRig({ text, ...project }: ProgramRigOptions): Promise<ProgramRig> {
+  const block = /^openstack:/m.test(text) ? "" : "openstack: { image: debian-13 }\n";
+  return await openProgramBeside(async (clock) => {
+    const cloud = await startOpenStack({ clock, ...project });
+    const connect = paperMachines(keyIn(() => cloud.project.userData));
+    return { cloud, provider: "openstack", text: `${block}${text}`, env: cloud.env, connect };
+  });
+}
