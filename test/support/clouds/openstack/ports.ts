@@ -20,7 +20,7 @@ export const ports: Handling<Port> = {
     const { network_id, fixed_ips, security_groups } = parsedByNeutron(portSchema, fields);
     const network = mustFind(project, "network", network_id);
     if (network.project_id !== project.id && !network.shared && !project.roles.includes("admin"))
-      throw neutronError(403, "PolicyNotAuthorized", "The policy forbids a port on this network.");
+      throw neutronError(403, "HTTPForbidden", "The policy forbids a port on this network.");
     const groups = security_groups?.map((id) => mustFind(project, "security_group", id));
     const usual = ownItems(project, "security_group").filter(({ name }) => name === "default");
     const addresses = (fixed_ips?.map(({ subnet_id }) => subnet_id) ?? network.subnets.slice(0, 1)).map((id) => {

@@ -79,7 +79,7 @@ function resize(project: Project, server: Server, argument: unknown): undefined 
     ms: project.timings.actionMs,
     behind: works && before === "active" ? () => powerCycle(project, server, "orderly") : undefined,
     done: () => {
-      if (works) Object.assign(server, { flavor, state: "resized", afterResize: before });
+      if (works) Object.assign(server, { flavor, state: "resized", resize: { before, isConfirmed: false } });
     },
   });
   return undefined;
@@ -88,11 +88,11 @@ function resize(project: Project, server: Server, argument: unknown): undefined 
 /** Nothing shows that a confirmation is under way, but a second one is refused. */
 function confirmResize(project: Project, server: Server): Reply {
   refuseUnless(server, "confirmResize", ["resized"]);
-  const state = server.afterResize;
-  if (!state) throw fault(400, "Instance has not been resized.");
-  server.afterResize = undefined;
+  const { resize } = server;
+  if (!resize || resize.isConfirmed) throw fault(400, "Instance has not been resized.");
+  resize.isConfirmed = true;
   project.agenda.after(project.timings.actionMs, () => {
-    if (server.state === "resized") server.state = state;
+    if (server.state === "resized") Object.assign(server, { state: resize.before, resize: undefined });
   });
   return { status: 204 };
 }

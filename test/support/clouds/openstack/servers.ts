@@ -23,7 +23,12 @@ const taskStatuses: Readonly<Record<string, string>> = {
   resize_prep: "RESIZE",
 };
 
-const powerStates: Partial<Record<Server["state"], number>> = { active: 1, resized: 1, paused: 3, stopped: 4 };
+const powerStates: Partial<Record<Server["state"], number>> = {
+  active: 1,
+  paused: 3,
+  stopped: 4,
+  shelved_offloaded: 4,
+};
 
 /** The server in a call's path. @throws Refusal */
 export function mustFindServer(project: Project, { parameters }: Call): Server {
@@ -83,7 +88,10 @@ export function renderServer(project: Project, server: Server, version: number):
     status: statusOf(server),
     tenant_id: server.projectId,
     metadata: { ...server.metadata },
-    hostId: host === undefined ? "" : createHash("sha224").update(`${zone} ${host}`).digest("hex"),
+    hostId:
+      host === undefined || state === "shelved_offloaded"
+        ? ""
+        : createHash("sha224").update(`${zone} ${host}`).digest("hex"),
     image: server.bootVolume ? "" : { id: server.image.id },
     flavor: version < 47 ? { id: flavor.id } : { vcpus, ram, disk, ephemeral: 0, swap: 0, original_name: flavor.name },
     created,
@@ -95,7 +103,7 @@ export function renderServer(project: Project, server: Server, version: number):
     "OS-EXT-AZ:availability_zone": zone,
     "OS-EXT-STS:task_state": server.task,
     "OS-EXT-STS:vm_state": state,
-    "OS-EXT-STS:power_state": powerStates[state] ?? 0,
+    "OS-EXT-STS:power_state": powerStates[server.resize?.before ?? state] ?? 0,
     "os-extended-volumes:volumes_attached": volumesOf(project, server).map((volume) => ({
       id: volume.id,
       delete_on_termination: volume.holder?.isDeletedWithIt,

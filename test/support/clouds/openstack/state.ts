@@ -88,8 +88,8 @@ export interface Server {
     | "soft-delete"
     | "deleted";
   task: string | null;
-  /** The state that the confirmation of a resize leads back to; none once it was asked for. */
-  afterResize?: "active" | "stopped" | undefined;
+  /** A resize that is not over, and the state that it leads back to. */
+  resize?: { readonly before: "active" | "stopped"; isConfirmed: boolean } | undefined;
   fault?: string;
   isLocked: boolean;
   /** Nova's copy of what Neutron knows, which lags behind. */
