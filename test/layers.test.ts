@@ -43,11 +43,11 @@ const order = [
 ];
 const CAPABILITIES = Object.fromEntries(order.map((name, index) => [name, order.slice(0, index)]));
 
-/** Packages that one folder only may import. */
-const HOMES: Readonly<Record<string, string>> = {
+/** Packages that only these folders or files may import. */
+const HOMES: Readonly<Record<string, string | readonly string[]>> = {
   ssh2: "ssh/",
   "node-forge": "pki/",
-  yaml: "config/",
+  yaml: ["config/", "util/text/plain-yaml.ts"],
   "csv-parse": "core/hosts/adopt/formats/table.ts",
   commander: "cli/",
   listr2: "cli/",
@@ -86,8 +86,8 @@ function importFaults(file: string, target: string): readonly string[] {
     return faults.flatMap((fault) => (fault === undefined ? [] : [`${file} imports ${target}: ${fault}`]));
   }
   const name = target.startsWith("@") ? target.split("/", 2).join("/") : (target.split("/", 1)[0] ?? "");
-  const home = HOMES[name];
-  if (home !== undefined && !file.startsWith(home)) return [`${file} imports ${name}, which belongs to ${home}`];
+  const homes = [HOMES[name] ?? ""].flat();
+  if (!homes.some((home) => file.startsWith(home))) return [`${file} imports ${name}, which belongs to ${homes}`];
   return OUTSIDE_MODULES.test(target) && !MAY_TOUCH_OUTSIDE.test(file) ? [`${file} imports ${target}`] : [];
 }
 

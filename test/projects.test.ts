@@ -49,7 +49,14 @@ it("no file mocks a module: those that share a worker may have loaded the real o
 });
 
 it("no quick file starts a fake cloud", () => {
-  const providers = ["openAwsRig", "openAzureRig", "openCloudRig", "openHetznerRig", "openProgramRig"];
+  const providers = [
+    "openAwsRig",
+    "openAzureRig",
+    "openCloudRig",
+    "openHetznerRig",
+    "openOpenStackRig",
+    "openProgramRig",
+  ];
   const found = filesThatCall(...providers, "startAws", "startAzure", "startDigitalOcean", "startHetzner");
   expect(found.length).toBeGreaterThan(20);
   expect(filesIn(/:quick$/).filter((file) => found.includes(file))).toEqual([]);

@@ -42,6 +42,8 @@ export interface Machine {
   readonly region: string;
   /** The machine's availability zone, if the provider has zones. */
   readonly zone?: string | undefined;
+  /** Equal for machines on the same physical host, if the provider tells. */
+  readonly hardware?: string | undefined;
   readonly image: string;
   /** The release that {@link image} resolved to when the machine was created, if `image` is an alias for the newest release. */
   readonly release?: string | undefined;

@@ -8,5 +8,6 @@ export const providers: Readonly<Record<string, () => Promise<ProviderPlugin>>> 
   docker: async () => (await import("./docker/index.ts")).docker,
   hetzner: async () => (await import("./hetzner/index.ts")).hetzner,
   local: async () => (await import("./local/index.ts")).local,
+  openstack: async () => (await import("./openstack/index.ts")).openstack,
   ssh: async () => (await import("./ssh/index.ts")).ssh,
 };

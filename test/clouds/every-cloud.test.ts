@@ -32,9 +32,9 @@ describe.each(Object.entries(clouds))("%s", (_name, cloud) => {
       await using rig = await open();
       const { ledger } = rig.fake;
       const polls = await rig.run(bringUp(rig, plugin, someRequests(count)));
-      const [[create, creates], [list, aPage], [remove, removes]] = [calls.create, calls.list, calls.remove];
+      const [[create, creates], [list, aPage, aPoll = 1], [remove, removes]] = [calls.create, calls.list, calls.remove];
       expect(ledger.counts()[create]).toBe(creates(count));
-      expect(ledger.counts()[list]).toBeLessThanOrEqual(1 + polls * Math.ceil(count / aPage));
+      expect(ledger.counts()[list]).toBeLessThanOrEqual(1 + polls * aPoll * Math.ceil(count / aPage));
       expect(rig.network.clock.elapsed()).toBeLessThan(withinMs(count));
       const times = ledger.calls().map(({ call }) => call.atMs);
       for (const [spanMs, most] of budgets) expect(mostIn(times, spanMs)).toBeLessThanOrEqual(most);
@@ -178,7 +178,7 @@ describe.each(Object.entries(clouds))("%s", (_name, cloud) => {
         const spec = specOf([aCloudRequest("node1", { options: some })]);
         return (await run(provider.check(spec, signal))).map(({ message }) => message);
       };
-      const missing = /no (security group|firewall) (sg-0bad|(corp\/)?offices)$/;
+      const missing = /no (security group|firewall) (sg-0bad|(corp\/)?offices|"offices")$/;
       expect(await problemsOf(wrong)).toEqual([expect.stringMatching(missing)]);
       expect(await problemsOf(options)).toEqual([]);
       const wanted = [aCloudRequest("node1", { options })];
@@ -234,7 +234,7 @@ describe.each(Object.entries(clouds))("%s", (_name, cloud) => {
       const before = new Set(Object.keys(first.fake.ledger.counts()));
       await made(first);
       const calls = Object.keys(first.fake.ledger.counts()).filter(
-        (one) => !before.has(one) && /Address|_ips|projects|tags\/\{/.test(one),
+        (one) => !before.has(one) && /Address|_ips|floatingips|projects|tags\/\{/.test(one),
       );
       for (const operation of calls.filter((one) => !/^(Describe|GET )/.test(one))) {
         await using rig = await open();

@@ -6,6 +6,7 @@ import { openProgramRig as openAws } from "../support/clouds/aws/program-rig.ts"
 import { openProgramRig as openAzure } from "../support/clouds/azure/program-rig.ts";
 import { openProgramRig as openOcean } from "../support/clouds/digitalocean/program-rig.ts";
 import { openProgramRig as openHetzner } from "../support/clouds/hetzner/program-rig.ts";
+import { openProgramRig as openOpenStack } from "../support/clouds/openstack/program-rig.ts";
 
 /** Each cloud with fallback sizes: a size, its fallback, and a rig in which only the fallback has capacity. */
 const soldOut = {
@@ -41,6 +42,14 @@ const soldOut = {
       return rig;
     },
   },
+  openstack: {
+    sizes: ["m1.small", "m1.medium"],
+    open: async (text) => {
+      const rig = await openOpenStack({ text: text.replace("openstack: {", "openstack: { image: debian-13,") });
+      rig.cloud.project.hasRoom = (flavor) => flavor !== "m1.small";
+      return rig;
+    },
+  },
 };
 
 test("every cloud that has fallback sizes is tested here", () => {
@@ -63,19 +72,21 @@ async function editFile(rig, from, to) {
 describe.each(Object.entries(soldOut))("%s", (name, { sizes: [size, fallback], open }) => {
   const text = `${name}: { size: ${size}, otherSizes: [${fallback}] }\ngroups:\n  hosts: { role: bare, machines: "node[1:4]" }\n`;
 
-  test("the default size has fallbacks, which the plan shows", async () => {
-    await using rig = await open(hosts(2));
-    const { fallbacks, findings } = await planOf(rig);
-    const [first] = clouds[name].plugin.defaultFallbacks;
-    expect(findings).toEqual([]);
-    expect(fallbacks).toMatchObject([{ provider: name, machines: ["node1", "node2"], size, overLimit: [] }]);
-    expect(fallbacks[0].otherSizes[0].size).toBe(first);
-    expect((await rig.belt("plan")).stdout).toContain(`If ${size} is sold out, for node[1:2]: ${first}`);
-    const up = await rig.belt("up", "--yes");
-    expect(up.code, up.stderr).toBe(0);
-    expect(await ids(rig)).toHaveLength(2);
-    expect(await planOf(rig)).toMatchObject({ changes: [], findings: [] });
-  });
+  // Each OpenStack has flavors of its own.
+  if (clouds[name].plugin.defaultFallbacks)
+    test("the default size has fallbacks, which the plan shows", async () => {
+      await using rig = await open(hosts(2));
+      const { fallbacks, findings } = await planOf(rig);
+      const [first] = clouds[name].plugin.defaultFallbacks;
+      expect(findings).toEqual([]);
+      expect(fallbacks).toMatchObject([{ provider: name, machines: ["node1", "node2"], size, overLimit: [] }]);
+      expect(fallbacks[0].otherSizes[0].size).toBe(first);
+      expect((await rig.belt("plan")).stdout).toContain(`If ${size} is sold out, for node[1:2]: ${first}`);
+      const up = await rig.belt("up", "--yes");
+      expect(up.code, up.stderr).toBe(0);
+      expect(await ids(rig)).toHaveLength(2);
+      expect(await planOf(rig)).toMatchObject({ changes: [], findings: [] });
+    });
 
   test.each([
     ["group", hosts(1, `, size: ${size}`)],
@@ -90,7 +101,7 @@ describe.each(Object.entries(soldOut))("%s", (name, { sizes: [size, fallback], o
       expect(await planOf(rig)).toMatchObject({ changes: [], findings: [] });
     } else {
       expect(fallbacks).toBeUndefined();
-      expect(up.stderr).toMatch(/capacity|not available/);
+      expect(up.stderr).toMatch(/capacity|not available|no host/);
     }
   });
 

@@ -3,8 +3,9 @@ import { openProgramRig as aws } from "../support/clouds/aws/program-rig.ts";
 import { openProgramRig as azure } from "../support/clouds/azure/program-rig.ts";
 import { openProgramRig as digitalocean } from "../support/clouds/digitalocean/program-rig.ts";
 import { openProgramRig as hetzner } from "../support/clouds/hetzner/program-rig.ts";
+import { openProgramRig as openstack } from "../support/clouds/openstack/program-rig.ts";
 
-test.each(Object.entries({ aws, azure, digitalocean, hetzner }))(
+test.each(Object.entries({ aws, azure, digitalocean, hetzner, openstack }))(
   "on %s, plan and up agree that a cluster without machines needs nothing",
   async (_, open) => {
     await using rig = await open({ text: "groups: {}\n" });

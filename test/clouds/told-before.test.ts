@@ -3,6 +3,7 @@ import { openProgramRig as openAws } from "../support/clouds/aws/program-rig.ts"
 import { openProgramRig as openAzure } from "../support/clouds/azure/program-rig.ts";
 import { openProgramRig as openDigitalOcean } from "../support/clouds/digitalocean/program-rig.ts";
 import { openProgramRig as openHetzner } from "../support/clouds/hetzner/program-rig.ts";
+import { openProgramRig as openOpenStack } from "../support/clouds/openstack/program-rig.ts";
 import type { ProgramBeside } from "../support/clouds/program-beside.ts";
 
 type Open = (text: string) => Promise<ProgramBeside<{ left(): object }>>;
@@ -51,12 +52,26 @@ const clouds: readonly (readonly [string, Open, readonly (readonly [setting: str
       ["image: ubuntu-99", 'there is no image "ubuntu-99"'],
     ],
   ],
+  [
+    "openstack",
+    (text) => openOpenStack({ text, quotas: { cores: 5, gigabytes: 50 } }),
+    [
+      ["size: m1.smal", 'there is no flavor "m1.smal"'],
+      ["image: ubuntu-99", 'there is no image "ubuntu-99"'],
+      ["zones: [AZ_9]", 'there is no available zone "AZ_9"'],
+      ["size: m1.medium", "quota of cores is 5: it uses 0, and needs 6 more"],
+      ["size: diskless", "quota of GiB of volumes is 50: it uses 0, and needs 60 more"],
+    ],
+  ],
 ];
 
 describe.each(clouds)("%s", (name, open, cases) => {
   test("plan names the exact image that new machines get", async () => {
     await using rig = await open("groups:\n  hosts: { role: bare, machines: node1 }\n");
-    const line = new RegExp(`^New machines at ${name} get ubuntu-\\S+, which is (ami-|24\\.04\\.)?\\w+ now\\.$`, "m");
+    const line = new RegExp(
+      `^New machines at ${name} get (ubuntu|debian)-\\S+, which is (24\\.04\\.)?[\\w-]+ now\\.$`,
+      "m",
+    );
     expect((await rig.belt("plan")).stdout).toMatch(line);
   }, 60_000);
 

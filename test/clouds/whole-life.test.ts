@@ -3,6 +3,7 @@ import { openProgramRig as openAws } from "../support/clouds/aws/program-rig.ts"
 import { openProgramRig as openAzure } from "../support/clouds/azure/program-rig.ts";
 import { openProgramRig as openDigitalOcean } from "../support/clouds/digitalocean/program-rig.ts";
 import { openProgramRig as openHetzner } from "../support/clouds/hetzner/program-rig.ts";
+import { openProgramRig as openOpenStack } from "../support/clouds/openstack/program-rig.ts";
 import type { ProgramBeside } from "../support/clouds/program-beside.ts";
 
 type Open = (options: { readonly text: string }) => Promise<ProgramBeside<{ left(): object }>>;
@@ -17,6 +18,7 @@ test.each<[string, Open, string, RegExp]>([
     /^digitalocean: removed the firewall .*, the SSH key .*, the VPC .*, the tag /m,
   ],
   ["hetzner", openHetzner, "4gb", /^hetzner: removed the firewall .*, the SSH key .*, the network /m],
+  ["openstack", openOpenStack, "4gb", /^openstack: removed the security group .*, the router .*, the network /m],
 ])(
   "%s: machines answer after a start, more come without SSH, and down tells what went",
   async (_, open, size, removed) => {

@@ -1,5 +1,5 @@
 import { openstack } from "../../src/providers/openstack/index.ts";
-import type { Provider } from "../../src/providers/provider.ts";
+import type { Provider, ProviderSpec } from "../../src/providers/provider.ts";
 import type { Clock } from "../../src/util/async/clock.ts";
 import { runProcess } from "../../src/util/process/processes.ts";
 import { type FakeOpenStack, type OpenStackFakeOptions, startOpenStack } from "./clouds/openstack/fake-openstack.ts";
@@ -27,6 +27,26 @@ export async function openOpenStackRig({
     (clock) => startOpenStack({ clock, quotas: { ...noQuotas, ...quotas }, ...options }),
     (fake, { clock }, more = env) => openOpenStackOn(fake, clock, { env: more, block }),
   );
+}
+
+/** The same for tests of all clouds, whose requests name no image and no size: they get those of the fake. */
+export async function openUsualRig(options: OpenStackRigOptions = {}): Promise<OpenStackRig> {
+  const rig = await openOpenStackRig(options);
+  return { ...rig, provider: withUsual(rig.provider), reopen: async (env) => withUsual(await rig.reopen(env)) };
+}
+
+function withUsual(provider: Provider): Provider {
+  const filled = <T extends { readonly options: unknown }>(one: T): T => ({
+    ...one,
+    options: { image: "debian-13", size: "m1.small", ...Object(one.options) },
+  });
+  const specOf = (spec: ProviderSpec): ProviderSpec => ({ ...spec, requests: spec.requests.map(filled) });
+  return {
+    ...provider,
+    check: (spec, signal) => provider.check(specOf(spec), signal),
+    advise: async (spec, signal) => (await provider.advise?.(specOf(spec), signal)) ?? [],
+    create: (requests, signal) => provider.create(requests.map(filled), signal),
+  };
 }
 
 /** Opens the provider on a fake cloud. */

@@ -19,6 +19,7 @@ import {
   textOf,
 } from "../read/tree.ts";
 import type { ProviderBlocks } from "../schema/provider-blocks.ts";
+import { zone } from "../schema/schema-parts.ts";
 import type { SpecProblem } from "../types.ts";
 
 /** A group's machines. */
@@ -192,13 +193,25 @@ function machinesPlace(group: Group): Place {
   return group.machines?.place ?? group.entry.keyPlace;
 }
 
-/** Reports zones of groups whose provider has none. */
-export function checkZones(tree: MapTree, { zoneless }: Pick<ProviderBlocks, "zoneless">): readonly SpecProblem[] {
+/** Reports zones of groups whose provider has none, or none of that spelling. */
+export function checkZones(
+  tree: MapTree,
+  { zoneless, options, values }: Pick<ProviderBlocks, "options" | "values" | "zoneless">,
+): readonly SpecProblem[] {
   return groupNames(tree).flatMap((name) => {
     const provider = providerOf(tree, name) ?? "";
-    if (lookUp(tree, ["groups", name, "zones"]) === undefined || !zoneless.has(provider)) return [];
     const path = ["groups", name, "zones"];
-    return [problemIn(tree, path, `the provider ${provider} has no zones; remove this key`)];
+    const list = lookUp(tree, path);
+    if (list === undefined) return [];
+    if (zoneless.has(provider))
+      return [problemIn(tree, path, `the provider ${provider} has no zones; remove this key`)];
+    return (list.kind === "list" ? list.items : []).flatMap((item, index) => {
+      const text = textOf(item);
+      if (text === undefined || !zone.safeParse(text).success) return []; // the file's own schema reports it
+      const { error } = options[provider]?.safeParse({ ...Object(values[provider]), zones: [text] }) ?? {};
+      const issue = error?.issues.find(({ path: [key, at] }) => key === "zones" && at === 0);
+      return issue ? [problemIn(tree, [...path, index], `"${text}" ${issue.message}`)] : [];
+    });
   });
 }
 

@@ -88,8 +88,8 @@ function canonicalNetwork(text: string): string | undefined {
 
 const zoneText = { error: "must be a zone as the provider names it, such as us-east-1a, a or 1" };
 
-/** A zone as its provider names it: `a`, `us-east-1a`, `1`. */
-export const zone = z.union([z.string().regex(/^[a-z0-9-]{1,40}$/, zoneText), z.int(zoneText).min(1).max(9)], zoneText);
+/** A zone as its provider names it: `a`, `us-east-1a`, `1`, `AZ_1`. The provider's own schema checks it further. */
+export const zone = z.union([z.string().regex(/^[\w.-]{1,63}$/, zoneText), z.int(zoneText).min(1).max(9)], zoneText);
 
 /** `private`, `public`, or a Linux interface name (at most 15 characters, no slash or space). */
 export const advertise = z.string().regex(/^[^\s/]{1,15}$/, {

@@ -1,4 +1,5 @@
 import type { ClusterSpec } from "../../config/types.ts";
+import type { Machine } from "../../providers/machine.ts";
 import type { SizeNames } from "../../providers/size-names.ts";
 import { isMember } from "../../swarm/members.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
@@ -45,7 +46,8 @@ export function sizeFindings(
 /** What makes it likelier than it need be that the swarm loses the majority of its managers, as text. Pure. */
 export function managerRisks({ machines, nodes = [] }: Pick<Observed, "machines" | "nodes">): readonly string[] {
   const count = nodes.filter(isMember).length;
-  const zones = new Set(machines.flatMap(({ node, machine }) => (node && isMember(node) ? [machine?.zone] : [])));
+  const managers = machines.flatMap(({ node, machine }) => (node && isMember(node) ? [machine] : []));
+  const zones = new Set(managers.map((machine) => machine?.zone));
   const [zone] = zones;
   return [
     ...evenRisk(count),
@@ -54,5 +56,15 @@ export function managerRisks({ machines, nodes = [] }: Pick<Observed, "machines"
           `all managers are in the zone ${zone}, so an outage of that zone stops them all: give their group several zones`,
         ]
       : []),
+    ...sharedHardware(managers, count),
   ];
+}
+
+/** Managers on one physical host, if the others are no majority without them. */
+function sharedHardware(managers: readonly (Machine | undefined)[], count: number): readonly string[] {
+  const known = managers.flatMap((machine) => (machine?.hardware === undefined ? [] : [machine]));
+  return [...Map.groupBy(known, ({ hardware }) => hardware).values()]
+    .filter(({ length }) => length > 1 && length >= count / 2)
+    .map((some) => compressNames(some.map(({ name }) => name)))
+    .map((names) => `the managers ${names} run on one physical host, so the swarm loses its quorum if that host fails`);
 }

@@ -165,11 +165,14 @@ interface MachineCalls<T> {
   machineOf(item: T, clusterId: string): Machine | undefined;
 }
 
-/** An inventory on such an API, and a lookup of machines: of one alone by its id, of several at the same time with one list. */
-export function openInventory<T extends { readonly id: number }>(
+/** Finds machines as they are now: one alone by its id, several at the same time with one list. */
+export type Lookup<T> = Batcher<Pick<Machine, "clusterId" | "id">, T>;
+
+/** An inventory and a lookup on such an API. */
+export function openInventory<T extends { readonly id: number | string }>(
   calls: MachineCalls<T>,
   clock: Clock,
-): { readonly inventory: Inventory; readonly lookup: Batcher<Machine, T> } {
+): { readonly inventory: Inventory; readonly lookup: Lookup<T> } {
   const source: InventorySource = {
     list: async (clusterId, signal) =>
       (await calls.list(clusterId, signal)).flatMap((item) => calls.machineOf(item, clusterId) ?? []),
@@ -184,7 +187,7 @@ export function openInventory<T extends { readonly id: number }>(
       if (await calls.find(first.id, signal)) await calls.remove(second.id, signal);
     },
   };
-  const lookup = new Batcher<Machine, T>(clock, async (machines, signal) => {
+  const lookup = new Batcher<Pick<Machine, "clusterId" | "id">, T>(clock, async (machines, signal) => {
     const clusters = machines.length === 1 ? [] : [...new Set(machines.map(({ clusterId }) => clusterId))];
     const lists = await Promise.all(clusters.map((id) => calls.list(id, signal)));
     const byId = new Map(lists.flat().map((item) => [String(item.id), item]));

@@ -22,13 +22,13 @@ export const commonOptions = {
 };
 
 /** The option with fallback sizes; `defaults` are the plugin's `defaultFallbacks`. */
-export function otherSizesOption(size: z.ZodString, defaults: readonly string[]) {
+export function otherSizesOption(size: z.ZodString, defaults: readonly string[] = []) {
+  const usual =
+    defaults.length === 0 ? "" : ` Default: ${defaults.join(", ")} for machines that have no size in the cluster file.`;
   return z
     .array(size)
     .default([])
-    .describe(
-      `Fallback sizes, tried in this order if the requested size is sold out. Default: ${defaults.join(", ")} for machines that have no size in the cluster file.`,
-    );
+    .describe(`Fallback sizes, tried in this order if the requested size is sold out.${usual}`);
 }
 
 /** Whether containers reach the cloud's metadata service; `what` ends the sentence with what it reveals. */

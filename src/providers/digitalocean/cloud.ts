@@ -1,9 +1,9 @@
 import { Batcher } from "../cloud/api/batcher.ts";
 import { Cache } from "../cloud/api/cache.ts";
 import { apiContext } from "../cloud/api/json-api.ts";
-import { type Inventory, openInventory } from "../cloud/inventory.ts";
+import { type Inventory, type Lookup, openInventory } from "../cloud/inventory.ts";
 import { type CloudContext, cloudContext } from "../cloud/waits.ts";
-import type { Machine, ProviderContext } from "../provider.ts";
+import type { ProviderContext } from "../provider.ts";
 import { api } from "./account.ts";
 import { type Client, openClient } from "./api/client.ts";
 import { listSizes, type Size } from "./catalog.ts";
@@ -25,7 +25,7 @@ export interface Cloud extends CloudContext {
   readonly client: Client;
   readonly vpcs: Vpcs;
   readonly inventory: Inventory;
-  readonly lookup: Batcher<Machine, Droplet>;
+  readonly lookup: Lookup<Droplet>;
   readonly actions: Batcher<Begun, Action>;
   /** All sizes on sale; requested once. */
   sizes(signal: AbortSignal): Promise<readonly Size[]>;

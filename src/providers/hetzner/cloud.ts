@@ -1,7 +1,6 @@
-import type { Batcher } from "../cloud/api/batcher.ts";
-import { type Inventory, openInventory } from "../cloud/inventory.ts";
+import { type Inventory, type Lookup, openInventory } from "../cloud/inventory.ts";
 import { type CloudContext, cloudContext } from "../cloud/waits.ts";
-import type { Machine, ProviderContext } from "../provider.ts";
+import type { ProviderContext } from "../provider.ts";
 import { type Actor, openActions } from "./api/actions.ts";
 import { openClient } from "./api/client.ts";
 import { Catalog } from "./catalog.ts";
@@ -15,7 +14,7 @@ export interface Cloud extends CloudContext, Actor {
   readonly catalog: Catalog;
   readonly references: References;
   readonly inventory: Inventory;
-  readonly lookup: Batcher<Machine, Server>;
+  readonly lookup: Lookup<Server>;
   /** The options of the cluster that the provider is opened for, if any. */
   readonly options: unknown;
 }

@@ -5,6 +5,7 @@ import { goodKeys, startAws } from "./aws/fake-aws.ts";
 import { startAzure } from "./azure/fake-azure.ts";
 import { goodToken, startDigitalOcean } from "./digitalocean/fake-digitalocean.ts";
 import { goodToken as hetznerToken, startHetzner } from "./hetzner/fake-hetzner.ts";
+import { startOpenStack } from "./openstack/fake-openstack.ts";
 import { changesIn } from "./tell-calls.ts";
 
 /** One fake of each cloud, with nothing behind its machines. */
@@ -24,6 +25,7 @@ export async function startAllFakes(clock: Clock, folder: string): Promise<AllFa
   const hetzner = made.use(await startHetzner({ clock }));
   const aws = made.use(await startAws({ clock }));
   const azure = made.use(await startAzure({ clock }));
+  const openstack = made.use(await startOpenStack({ clock }));
   const authority = path.join(folder, "azure.pem");
   await writeFile(authority, azure.caPem);
   const opened = made.move();
@@ -38,10 +40,11 @@ export async function startAllFakes(clock: Clock, folder: string): Promise<AllFa
       AWS_SECRET_ACCESS_KEY: goodKeys.secret,
       AWS_REGION: "us-east-1",
       ...azure.env,
+      ...openstack.env,
       NODE_EXTRA_CA_CERTS: authority,
     },
     changes: () =>
-      [ocean, hetzner, aws, azure].flatMap(({ ledger }) => Object.keys(changesIn(ledger))).filter(isNoLogin),
+      [ocean, hetzner, aws, azure, openstack].flatMap(({ ledger }) => Object.keys(changesIn(ledger))).filter(isNoLogin),
     [Symbol.asyncDispose]: () => opened.disposeAsync(),
   };
 }

@@ -2,11 +2,13 @@ import { aws } from "../../../src/providers/aws/index.ts";
 import { azure } from "../../../src/providers/azure/index.ts";
 import { digitalocean } from "../../../src/providers/digitalocean/index.ts";
 import { hetzner } from "../../../src/providers/hetzner/index.ts";
+import { openstack } from "../../../src/providers/openstack/index.ts";
 import type { ProviderPlugin } from "../../../src/providers/provider.ts";
 import { openAwsRig } from "../aws.ts";
 import { openAzureRig } from "../azure.ts";
 import { openCloudRig } from "../digitalocean.ts";
 import { openHetznerRig } from "../hetzner.ts";
+import { openUsualRig } from "../openstack.ts";
 import type { Faults } from "./faults.ts";
 import type { Ledger } from "./ledger.ts";
 import type { ProviderBeside } from "./provider-beside.ts";
@@ -27,7 +29,7 @@ export interface CloudUnderTest {
   /** The operations that make machines, list them and delete them, and how many of each are enough. */
   readonly calls: {
     readonly create: readonly [operation: string, forMachines: (count: number) => number];
-    readonly list: readonly [operation: string, aPage: number];
+    readonly list: readonly [operation: string, aPage: number, aPoll?: number];
     readonly remove: readonly [operation: string, forMachines: (count: number) => number];
   };
   /** How many machines are many for it: a hundred and a thousand unless given. */
@@ -87,5 +89,15 @@ export const clouds: Readonly<Record<string, CloudUnderTest>> = {
     },
     counts: [100], // a network has no room for more
     withinMs: () => 60_000,
+  },
+  openstack: {
+    plugin: openstack,
+    open: (options) => openUsualRig(options && { pageSize: options.machinesPerPage }),
+    calls: {
+      create: ["POST /compute/v2.1/servers", (count) => count],
+      list: ["GET /compute/v2.1/servers/detail", 1000, 2], // one for hosts, one for addresses
+      remove: ["DELETE /compute/v2.1/servers/{id}", (count) => count],
+    },
+    withinMs: () => 90_000,
   },
 };

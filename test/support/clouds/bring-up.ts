@@ -37,7 +37,9 @@ export async function bringUp(
 /** The operations that changed something, in their order, each once. */
 export const changesIn = ({ fake }: Rig): readonly string[] => [
   ...new Set(
-    fake.ledger.calls().flatMap(({ call }) => (/^(Describe|GET )|oauth2/.test(call.operation) ? [] : call.operation)),
+    fake.ledger
+      .calls()
+      .flatMap(({ call }) => (/^(Describe|GET )|oauth2|auth\/tokens/.test(call.operation) ? [] : call.operation)),
   ),
 ];
 

@@ -3,11 +3,14 @@ import { openAwsRig } from "../aws.ts";
 import { openAzureRig } from "../azure.ts";
 import { openCloudRig } from "../digitalocean.ts";
 import { openHetznerRig } from "../hetzner.ts";
+import { openUsualRig } from "../openstack.ts";
 import type { Rig } from "./all.ts";
 import type { FakeAws } from "./aws/fake-aws.ts";
 import type { FakeAzure } from "./azure/fake-azure.ts";
 import type { FakeDigitalOcean } from "./digitalocean/fake-digitalocean.ts";
 import type { FakeHetzner } from "./hetzner/fake-hetzner.ts";
+import type { FakeOpenStack } from "./openstack/fake-openstack.ts";
+import { addGroup } from "./openstack/security-groups.ts";
 
 /** A firewall, or security group, that beltkit did not make. */
 interface GivenFirewall {
@@ -97,12 +100,26 @@ export function givenByHetzner({ project }: FakeHetzner): GivenFirewall {
   };
 }
 
+export function givenByOpenStack({ project }: FakeOpenStack): GivenFirewall {
+  const { id } = addGroup(project, { name: "office" });
+  const { security_group: groups, port: ports } = project.items;
+  return {
+    options: { firewalls: ["office"] },
+    wrong: { firewalls: ["offices"] },
+    state: () => ({
+      isThere: groups.has(id),
+      isUsed: [...ports.values()].some(({ security_groups }) => security_groups.includes(id)),
+    }),
+  };
+}
+
 /** A cloud with such a firewall, by the clouds' names. */
 export const givenFirewalls: Readonly<Record<string, () => Promise<GivenFirewall & { readonly rig: Rig }>>> = {
   aws: async () => within(await openAwsRig(), givenByAws),
   azure: async () => within(await openAzureRig(), givenByAzure),
   digitalocean: async () => within(await openCloudRig(), givenByDigitalOcean),
   hetzner: async () => within(await openHetznerRig(), givenByHetzner),
+  openstack: async () => within(await openUsualRig(), givenByOpenStack),
 };
 
 function within<Fake, R extends Rig & { readonly fake: Fake }>(rig: R, given: (fake: Fake) => GivenFirewall) {

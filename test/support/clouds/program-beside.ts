@@ -129,6 +129,6 @@ export function printedBy({ code, stderr }: Run): string {
   return `exit code ${code}\n${lines
     .join("\n")
     .replaceAll(/in \d+ minutes/g, "in … minutes")
-    .replaceAll(/request [0-9a-f-]{36}/g, "request …")
+    .replaceAll(/request (req-)?[0-9a-f-]{36}/g, "request …")
     .replaceAll(/-[0-9a-f]{32}\b/g, "-…")}`;
 }

@@ -19,7 +19,7 @@ export function countsOf(operations: readonly string[]): Readonly<Record<string,
 
 /** Whether a call changes nothing. */
 export function isLook({ method, operation }: Call): boolean {
-  return method === "GET" || operation.startsWith("Describe");
+  return method === "GET" || operation.startsWith("Describe") || operation.endsWith("/auth/tokens");
 }
 
 /** Calls beside the fewest that the documented API allows, as lines of a table; what has no such number is a look or a poll. */

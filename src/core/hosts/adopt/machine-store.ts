@@ -1,10 +1,10 @@
 import path from "node:path";
-import { parsePlainYaml } from "../../../config/plain-yaml.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { kindOf } from "../../../util/fs/file-contents.ts";
 import { foldersIn, readTextIfThere } from "../../../util/fs/files.ts";
 import { decodeText } from "../../../util/text/decode.ts";
 import { parseJson } from "../../../util/text/json.ts";
+import { parsePlainYaml } from "../../../util/text/plain-yaml.ts";
 import { Account } from "./account.ts";
 import { mostYamlBytes } from "./limits.ts";
 

@@ -1,8 +1,8 @@
 import { stripVTControlCharacters } from "node:util";
-import { parsePlainYaml } from "../../../config/plain-yaml.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { plainText } from "../../../util/text/decode.ts";
 import { parseJson } from "../../../util/text/json.ts";
+import { parsePlainYaml } from "../../../util/text/plain-yaml.ts";
 import { Account, someOf } from "./account.ts";
 import { isIniInventory, isInventory, readIniInventory, readInventory } from "./formats/ansible.ts";
 import { isMachineConfig, readMachineConfigs } from "./formats/docker-machine.ts";

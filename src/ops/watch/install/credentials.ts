@@ -47,8 +47,12 @@ function hiddenOf({ given }: Described): readonly string[] {
 
 /** The names of the variables that a watcher on another host needs. */
 export async function neededVariables(context: Described): Promise<readonly string[]> {
+  return variablesOf(context, await accountsOf(context));
+}
+
+function variablesOf(context: Described, accounts: readonly Account[]): readonly string[] {
   const isSet = (name: string): boolean => Boolean(context.deps.env[name]);
-  const ofAccounts = (await accountsOf(context)).flatMap((one) => [...one.credentials, ...one.settings.filter(isSet)]);
+  const ofAccounts = accounts.flatMap((one) => [...one.credentials, ...one.settings.filter(isSet)]);
   return [...new Set([...ofAccounts, ...hiddenOf(context)])];
 }
 
@@ -67,12 +71,16 @@ export async function handoverOf(context: ClusterContext, machines: readonly Mac
   const { env } = deps;
   const ofProviders = await providerAccounts(context);
   refuseUnfit(context, machines, ofProviders);
-  const accounts = await accountsOf(context);
+  const accounts = (await accountsOf(context)).filter(({ handOver }) => handOver === undefined);
   for (const account of accounts) requireCredentials(account, env);
   const hidden = hiddenOf(context);
   const variables = Object.fromEntries(
-    (await neededVariables(context)).flatMap((name) => (env[name] ? [[name, env[name]] as const] : [])),
+    variablesOf(context, accounts).flatMap((name) => (env[name] ? [[name, env[name]] as const] : [])),
   );
+  const logins = await Promise.all(
+    [...ofProviders].flatMap(([name, account]) => account?.handOver?.(env, spec.providerOptions[name]) ?? []),
+  );
+  for (const login of logins) Object.assign(variables, login.variables);
   for (const { provider, region } of machines) {
     const name = ofProviders.get(provider)?.region;
     if (name !== undefined && region) variables[name] ??= region;
@@ -88,6 +96,7 @@ export async function handoverOf(context: ClusterContext, machines: readonly Mac
         spec.swarm.autolock || (await vault.read(path.join(context.folder.keys, "unlock-key"))),
         "the swarm's unlock key, so autolock does not protect the swarm from anyone who gets that machine's disk",
       ),
+      ...logins.map(({ what }) => what),
       ...new Set(
         accounts.flatMap(({ what, credentials }) =>
           when(credentials.length > 0, `${credentials.join(", ")}, for ${what}`),

@@ -12,7 +12,16 @@ export interface ApiCall {
   /** Below the endpoint: `/droplets`. */
   readonly path: string;
   readonly query?: Readonly<Record<string, string | number>>;
+  readonly headers?: Readonly<Record<string, string>>;
   readonly body?: unknown;
+  /** Set for a POST that does no harm twice, such as a login. */
+  readonly isRepeatable?: true;
+}
+
+/** A successful reply. */
+export interface ApiReply {
+  readonly body: unknown;
+  readonly headers: Headers;
 }
 
 /** The part of the global `fetch` that is used. */
@@ -21,6 +30,8 @@ export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
 /** What one cloud's API has of its own. */
 export interface Dialect {
   missingToken(): BeltError;
+  /** The headers that carry the token; by default it is a bearer token. */
+  authorize?(token: string): Readonly<Record<string, string>>;
   /** Like `throttle` of a call. */
   throttle(call: ApiCall, signal: AbortSignal): Promise<number>;
   /** What a reply's headers say about the rate: the milliseconds to wait before the next call, if any. */
@@ -42,7 +53,7 @@ export interface ApiContext {
 }
 
 /**
- * Sends calls to a JSON API with a bearer token, within its rate limits, each with a deadline, and retries after temporary
+ * Sends calls to a JSON API with a token, within its rate limits, each with a deadline, and retries after temporary
  * failures. A POST is repeated only if it cannot have taken effect; otherwise the caller has to check first.
  */
 export class JsonApi {
@@ -56,28 +67,35 @@ export class JsonApi {
 
   /** Resolves with the body, if there is one. @throws CallFailed; BeltError `provider.requirements` without a token. */
   async send(call: ApiCall, signal: AbortSignal): Promise<unknown> {
+    return (await this.exchange(call, signal)).body;
+  }
+
+  /** {@link send}, with the reply's headers. */
+  async exchange(call: ApiCall, signal: AbortSignal): Promise<ApiReply> {
     const { token, fetch, endpoint } = this.#context;
     if (token === undefined) throw this.#dialect.missingToken();
-    const sending: Call<unknown> = {
+    const proof = this.#dialect.authorize?.(token.reveal()) ?? { authorization: `Bearer ${token.reveal()}` };
+    const isRepeatable = call.isRepeatable ?? call.method !== "POST";
+    const sending: Call<ApiReply> = {
       throttle: () => this.#dialect.throttle(call, signal),
       send: async (inner) => {
-        const response = await fetch(`${endpoint}${pathOf(call)}`, requestOf(call, token, inner));
+        const response = await fetch(`${endpoint}${pathOf(call)}`, requestOf(call, proof, inner));
         return this.#read(call, token, response, await response.text());
       },
       faultOf: (error) => networkFault(error, new URL(endpoint).origin),
       isTransient: (fault) => {
-        if (fault.kind !== "answer") return fault.kind === "unreached" || call.method !== "POST";
+        if (fault.kind !== "answer") return fault.kind === "unreached" || isRepeatable;
         if (fault.status === 429 || this.#dialect.transient?.has(fault.id)) return true;
-        return fault.status >= 500 && call.method !== "POST";
+        return fault.status >= 500 && isRepeatable;
       },
     };
     return await sendWithRetries(this.#context, sending, signal);
   }
 
-  #read(call: ApiCall, token: Secret, { status, headers, ok }: Response, text: string): unknown {
+  #read(call: ApiCall, token: Secret, { status, headers, ok }: Response, text: string): ApiReply {
     const waitMs = this.#dialect.waitMs(call, { status, headers });
     const body = parseBody(text);
-    if (ok && body) return body.value;
+    if (ok && body) return { body: body.value, headers };
     if (status < 400)
       throw new CallFailed({
         kind: "unreadable",
@@ -101,8 +119,9 @@ function pathOf({ path, query = {} }: ApiCall): string {
   return search.size === 0 ? path : `${path}?${search}`;
 }
 
-function requestOf({ method, body }: ApiCall, token: Secret, signal: AbortSignal): RequestInit {
-  const headers = { authorization: `Bearer ${token.reveal()}`, accept: "application/json" };
+function requestOf(call: ApiCall, proof: Readonly<Record<string, string>>, signal: AbortSignal): RequestInit {
+  const { method, body } = call;
+  const headers = { ...call.headers, ...proof, accept: "application/json" };
   // A redirect would send the token to an unknown server.
   const request = { method, signal, redirect: "manual" } as const;
   if (body === undefined) return { ...request, headers };

@@ -61,7 +61,7 @@ async function faultIn(call: Call<unknown>, error: unknown): Promise<Fault> {
   return await call.faultOf(error);
 }
 
-/** An error reply without these secrets, in case a server on the way put them into it. */
+/** An error reply without these secrets and without user data: some servers repeat the request that they refuse. */
 export function scrubbed(answer: Answer, secrets: Iterable<string | undefined>): Answer {
   const { id, message, requestId } = answer;
   return {
@@ -72,9 +72,25 @@ export function scrubbed(answer: Answer, secrets: Iterable<string | undefined>):
   };
 }
 
-/** A text without these secrets. */
-export function scrub(text: string, secrets: Iterable<string | undefined>): string {
-  return [...secrets].reduce((clean: string, secret) => (secret ? clean.replaceAll(secret, "[secret]") : clean), text);
+/** A text of a cloud without these secrets and without user data. */
+export function scrub(text: string, secrets: Iterable<string | undefined> = []): string {
+  const hide = (clean: string, secret = ""): string => (secret ? clean.replaceAll(secret, "[secret]") : clean);
+  return withoutUserData([...secrets].reduce(hide, text));
+}
+
+/** What user data has as plain text. Nothing tells where a quotation of it ends, unless that reaches the closing boundary. */
+const plainUserData =
+  /(?:Content-Type: (?:multipart\/mixed|text\/[\w-]+; charset=\W*utf-8\W+n?MIME)|--belt-[0-9a-f]{16}|#cloud-config|-----(?:BEGIN|END) [A-Z ]*PRIVATE KEY)(?:.*belt-[0-9a-f]{16}--|.*)/s;
+
+/** Base64 on one line or several, also as JSON or a URL escapes it. Ids and paths are shorter, or have hyphens and dots. */
+const encodedUserData = /(?:[A-Za-z0-9+/]|%2[BF]|\\\/){48,}(?:(?:\s+|(?:\\[rn] *)+)[A-Za-z0-9+/]{20,})*=*/g;
+
+/** User data holds a private host key. It is known by its form, because an error may quote any part of it, in any later call. */
+function withoutUserData(text: string): string {
+  const isMixed = (run: string): boolean => /[a-z]/.test(run) && /[A-Z]/.test(run) && /\d/.test(run);
+  return text
+    .replace(plainUserData, "[user data]")
+    .replace(encodedUserData, (run) => (isMixed(run) ? "[user data]" : run));
 }
 
 /** Parses a reply with a schema. @throws CallFailed if it does not match. */

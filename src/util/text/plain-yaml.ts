@@ -29,13 +29,17 @@ class Fault extends Error {
   }
 }
 
-/** Reads YAML by others into plain values, with merge keys, and with none of its tags obeyed. Aliases share their anchor's value. */
-export function parsePlainYaml(text: string): PlainYaml {
+/**
+ * Reads YAML by others into plain values, with merge keys, and with none of its tags obeyed. Aliases share their anchor's value.
+ *
+ * @param schema with `failsafe` every scalar is text, so that a password such as `0123` keeps its spelling.
+ */
+export function parsePlainYaml(text: string, schema: "core" | "failsafe" = "core"): PlainYaml {
   const lines = new LineCounter();
   const lineAt = (offset: number): number => Math.max(1, lines.linePos(offset).line);
   const lineOf = (node: unknown): number => lineAt(isScalar(node) || isAlias(node) ? (node.range?.[0] ?? 0) : 0);
   try {
-    const all = parseAllDocuments(text, { schema: "core", uniqueKeys: false, lineCounter: lines, prettyErrors: false });
+    const all = parseAllDocuments(text, { schema, uniqueKeys: false, lineCounter: lines, prettyErrors: false });
     const [error] = all.flatMap(({ errors }) => errors);
     if (error?.code === "RESOURCE_EXHAUSTION") throw new RangeError(error.message);
     if (error)
