@@ -4,7 +4,7 @@ import { type It, idsOf, outcome, unknownId } from "./sandbox.ts";
 
 /** Networks, subnets, routers, ports and floating addresses, and how Neutron lists anything. */
 export function describeNetworks(it: It): void {
-  it("makes twins, and filters by whole values, of which any may match", async ({ sandbox }) => {
+  it("makes twins, and filters by whole values in any case, of which any may match", async ({ sandbox }) => {
     const { api, mark } = sandbox;
     const made = [];
     for (const end of ["a", "a", "b", "bc"])
@@ -13,6 +13,7 @@ export function describeNetworks(it: It): void {
     expect(await found(`description=${mark}a`)).toEqual(idsOf(made.slice(0, 2)).sort());
     expect(await found(`description=${mark}a&description=${mark}b`)).toEqual(idsOf(made.slice(0, 3)).sort());
     expect(await found(`name=${mark}&project_id=${api.token.project.id}&id=${made[3].id}`)).toEqual([made[3].id]);
+    expect(await found(`description=${mark}BC`)).toEqual([made[3].id]);
     expect(await found(`name=${mark}&project_id=other`)).toEqual([]);
     expect(outcome(await api.call("network", "GET", "/networks?nmae=x"))).toBe("400 HTTPBadRequest");
   });

@@ -175,7 +175,8 @@ export class Sandbox implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     const { api } = this;
     const idsIn = (wanted: string) => this.#made.filter(({ list }) => list === wanted).map(({ id }) => id);
-    for (const id of idsIn("servers")) await api.call("compute", "DELETE", `/servers/${id}`);
+    const isTaken = ({ status }: Answer) => status < 500;
+    for (const id of idsIn("servers")) await api.until(() => api.call("compute", "DELETE", `/servers/${id}`), isTaken);
     for (const id of idsIn("servers")) await this.gone({ id });
     for (const id of idsIn("os-server-groups")) await api.call("compute", "DELETE", `/os-server-groups/${id}`);
     // A volume refuses for as long as it is busy.

@@ -39,8 +39,9 @@ export function describeServerActions(it: It): void {
     for (const [there, status, back] of ways) {
       expect(await after(sandbox, server, back), back).toBe(conflict);
       await sandbox.act(server, there);
-      const { hostId } = await when(sandbox, server, status);
-      expect(hostId === "", `whether ${status} has no host`).toBe(there === "shelve");
+      // A shelved server gives up its host a moment after its status says so.
+      const hasArrived = (seen: Json) => seen.status === status && (seen.hostId === "") === (there === "shelve");
+      await sandbox.api.until(() => sandbox.idle(server), hasArrived);
       expect(await after(sandbox, server, "os-start"), status).toBe(conflict);
       expect(await after(sandbox, server, back), back).toBe("ACTIVE");
     }
@@ -59,6 +60,16 @@ export function describeServerActions(it: It): void {
     expect(await after(sandbox, server, "confirmResize")).toBe("400 badRequest");
     expect(await sandbox.look(server)).toMatchObject({ status: "VERIFY_RESIZE", "OS-EXT-STS:task_state": null });
     expect(await when(sandbox, server, "SHUTOFF")).toMatchObject({ flavor: { original_name: larger.name } });
+  });
+
+  it("may fail to delete a server whose resize is being confirmed, and then takes a repeat", async ({ sandbox }) => {
+    const server = await sandbox.server();
+    await after(sandbox, server, "resize", { flavorRef: sandbox.flavor("largerFlavor").id });
+    await sandbox.act(server, "confirmResize");
+    const remove = async () => outcome(await sandbox.api.call("compute", "DELETE", `/servers/${server.id}`));
+    expect(await remove()).toMatch(/^(204|500 computeFault)$/);
+    expect(await remove()).toBe("204");
+    await sandbox.gone(server);
   });
 
   it("keeps the flavor without a word when a resize finds no host", async ({ sandbox }) => {

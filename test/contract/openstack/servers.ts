@@ -80,7 +80,7 @@ export function describeServers(it: It): void {
     const refusal = await sandbox.order({ user_data, colour: "red" });
     expect(outcome(refusal)).toBe("400 badRequest");
     expect(messageOf(refusal)).toContain(user_data);
-    expect(messageOf(await sandbox.order({ user_data: `${user_data}!` }))).toContain(user_data);
+    expect(messageOf(await sandbox.order({ user_data: "secret!" }))).toContain("secret!");
     expect(messageOf(await sandbox.order({ user_data: "AAAA".repeat(16_384) }))).toContain("AAAA".repeat(100));
   });
 
@@ -126,7 +126,7 @@ export function describeServers(it: It): void {
     expect(messageOf(refusal)).toMatch(/^Quota exceeded for .*instances/);
   });
 
-  it("takes a name for a pattern, and ignores filters that it does not know", async ({ sandbox }) => {
+  it("takes a name for a pattern, and ignores case and filters that it does not know", async ({ sandbox }) => {
     const { api, mark } = sandbox;
     const one = await unplaced(sandbox, { name: `${mark}-node1`, tags: [mark, "a"] });
     const ten = await unplaced(sandbox, { name: `${mark}-NODE10`, tags: [mark] });
@@ -136,7 +136,7 @@ export function describeServers(it: It): void {
     expect(await found(`name=^${mark}-node1$`)).toEqual([one.id]);
     expect(await found(`tags=${mark}`)).toEqual([ten.id, one.id]);
     expect(await found(`tags=${mark},a`)).toEqual([one.id]);
-    expect(await found(`tags=${mark.toUpperCase()}`)).toEqual([]);
+    expect(await found(`tags=${mark.toUpperCase()}`)).toEqual([ten.id, one.id]);
     expect(await found(`name=${mark}&tags=a`, { "openstack-api-version": "" })).toEqual([ten.id, one.id]);
     expect(await found(`name=${mark}&tgas=a`)).toEqual([ten.id, one.id]);
   });

@@ -48,7 +48,7 @@ export function describeVolumes(it: It): void {
     expect(outcome(await sandbox.askForVolume({ size: most + 1 }))).toBe("413 overLimit");
   });
 
-  it("filters by metadata, of which a key can be deleted once", async ({ sandbox }) => {
+  it("filters by metadata in any case, of which a key can be deleted once", async ({ sandbox }) => {
     const { api, mark } = sandbox;
     const [one, two] = [
       await sandbox.volume({ metadata: { mark, a: "1" } }),
@@ -60,6 +60,7 @@ export function describeVolumes(it: It): void {
       );
     const remove = async () => outcome(await api.call("volume", "DELETE", `/volumes/${one.id}/metadata/mark`));
     expect((await found({ mark })).sort()).toEqual(idsOf([one, two]).sort());
+    expect(await found({ mark: mark.toUpperCase() })).toHaveLength(2);
     expect(await found({ mark, a: "1" })).toEqual([one.id]);
     expect([await remove(), await remove()]).toEqual(["200", "404 itemNotFound"]);
     expect(await found({ mark })).toEqual([two.id]);

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import type { Call, Reply } from "../call.ts";
-import { filtersOf, firstPage, linked } from "./markers.ts";
+import { filtersOf, firstPage, isLike, linked } from "./markers.ts";
 import { microversion } from "./microversions.ts";
 import { fault, parsed } from "./refusals.ts";
 import { idFrom, type Operations, type Project, type Volume } from "./state.ts";
@@ -82,11 +82,11 @@ function listVolumes(project: Project, call: Call): Reply {
 }
 
 function filterFor(key: string, value: string): (volume: Volume) => boolean {
-  if (key === "name" || key === "status") return (volume) => volume[key] === value;
+  if (key === "name" || key === "status") return (volume) => isLike(volume[key], value);
   if (key !== "metadata") throw fault(400, `Invalid filters ${key} are found in query options.`);
   try {
     const wanted = Object.entries(z.record(z.string(), z.string()).parse(JSON.parse(value.replaceAll("'", '"'))));
-    return ({ metadata }) => wanted.every(([name, its]) => metadata[name] === its);
+    return ({ metadata }) => wanted.every(([name, its]) => isLike(metadata[name], its));
   } catch {
     // What is no dictionary finds nothing, without an error.
     return () => false;

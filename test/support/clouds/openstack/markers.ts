@@ -37,6 +37,11 @@ export function linked<T>(project: Project, name: string, page: MarkedPage<T>, r
   return { [name]: page.items.map(render), ...links };
 }
 
+/** Whether a value matches a filter's. The database ignores case. */
+export function isLike(value: unknown, wanted: string): boolean {
+  return String(value).toLowerCase() === wanted.toLowerCase();
+}
+
 /** The filters of a call that the cloud heeds. */
 export function filtersOf({ ignoresFilters }: Project, { query }: Call): URLSearchParams {
   const filters = new URLSearchParams(ignoresFilters ? "" : query);

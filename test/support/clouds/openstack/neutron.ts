@@ -2,7 +2,7 @@ import { z } from "zod";
 import type { Call, Reply } from "../call.ts";
 import { floatingIps } from "./floating-ips.ts";
 import { allItems, type Handling, isVisible, mustFind, ownItems } from "./items.ts";
-import { filtersOf, firstPage } from "./markers.ts";
+import { filtersOf, firstPage, isLike } from "./markers.ts";
 import { networks, subnets } from "./networks.ts";
 import { ports } from "./ports.ts";
 import { neutronError, parsedByNeutron } from "./refusals.ts";
@@ -112,16 +112,15 @@ function list<Kind extends NeutronKind>(project: Project, kind: Kind, call: Call
   const wanted = [...new Set(filters.keys())].map((key) => {
     if (![...commonKeys, ...filterKeys[kind]].includes(key))
       throw neutronError(400, "HTTPBadRequest", `['${key}'] is invalid attribute for filtering`);
-    return [
-      key,
-      new Set(filters.getAll(key).map((value) => value.replace(/^(True|False)$/, (b) => b.toLowerCase()))),
-    ] as const;
+    return [key, filters.getAll(key)] as const;
   });
   const after = call.query.has("marker") ? mustFind(project, kind, call.query.get("marker") ?? "").id : "";
   const found = allItems(project, kind)
     .filter((item) => item.id > after && isVisible(project, item))
     .filter((item) =>
-      wanted.every(([key, values]) => [Object(item)[key]].flat().some((one) => values.has(String(one)))),
+      wanted.every(([key, values]) =>
+        [Object(item)[key]].flat().some((one) => values.some((value) => isLike(one, value))),
+      ),
     )
     .sort((a, b) => (a.id < b.id ? -1 : 1));
   const { items, next } = firstPage(project, call, found);

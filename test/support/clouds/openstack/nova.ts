@@ -1,7 +1,7 @@
 import { z } from "zod";
 import type { Call, Reply } from "../call.ts";
 import { attachVolume, detachVolume } from "./attachments.ts";
-import { filtersOf, firstPage, linked } from "./markers.ts";
+import { filtersOf, firstPage, isLike, linked } from "./markers.ts";
 import { microversion } from "./microversions.ts";
 import { fault, parsed } from "./refusals.ts";
 import { actOnServer } from "./server-actions.ts";
@@ -83,7 +83,7 @@ function listServers(project: Project, call: Call): Reply {
   const before = markerOf(project, call)?.number ?? Number.POSITIVE_INFINITY;
   const found = [...project.servers.values()]
     .filter((server) => server.number < before && server.projectId === project.id && server.state !== "soft-delete")
-    .filter((server) => name.test(server.name) && tags.every((tag) => server.tags.includes(tag)))
+    .filter((server) => name.test(server.name) && tags.every((tag) => server.tags.some((its) => isLike(its, tag))))
     .filter((server) => status === undefined || statusOf(server) === status)
     .reverse();
   const page = firstPage(project, call, found);

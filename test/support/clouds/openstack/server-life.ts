@@ -2,6 +2,7 @@ import { follow } from "../behind.ts";
 import type { CloudMachine } from "../hosts.ts";
 import { floatingOn, isPublic, portsOf, refresh } from "./addresses.ts";
 import { bindPort } from "./ports.ts";
+import { fault } from "./refusals.ts";
 import { membersOf } from "./server-groups.ts";
 import { refuseLocked, volumesOf } from "./servers.ts";
 import { nextId, type Project, type Server } from "./state.ts";
@@ -92,6 +93,11 @@ export function deleteServer(project: Project, server: Server, { isForced }: { r
   const { hosts, timings } = project;
   const isSoft = project.deletesSoftly && !isForced && !["building", "error"].includes(server.state);
   if (server.task === "deleting") return;
+  if (server.state === "resized" && server.resize?.isConfirmed) {
+    // Nova trips over the confirmation that is under way.
+    Object.assign(server, { state: "error", resize: undefined });
+    throw fault(500, "Unexpected API Error.");
+  }
   if (server.host === undefined) forget(project, server);
   else if (isSoft)
     begin(project, server, {
