@@ -20,6 +20,11 @@ export interface Image {
 /** The zones that take new machines, by their letters; `e` takes none. */
 export const zoneLetters = ["a", "b", "c", "d"] as const;
 
+/** Whether a zone of the region takes new subnets and volumes. */
+export function isOpenZone(region: string, zone: string): boolean {
+  return zoneLetters.some((letter) => zone === `${region}${letter}`);
+}
+
 /** What is sold. */
 export const types: readonly InstanceType[] = [
   { name: "t3.nano", vcpus: 2, architecture: "x86_64" },

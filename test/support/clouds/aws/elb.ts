@@ -37,7 +37,7 @@ export function pageOf(
   all: readonly Xml[],
 ): Readonly<Record<string, Xml>> {
   const start = query.number("Marker") ?? 0;
-  const end = start + itemsPerPage;
+  const end = start + Math.min(query.number("PageSize") ?? itemsPerPage, itemsPerPage);
   return { [key]: all.slice(start, end), NextMarker: end < all.length ? end : undefined };
 }
 

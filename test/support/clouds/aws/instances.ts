@@ -1,3 +1,4 @@
+import { digest } from "../../../../src/util/digest.ts";
 import { type Action, done, tagSet } from "./action.ts";
 import { elasticOf } from "./addresses.ts";
 import { types } from "./catalog.ts";
@@ -5,7 +6,7 @@ import { filtered } from "./filters.ts";
 import { changePower, reboot, terminate } from "./life.ts";
 import type { Query } from "./query.ts";
 import { invalid } from "./refusal.ts";
-import { type Account, type Instance, timestamp } from "./state.ts";
+import { type Account, type Instance, mustFind, timestamp } from "./state.ts";
 import type { Xml } from "./xml.ts";
 
 const codes = { pending: 0, running: 16, "shutting-down": 32, terminated: 48, stopping: 64, stopped: 80 } as const;
@@ -56,7 +57,10 @@ export const instanceActions: Readonly<Record<string, Action>> = {
   },
   DeleteTags: (account, query) => {
     for (const instance of tagged(account, query))
-      for (const tag of query.items("Tag")) instance.tags.delete(tag.text("Key"));
+      for (const tag of query.items("Tag")) {
+        const [key, value] = [tag.text("Key"), tag.find("Value")];
+        if (value === undefined || value === instance.tags.get(key)) instance.tags.delete(key);
+      }
     return done;
   },
 };
@@ -74,16 +78,25 @@ export function instanceXml(account: Account, instance: Instance): Xml {
     instanceType: type,
     amiLaunchIndex: instance.launchIndex,
     instanceState: { code: codes[state], name: state },
-    launchTime: timestamp(account, instance.createdMs),
+    launchTime: timestamp(account, instance.launchedMs),
+    instanceLifecycle: instance.isSpot ? "spot" : undefined,
     placement: { availabilityZone: zone },
     clientToken: instance.token,
     keyName: instance.keyName,
     ...(isThere ? { subnetId: instance.subnetId, vpcId: instance.vpcId } : {}),
+    networkInterfaceSet: isThere
+      ? [{ attachment: { deviceIndex: 0, attachTime: timestamp(account, instance.createdMs) } }]
+      : [],
     ...(isThere ? { privateIpAddress: addresses?.privateAddress } : {}),
     ...(isPublic || elastic ? { ipAddress: elastic?.publicIp ?? addresses?.publicAddress } : {}),
     ...(reason ? { stateReason: { code: reason.code, message: reason.message } } : {}),
     tagSet: tagSet(instance.tags),
   };
+}
+
+/** The id that all instances of one launch share. */
+export function reservationOf(token: string): string {
+  return `r-${digest(token)}`;
 }
 
 /** As many as a page may have. */
@@ -93,7 +106,9 @@ function describe(account: Account, query: Query): ReturnType<Action> {
   const now = account.agenda.nowMs();
   for (const [id, { goneMs }] of account.instances) if (now >= goneMs) account.instances.delete(id);
   const ids = query.texts("InstanceId");
-  if (ids.length > 0) for (const id of ids) mustFindInstance(account, id, account.timings.seenMs);
+  if (ids.length > 0 && query.find("MaxResults") !== undefined)
+    throw invalid("InvalidParameterCombination", "A list by ids has no pages");
+  for (const id of ids) mustFindInstance(account, id, account.timings.seenMs);
   // The newest come first: a new one shifts the pages, as one that is gone does.
   const there = [...account.instances.values()]
     .toReversed()
@@ -114,10 +129,10 @@ function describe(account: Account, query: Query): ReturnType<Action> {
   const page = found.slice(start, start + size);
   const isMore = start + size < found.length;
   return {
-    reservationSet: page.map((instance) => ({
-      reservationId: `r-${instance.id.slice(2)}`,
+    reservationSet: [...Map.groupBy(page, ({ token }) => reservationOf(token))].map(([reservationId, some]) => ({
+      reservationId,
       ownerId: "123456789012",
-      instancesSet: [instanceXml(account, instance)],
+      instancesSet: some.map((instance) => instanceXml(account, instance)),
     })),
     ...(isMore ? { nextToken: String(start + size) } : {}),
   };
@@ -142,7 +157,11 @@ function changed(account: Account, query: Query, change: (instance: Instance) =>
 function tagged(account: Account, query: Query): readonly Pick<Instance, "tags">[] {
   return query
     .texts("ResourceId")
-    .map((id) => account.volumes.get(id) ?? mustFindInstance(account, id, account.timings.taggableMs));
+    .map((id) =>
+      id.startsWith("vol-")
+        ? mustFind(account, account.volumes, id, "InvalidVolume.NotFound")
+        : mustFindInstance(account, id, account.timings.taggableMs),
+    );
 }
 
 function mustFindInstance(account: Account, id: string, afterMs: number): Instance {

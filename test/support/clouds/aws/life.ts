@@ -5,6 +5,11 @@ import { type Account, type Instance, nextId } from "./state.ts";
 
 /** How long a terminated instance is still shown. */
 const shownMs = 3_600_000;
+/** Why an instance is stopped or terminated, if a call asked for that. */
+const byUser = {
+  code: "Client.UserInitiatedShutdown",
+  message: "Client.UserInitiatedShutdown: User initiated shutdown",
+};
 
 /** Begins the life of an instance that was accepted. */
 export function beginLife(account: Account, instance: Instance): void {
@@ -44,6 +49,8 @@ export function beginLife(account: Account, instance: Instance): void {
 export function changePower(account: Account, instance: Instance, to: "running" | "stopped"): void {
   const { timings, hosts, agenda } = account;
   instance.state = to === "running" ? "pending" : "stopping";
+  instance.reason = to === "running" ? undefined : byUser;
+  if (to === "running") instance.launchedMs = agenda.nowMs();
   const work = follow(account.underWay, instance, async () => {
     if (to === "stopped") return await hosts.stop(instance.id, "orderly");
     await hosts.readdress(instance.id); // only an elastic address would stay
@@ -75,10 +82,7 @@ export function reboot(account: Account, instance: Instance): void {
 export function terminate(account: Account, instance: Instance): void {
   if (instance.state === "terminated" || instance.state === "shutting-down") return;
   instance.state = "shutting-down";
-  instance.reason = {
-    code: "Client.UserInitiatedShutdown",
-    message: "Client.UserInitiatedShutdown: User initiated shutdown",
-  };
+  instance.reason = byUser;
   const work = follow(account.underWay, instance, () => account.hosts.remove(instance.id));
   account.agenda.after(account.timings.terminatedMs, () => whenDone(account, work, () => bury(account, instance)));
 }

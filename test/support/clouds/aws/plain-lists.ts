@@ -34,11 +34,12 @@ export const listActions: Readonly<Record<string, Action>> = {
   }),
   DescribeInstanceTypeOfferings: ({ region }, query) => {
     const found = filtered(query, types, { values: { "instance-type": ({ name }) => [name] }, tags: noTags });
+    const locationType = query.find("LocationType") ?? "region";
     return {
       instanceTypeOfferingSet: found.flatMap(({ name, zones = zoneLetters }) =>
-        zones.map((letter) => ({
+        (locationType === "region" ? [""] : zones).map((letter) => ({
           instanceType: name,
-          locationType: "availability-zone",
+          locationType,
           location: `${region}${letter}`,
         })),
       ),

@@ -37,14 +37,15 @@ export const route53Actions: Readonly<Record<string, (account: Account, call: Ca
     ListResourceRecordSets: (account, call) => {
       const [name, type, weighted] = ["name", "type", "identifier"].map((key) => call.query.get(key) ?? "");
       const start = name ? setKey({ name: stored(name), type: type ?? "", weighted }) : "";
-      const { page, next } = pageFrom(zoneOf(account, call).sets, setKey, start, account.itemsPerPage);
+      const size = Math.min(Number(call.query.get("maxitems") ?? account.itemsPerPage), account.itemsPerPage);
+      const { page, next } = pageFrom(zoneOf(account, call).sets, setKey, start, size);
       return {
         ResourceRecordSets: new Named("ResourceRecordSet", page.map(setXml)),
         IsTruncated: next !== undefined,
         NextRecordName: next?.name,
         NextRecordType: next?.type,
         NextRecordIdentifier: next?.weighted,
-        MaxItems: account.itemsPerPage,
+        MaxItems: size,
       };
     },
     ChangeResourceRecordSets: (account, call) => {

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import type { Action } from "./action.ts";
 import { images, types } from "./catalog.ts";
-import { instanceXml } from "./instances.ts";
+import { instanceXml, reservationOf } from "./instances.ts";
 import { beginLife, nextInstanceId } from "./life.ts";
 import type { Query } from "./query.ts";
 import { invalid, Refusal } from "./refusal.ts";
@@ -27,7 +27,7 @@ export const runInstances: Action = (account, query) => {
   const ids = known?.ids ?? launchAll(account, query, token);
   account.tokens.set(token, { parameters, ids });
   const instances = ids.flatMap((id) => account.instances.get(id) ?? []);
-  const reservationId = `r-${ids[0]?.slice(2) ?? ""}`;
+  const reservationId = reservationOf(token);
   return { reservationId, ownerId: "123456789012", instancesSet: instances.map((one) => instanceXml(account, one)) };
 };
 
@@ -162,7 +162,9 @@ function launchOne(
     },
     diskGiB: query.items("BlockDeviceMapping")[0]?.number("Ebs", "VolumeSize"),
     createdMs: account.agenda.nowMs(),
+    launchedMs: account.agenda.nowMs(),
     tags: tagsIn(query, "instance"),
+    volumeTags: tagsIn(query, "volume"),
     state: "pending",
     reason: undefined,
     publicFromMs: Number.POSITIVE_INFINITY,

@@ -1,8 +1,10 @@
+import { z } from "zod";
 import { type Action, done, tagSet } from "./action.ts";
 import { filtered } from "./filters.ts";
 import type { Query } from "./query.ts";
 import { invalid } from "./refusal.ts";
 import { type Account, attachedBalancers, type Group, mustFind, nextId, type Rule, seen, tagsIn } from "./state.ts";
+import type { Xml } from "./xml.ts";
 
 /** As many rules as a group may have. */
 const mostRules = 60;
@@ -19,7 +21,7 @@ export const groupActions: Readonly<Record<string, Action>> = {
       vpcId,
       groupDescription: name,
       tagSet: tagSet(tags),
-      ipPermissions: rules.map(ruleXml),
+      ipPermissions: rulesXml(rules),
     })),
   }),
   CreateSecurityGroup: (account, query) => {
@@ -83,6 +85,8 @@ function rulesIn(account: Account, query: Query): readonly Rule[] {
     const ranges = permission.items("IpRanges").map((one) => ({ kind: "ipv4" as const, value: one.text("CidrIp") }));
     const groups = permission.items("Groups").map((one) => ({ kind: "group" as const, value: one.text("GroupId") }));
     const wide = permission.items("Ipv6Ranges").map((one) => ({ kind: "ipv6" as const, value: one.text("CidrIpv6") }));
+    if (!ranges.every(({ value }) => z.cidrv4().safeParse(value).success))
+      throw invalid("InvalidParameterValue", "A range of addresses is malformed");
     for (const { value } of groups) mustFind(account, account.groups, value, "InvalidGroup.NotFound");
     return [...ranges, ...wide, ...groups].map((source) => ({ protocol, from, to, source }));
   });
@@ -96,14 +100,19 @@ function keyOf({ protocol, from, to, source }: Rule): string {
   return JSON.stringify([protocol, from, to, source.kind, source.value]);
 }
 
-function ruleXml({ protocol, from, to, source }: Rule) {
-  return {
-    ipProtocol: protocol,
-    fromPort: from,
-    toPort: to,
-    prefixListIds: [],
-    groups: source.kind === "group" ? [{ userId: "123456789012", groupId: source.value }] : [],
-    ipv6Ranges: source.kind === "ipv6" ? [{ cidrIpv6: source.value }] : [],
-    ipRanges: source.kind === "ipv4" ? [{ cidrIp: source.value }] : [],
-  };
+/** All sources of the same ports are shown as one rule. */
+function rulesXml(rules: readonly Rule[]): Xml {
+  return [...Map.groupBy(rules, ({ protocol, from, to }) => `${protocol} ${from} ${to}`).values()].map((some) => {
+    const sources = (kind: Rule["source"]["kind"]) =>
+      some.flatMap(({ source }) => (source.kind === kind ? source.value : []));
+    return {
+      ipProtocol: some[0]?.protocol,
+      fromPort: some[0]?.from,
+      toPort: some[0]?.to,
+      prefixListIds: [],
+      groups: sources("group").map((groupId) => ({ userId: "123456789012", groupId })),
+      ipv6Ranges: sources("ipv6").map((cidrIpv6) => ({ cidrIpv6 })),
+      ipRanges: sources("ipv4").map((cidrIp) => ({ cidrIp })),
+    };
+  });
 }

@@ -1,4 +1,5 @@
 import { type Action, done, tagSet } from "./action.ts";
+import { isOpenZone } from "./catalog.ts";
 import { filtered } from "./filters.ts";
 import type { Query } from "./query.ts";
 import { invalid } from "./refusal.ts";
@@ -32,11 +33,13 @@ export const volumeActions: Readonly<Record<string, Action>> = {
       if (!same) throw invalid("IdempotentParameterMismatch", "The client token was used for another request.");
       return render(account, same);
     }
+    const zone = query.text("AvailabilityZone");
+    if (!isOpenZone(account.region, zone)) throw invalid("InvalidZone.NotFound", `There is no zone ${zone}`);
     const volume: Volume = {
       id: nextId(account, "vol"),
       tags: tagsIn(query, "volume"),
       createdMs: account.agenda.nowMs(),
-      zone: query.text("AvailabilityZone"),
+      zone,
       size: Number(query.text("Size")),
       type: query.find("VolumeType") ?? "gp2",
       isEncrypted: query.flag("Encrypted"),
@@ -52,7 +55,8 @@ export const volumeActions: Readonly<Record<string, Action>> = {
     const volume = available(account, query);
     const [instanceId, device] = [query.text("InstanceId"), query.text("Device")];
     const instance = account.instances.get(instanceId);
-    if (instance?.state !== "running" && instance?.state !== "stopped")
+    if (!instance) throw invalid("InvalidInstanceID.NotFound", `The instance ID '${instanceId}' does not exist`);
+    if (instance.state !== "running" && instance.state !== "stopped")
       throw invalid("IncorrectState", `Instance '${instanceId}' is not 'running'.`);
     if (instance.zone !== volume.zone) throw invalid("InvalidVolume.ZoneMismatch", "The volume is in another zone.");
     if (
@@ -100,13 +104,14 @@ export function holderOf({ instances }: Account, { attachment }: Volume): Instan
   return instance?.state === "terminated" ? undefined : instance;
 }
 
-/** They have the tags of their instances, and go with them. */
+/** They go with their instances. */
 function rootVolumes({ instances }: Account): readonly Volume[] {
   return [...instances.values()]
     .filter(({ state }) => state !== "terminated")
     .map((instance) => ({
       ...instance,
       id: instance.id.replace("i-", "vol-"),
+      tags: instance.volumeTags,
       size: instance.diskGiB ?? 8,
       type: "gp3",
       isEncrypted: false,
@@ -149,6 +154,8 @@ function render(account: Account, volume: Volume): ReturnType<Action> {
   return {
     volumeId: volume.id,
     size: volume.size,
+    volumeType: volume.type,
+    encrypted: volume.isEncrypted,
     availabilityZone: volume.zone,
     status: attachment ? "in-use" : volume.state,
     attachmentSet: attachment ? [attachment] : [],

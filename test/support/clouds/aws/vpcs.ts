@@ -1,5 +1,6 @@
 import { overlaps, parseSubnet } from "../../../../src/providers/subnet.ts";
 import { type Action, done, tagSet } from "./action.ts";
+import { isOpenZone } from "./catalog.ts";
 import { filtered } from "./filters.ts";
 import { invalid } from "./refusal.ts";
 import {
@@ -48,6 +49,7 @@ export const vpcActions: Readonly<Record<string, Action>> = {
   CreateSubnet: (account, query) => {
     const vpc = mustFind(account, account.vpcs, query.text("VpcId"), vpcCode);
     const zone = query.find("AvailabilityZone") ?? `${account.region}a`;
+    if (!isOpenZone(account.region, zone)) throw invalid("InvalidParameterValue", `No subnet can be in ${zone}`);
     return {
       subnet: subnetXml(
         addSubnet(account, vpc, { zone, range: query.text("CidrBlock"), tags: tagsIn(query, "subnet") }),
