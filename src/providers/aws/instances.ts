@@ -12,6 +12,8 @@ import { clusterIdKey } from "./tags.ts";
 /** A tag in a reply. */
 export const tagSchema = z.object({ Key: z.string(), Value: z.string().default("") });
 
+const attachmentSchema = z.object({ DeviceIndex: z.int().optional(), AttachTime: z.date().optional() });
+
 const instanceSchema = z.object({
   InstanceId: z.string(),
   InstanceType: z.string(),
@@ -24,6 +26,7 @@ const instanceSchema = z.object({
   Placement: z.object({ AvailabilityZone: z.string() }),
   PrivateIpAddress: z.string().optional(),
   PublicIpAddress: z.string().optional(),
+  NetworkInterfaces: z.array(z.object({ Attachment: attachmentSchema.optional() })).optional(),
   Tags: z.array(tagSchema).default([]),
 });
 
@@ -32,6 +35,15 @@ export type Instance = z.infer<typeof instanceSchema>;
 
 /** The reply to a call that creates instances. */
 export const reservationSchema = z.object({ Instances: z.array(instanceSchema).default([]) });
+
+/**
+ * When an instance was created, in ISO 8601. Each start sets its launch time anew, but its first network interface stays attached.
+ * Source: EC2's API reference, Instance.
+ */
+export function creationTime({ LaunchTime, NetworkInterfaces }: Instance): string {
+  const attached = NetworkInterfaces?.find(({ Attachment }) => Attachment?.DeviceIndex === 0)?.Attachment?.AttachTime;
+  return (attached && attached < LaunchTime ? attached : LaunchTime).toISOString();
+}
 
 /** The maximum number of values in a filter. Source: EC2's API reference, Filter. */
 const mostValues = 200;
@@ -51,7 +63,7 @@ export async function findInstances(
     listing,
     signal,
   );
-  const key = ({ LaunchTime, InstanceId }: Instance): string => `${LaunchTime.toISOString()} ${InstanceId}`;
+  const key = (instance: Instance): string => `${creationTime(instance)} ${instance.InstanceId}`;
   return reservations.flatMap(({ Instances }) => Instances).sort((a, b) => (key(a) < key(b) ? -1 : 1));
 }
 

@@ -1,5 +1,5 @@
 import type { Machine, MachineState } from "../provider.ts";
-import type { Instance } from "./instances.ts";
+import { creationTime, type Instance } from "./instances.ts";
 import { readMarks } from "./tags.ts";
 
 /** The name of the provider. */
@@ -33,7 +33,7 @@ export function machineOf(instance: Instance, region: string): Machine | undefin
     // A replacement type counts as the requested size until someone resizes the instance.
     size: type === marks.insteadOf ? marks.size : type,
     hostKey: undefined, // the API does not know it
-    createdAt: instance.LaunchTime.toISOString(),
+    createdAt: creationTime(instance),
     specHash: marks.specHash,
   };
 }

@@ -36,6 +36,12 @@ const changes = (): readonly string[] =>
   rig.fake.ledger.calls().flatMap(({ call }) => (call.operation.startsWith("Describe") ? [] : [call.operation]));
 
 describe("power", () => {
+  test("a machine keeps its creation time across a start, which EC2 counts as a launch", async () => {
+    await rig.run(controls.power.stop(machine, signal));
+    await rig.run(controls.power.start(machine, signal));
+    expect((await now()).createdAt).toBe(machine.createdAt);
+  });
+
   test("a machine is stopped, and started, with its private address", async () => {
     await rig.run(controls.power.stop(machine, signal));
     expect(await now()).toMatchObject({ state: { kind: "stopped" }, publicAddress: undefined });
