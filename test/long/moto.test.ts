@@ -1,43 +1,7 @@
-import { execFile, spawnSync } from "node:child_process";
-import path from "node:path";
-import { promisify } from "node:util";
 import { expect, test } from "vitest";
-import type { Outcome, Step } from "../support/clouds/aws/moto-life.ts";
-
-const program = process.env["BELT_TEST_MOTO"] ?? "moto_server";
-const needs =
-  "needs moto_server in the PATH, or named by BELT_TEST_MOTO: micromamba create -p DIR -c conda-forge moto flask flask-cors";
-const timeout = 10 * 60_000;
-
-/** Runs the steps beside moto, where there is only loopback. All processes end with the namespace's first one. */
-async function live(steps: readonly Step[]): Promise<readonly Outcome[]> {
-  const life = path.resolve(import.meta.dirname, "../support/clouds/aws/moto-life.ts");
-  const inside = [
-    "sh",
-    "-c",
-    'ip link set lo up && exec "$@"',
-    "sh",
-    process.execPath,
-    life,
-    program,
-    JSON.stringify(steps),
-  ];
-  const options = {
-    env: { PATH: process.env["PATH"] },
-    timeout: timeout - 10_000,
-    killSignal: "SIGKILL",
-    maxBuffer: 2 ** 26,
-  } as const;
-  const { stdout } = await promisify(execFile)(
-    "unshare",
-    ["--net", "--pid", "--mount-proc", "--kill-child", ...inside],
-    options,
-  );
-  return stdout
-    .trim()
-    .split("\n")
-    .map((line) => JSON.parse(line));
-}
+import { besideMoto } from "../support/clouds/aws/beside-moto.ts";
+import type { Moto } from "../support/clouds/aws/moto.ts";
+import { live, type Outcome } from "../support/clouds/aws/moto-life.ts";
 
 const hosts = (machines: string): string =>
   `groups: { hosts: { role: bare, machines: "${machines}", zones: [a, b, c] } }\n`;
@@ -55,10 +19,13 @@ const without = `${hosts("node[2:3]")}${dns("admin: hosts")}`;
 // Another name: moto refuses to create a record set again that it has deleted.
 const anew = `${hosts("node[2:3]")}${dns("www: balancer, admin: hosts")}balancer: { groups: [hosts], ports: [80] }\n`;
 
-test("makes, changes and removes a cluster's network, key, firewall, balancer and records on moto", {
-  timeout,
-}, async ({ skip }) => {
-  if (spawnSync(program, ["--help"]).status !== 0) skip(needs);
+await besideMoto(import.meta.filename, (moto) => {
+  test("makes, changes and removes a cluster's network, key, firewall, balancer and records on moto", () =>
+    clusterLife(moto));
+  test("makes a disk, grows it, hands it to a successor, keeps it and deletes it on moto", () => diskLife(moto));
+});
+
+async function clusterLife(moto: Moto): Promise<void> {
   const change = "up --yes --allow-remove --allow-data-loss";
   const steps = [
     { line: "plan", text: first },
@@ -70,7 +37,7 @@ test("makes, changes and removes a cluster's network, key, firewall, balancer an
     { line: "up --yes", text: anew },
     { line: "down shop --yes", text: anew },
   ];
-  const outcomes = await live(steps);
+  const outcomes = await live(moto, steps);
   for (const [index, { line }] of steps.entries())
     expect(outcomes[index]?.code, `belt ${line}\n${outcomes[index]?.printed}`).toBe(0);
   const [planned, made, again, moved, movedAgain, bare, back, gone] = outcomes;
@@ -123,17 +90,14 @@ test("makes, changes and removes a cluster's network, key, firewall, balancer an
   expect(bare?.account.records).not.toHaveProperty(["example.com. A"]);
   expect(back?.account).toMatchObject({ balancers: { length: 1 }, ports: { 80: { targets: ["node2", "node3"] } } });
   expect(gone?.account).toEqual(empty);
-});
+}
 
-test("makes a disk, grows it, hands it to a successor, keeps it and deletes it on moto", { timeout }, async ({
-  skip,
-}) => {
-  if (spawnSync(program, ["--help"]).status !== 0) skip(needs);
+async function diskLife(moto: Moto): Promise<void> {
   const file = (zone: string, size: number): string =>
     `groups: { db: { role: bare, machines: db1, zones: [${zone}], disks: { data: { size: ${size}, mount: /srv/data } } } }\n`;
   const later = ["up --yes", "rm db1 --yes --allow-data-loss", "up --yes", "down shop --yes", "disk rm db1/data --yes"];
   const steps = [{ line: "up --yes", text: file("b", 10) }, ...later.map((line) => ({ line, text: file("a, b", 20) }))];
-  const outcomes = await live(steps);
+  const outcomes = await live(moto, steps);
   for (const [index, { line }] of steps.entries())
     expect(outcomes[index]?.code, `belt ${line}\n${outcomes[index]?.printed}`).toBe(0);
   const { VolumeId } = outcomes[0]?.account.disks[0] ?? {};
@@ -147,4 +111,4 @@ test("makes a disk, grows it, hands it to a successor, keeps it and deletes it o
     [free],
     [],
   ]);
-});
+}

@@ -1,13 +1,10 @@
-// A program for a network namespace of its own: takes one cluster through its life on moto, and prints each step as JSON.
 import { readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
-import { EC2 } from "@aws-sdk/client-ec2";
-import { ElasticLoadBalancingV2 } from "@aws-sdk/client-elastic-load-balancing-v2";
-import { Route53 } from "@aws-sdk/client-route-53";
 import { keyIn, paperMachines } from "../paper-machines.ts";
 import { openProgramBeside } from "../program-beside.ts";
-import { goodKeys } from "./fake-aws.ts";
-import { startMoto } from "./moto.ts";
+import type { Moto } from "./moto.ts";
+import { formOf, startFront } from "./moto-front.ts";
+import { addStrangersZone } from "./moto-strangers.ts";
 
 /** A command line, and the cluster file for it from its groups on. */
 export interface Step {
@@ -22,58 +19,34 @@ export interface Outcome {
   readonly account: Awaited<ReturnType<typeof look>>;
 }
 
-const [program = "", steps = "[]"] = process.argv.slice(2);
-const moto = await startMoto(program);
-const region = "us-east-1";
-const config = {
-  region,
-  endpoint: moto.url,
-  credentials: { accessKeyId: goodKeys.id, secretAccessKey: goodKeys.secret },
-};
-const [ec2, elb, route53] = [new EC2(config), new ElasticLoadBalancingV2(config), new Route53(config)];
-
-const Name = "example.com";
-const VPC = { VPCId: (await ec2.describeVpcs({})).Vpcs?.[0]?.VpcId, VPCRegion: region } as const;
-await route53.createHostedZone({
-  Name,
-  CallerReference: "private",
-  VPC,
-  HostedZoneConfig: { PrivateZone: true, Comment: "inside" },
-});
-const HostedZoneId = (await route53.createHostedZone({ Name, CallerReference: "public" })).HostedZone?.Id;
-const ResourceRecordSet = {
-  Name: `mail.${Name}.`,
-  Type: "A" as const,
-  TTL: 300,
-  ResourceRecords: [{ Value: "203.0.113.25" }],
-};
-await route53.changeResourceRecordSets({
-  HostedZoneId,
-  ChangeBatch: { Changes: [{ Action: "CREATE", ResourceRecordSet }] },
-});
-
-await using rig = await openProgramBeside(async () => ({
-  cloud: { ...moto, waiting: () => 0 },
-  provider: "aws",
-  text: "",
-  env: {
-    AWS_ACCESS_KEY_ID: goodKeys.id,
-    AWS_SECRET_ACCESS_KEY: goodKeys.secret,
-    AWS_REGION: region,
-    AWS_ENDPOINT_URL: moto.url,
-  },
-  connect: paperMachines(keyIn(() => moto.userData)),
-}));
-const file = path.join(rig.folder, "cluster.yml");
-const head = await readFile(file, "utf8");
-for (const { line, text } of JSON.parse(steps) as readonly Step[]) {
-  await writeFile(file, `${head}${text}`);
-  const { code, stdout, stderr } = await rig.belt(...line.split(" "));
-  console.log(JSON.stringify({ code, printed: `${stdout}${stderr}`, account: await look() } satisfies Outcome));
+/** Takes one cluster through these steps, in a new account that has a zone with a stranger's record. */
+export async function live(moto: Moto, steps: readonly Step[]): Promise<readonly Outcome[]> {
+  await moto.reset();
+  await moto.addZone("example.com", true);
+  const zoneId = await addStrangersZone(moto, "example.com");
+  const front = await startFront(moto);
+  const userData = () =>
+    front.calls.map((call) => Buffer.from(formOf(call).get("UserData") ?? "", "base64").toString());
+  await using rig = await openProgramBeside(async () => ({
+    cloud: { ...front, waiting: () => 0 },
+    provider: "aws",
+    text: "",
+    env: front.env,
+    connect: paperMachines(keyIn(userData)),
+  }));
+  const file = path.join(rig.folder, "cluster.yml");
+  const head = await readFile(file, "utf8");
+  const outcomes: Outcome[] = [];
+  for (const { line, text } of steps) {
+    await writeFile(file, `${head}${text}`);
+    const { code, stdout, stderr } = await rig.belt(...line.split(" "));
+    outcomes.push({ code, printed: `${stdout}${stderr}`, account: await look(moto, zoneId) });
+  }
+  return outcomes;
 }
 
 /** What the account holds besides its default VPC, read without belt. */
-async function look() {
+async function look({ ec2, elb, route53 }: Moto, HostedZoneId: string) {
   const { Reservations = [] } = await ec2.describeInstances({});
   const instances = Reservations.flatMap(({ Instances = [] }) => Instances).filter(
     ({ State }) => State?.Name !== "terminated",

@@ -1,32 +1,35 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { writeFile } from "node:fs/promises";
-import { createServer } from "node:http";
 import { networkInterfaces } from "node:os";
 import path from "node:path";
-import { text } from "node:stream/consumers";
 import { setTimeout as delay } from "node:timers/promises";
 import { temporaryFolder } from "../../temporary.ts";
+import { type Clients, clientsOf, region } from "./clients.ts";
 
-/** moto, an emulator of AWS that this project did not write. */
-export interface Moto extends AsyncDisposable {
+/** moto, an emulator of AWS that this project did not write, with clients that reach it directly. */
+export interface Moto extends Clients, AsyncDisposable {
   /** The endpoint of all services. */
   readonly url: string;
-  /** The user data of all instances that were asked for. */
-  readonly userData: readonly string[];
+  /** Makes the account a new one. */
+  reset(): Promise<void>;
+  /** Adds a hosted zone, and resolves with its id. */
+  addZone(name: string, isPrivate?: boolean): Promise<string>;
 }
 
-/** The namespace is this process's own, so the ports are free. */
-const [ownPort, frontPort] = [5001, 5002];
-
 /** moto has no image of this release. */
-const ubuntu = {
+export const ubuntu = {
   ami_id: "ami-0000000000000ab24",
   name: "ubuntu/images/hvm-ssd-gp3/ubuntu-noble-24.04-amd64-server-20260101",
   owner_id: "099720109477",
   architecture: "x86_64",
+  state: "available",
+  root_device_name: "/dev/sda1",
   public: true,
 };
+
+/** The namespace is this process's own, so the port is free. */
+const port = 5001;
 
 /** Starts moto. It gives instances real public addresses, so this refuses to run where there is any network but loopback. */
 export async function startMoto(program: string): Promise<Moto> {
@@ -35,34 +38,24 @@ export async function startMoto(program: string): Promise<Moto> {
   const folder = await temporaryFolder();
   const env = { PATH: process.env["PATH"], MOTO_AMIS_PATH: path.join(folder.path, "images.json") };
   await writeFile(env.MOTO_AMIS_PATH, JSON.stringify([ubuntu]));
-  const moto = spawn(program, ["-H", "127.0.0.1", "-p", String(ownPort)], {
-    env,
-    stdio: ["ignore", "ignore", "inherit"],
-  });
+  const moto = spawn(program, ["-H", "127.0.0.1", "-p", String(port)], { env, stdio: ["ignore", "ignore", "inherit"] });
   const ended = once(moto, "exit");
-  const behind = `http://127.0.0.1:${ownPort}`;
-  while (!(await fetch(`${behind}/moto-api/`).catch(() => undefined))) {
+  const url = `http://127.0.0.1:${port}`;
+  while (!(await fetch(`${url}/moto-api/`).catch(() => undefined))) {
     if (moto.exitCode !== null) throw new Error(`moto ended with ${moto.exitCode}`);
     await delay(200);
   }
-  const userData: string[] = [];
-  const front = createServer(async (request, response) => {
-    const sent = await text(request);
-    const query = new URLSearchParams(sent);
-    if (query.has("UserData")) userData.push(Buffer.from(query.get("UserData") ?? "", "base64").toString());
-    const body = query.has("Action") ? String(asMotoNeeds(query)) : sent;
-    const { authorization = "", "content-type": type = "" } = request.headers;
-    const headers = { authorization, "content-type": type };
-    const reply = await fetch(`${behind}${request.url}`, { method: request.method ?? "", headers, body: body || null });
-    // moto calls some of its XML text/html, which belt takes for a proxy's page.
-    response.writeHead(reply.status, { "content-type": "text/xml" }).end(await reply.text());
-  });
-  await once(front.listen(frontPort, "127.0.0.1"), "listening");
+  const clients = clientsOf(url);
   return {
-    url: `http://127.0.0.1:${frontPort}`,
-    userData,
+    ...clients,
+    url,
+    reset: async () => {
+      const reply = await fetch(`${url}/moto-api/reset`, { method: "POST" });
+      const text = await reply.text();
+      if (!reply.ok) throw new Error(`moto kept its account: ${text}`);
+    },
+    addZone: (name, isPrivate = false) => addZone(clients, name, isPrivate),
     [Symbol.asyncDispose]: async () => {
-      front.close().closeAllConnections();
       moto.kill();
       await ended;
       await folder[Symbol.asyncDispose]();
@@ -70,11 +63,11 @@ export async function startMoto(program: string): Promise<Moto> {
   };
 }
 
-/** Unlike EC2, moto launches only the least number of instances, and fails on a rule without ports, such as that for ESP. */
-function asMotoNeeds(query: URLSearchParams): URLSearchParams {
-  if (query.has("MaxCount")) query.set("MinCount", query.get("MaxCount") ?? "");
-  const rules = [...query.keys()].flatMap((key) => /^(IpPermissions\.\d+)\.IpProtocol$/.exec(key)?.[1] ?? []);
-  for (const key of rules.flatMap((rule) => [`${rule}.FromPort`, `${rule}.ToPort`]))
-    if (!query.has(key)) query.set(key, "-1");
-  return query;
+async function addZone({ route53 }: Clients, Name: string, isPrivate: boolean): Promise<string> {
+  const inside = {
+    VPC: { VPCId: "vpc-0123456789abcdef0", VPCRegion: region },
+    HostedZoneConfig: { PrivateZone: true, Comment: "inside" },
+  } as const;
+  const input = { Name, CallerReference: crypto.randomUUID(), ...(isPrivate ? inside : {}) };
+  return (await route53.createHostedZone(input)).HostedZone?.Id?.replace("/hostedzone/", "") ?? "";
 }
