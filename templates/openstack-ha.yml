@@ -41,4 +41,4 @@ groups:
     role: worker
     machines: "node[1:4]"
     # disks: { data: { size: 100, mount: /srv/data } } # in GiB; a disk outlives its machine
-  # edge: { role: bare, machines: edge1 }
+  # edge: { role: none, machines: edge1 }

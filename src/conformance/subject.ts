@@ -31,6 +31,8 @@ export interface ProviderSubject {
   leftovers?(clusterId: string): readonly string[] | Promise<readonly string[]>;
   /** Makes the next create call take effect but lose its reply, if that can be arranged. */
   loseNextReply?(): void | Promise<void>;
+  /** How many machines of this name the provider's API holds, seen without the provider, whose own list may hide a twin. */
+  count?(clusterId: string, name: string): number | Promise<number>;
   /** For a provider with disks; each member makes their cases stricter. */
   readonly disks?: {
     /** Makes the next call that creates a disk take effect but lose its reply. */

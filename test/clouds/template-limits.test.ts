@@ -9,10 +9,17 @@ import { openProgramRig as openAws } from "../support/clouds/aws/program-rig.ts"
 import { openProgramRig as openAzure } from "../support/clouds/azure/program-rig.ts";
 import { openProgramRig as openOcean } from "../support/clouds/digitalocean/program-rig.ts";
 import { openProgramRig as openHetzner } from "../support/clouds/hetzner/program-rig.ts";
+import { openProgramRig as openOpenStack } from "../support/clouds/openstack/program-rig.ts";
 
 const folder = path.join(import.meta.dirname, "../../templates");
 const template = (name: string) => readFileSync(path.join(folder, name), "utf8");
-const rigs = { aws: openAws, azure: openAzure, digitalocean: openOcean, hetzner: openHetzner };
+const rigs = {
+  aws: openAws,
+  azure: openAzure,
+  digitalocean: openOcean,
+  hetzner: openHetzner,
+  openstack: openOpenStack,
+};
 const providerOf = (text: string) => /^provider: (\w+)/m.exec(text)?.[1];
 
 /** The program beside the cloud that a cluster file names. */

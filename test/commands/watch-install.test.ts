@@ -258,6 +258,13 @@ describe("what a watcher gets", () => {
     );
   const backup = (to) => ({ backup: { to, everyMs: 1, recipients: [] } });
 
+  it("is OpenStack's whole login in one variable", async () => {
+    const login = { OS_APPLICATION_CREDENTIAL_ID: "a1", OS_APPLICATION_CREDENTIAL_SECRET: "its-secret" };
+    const { credentials, variables } = await handover("openstack", { OS_AUTH_URL: "https://localhost:1", ...login });
+    expect(credentials).toContain("the application credential a1, for OpenStack");
+    expect(variables).toEqual({ BELT_OPENSTACK_CREDENTIALS: expect.stringContaining("its-secret") });
+  });
+
   it.each([
     ["local", {}, {}, "the provider local works only on this host"],
     ["hetzner", env, { providerPaths: { hetzner: "./own.js" } }, "works only on this host"],

@@ -20,7 +20,8 @@ async function specOf(text: string): Promise<ClusterSpec> {
 
 test("there are templates", () => {
   expect(templates.map(({ name }) => name)).toEqual([
-    ...["aws-ha", "azure-ha", "do-small", "ha", "hetzner-ha", "laptop", "quickstart", "swarm2k", "swarm3k"],
+    ...["aws-ha", "azure-ha", "do-small", "ha", "hetzner-ha", "laptop", "openstack-ha", "quickstart"],
+    ...["swarm2k", "swarm3k"],
   ]);
 });
 
@@ -106,7 +107,7 @@ test("swarm2k is three drained managers of eight processors and 2,300 small node
   expect(Number(host?.sysctl["net.ipv4.neigh.default.gc_thresh3"])).toBeGreaterThan(machines.length);
 });
 
-test.each(["aws-ha", "azure-ha", "do-small", "hetzner-ha", "swarm2k", "swarm3k"])(
+test.each(["aws-ha", "azure-ha", "do-small", "hetzner-ha", "openstack-ha", "swarm2k", "swarm3k"])(
   "%s asks who the operators are",
   async (name) => {
     const { text } = readTemplate(name);
@@ -122,7 +123,7 @@ test.each([
   ["quikstart", "did you mean quickstart?"],
   [
     "../package",
-    "existing templates: aws-ha, azure-ha, do-small, ha, hetzner-ha, laptop, quickstart, swarm2k, swarm3k",
+    "existing templates: aws-ha, azure-ha, do-small, ha, hetzner-ha, laptop, openstack-ha, quickstart, swarm2k, swarm3k",
   ],
 ])("there is no template %s", (name, hint) => {
   expect(() => readTemplate(name)).toThrow(expect.objectContaining({ code: "usage.invalid", hint }));

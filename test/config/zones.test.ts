@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { providers as builtIn } from "../../src/providers/registry.ts";
 import { localOptions, problemsOf, specOf } from "./read.ts";
 
 const cloud = async () => ({ options: localOptions, firewall: "none" as const, zones: true as const });
@@ -23,6 +24,15 @@ describe("the zones of a group", () => {
     ['machines: "mg1"', ["mg1 undefined"]],
   ])("%s", async (group, places) => {
     expect(await placesOf(group)).toEqual(places);
+  });
+
+  test("may be spelled as their provider allows, and no other way", async () => {
+    const at = (provider) =>
+      `${file("machines: mg1, zones: [AZ_1]")}firewall: { operators: [203.0.113.7/32] }\n`.replace("cloud", provider);
+    expect((await specOf(at("openstack"), { providers: builtIn })).machines[0].zones).toEqual(["AZ_1"]);
+    expect(await problemsOf(at("hetzner"), { providers: builtIn })).toEqual([
+      '5:48 groups.all.zones[0]: "AZ_1" must be a location such as fsn1',
+    ]);
   });
 
   test("are refused where the provider has none, and where they are no words", async () => {

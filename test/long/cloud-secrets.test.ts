@@ -8,6 +8,8 @@ import type { Faults } from "../support/clouds/faults.ts";
 import { goodToken } from "../support/clouds/hetzner/fake-hetzner.ts";
 import { openServerRig } from "../support/clouds/hetzner/server-rig.ts";
 import type { Ledger } from "../support/clouds/ledger.ts";
+import { account } from "../support/clouds/openstack/keystone.ts";
+import { openServerRig as openOpenStackRig } from "../support/clouds/openstack/server-rig.ts";
 import { filesIn, marksIn } from "../support/marks.ts";
 import type { Outside } from "../support/outside.ts";
 import { type Ended, endingOf } from "../support/rig.ts";
@@ -45,6 +47,11 @@ const clouds = [
     name: "sec-hetzner",
     credential: goodToken,
     open: (): Promise<Scanned> => openServerRig({ name: "sec-hetzner", text, env }),
+  },
+  {
+    name: "sec-openstack",
+    credential: account.user.password,
+    open: (): Promise<Scanned> => openOpenStackRig({ name: "sec-openstack", text, env }),
   },
 ];
 
@@ -93,7 +100,7 @@ it.each(clouds)("$name: no run tells a credential in what it prints, keeps, send
   expect(kept).toContain('"kind":"outcome"');
   expect(kept).toContain("traceEvents");
   expect(marksIn(marks, kept)).toEqual([]);
-  const sent = rig.cloud.ledger.calls().filter(({ call }) => !call.path.endsWith("/oauth2/v2.0/token"));
+  const sent = rig.cloud.ledger.calls().filter(({ call }) => !/\/(oauth2\/v2.0\/token|auth\/tokens)$/.test(call.path));
   expect(sent.length).toBeGreaterThan(10);
   const parts = sent.map(({ call: { path, query, headers, body } }) => {
     const { authorization: _, ...others } = headers; // where a credential belongs

@@ -36,6 +36,7 @@ const pages: readonly Page[] = [
   { file: "docs/providers/azure.md", instead: onlyPlanned },
   { file: "docs/providers/digitalocean.md", instead: onlyPlanned },
   { file: "docs/providers/hetzner.md", instead: onlyPlanned },
+  { file: "docs/providers/openstack.md", instead: onlyPlanned },
   { file: "docs/plugins.md" },
   { file: "docs/cluster-files.md" },
   { file: "docs/docker.md", before: up },

@@ -6,6 +6,8 @@ import { openProgramRig as openAzure } from "../support/clouds/azure/program-rig
 import { openProgramRig as openDigitalOcean } from "../support/clouds/digitalocean/program-rig.ts";
 import type { Faults } from "../support/clouds/faults.ts";
 import { openProgramRig as openHetzner } from "../support/clouds/hetzner/program-rig.ts";
+import { noQuotas } from "../support/clouds/openstack/new-project.ts";
+import { openProgramRig as openOpenStack } from "../support/clouds/openstack/program-rig.ts";
 import type { ProgramBeside } from "../support/clouds/program-beside.ts";
 import { changesIn } from "../support/clouds/tell-calls.ts";
 
@@ -54,6 +56,11 @@ const clouds: Readonly<Record<string, (text: string) => Promise<Crowd>>> = {
     const rig = await openHetzner({ text, serverLimit: 200, machinesPerPage: 3 });
     const made = () => changesIn(rig.cloud.ledger)["POST /v1/servers"] ?? 0;
     return { rig, list: "GET /v1/servers", made, present: () => rig.cloud.project.servers.size };
+  },
+  openstack: async (text) => {
+    const rig = await openOpenStack({ text, quotas: noQuotas });
+    const made = () => changesIn(rig.cloud.ledger)["POST /compute/v2.1/servers"] ?? 0;
+    return { rig, list: "GET /compute/v2.1/servers/detail", made, present: () => rig.cloud.left().servers.length };
   },
 };
 

@@ -89,4 +89,6 @@ async function requestAgain(bench: Bench, request: MachineRequest, signal: Abort
   if (there) assert.equal(outcome.machine.id, there.id, `${request.name} was created twice`);
   const machine = await bench.running(request.name, signal);
   assert.equal(machine.id, outcome.machine.id);
+  const count = (await bench.subject.count?.(request.clusterId, request.name)) ?? 1;
+  assert.equal(count, 1, `${request.name} exists ${count} times`);
 }

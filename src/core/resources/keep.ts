@@ -44,7 +44,7 @@ export async function keepBefore(
 
 /**
  * Gives a new machine what belongs to its name, such as a reserved address, before the first connection. A machine that has answered
- * before keeps the address that its certificate names.
+ * before keeps the public address that its certificate names, if it has one.
  */
 export async function attachResources(
   context: Pick<ClusterContext, "journal" | "spec">,
@@ -52,7 +52,7 @@ export async function attachResources(
   { desired, machine }: { readonly desired: DesiredMachine; readonly machine: Machine },
   signal: AbortSignal,
 ): Promise<Machine> {
-  if (context.journal.state.met.has(machine.name)) return machine;
+  if (context.journal.state.met.has(machine.name) && machine.publicAddress !== undefined) return machine;
   let now = machine;
   for (const kind of kindsOf(provider))
     now = (await kind.attach?.(now, plannedMachine(context, desired), signal)) ?? now;

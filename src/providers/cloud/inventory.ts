@@ -51,6 +51,7 @@ export class Inventory {
   readonly #querying = new Map<string, Promise<Known>>();
   readonly #promised = new Map<string, Promised>();
   readonly #deleted = new Set<string>();
+  readonly #twins = new Map<string, readonly Machine[]>();
   readonly #knownItems: KnownItems<Machine>;
 
   constructor(source: InventorySource, clock: Clock) {
@@ -90,9 +91,15 @@ export class Inventory {
     for (const { id, clusterId } of machines) {
       this.#deleted.add(id);
       this.#promised.delete(id);
+      this.#twins.delete(id);
       this.#knownItems.strike(clusterId, id);
       this.forget(clusterId);
     }
+  }
+
+  /** The later machines with this one's name, which the last list left out. */
+  twinsOf({ id }: Machine): readonly Machine[] {
+    return this.#twins.get(id) ?? [];
   }
 
   /** Makes the next lookup of this cluster ask the API. */
@@ -120,8 +127,12 @@ export class Inventory {
     const doubles: Double[] = [];
     for (const machine of await this.#listWhole(clusterId, atMs, signal)) {
       const first = machines.get(machine.name);
+      this.#twins.delete(machine.id);
       if (!first || this.#deleted.has(first.id) || isLost(first)) machines.set(machine.name, machine);
-      else if (!isLost(machine)) doubles.push({ first, second: machine });
+      else {
+        this.#twins.set(first.id, [...this.twinsOf(first), machine]);
+        if (!isLost(machine)) doubles.push({ first, second: machine });
+      }
     }
     if (doubles.length > 0) await onDoubles(doubles);
     const alive = new Map([...machines].filter(([, { id }]) => !this.#deleted.has(id)));

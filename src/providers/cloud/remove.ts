@@ -18,13 +18,18 @@ interface Removal {
   remaining?(clusterId: string, machines: readonly Machine[], signal: AbortSignal): Promise<readonly string[]>;
 }
 
-type Remover = Waiter & { readonly inventory: Pick<Inventory, "list" | "drop"> };
+/** A cloud whose names are unique has no twins. */
+type Remover = Waiter & { readonly inventory: Pick<Inventory, "list" | "drop"> & Partial<Pick<Inventory, "twinsOf">> };
 
-/** Removes machines, and resolves when they are no longer listed. The id distinguishes a machine from a newer one with its name. */
+/**
+ * Removes machines, and resolves when they are no longer listed. The id distinguishes a machine from a newer one with its name. A twin
+ * that a repeated call has made goes too: nobody was told of it, and it would take the machine's place.
+ */
 export function removeWith(cloud: Remover, removal: Removal): Provider["remove"] {
   return async (machines, signal) => {
     const errors = new Map<string, Error>();
-    for (const [clusterId, some] of Map.groupBy(machines, (machine) => machine.clusterId)) {
+    const all = machines.flatMap((machine) => [machine, ...(cloud.inventory.twinsOf?.(machine) ?? [])]);
+    for (const [clusterId, some] of Map.groupBy(all, (machine) => machine.clusterId)) {
       for (const [id, error] of await removal.request(clusterId, some, signal)) errors.set(id, error);
       signal.throwIfAborted();
       const accepted = some.filter(({ id }) => !errors.has(id));

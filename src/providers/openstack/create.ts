@@ -14,7 +14,7 @@ import { keyMark } from "./marks.ts";
 import { refused } from "./names.ts";
 import { type Port, portsOf, provideAddress, providePort, releasePort } from "./network/ports.ts";
 import { optionsOf, sizesOf } from "./options.ts";
-import { type Candidate, orderOf, type Provisions, userDataOf } from "./order.ts";
+import { type Candidate, orderOf, type Provisions, serverName, userDataOf } from "./order.ts";
 import { managersGroup } from "./resources/placement.ts";
 import { deleteServer, faultIn, findServer, listServers, machineOf, type Server } from "./servers.ts";
 
@@ -98,6 +98,7 @@ async function whenFree(cloud: Cloud, request: MachineRequest, signal: AbortSign
 }
 
 async function releaseIfFree(cloud: Cloud, request: MachineRequest, signal: AbortSignal): Promise<void> {
+  if (await findNamed(cloud, request, signal)) return;
   for (const port of await portsOf(cloud, request, signal))
     if (port.device_id === "") await releasePort(cloud, request.clusterId, port, signal);
 }
@@ -139,7 +140,10 @@ async function tryEach(
   );
 }
 
-/** Resolves with the id of the server. Names are not unique, so after a lost reply it is looked for, and not ordered again. */
+/**
+ * Resolves with the id of the server. After a lost reply it is looked for, and not ordered again: Nova would accept a twin, which fails
+ * and takes the port away from the first.
+ */
 async function order(
   cloud: Cloud,
   request: MachineRequest,
@@ -153,10 +157,8 @@ async function order(
   } catch (error) {
     signal.throwIfAborted();
     if (!mayHaveHappened(error) && !isConflict(error)) throw error;
-    const query = { name: `^${request.clusterName}-${request.name}$` };
-    const found = await findSoon(clock, [1000, 3000, 8000], signal, async () =>
-      (await listServers(client, query, signal).catch(unlessRetryable))?.find((one) => isServerOf(request, one)),
-    );
+    const find = () => findNamed(cloud, request, signal).catch(unlessRetryable);
+    const found = await findSoon(clock, [1000, 3000, 8000], signal, find);
     if (found) return found.id;
     cloud.inventory.forget(request.clusterId);
     throw error;
@@ -188,6 +190,11 @@ async function discard(cloud: Cloud, server: Server, signal: AbortSignal): Promi
   await deleteServer(cloud.client, server.id, signal);
   cloud.inventory.drop([machine]);
   await pollInStep(cloud.clock, shortWait, signal, async () => !(await cloud.lookup.query(machine, signal)));
+}
+
+async function findNamed({ client }: Cloud, request: MachineRequest, signal: AbortSignal): Promise<Server | undefined> {
+  const servers = await listServers(client, { name: `^${serverName(request)}$` }, signal);
+  return servers.find((server) => isServerOf(request, server));
 }
 
 function isServerOf({ clusterId, name }: MachineRequest, server: Server): boolean {

@@ -13,6 +13,7 @@ import { openRemove } from "./remove.ts";
 import { addressKind, openAddresses } from "./resources/address.ts";
 import { diskDriver } from "./resources/disk.ts";
 import { firewallKind } from "./resources/firewall.ts";
+import { lostAddressKind } from "./resources/lost-address.ts";
 import { networkKind } from "./resources/network.ts";
 import { placementKind } from "./resources/placement.ts";
 import { listServers, providerName } from "./servers.ts";
@@ -53,6 +54,7 @@ function openServers(cloud: Cloud): Provider {
       networkKind(cloud),
       firewallKind(cloud),
       placementKind(cloud),
+      lostAddressKind(cloud),
       addressKind(cloud),
       diskKind(diskDriver(cloud)),
     ]),

@@ -50,6 +50,11 @@ export async function userDataOf(cloud: Cloud, request: MachineRequest): Promise
   return Buffer.from(buildUserData({ ...parts, hostKey: request.hostKey })).toString("base64");
 }
 
+/** The name that a server has at first. It is for people, and need not be unique. */
+export function serverName({ clusterName, name }: MachineRequest): string {
+  return `${clusterName}-${name}`;
+}
+
 /** What a server is ordered with, whatever its size and zone. */
 export interface Provisions {
   readonly port: Port;
@@ -94,7 +99,7 @@ export async function orderOf(
     delete_on_termination: true,
   };
   const server = {
-    name: `${clusterName}-${name}`,
+    name: serverName(request),
     flavorRef: flavor.id,
     ...(bootGiB === undefined ? { imageRef: image.id } : { block_device_mapping_v2: [volume] }),
     availability_zone: zone,

@@ -24,6 +24,19 @@ it.each([
   expect(managerRisks(managersIn(...zones))).toEqual(expected);
 });
 
+it.each([
+  [["x", "y", "z"], []],
+  [
+    ["x", "y", "x"],
+    ["the managers mg[1,3] run on one physical host, so the swarm loses its quorum if that host fails"],
+  ],
+  [["x", "x", "y", "y", "z"], []],
+])("tells whether one of the hosts %j carries the quorum", (hosts, expected) => {
+  const { machines, nodes } = managersIn(...hosts.map(() => undefined));
+  const placed = machines.map((view, index) => ({ ...view, machine: { ...view.machine, hardware: hosts[index] } }));
+  expect(managerRisks({ machines: placed, nodes })).toEqual(expected);
+});
+
 it("is in a plan that leads to an even number, and not in one of a cluster that has it", async () => {
   await using all = await openInWorld(groupsOf("mg[1:2]", "node1"));
   const warnings = () =>

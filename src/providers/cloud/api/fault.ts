@@ -85,6 +85,11 @@ export const unlessRetryable = unless((error) => isBeltError(error) && error.ret
 const neverConnected =
   /^(ENOTFOUND|EAI_AGAIN|ECONNREFUSED|EHOSTUNREACH|ENETUNREACH|UND_ERR_CONNECT_TIMEOUT)$|CERT|TLS|UNABLE_TO/;
 
+/** Whether a call failed because the server's certificate is not trusted. Waiting does not change that. */
+export function isUntrusted(fault: Fault): boolean {
+  return fault.kind === "unreached" && /\([A-Z_]*(CERT|UNABLE_TO)[A-Z_]*\)$/.test(fault.reason);
+}
+
 /** The ends of a connection that was there. Which of them it is depends only on what was being sent and read at that moment. */
 const endings = ["UND_ERR_SOCKET", "ECONNRESET", "EPIPE"];
 

@@ -3,7 +3,7 @@ import type { BeltError } from "../../../util/errors.ts";
 import { Secret } from "../../../util/secret.ts";
 import type { ProviderContext } from "../../provider.ts";
 import { safeEndpoint } from "../endpoint.ts";
-import { type Answer, CallFailed, networkFault } from "./fault.ts";
+import { type Answer, CallFailed, isUntrusted, networkFault } from "./fault.ts";
 import { type Call, scrubbed, sendWithRetries } from "./send.ts";
 
 /** One API call. */
@@ -84,7 +84,7 @@ export class JsonApi {
       },
       faultOf: (error) => networkFault(error, new URL(endpoint).origin),
       isTransient: (fault) => {
-        if (fault.kind !== "answer") return fault.kind === "unreached" || isRepeatable;
+        if (fault.kind !== "answer") return fault.kind === "unreached" ? !isUntrusted(fault) : isRepeatable;
         if (fault.status === 429 || this.#dialect.transient?.has(fault.id)) return true;
         return fault.status >= 500 && isRepeatable;
       },

@@ -82,15 +82,16 @@ export function scrub(text: string, secrets: Iterable<string | undefined> = []):
 const plainUserData =
   /(?:Content-Type: (?:multipart\/mixed|text\/[\w-]+; charset=\W*utf-8\W+n?MIME)|--belt-[0-9a-f]{16}|#cloud-config|-----(?:BEGIN|END) [A-Z ]*PRIVATE KEY)(?:.*belt-[0-9a-f]{16}--|.*)/s;
 
-/** Base64 on one line or several, also as JSON or a URL escapes it. Ids and paths are shorter, or have hyphens and dots. */
+/** Base64 on one line or several, also as JSON or a URL escapes it. */
 const encodedUserData = /(?:[A-Za-z0-9+/]|%2[BF]|\\\/){48,}(?:(?:\s+|(?:\\[rn] *)+)[A-Za-z0-9+/]{20,})*=*/g;
 
 /** User data holds a private host key. It is known by its form, because an error may quote any part of it, in any later call. */
 function withoutUserData(text: string): string {
   const isMixed = (run: string): boolean => /[a-z]/.test(run) && /[A-Z]/.test(run) && /\d/.test(run);
+  const isPath = (run: string): boolean => run.length < 200 && /\/[a-z]{8}/.test(run);
   return text
     .replace(plainUserData, "[user data]")
-    .replace(encodedUserData, (run) => (isMixed(run) ? "[user data]" : run));
+    .replace(encodedUserData, (run) => (isMixed(run) && !isPath(run) ? "[user data]" : run));
 }
 
 /** Parses a reply with a schema. @throws CallFailed if it does not match. */

@@ -1,6 +1,6 @@
 import type { BeltError } from "../../../util/errors.ts";
 import { type Explainer, type Explanation, type Refusal, requestIn } from "../../cloud/api/explain.ts";
-import { type Answer, answerOf, faultOf } from "../../cloud/api/fault.ts";
+import { type Answer, answerOf, faultOf, isUntrusted } from "../../cloud/api/fault.ts";
 import { type Dialect, textIn } from "../../cloud/api/json-api.ts";
 import { unusable } from "./clouds-file.ts";
 import type { Login } from "./login.ts";
@@ -113,14 +113,16 @@ function explainAnswer(answer: Answer, { doing }: About): Explanation | undefine
 /** The error for a login that failed for a reason which the user can remove. */
 export function loginError(error: unknown, { source, proof, authUrl }: Login): BeltError | undefined {
   const fault = faultOf(error);
-  const status = fault?.kind === "answer" ? fault.status : undefined;
-  if (fault?.kind === "answer" && status !== undefined && [400, 401, 403].includes(status))
+  const status = fault?.kind === "answer" ? fault.status : 0;
+  // Keystone answers 404 to a token or an application credential that it does not know.
+  if (
+    fault?.kind === "answer" &&
+    ([400, 401, 403].includes(status) || (status === 404 && /token|credential/i.test(fault.message)))
+  )
     return unusable(
       `OpenStack rejected ${proof} from ${source}: "${fault.message}"`,
       "Check the secret, the project and the domains, for example with: openstack token issue",
     );
-  if (fault?.kind === "answer" && /application credential/i.test(fault.message))
-    return unusable(`OpenStack does not know ${proof} from ${source}`, "Create a new one: belt policy openstack");
   if (status === 404 || status === 405 || fault?.kind === "unreadable")
     return unusable(
       `${authUrl} from ${source} is not the address of Keystone's API 3`,
@@ -132,7 +134,7 @@ export function loginError(error: unknown, { source, proof, authUrl }: Login): B
 /** The error for a server whose certificate is not trusted. */
 export function certificateError(error: unknown): BeltError | undefined {
   const fault = faultOf(error);
-  if (fault?.kind !== "unreached" || !/\([A-Z_]*(CERT|UNABLE_TO)[A-Z_]*\)$/.test(fault.reason)) return undefined;
+  if (fault?.kind !== "unreached" || !isUntrusted(fault)) return undefined;
   return unusable(
     `cannot verify the certificate of OpenStack at ${fault.reason}`,
     "If the cloud has its own certificate authority, set OS_CACERT, or cacert in clouds.yaml, to that authority's PEM file.",

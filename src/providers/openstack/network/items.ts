@@ -34,7 +34,7 @@ const schemas = {
     network_id: z.string(),
     cidr: z.string(),
     ip_version: z.int(),
-    enable_dhcp: z.boolean(),
+    enable_dhcp: z.boolean().default(true),
     dns_nameservers: z.array(z.string()).default([]),
   }),
   router: item.extend({ external_gateway_info: z.object({ network_id: z.string() }).nullish() }),

@@ -9,7 +9,7 @@ import type { Site } from "./site.ts";
 
 /**
  * A machine's place in its network. belt makes it before the server: the floating address is then there when the server boots, and
- * since a port takes only one server, a repeated order cannot start a second one.
+ * the port shows a server that Nova's lists lack. Nova binds it only while it builds the server, so a free port proves nothing.
  */
 export type Port = Item<"port">;
 

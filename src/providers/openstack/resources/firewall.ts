@@ -151,8 +151,7 @@ function commonId(spec: ProviderSpec, own: readonly Group[]): string | undefined
 /** The rules as Neutron has them, each with one source. Encrypted overlay networks need ESP. */
 function desiredRules({ group, inbound }: Step): readonly InboundRule[] {
   const esp: InboundRule = { protocol: "esp", ports: "0", addresses: [], peers: [members] };
-  return [...inbound, ...(group === undefined ? [esp] : [])].flatMap(({ protocol, addresses, peers, ...rule }) => {
-    const ports = rule.ports === "1-65535" ? "0" : rule.ports;
+  return [...inbound, ...(group === undefined ? [esp] : [])].flatMap(({ protocol, ports, addresses, peers }) => {
     return [
       ...addresses.map((address) => ({ protocol, ports, addresses: [address], peers: [] })),
       ...peers.map((peer) => ({ protocol, ports, addresses: [], peers: [peer] })),
@@ -182,12 +181,11 @@ function rulesOf(group: Group | undefined, membersId: string | undefined): reado
   const inbound = group?.security_group_rules.filter(({ direction }) => direction === "ingress") ?? [];
   return inbound.map(({ id, protocol, ethertype, port_range_min: from, port_range_max: to, ...rule }) => {
     const peer = rule.remote_group_id || rule.remote_address_group_id;
-    const isAll = !from || (from === 1 && to === 65_535);
     return {
       id,
       // A rule that somebody added may have any protocol. It is only shown, and then removed.
       protocol: protocols[protocol] ?? (protocol as InboundRule["protocol"]),
-      ports: isAll ? "0" : from === to ? String(from) : `${from}-${to}`,
+      ports: !from ? "0" : from === to ? String(from) : `${from}-${to}`,
       addresses: peer ? [] : [rule.remote_ip_prefix || (ethertype === "IPv6" ? "::/0" : "0.0.0.0/0")],
       peers: peer ? [peer === membersId && ethertype === "IPv4" ? members : `the ${ethertype} group ${peer}`] : [],
     };

@@ -5,7 +5,7 @@ import { fault, parsed } from "./refusals.ts";
 import { membersOf } from "./server-groups.ts";
 import { addServer, build } from "./server-life.ts";
 import { usageOf } from "./servers.ts";
-import { exceeds, type Flavor, type Image, type Project, type Server } from "./state.ts";
+import { exceeds, type Flavor, type Image, idFrom, type Project, type Server } from "./state.ts";
 
 /** A server's metadata. */
 export const metadataSchema = z.record(z.string().regex(/^[a-zA-Z0-9-_:. ]{1,255}$/), z.string().max(255));
@@ -104,8 +104,9 @@ function diskOf(project: Project, order: Order, flavor: Flavor): Pick<Server, "i
     if (flavor.disk < image.min_disk) throw fault(400, "Flavor's disk is smaller than the image's minimum size.");
     return { image, bootVolume: undefined };
   }
-  const { volume_size: size, volume_type: type = project.volumeTypes[0] ?? "" } = mapping;
-  if (!project.volumeTypes.includes(type)) throw fault(400, `Volume type ${type} could not be found.`);
+  const { volume_size: size, volume_type: wanted } = mapping;
+  const type = project.volumeTypes.find((name) => !wanted || [name, idFrom(name)].includes(wanted));
+  if (type === undefined) throw fault(400, `Volume type ${wanted} could not be found.`);
   if (size < image.min_disk) throw fault(400, "Volume is smaller than the image's minimum size.");
   return { image, bootVolume: { size, type, isDeleted: mapping.delete_on_termination } };
 }

@@ -25,6 +25,8 @@ export function openStackSubject(offer: Offer, region: () => string, api: () => 
     startsWith: "same address",
     unknownSize: "m0.none",
     otherSize: offer.largerFlavor,
+    count: async (clusterId, name) =>
+      (await marked(clusterId, false)).filter((line) => line.startsWith(`server contract-${name} `)).length,
     leftovers: (clusterId) => marked(clusterId, false),
     disks: { leftovers: (clusterId) => marked(clusterId, true) },
   } satisfies Omit<ProviderSubject, "open">;
