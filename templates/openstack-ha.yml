@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=./cluster.schema.json
-# Three managers on different hosts of an OpenStack cloud and four workers, with web ports open to everyone.
+# Three managers and four workers in an OpenStack cloud, with web ports open to everyone.
 #
 #   export OS_CLOUD=…                    (a cloud in your clouds.yaml; or source your openrc file)
 #   export IMAGE=debian-13               (as your cloud names Debian or Ubuntu; belt plan lists the names)

@@ -39,6 +39,8 @@ export interface Machine {
    */
   readonly engineEndpoint?: Endpoint | undefined;
   readonly size: string;
+  /** The provider's own name of the size, if {@link size} is an alias that only its API can resolve. */
+  readonly resolvedSize?: string | undefined;
   readonly region: string;
   /** The machine's availability zone, if the provider has zones. */
   readonly zone?: string | undefined;

@@ -3,7 +3,7 @@ type Values = Readonly<Record<string, string | undefined>>;
 
 /**
  * Whether a name marks its value as a credential: `GITHUB_TOKEN`, `DB_PASS`, `engine.daemon.log-opts.splunk-token`. Names for the
- * location of a credential (`TOKEN_FILE`, `AUTH_URL`) or for something public do not count. `PWD` is a folder.
+ * location or kind of a credential (`TOKEN_FILE`, `AUTH_URL`, `AUTH_TYPE`) or for something public do not count. `PWD` is a folder.
  */
 export function saysCredential(name: string): boolean {
   if (/^(?:OLD)?PWD$/.test(name) || /public|authorized/i.test(name)) return false;
@@ -15,7 +15,19 @@ export function saysCredential(name: string): boolean {
   return /token|secret|passw|passphrase|credential|apikey/i.test(name) || words.some((word) => secretWords.has(word));
 }
 
-const about = new Set(["file", "path", "dir", "folder", "name", "url", "host", "endpoint", "sock", "fingerprint"]);
+const about = new Set([
+  "file",
+  "path",
+  "dir",
+  "folder",
+  "name",
+  "url",
+  "host",
+  "endpoint",
+  "sock",
+  "fingerprint",
+  "type",
+]);
 const secretWords = new Set(
   [
     "key",

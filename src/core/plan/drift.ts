@@ -33,9 +33,10 @@ export function missingMake(former: string, machine: WantedMake): string {
 }
 
 function differing(machine: Machine, desired: WantedMake): readonly (typeof keys)[number][] {
+  const sizes = [desired.size, ...(desired.otherSizes ?? [])];
   const has = {
-    image: machine.release === desired.image ? desired.image : machine.image,
-    size: desired.otherSizes?.includes(machine.size) ? desired.size : machine.size,
+    image: [machine.release, machine.imageId].includes(desired.image) ? desired.image : machine.image,
+    size: sizes.some((size) => size === machine.size || size === machine.resolvedSize) ? desired.size : machine.size,
     region: machine.region,
   };
   return keys.filter((key) => has[key] !== "" && desired[key] !== "" && has[key] !== desired[key]);

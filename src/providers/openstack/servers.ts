@@ -105,6 +105,7 @@ export function machineOf(server: Server): Machine {
     publicAddress: addressOf(marks.publicAddress),
     privateAddress: addressOf("fixed"),
     size: flavor === marks.flavor ? marks.size : flavor,
+    resolvedSize: flavor,
     region,
     zone: (marks.zoned === "yes" && server["OS-EXT-AZ:availability_zone"]) || undefined,
     hardware: hostId || undefined,

@@ -59,6 +59,22 @@ test("an amount of memory is the smallest flavor with it, and neither a new flav
   ).toEqual([]);
 });
 
+test("machines do not drift when the file names their flavor in place of its memory, and their image by its id", async () => {
+  await using shop = await openShop();
+  await shop.must("up --yes");
+  await shop.edit("image: debian-13,", `image: ${shop.server("node1").image.id}, size: m1.small`);
+  expect(await shop.must("plan")).not.toContain("should be");
+  await shop.edit("m1.small", "m1.medium");
+  expect(await shop.must("plan")).toContain("should be");
+});
+
+test("user data may have words that only name a kind of login", async () => {
+  await using shop = await openShop('userData: "#cloud-config\\n# no password here"');
+  shop.env.OS_AUTH_TYPE = "password";
+  await shop.must("up --yes");
+  expect(shop.project.userData[0]).toContain("no password here");
+});
+
 test("a resize to a smaller disk is refused, and one that finds no host is no success", async () => {
   await using shop = await openShop("size: m1.medium");
   await shop.must("up --yes");

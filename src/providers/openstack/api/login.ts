@@ -75,7 +75,7 @@ async function gather(env: Env, options: unknown): Promise<Gathered> {
   const entry = name === undefined && env["OS_AUTH_URL"] ? undefined : await readCloudEntry(env, name);
   if (!entry && !env["OS_AUTH_URL"])
     throw unusable(
-      "no OpenStack credentials were found: OS_AUTH_URL is not set, and there is no clouds.yaml",
+      "no OpenStack credentials were found: OS_AUTH_URL is not set, and no clouds.yaml has a cloud",
       "Download clouds.yaml from your cloud's dashboard to ~/.config/openstack/, or source its openrc file.",
     );
   const isKnown = ([key]: readonly [string, string]): boolean => keys.includes(key) || key === "verify";
@@ -121,7 +121,7 @@ function loginOf(gathered: Gathered): Login {
     authUrl: needed(gathered, "auth_url"),
     ...identityOf(gathered),
     region,
-    interface: (values["interface"] ?? values["endpoint_type"] ?? "public").replace(/URL$/, ""),
+    interface: (values["interface"] ?? values["endpoint_type"] ?? "public").toLowerCase().replace(/url$/, ""),
     isInsecure,
     tls: ca || cert || isInsecure ? { ca, cert, key, rejectUnauthorized: !isInsecure } : undefined,
     override: (type) => values[`${type.replaceAll("-", "_")}_endpoint_override`],
