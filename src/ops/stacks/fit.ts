@@ -36,7 +36,7 @@ export interface Misfit {
 }
 
 interface Setting {
-  readonly cluster: Pick<ClusterSpec, "machines" | "extras" | "firewall" | "swarm" | "watch">;
+  readonly cluster: Pick<ClusterSpec, "machines" | "extras" | "firewall" | "balancer" | "swarm" | "watch">;
   readonly plan: StackPlan;
   readonly nodes: readonly SwarmNode[];
 }
@@ -140,15 +140,21 @@ function activation(nodes: readonly SwarmNode[]): string {
 }
 
 /** The routing mesh answers on every node, a port in host mode only where its task runs. */
-function closedPorts({ cluster: { firewall, machines }, plan, nodes }: Setting, spec: RawObject): readonly Misfit[] {
+function closedPorts({ cluster, plan, nodes }: Setting, spec: RawObject): readonly Misfit[] {
+  const { firewall, balancer, machines } = cluster;
   if (!firewall) return [];
+  // These are open to the balancer. Opening them to others would let clients go around it.
+  const balanced = (balancer?.ports ?? [])
+    .flatMap(({ to, check }) => [to, check.port])
+    .map((port) => ({ protocol: "tcp", from: port, to: port, groups: balancer?.groups ?? [] }));
+  const open = [...firewall.publish, ...balanced];
   const hosts = new Set(namesOf(nodes.filter((node) => fitsOn(spec, node))));
   const own = new Set(machines.filter(({ name }) => hosts.has(name)).map(({ group }) => group));
   const portsOf = (one: RawObject) => listAt(one, "EndpointSpec", "Ports").filter(({ PublishedPort }) => PublishedPort);
   const had = portsOf(plan.live.services.get(nameOf(spec))?.spec ?? {}).map(({ PublishedPort }) => PublishedPort);
   const closed = portsOf(spec).flatMap(({ PublishedPort, Protocol, PublishMode }) => {
     const [port, protocol] = [Number(PublishedPort), Protocol || "tcp"];
-    const rules = firewall.publish.filter((one) => one.protocol === protocol && one.from <= port && port <= one.to);
+    const rules = open.filter((one) => one.protocol === protocol && one.from <= port && port <= one.to);
     const isAnywhere = PublishMode !== "host" || own.size === 0;
     if (had.includes(port) || rules.some(({ groups }) => isAnywhere || groups.some((one) => own.has(one)))) return [];
     return [protocol === "tcp" ? port : `${port}/${protocol}`];

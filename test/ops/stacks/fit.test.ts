@@ -115,6 +115,19 @@ it.each([
   },
 );
 
+it.each([
+  ["that the balancer forwards to", { PublishedPort: 8080 }, "workers", 0],
+  ["that the balancer checks", { PublishedPort: 8081 }, "workers", 0],
+  ["that only the balancer itself listens on", { PublishedPort: 80 }, "workers", 1],
+  ["of UDP with the same number", { PublishedPort: 8080, Protocol: "udp" }, "workers", 1],
+  ["on nodes that are no targets", { PublishedPort: 8080 }, "managers", 1],
+])("whether the firewall lacks a port %s", async (_, port, group, count) => {
+  const spec = service(["node.role == worker"], { EndpointSpec: { Ports: [{ ...port, PublishMode: "host" }] } });
+  const balancer = { groups: [group], ports: [{ port: 80, to: 8080, check: { port: 8081 } }] };
+  const cluster = { firewall: { publish: [] }, balancer, machines: [{ name: "node1", group: "workers" }] };
+  expect(await check(spec, { cluster })).toHaveLength(count);
+});
+
 it("a network for a task on each of 2,300 nodes needs more than a /20, or a subnet of its own", async () => {
   const nodes = Array.from({ length: 2300 }, (_, index) => node(`node${index}`));
   const within = (subnetSize: number, spec = {}) =>
