@@ -40,4 +40,6 @@ export interface CloudHosts extends AsyncDisposable {
   addresses(id: string): CloudAddresses | undefined;
   /** The addresses of a private network that nobody chose, by its number from 0; where these machines care. */
   readonly rangeOf?: (index: number) => string;
+  /** The address of a balancer, by a number of the cloud's; where requests are really sent to it. */
+  readonly balancerAddress?: (index: number) => string;
 }

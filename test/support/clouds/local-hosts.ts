@@ -1,22 +1,28 @@
 import { randomBytes, randomInt } from "node:crypto";
 import { mkdir, symlink, writeFile } from "node:fs/promises";
 import path from "node:path";
+import { localDisks } from "../../../src/providers/local/disks.ts";
 import { hostCgroups, killCgroup } from "../../../src/providers/local/host/cgroup.ts";
 import { type Host, openHost } from "../../../src/providers/local/host/host.ts";
 import { local } from "../../../src/providers/local/index.ts";
 import { imageFolder, machineFolder } from "../../../src/providers/local/layout.ts";
 import type { Machine, Provider } from "../../../src/providers/provider.ts";
+import type { DiskDriver } from "../../../src/providers/resources/disk.ts";
 import { generateKeyPair } from "../../../src/ssh/keys.ts";
 import { localContext } from "../local.ts";
 import { temporaryFolder } from "../temporary.ts";
 import { ensureCloudImage } from "./cloud-image.ts";
 import type { CloudAddresses, CloudHosts, CloudMachine } from "./hosts.ts";
-import { mapPublicAddress, removeRules, shieldNetwork, unmapPublicAddress } from "./world-side.ts";
+import { closePublicRange, mapPublicAddress, removeRules, shieldNetwork, unmapPublicAddress } from "./world-side.ts";
 
 /** Real machines of this host behind a fake cloud's. */
 export interface LocalHosts extends CloudHosts {
   /** Where the machines' files are. */
   readonly root: string;
+  /** Block devices for these machines. */
+  readonly disks: DiskDriver;
+  /** On loopback, where a test can listen and nothing leaves this host. */
+  readonly balancerAddress: (index: number) => string;
   /** A machine as the host that runs it knows it; `undefined` if there is none behind this id. */
   machine(id: string): Machine | undefined;
   /** The words by which anything of these machines on this host is known. */
@@ -57,8 +63,12 @@ export async function openLocalHosts(reach: State["reach"] = "public"): Promise<
   const state: State = { host, provider, name, behind: new Map(), bridges: new Set(), reach, signal };
   // Two files run at a time: one gets even ranges, the other odd ones.
   const second = 2 * randomInt(32, 96) + (Number(process.env["VITEST_POOL_ID"] ?? 0) % 2);
+  const third = randomInt(256);
+  const closed = await closePublicRange(host, signal);
   return {
     root,
+    disks: localDisks(host),
+    balancerAddress: (index) => `127.${second}.${third}.${(index % 250) + 1}`,
     rangeOf: (index) => `10.${second}.${index * 16}.0/20`,
     start: (machine, userData) => start(state, machine, userData),
     restart: async (id) => {
@@ -77,6 +87,7 @@ export async function openLocalHosts(reach: State["reach"] = "public"): Promise<
     words: () => [name, folder.path, ...state.bridges],
     [Symbol.asyncDispose]: async () => {
       for (const id of [...state.behind.keys()]) await remove(state, id);
+      await closed[Symbol.asyncDispose]();
       await provider[Symbol.asyncDispose]();
       await folder[Symbol.asyncDispose]();
     },

@@ -1,11 +1,15 @@
 import { type Outside, outside } from "../outside.ts";
 import { type BeltBeside, type CloudFile, openBeltBeside } from "./belt-beside.ts";
+import type { CloudAddresses } from "./hosts.ts";
 import { type LocalHosts, openLocalHosts } from "./local-hosts.ts";
 
 /** A fake cloud with real machines behind its own, and belt as a process in a folder of its own that takes it for the real one. */
 export interface RealRig<Cloud> extends BeltBeside {
   readonly cloud: Cloud;
   readonly hosts: LocalHosts;
+  readonly file: CloudFile;
+  /** The addresses of a machine that the cloud has now. */
+  addressesOf(name: string): CloudAddresses | undefined;
   /** The machine behind one of the cloud's, from outside. */
   machine(name: string): Outside;
 }
@@ -51,6 +55,8 @@ export async function openRealRig<Cloud extends AsyncDisposable>(
     ...beside,
     cloud,
     hosts,
+    file,
+    addressesOf: (name) => hosts.addresses(String(idOf(name))),
     machine: (name) => {
       const machine = hosts.machine(String(idOf(name)));
       if (!machine) throw new Error(`there is no machine behind ${name}`);

@@ -14,6 +14,14 @@ export interface Mapping {
 /** The prefix of every public address: RFC 2544's range for benchmarks, which nobody has on the Internet. */
 const publicPrefix = "198.18";
 
+/** Keeps what is sent to a public address that no machine has, or has any more, from leaving by the default route. */
+export async function closePublicRange(host: Host, signal: AbortSignal): Promise<AsyncDisposable> {
+  // The metric tells this route from those of other tests.
+  const route = ["unreachable", `${publicPrefix}.0.0/15`, "metric", String(randomInt(1, 2 ** 31))];
+  await host.command(["ip", "route", "add", ...route], { signal });
+  return { [Symbol.asyncDispose]: async () => void (await host.run(["ip", "route", "delete", ...route], { signal })) };
+}
+
 /**
  * Gives a machine a public address: what this host sends there arrives at the private one, and nobody else gets anywhere by it.
  * The machine does not know of it, and other machines cannot use it. Call it with the host locked.

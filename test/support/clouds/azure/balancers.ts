@@ -96,7 +96,7 @@ export function balancersIn(subscription: Subscription): readonly SeenBalancer[]
     const entries = backendAddressPools.flatMap(({ properties }) => properties.loadBalancerBackendAddresses);
     return {
       id: guidOf(address ?? one),
-      address: address && staticAddress(address),
+      address: address && staticAddress(subscription, address),
       ports: loadBalancingRules
         .map(({ properties }) => ({ port: properties.frontendPort, to: properties.backendPort }))
         .sort((a, b) => a.port - b.port),
@@ -106,7 +106,10 @@ export function balancersIn(subscription: Subscription): readonly SeenBalancer[]
         .sort(),
     };
   });
-  return [...whole, ...alone.map((one) => ({ id: guidOf(one), address: staticAddress(one), ports: [], targets: [] }))];
+  return [
+    ...whole,
+    ...alone.map((one) => ({ id: guidOf(one), address: staticAddress(subscription, one), ports: [], targets: [] })),
+  ];
 }
 
 function propertiesOf({ properties }: Resource): Properties {

@@ -240,8 +240,9 @@ export function guidOf({ madeMs }: Resource): string {
 }
 
 /** The address of a static public address that goes with no machine. */
-export function staticAddress({ madeMs }: Resource): string {
-  return `198.51.100.${Math.round(madeMs) % 250}`;
+export function staticAddress({ hosts }: Subscription, { madeMs, tags }: Resource): string {
+  const index = Math.round(madeMs) % 250;
+  return (tags["belt-balancer"] && hosts.balancerAddress?.(index)) || `198.51.100.${index}`;
 }
 
 /** A resource as a reply shows it. Addresses come late. */
@@ -273,7 +274,7 @@ function addressesOf(subscription: Subscription, resource: Resource, vm: Vm | un
     const id =
       nic && idOf(subscription, group, `Microsoft.Network/networkInterfaces/${nic.name}/ipConfigurations/primary`);
     return {
-      ipAddress: staticAddress(resource),
+      ipAddress: staticAddress(subscription, resource),
       ...(id === undefined ? {} : { ipConfiguration: { id } }),
     };
   }

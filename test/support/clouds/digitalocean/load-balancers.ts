@@ -117,7 +117,8 @@ function create(account: Account, call: Call): Reply {
   };
   requireTargets(account, balancer, droplet_ids, droplet_ids);
   account.balancers.set(balancer.id, balancer);
-  const ip = `192.0.2.${100 + (account.counters.uuid % 150)}`;
+  const { uuid } = account.counters;
+  const ip = account.hosts.balancerAddress?.(uuid) ?? `192.0.2.${100 + (uuid % 150)}`;
   const fails = account.fateOf(balancer.settings.name) === "fails";
   account.agenda.after(account.timings.balancerMs, () =>
     Object.assign(balancer, fails ? { status: "errored" } : { status: "active", ip }),

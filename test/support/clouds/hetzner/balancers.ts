@@ -191,7 +191,7 @@ export function mustFindBalancer(project: Project, call: Call): LoadBalancer {
 /** A load balancer as the API shows it. */
 export function renderBalancer(project: Project, balancer: LoadBalancer): object {
   const { id, name, labels, services, networkId, isPublic } = balancer;
-  const [ipv4 = null, ipv6 = null] = addressesOf(balancer);
+  const [ipv4 = null, ipv6 = null] = addressesOf(project, balancer);
   return {
     id,
     name,
@@ -215,23 +215,24 @@ export function renderBalancer(project: Project, balancer: LoadBalancer): object
 }
 
 /** A load balancer as the tests of all clouds see it. */
-export function seenBalancer({ servers }: Project, balancer: LoadBalancer): SeenBalancer {
+export function seenBalancer(project: Project, balancer: LoadBalancer): SeenBalancer {
   const ports = balancer.services.map(({ listen_port, destination_port }) => ({
     port: listen_port,
     to: destination_port,
   }));
   // A server's name has digits after the machine's.
-  const nameOf = (id: number) => servers.get(id)?.name.replace(/-[^-]+$/, "") ?? [];
+  const nameOf = (id: number) => project.servers.get(id)?.name.replace(/-[^-]+$/, "") ?? [];
   return {
     id: String(balancer.id),
-    address: addressesOf(balancer)[0],
+    address: addressesOf(project, balancer)[0],
     ports: ports.sort((a, b) => a.port - b.port),
     targets: balancer.targets.flatMap((target) => (target.type === "server" ? nameOf(target.server.id) : [])).sort(),
   };
 }
 
-function addressesOf({ id, hasAddresses }: LoadBalancer): readonly string[] {
-  return hasAddresses ? [`192.0.2.${(id % 250) + 1}`, `2001:db8:${id.toString(16)}::1`] : [];
+function addressesOf({ hosts }: Project, { id, hasAddresses }: LoadBalancer): readonly string[] {
+  const ipv4 = hosts.balancerAddress?.(id) ?? `192.0.2.${(id % 250) + 1}`;
+  return hasAddresses ? [ipv4, `2001:db8:${id.toString(16)}::1`] : [];
 }
 
 function keyOf({ sinceMs: _, ...target }: Target): string {

@@ -1,0 +1,55 @@
+import path from "node:path";
+import type { Disk } from "../../../src/providers/resources/disk.ts";
+import { quoteArgument } from "../../../src/util/process/shell.ts";
+import { outside } from "../outside.ts";
+import type { LocalHosts } from "./local-hosts.ts";
+
+/** A data disk of a fake cloud, as a machine meets it. */
+export interface PluggedDisk {
+  /** The UUID that belt chose for its file system. */
+  readonly uuid: string;
+  readonly sizeGiB: number;
+  /** The id by which {@link LocalHosts} know the machine that has it. */
+  readonly holder: string | undefined;
+  /** Where that machine finds it. */
+  readonly device: string;
+}
+
+const { signal } = new AbortController();
+const clusterName = "cloud";
+
+/**
+ * Makes the block devices of these machines match the disks of their cloud. Each disk is one of the local provider's, with a link at
+ * the cloud's own path for it.
+ */
+export function carryDisks(hosts: LocalHosts): (disks: readonly PluggedDisk[]) => Promise<void> {
+  const { disks: driver } = hosts;
+  /** By the disks' UUIDs. */
+  const plugged = new Map<string, { readonly holder: string; readonly device: string }>();
+
+  const unplug = async (disk: Disk): Promise<void> => {
+    const { holder = "", device = "" } = plugged.get(disk.uuid) ?? {};
+    await driver.detach(disk, signal);
+    const machine = hosts.machine(holder);
+    if (machine) await outside(machine).run("rm", "-f", device);
+    plugged.delete(disk.uuid);
+  };
+
+  const plug = async ({ uuid, sizeGiB, holder = "", device }: PluggedDisk): Promise<void> => {
+    const machine = hosts.machine(holder);
+    if (!machine || plugged.has(uuid)) return;
+    const order = { clusterId: clusterName, clusterName, machine: uuid, name: "data", sizeGiB, uuid };
+    const [node = ""] = await driver.attach(await driver.create(order, machine, signal), machine, signal);
+    plugged.set(uuid, { holder, device });
+    await outside(machine).script(`mkdir -p ${path.dirname(device)}; ln -sf ${node} ${quoteArgument(device)}`);
+  };
+
+  return async (disks) => {
+    for (const made of await driver.list(clusterName, signal)) {
+      const wanted = disks.find(({ uuid }) => uuid === made.uuid);
+      if (plugged.has(made.uuid) && plugged.get(made.uuid)?.holder !== wanted?.holder) await unplug(made);
+      if (!wanted) await driver.remove(made, signal);
+    }
+    for (const disk of disks) await plug(disk);
+  };
+}
