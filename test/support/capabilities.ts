@@ -13,7 +13,7 @@ export const capabilities: Readonly<Record<string, readonly string[]>> = {
   ],
   clouds: [
     "test/integration/{cloud-hosts,digitalocean*}.test.ts",
-    "test/long/{aws,azure,cloud-secrets,digitalocean*,hetzner,moto*,openstack*,thousands}.test.ts",
+    "test/long/{aws,azure,cloud-secrets,cloud-test*,digitalocean*,hetzner,moto*,openstack*,thousands}.test.ts",
   ],
   disks: ["test/long/disks*.test.ts"],
   docs: ["test/e2e/{book,examples}.test.ts", "test/long/{docs,tutorial}.test.ts"],

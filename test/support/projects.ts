@@ -64,7 +64,7 @@ export const projects = [
     need: "machines",
     include: [
       "test/long/{backup,balancer,evacuate,identity,membership,recover,rolls,sixty,upgrade,watch}.test.ts",
-      "test/long/{aws,azure,digitalocean,hetzner,openstack}.test.ts",
+      "test/long/{aws,azure,cloud-test*,digitalocean,hetzner,openstack}.test.ts",
     ],
   },
   {

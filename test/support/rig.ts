@@ -151,7 +151,7 @@ interface Given {
 }
 
 /** A proxy that does not exist: for a pinned engine, belt would read Docker's repository from this host. */
-const offline = { https_proxy: "http://127.0.0.1:1", no_proxy: "localhost,127.0.0.1" };
+export const offline = { https_proxy: "http://127.0.0.1:1", no_proxy: "localhost,127.0.0.1" };
 
 /** Starts belt as a user would, with no terminal. */
 export function startBelt(cwd: string, words: readonly string[], given: Given = {}): Running {
