@@ -63,6 +63,13 @@ describe("what goes wrong", () => {
       "provider.capacity",
       /no capacity for this size/,
     ],
+    [
+      "a call that is forbidden",
+      {},
+      [refusal(403, "forbidden")],
+      "provider.requirements",
+      /may not create .*\("no"\)$/,
+    ],
     ["too many calls", {}, [refusal(429, "rate_limit_exceeded")], "provider.unavailable", /rate limit of 3,600 calls/],
     [
       "an error of Hetzner's",

@@ -107,11 +107,17 @@ function explainAnswer(answer: Answer, { doing }: About): Explanation | undefine
       message: `Hetzner rejected the token in ${tokenVariable}`,
       hint: `The token may be mistyped or deleted. ${tokenHint}`,
     };
-  if (id === "token_readonly" || (status === 403 && id === "forbidden"))
+  if (id === "token_readonly")
     return {
       code: "provider.requirements",
       message: `the token in ${tokenVariable} cannot ${doing}: the token is read-only`,
       hint: tokenHint,
+    };
+  if (status === 403 && id === "forbidden")
+    return {
+      code: "provider.requirements",
+      message: `the token in ${tokenVariable} may not ${doing} ("${said}"${requestIn(answer)})`,
+      hint: `The token may be read-only. ${tokenHint}`,
     };
   if (status === 429)
     return {
