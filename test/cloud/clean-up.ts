@@ -3,7 +3,7 @@ import type { Belt } from "./belt.ts";
 import { isNothing, type Leftovers, leftoversText, sweep } from "./leftovers.ts";
 import { listDisks } from "./listings.ts";
 import { type Outcome, perform } from "./outcomes.ts";
-import { cleaningCommand, noteClusterId, notedClusterId, openSite, type Site } from "./site.ts";
+import { addNotes, cleaningCommand, openSite, readNotes, type Site } from "./site.ts";
 import { say } from "./terminal.ts";
 
 /** How a cleanup went. */
@@ -41,9 +41,12 @@ export async function cleanUp(site: Site, belt: Belt): Promise<Cleanup> {
 }
 
 async function takeDown(site: Site, belt: Belt, signal: AbortSignal): Promise<string> {
-  if (!(await noteClusterId(site))) return "belt has no cluster to remove";
+  await using cluster = await openSite(site);
+  if (!cluster.state.journal().some(({ kind }) => kind === "cluster")) return "belt has no cluster to remove";
+  await addNotes(site, { clusterId: cluster.id });
+  const forget = (await readNotes(site)).hasSweptMachines ? ["--forget"] : [];
   // A belt outlives a test that was killed, and may still be creating machines.
-  await belt(["down", site.name, "--yes", "--wait-for-lock", "20m"], signal);
+  await belt(["down", site.name, "--yes", "--wait-for-lock", "20m", ...forget], signal);
   return "belt removed the cluster";
 }
 
@@ -57,6 +60,9 @@ async function deleteDisks(belt: Belt, signal: AbortSignal): Promise<string> {
 /** With a provider that is opened anew, and so remembers no earlier answer. */
 async function sweepSite(site: Site, signal: AbortSignal): Promise<readonly Leftovers[]> {
   await using cluster = await openSite(site);
-  const id = (await notedClusterId(site)) ?? cluster.id;
-  return await sweep(await cluster.provider(), { id, name: site.name }, signal);
+  const { clusterId: id = cluster.id } = await readNotes(site);
+  const all = await sweep(await cluster.provider(), { id, name: site.name }, signal);
+  if (all.some(({ kind, found }) => kind === "machine" && found.length > 0))
+    await addNotes(site, { hasSweptMachines: true });
+  return all;
 }

@@ -60,14 +60,14 @@ export function nextSizeOf(options: TestOptions): string | undefined {
 }
 
 /** The provider's block: the user's keys, and a size of 1 GB where that is less than the default. */
-export function blockOf(options: TestOptions): unknown {
+export function blockOf(options: Pick<TestOptions, "plugin" | "sets">): unknown {
   const small = options.plugin.sizeOf?.("1gb") ?? "1gb";
   // A cluster that names a size gets no fallback sizes, so the default is left unnamed.
   const isSmaller = small !== "1gb" && small !== usualSize(options);
   return withSets(isSmaller ? { size: small } : {}, options.sets);
 }
 
-function usualSize({ plugin, sets }: TestOptions): string {
+function usualSize({ plugin, sets }: Pick<TestOptions, "plugin" | "sets">): string {
   const others = sets.filter(([key]) => key !== "size");
   return plugin.describe(withSets({}, others)).defaultSize;
 }

@@ -16,7 +16,9 @@ export async function offerOf(site: Site, options: TestOptions, belt: Belt, sign
   const replaced = size === undefined ? undefined : await planFor({ machines: "node1", size });
   const machines = largest.changes.flatMap(({ action, machine }) => (action === "create" ? machine : []));
   const { defaultSize, region, image } = options.plugin.describe(blockOf(options));
-  const make = [defaultSize && `of the size ${defaultSize}`, region && `in ${region}`, `with ${image}`].filter(Boolean);
+  const make = [defaultSize && `of the size ${defaultSize}`, region && `in ${region}`, image && `with ${image}`].filter(
+    Boolean,
+  );
   return [
     `The test makes the cluster ${site.name} at ${options.plugin.name}, and removes it again. It will:`,
     `  create the machines ${machines.join(", ")} ${make.join(" ")}`,

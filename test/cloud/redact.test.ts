@@ -1,6 +1,10 @@
+import { writeFile } from "node:fs/promises";
 import { homedir } from "node:os";
+import path from "node:path";
 import { expect, it } from "vitest";
 import { aws } from "../../src/providers/aws/index.ts";
+import { openstack } from "../../src/providers/openstack/index.ts";
+import { temporaryFolder } from "../support/temporary.ts";
 import { redacting } from "./redact.ts";
 
 const sets = [
@@ -14,7 +18,7 @@ const env = {
   AWS_REGION: "eu-west-1",
   OTHER_PASSWORD: "correct horse",
 };
-const redact = redacting({ plugin: aws, operators: ["2001:db8::/64"], sets }, env);
+const redact = await redacting({ plugin: aws, operators: ["2001:db8::/64"], sets }, env);
 
 it.each([
   ["a credential of the provider, however short", "short"],
@@ -38,6 +42,18 @@ it.each([
 
 it("hides the user's home folder", () => {
   expect(redact(`cannot read ${homedir()}/.aws/config`)).toBe("cannot read [hidden]/.aws/config");
+});
+
+it("hides a login that is in a file, and the hosts of its cloud", async () => {
+  await using folder = await temporaryFolder();
+  const file = path.join(folder.path, "clouds.yaml");
+  const auth = { auth_url: "https://id.corp.example/v3", username: "alice", password: "pony", project_name: "moon" };
+  await writeFile(file, JSON.stringify({ clouds: { campus: { auth, region_name: "north" } } }));
+  const options = { plugin: openstack, operators: [], sets: [["cloud", "campus"] as const] };
+  const hide = await redacting(options, { OS_CLIENT_CONFIG_FILE: file });
+  expect(
+    hide("the password pony of alice in moon, north of campus: id.corp.example, https://nova.corp.example/v2"),
+  ).toBe("the password [hidden] of [hidden] in [hidden], north of [hidden]: [hidden], https://[host]/v2");
 });
 
 it("keeps what a bug report needs", () => {

@@ -1,14 +1,19 @@
 import { isIPv6 } from "node:net";
 import { homedir } from "node:os";
 import { credentialsIn, hidingCredentials } from "../../src/util/credentials.ts";
+import { blockOf } from "./files.ts";
 import type { TestOptions } from "./options.ts";
 
-/** The names of settings that say where and on what the test ran, which a bug report needs. */
-const harmless = /(^|_)(region|region_name|location|zones|size|otherSizes|image)$/i;
+type Secretive = Pick<TestOptions, "operators" | "plugin" | "sets">;
+type Env = Readonly<Record<string, string | undefined>>;
+
+/** The names of settings that say where and how the test ran, which a bug report needs. */
+const harmless = /(^|_)(region|region_name|location|zones|size|otherSizes|image|interface|type|source)$/i;
 
 /** What tells accounts and people apart by its form. */
 const forms: readonly (readonly [RegExp, string])[] = [
   [/\b(?:ssh|ecdsa)-\S+ AAAA\S+/g, "[key]"],
+  [/(?<=\bhttps?:\/\/)[^\s/]+/g, "[host]"],
   [/\barn:[^\s"']+/g, "[id]"],
   [/[\w.+-]+@[\w-]+(?:\.[\w-]+)+/g, "[email]"],
   // Azure's subscriptions and tenants, OpenStack's projects and users, AWS's accounts.
@@ -17,13 +22,12 @@ const forms: readonly (readonly [RegExp, string])[] = [
 ];
 
 /** A function that takes credentials, keys, addresses and the ids of accounts out of a text. */
-export function redacting(
-  { plugin, operators, sets }: Pick<TestOptions, "operators" | "plugin" | "sets">,
-  env: Readonly<Record<string, string | undefined>>,
-): (text: string) => string {
+export async function redacting(options: Secretive, env: Env): Promise<(text: string) => string> {
+  const { plugin, operators, sets } = options;
   const { credentials = [], settings = [], personal = [] } = plugin.account ?? {};
   const hideCredentials = hidingCredentials([...credentialsIn(env), ...credentials.flatMap((name) => env[name] ?? [])]);
-  const named = [...[...settings, ...personal].map((name) => [name, env[name] ?? ""] as const), ...sets];
+  const variables = [...settings, ...personal].map((name) => [name, env[name] ?? ""] as const);
+  const named = [...variables, ...sets, ...(await loginInFiles(options, env))];
   const own = named.flatMap(([name, value]) => (harmless.test(name) ? [] : wordsIn(value)));
   const patterns = [...own, ...operators, homedir()]
     .filter((value) => value.length > 2)
@@ -41,4 +45,23 @@ export function redacting(
 function wordsIn(value: string): readonly string[] {
   if (/^(true|false)$/.test(value)) return [];
   return [value, ...value.split(/[[\]{},"']/).map((item) => item.trim()), URL.parse(value)?.hostname ?? ""];
+}
+
+/** The parts of a login that the provider reads from this host's files, such as a user's name. */
+async function loginInFiles(options: Secretive, env: Env): Promise<readonly (readonly [string, string])[]> {
+  try {
+    const login = await options.plugin.account?.handOver?.(env, blockOf(options));
+    return Object.entries(login?.variables ?? {}).flatMap(([name, value]) => textsIn(name, parsedIfJson(value)));
+  } catch {
+    return []; // there is none
+  }
+}
+
+function parsedIfJson(text: string): unknown {
+  return text.startsWith("{") ? JSON.parse(text) : text;
+}
+
+function textsIn(name: string, value: unknown): readonly (readonly [string, string])[] {
+  if (typeof value === "string") return [[name, value]];
+  return Object.entries(value ?? {}).flatMap(([key, inner]) => textsIn(key, inner));
 }

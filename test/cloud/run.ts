@@ -36,7 +36,7 @@ async function test(options: TestOptions): Promise<keyof typeof exitCodes> {
     "Keys given with --set": options.sets.map(([key]) => key).join(", ") || "none",
   };
   const conclude = async (found: Pick<Findings, "isClean" | "outcomes">): Promise<keyof typeof exitCodes> => {
-    const redact = redacting(options, { ...process.env, ...passphrase });
+    const redact = await redacting(options, { ...process.env, ...passphrase });
     const report = reportOf({ provider: options.plugin.name, facts, ...found }, redact);
     await save(report, options.report ?? path.join(cwd, `${site.name}.md`));
     say(

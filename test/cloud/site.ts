@@ -12,7 +12,17 @@ export interface Site {
   readonly name: string;
 }
 
-const notesSchema = z.object({ name: z.string(), clusterId: z.string().optional() });
+const notesSchema = z.object({
+  name: z.string(),
+  /** `belt down` forgets it; absent if `belt up` never began. */
+  clusterId: z.string().optional(),
+  /** Whether a search has removed machines, which belt then misses. */
+  hasSweptMachines: z.boolean().optional(),
+});
+
+/** What a later cleanup must know about a run. */
+export type Notes = z.infer<typeof notesSchema>;
+
 const notesFile = (folder: string): string => path.join(folder, "cloud-test.json");
 
 /** Makes a temporary folder for a cluster with a random name. */
@@ -26,7 +36,7 @@ export async function newSite(): Promise<Site> {
 
 /** The site of an earlier run. Rejects for any other folder, whose cluster must not be removed. */
 export async function siteIn(folder: string): Promise<Site> {
-  const notes = await readNotes(folder).catch(() => undefined);
+  const notes = await readNotes({ folder }).catch(() => undefined);
   if (!notes) throw new Error(`${folder} is not the folder of a cloud test`);
   return { folder, name: notes.name };
 }
@@ -36,25 +46,16 @@ export function openSite({ folder }: Site): Promise<Cluster> {
   return openCluster({ cwd: folder, file: "cluster.yml" });
 }
 
-/** Notes the cluster's id, which `belt down` forgets. Resolves with whether belt still has the cluster. */
-export async function noteClusterId(site: Site): Promise<boolean> {
-  await using cluster = await openSite(site);
-  if (!cluster.state.journal().some(({ kind }) => kind === "cluster")) return false;
-  await writeFile(notesFile(site.folder), JSON.stringify({ name: site.name, clusterId: cluster.id }));
-  return true;
+export async function readNotes({ folder }: Pick<Site, "folder">): Promise<Notes> {
+  return notesSchema.parse(JSON.parse(await readFile(notesFile(folder), "utf8")));
 }
 
-/** The id that was noted; `undefined` if `belt up` never began. */
-export async function notedClusterId({ folder }: Site): Promise<string | undefined> {
-  return (await readNotes(folder)).clusterId;
+export async function addNotes(site: Site, notes: Partial<Notes>): Promise<void> {
+  await writeFile(notesFile(site.folder), JSON.stringify({ ...(await readNotes(site)), ...notes }));
 }
 
 /** The command that removes what a run has left, from any folder. */
 export function cleaningCommand({ folder }: Site): string {
   const root = path.resolve(import.meta.dirname, "../..");
   return quoteCommand(["npm", "--prefix", root, "run", "test:cloud", "--", "--clean", folder]);
-}
-
-async function readNotes(folder: string): Promise<z.infer<typeof notesSchema>> {
-  return notesSchema.parse(JSON.parse(await readFile(notesFile(folder), "utf8")));
 }

@@ -23,8 +23,14 @@ function refuse({ cloud }: Rig, on: string, message: string): void {
 
 async function expectNothingLeft(rig: Rig): Promise<void> {
   expect(rig.cloud.left()).toEqual(nothingLeft);
-  expect(rig.cloud.resources.disks()).toEqual([]);
+  expect(rig.disks()).toEqual([]);
   expect(await rig.folders()).toEqual([]);
+}
+
+function finishingCommandIn(output: string): string {
+  const [, command] = /To finish.*\n\s*(.+)/.exec(output) ?? [];
+  if (command === undefined) throw new Error(`no command that finishes the cleanup in:\n${output}`);
+  return command;
 }
 
 /** The steps of a report that did not pass. */
@@ -37,8 +43,8 @@ it.each([
   ["no", "no\n"],
   ["Enter", "\n"],
   ["Ctrl-C", "\x03"],
-  ["a yes that comes from no terminal", undefined],
-])("after %s at its question, it has created nothing", async (_, keys) => {
+  ["yes from a pipe", undefined],
+])("the answer %s creates nothing", async (_, keys) => {
   await using rig = await open();
   const run = rig.start([], { onTerminal: keys !== undefined });
   if (keys !== undefined) await run.printed("[y/N]");
@@ -96,10 +102,28 @@ it("a list that cannot be read is unknown: the folder stays, and the printed com
   expect(rig.cloud.left().networks).toHaveLength(1);
   expect(await rig.folders()).toHaveLength(1);
 
-  const [, command = ""] = /To finish.*\n\s*(.+)/.exec(output) ?? [];
+  const command = finishingCommandIn(output);
   expect((await rig.run(command)).code).toBe(1);
   rig.cloud.faults.clear();
   const finished = await rig.run(command);
+  expect(finished.code, finished.output).toBe(0);
+  await expectNothingLeft(rig);
+});
+
+it("the search removes the machines of a down that fails, and the printed command still finishes", async () => {
+  await using rig = await open();
+  const run = rig.start(["--yes"]);
+  await run.printed("== deploy");
+  refuse(rig, "GET /v1/load_balancers", "no balancers today");
+  run.interrupt();
+  const { code, output } = await run.ended;
+  expect(code, output).toBe(1);
+  expect(await troublesIn(rig)).toContain("down failed");
+  expect(await rig.report()).toMatch(/balancer: unknown: .*machine: found (mg1, node1|node1, mg1)\n/s);
+  expect(rig.cloud.left()).toEqual({ ...nothingLeft, load_balancers: [expect.any(String)] });
+
+  rig.cloud.faults.clear();
+  const finished = await rig.run(finishingCommandIn(output));
   expect(finished.code, finished.output).toBe(0);
   await expectNothingLeft(rig);
 });
@@ -166,6 +190,6 @@ it("leftovers fail a run that passed until then, and are removed; what is somebo
   expect(await troublesIn(rig)).toEqual(["search for leftovers failed"]);
   expect(await rig.report()).toMatch(/network: found the network planted\n.*disk: found node1\/planted\n/s);
   expect(rig.cloud.left()).toEqual({ ...nothingLeft, networks: ["other"] });
-  expect(rig.cloud.resources.disks()).toEqual([]);
+  expect(rig.disks()).toEqual([]);
   expect(await rig.folders()).toEqual([]);
 });

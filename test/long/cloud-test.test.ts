@@ -5,13 +5,22 @@ import { openCloudTestRig } from "../support/clouds/cloud-test-rig.ts";
 import { nothingLeft as nothingAtOcean, openDropletRig } from "../support/clouds/digitalocean/droplet-rig.ts";
 import { nothingLeft as nothingAtHetzner } from "../support/clouds/hetzner/fake-hetzner.ts";
 import { openServerRig } from "../support/clouds/hetzner/server-rig.ts";
-import { disksAtAws, disksAtAzure, disksAtDigitalOcean, disksAtHetzner } from "../support/clouds/plugged-disks.ts";
+import { nothingLeft as nothingAtOpenStack } from "../support/clouds/openstack/fake-openstack.ts";
+import { openServerRig as openOpenStackRig } from "../support/clouds/openstack/server-rig.ts";
+import {
+  disksAtAws,
+  disksAtAzure,
+  disksAtDigitalOcean,
+  disksAtHetzner,
+  disksAtOpenStack,
+} from "../support/clouds/plugged-disks.ts";
 
 // The command writes its own cluster file.
 const file = { name: "unused", text: "" };
 const priced = /Price with all machines: 0\.\d+ (EUR|USD) an hour\./;
 const unpriced = /Price with all machines: unknown/;
 const workers = ["node1", "node2"];
+const openOpenStack = async () => openCloudTestRig(await openOpenStackRig(file), disksAtOpenStack);
 
 const clouds = [
   {
@@ -52,20 +61,39 @@ const clouds = [
     price: priced,
     balanced: workers,
   },
+  {
+    name: "openstack",
+    open: openOpenStack,
+    words: ["--next-size", "4gb"],
+    nothingLeft: nothingAtOpenStack,
+    price: unpriced,
+    balanced: [], // HAProxy on a machine is the balancer
+  },
 ];
 
-it.each(clouds)("the cloud test passes on $name, and leaves nothing", async ({ name, open, ...expected }) => {
-  await using rig = await open();
-  onTestFailed(() => console.error([...rig.failures].join("\n")));
+it.each(clouds)(
+  "the cloud test passes on $name, and leaves nothing",
+  async ({ name, open, words = [], ...expected }) => {
+    await using rig = await open();
+    onTestFailed(() => console.error([...rig.failures].join("\n")));
+    const { code, output } = await rig.start(["--yes", ...words]).ended;
+    expect(code, output).toBe(0);
+    expect(output).toMatch(expected.price);
+    const report = await rig.report();
+    process.stdout.write(report);
+    expect(report).toContain(`# Cloud test of ${name}: passed`);
+    expect(report).toMatch(/replace a machine with a disk \| passed .* replaced by one of/);
+    expect([...rig.answering].sort()).toEqual(expected.balanced);
+    expect(rig.cloud.left()).toEqual(expected.nothingLeft);
+    expect(rig.disks()).toEqual([]);
+    expect(await rig.folders()).toEqual([]);
+  },
+);
+
+it("without a second size, the worker is removed and created again, and finds its disk", async () => {
+  await using rig = await openOpenStack();
   const { code, output } = await rig.start(["--yes"]).ended;
   expect(code, output).toBe(0);
-  expect(output).toMatch(expected.price);
-  const report = await rig.report();
-  process.stdout.write(report);
-  expect(report).toContain(`# Cloud test of ${name}: passed`);
-  expect(report).toMatch(/replace a machine with a disk \| passed .* replaced by one of/);
-  expect([...rig.answering].sort()).toEqual(expected.balanced);
-  expect(rig.cloud.left()).toEqual(expected.nothingLeft);
-  expect(rig.cloud.resources.disks()).toEqual([]);
-  expect(await rig.folders()).toEqual([]);
+  expect(await rig.report()).toMatch(/replace a machine with a disk \| passed .* removed and created again/);
+  expect(rig.cloud.left()).toEqual(nothingAtOpenStack);
 });

@@ -36,6 +36,8 @@ export interface CloudTestRig<Cloud> extends AsyncDisposable, Pick<RealRig<Cloud
   start(words: readonly string[], how?: { readonly onTerminal?: boolean }): CloudTestRun;
   /** Runs a line that the test has printed. */
   run(line: string): CloudTestRun["ended"];
+  /** The data disks that the cloud has now. */
+  disks(): readonly PluggedDisk[];
   report(): Promise<string>;
   /** The temporary folders that runs have left. */
   folders(): Promise<readonly string[]>;
@@ -44,7 +46,7 @@ export interface CloudTestRig<Cloud> extends AsyncDisposable, Pick<RealRig<Cloud
 const image = "localhost:1/busybox:1";
 
 /** Takes a rig over, and from now on follows its cloud's disks and balancers. */
-export async function openCloudTestRig<Cloud extends { readonly resources: Pick<FakeResources, "balancers"> }>(
+export async function openCloudTestRig<Cloud extends { readonly resources?: Pick<FakeResources, "balancers"> }>(
   rig: RealRig<Cloud>,
   disksAt: (cloud: Cloud) => readonly PluggedDisk[],
 ): Promise<CloudTestRig<Cloud>> {
@@ -59,11 +61,9 @@ export async function openCloudTestRig<Cloud extends { readonly resources: Pick<
   };
   const balancers = carryBalancers({
     balancers: () =>
-      cloud.resources
-        .balancers()
-        .map((one) =>
-          one.address === undefined || isIP(one.address) ? one : { ...one, address: resolved(one.address) },
-        ),
+      (cloud.resources?.balancers() ?? []).map((one) =>
+        one.address === undefined || isIP(one.address) ? one : { ...one, address: resolved(one.address) },
+      ),
     addressOf: (name) => rig.addressesOf(name)?.publicAddress,
   });
   const followDisks = carryDisks(hosts);
@@ -96,6 +96,7 @@ export async function openCloudTestRig<Cloud extends { readonly resources: Pick<
       return launch(onTerminal ? ["script", "-qec", `exec ${quoteCommand(argv)}`, "/dev/null"] : argv);
     },
     run: (line) => launch(["sh", "-c", line]).ended,
+    disks: () => disksAt(cloud),
     report: () => readFile(at("report.md"), "utf8"),
     folders: async () => (await readdir(at("tmp"))).filter((name) => name.startsWith("cloudtest-")),
     [Symbol.asyncDispose]: async () => {

@@ -8,6 +8,7 @@ import type { FakeDigitalOcean } from "./digitalocean/fake-digitalocean.ts";
 import { holderOf as dropletOf } from "./digitalocean/volumes.ts";
 import type { FakeHetzner } from "./hetzner/fake-hetzner.ts";
 import { holderOf as serverOf } from "./hetzner/volumes.ts";
+import type { FakeOpenStack } from "./openstack/fake-openstack.ts";
 
 /* The disks of each fake, with the paths at which that cloud's machines find them. */
 
@@ -51,4 +52,16 @@ export function disksAtHetzner({ project }: FakeHetzner): readonly PluggedDisk[]
     holder: serverOf(project, volume)?.id.toString(),
     device: `/dev/disk/by-id/scsi-0HC_Volume_${volume.id}`,
   }));
+}
+
+export function disksAtOpenStack({ project }: FakeOpenStack): readonly PluggedDisk[] {
+  project.agenda.catchUp();
+  return [...project.volumes.values()]
+    .filter(({ isBootable }) => !isBootable)
+    .map((volume) => ({
+      uuid: volume.metadata[diskKeys.uuid] ?? "",
+      sizeGiB: volume.size,
+      holder: volume.holder?.serverId,
+      device: `/dev/disk/by-id/virtio-${volume.id.slice(0, 20)}`,
+    }));
 }
