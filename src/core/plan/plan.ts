@@ -139,8 +139,7 @@ function changesFor(desired: MachineSpec, view: MachineView | undefined, observe
   const make = observed.wanted?.get(name);
   const drift = make ? driftOf(machine, make) : [];
   const replace = () => change("replace", drift.join("; "), view?.node?.role === "manager" ? "quorum" : "data-loss");
-  // While the swarm does not answer, a machine without a known node may well be in it.
-  const isOutside = !view?.node && (observed.nodes !== undefined || observed.swarmKnown !== true);
+  const isOutside = isOutsideSwarm(view, observed);
   switch (machine.state.kind) {
     case "creating":
       return [change("create", "its creation was not finished"), ...(isOutside ? enter : [])];
@@ -169,6 +168,11 @@ function changesFor(desired: MachineSpec, view: MachineView | undefined, observe
         return [...settingsChanges(view, observed, change), ...updates(desired, { node: view.node, machine }, change)];
       return isOutside ? enter : [];
   }
+}
+
+/** While the swarm does not answer, a machine without a known node may well be in it. */
+export function isOutsideSwarm({ node }: MachineView, { nodes, swarmKnown }: Observed): boolean {
+  return !node && (nodes !== undefined || swarmKnown !== true);
 }
 
 /** A machine that is replaced keeps the version of its engine until then. */

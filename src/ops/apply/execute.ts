@@ -7,7 +7,7 @@ import { machinesIn } from "../../core/observe/observed.ts";
 import { closingThem, exposuresOf } from "../../core/plan/exposure.ts";
 import { wasCordoned } from "../../core/plan/owned-labels.ts";
 import { isPresent } from "../../core/plan/pick.ts";
-import { destructive, newManagers, plan } from "../../core/plan/plan.ts";
+import { destructive, isOutsideSwarm, newManagers, plan } from "../../core/plan/plan.ts";
 import type { ChangeAction } from "../../core/plan/planned.ts";
 import { namesWith, type Proposal, type Selection } from "../../core/plan/proposal.ts";
 import { surgesFor } from "../../core/plan/surge.ts";
@@ -48,6 +48,9 @@ interface Executed {
 }
 
 interface Run extends Proposal, Executed, Pick<Execution, "readings" | "results"> {
+  observed: Proposal["observed"];
+  changes: Proposal["changes"];
+  outdated: Proposal["outdated"];
   readonly context: ClusterContext;
   readonly overrides: Work["overrides"];
   /** The manager to join, if the run covers only some machines. */
@@ -58,6 +61,7 @@ interface Run extends Proposal, Executed, Pick<Execution, "readings" | "results"
 const steps: readonly ((run: Run, signal: AbortSignal) => Promise<void>)[] = [
   reportExposed,
   configureProviders,
+  removeOutdatedOutsiders,
   demoteMovedManagers,
   startWithoutPipeline,
   upgradeEngines,
@@ -117,6 +121,31 @@ async function reportExposed({ context, observed, overrides }: Run): Promise<voi
 
 async function configureProviders(run: Run, signal: AbortSignal): Promise<void> {
   if (await keepBefore(run.context, dueIn(run), signal)) run.results.changed = true;
+}
+
+/**
+ * A machine that is to be replaced and never joined the swarm goes first, and its pipeline then makes the new one. Its own pipeline may
+ * be unable to pass, as with an image that has no engine, and no task needs a stand-in for it.
+ */
+async function removeOutdatedOutsiders(run: Run, signal: AbortSignal): Promise<void> {
+  const { context, observed, changes, results, overrides } = run;
+  const nodeNames = new Set(run.machines.filter(isNodeSpec).map(({ name }) => name));
+  const replaced = namesWith(changes, "replace").intersection(nodeNames);
+  const views = observed.machines
+    .filter(isPresent)
+    .filter((view) => replaced.has(view.name) && isOutsideSwarm(view, observed));
+  if (views.length === 0) return;
+  const machines = views.map(({ machine }) => machine);
+  await removeObserved(context, machines, { results, overrides }, signal);
+  const names = new Set(views.map(({ name }) => name));
+  run.observed = {
+    ...observed,
+    machines: observed.machines.map((view) => (names.has(view.name) ? { ...view, machine: undefined } : view)),
+  };
+  run.changes = changes.map((change) =>
+    names.has(change.machine) && change.action === "replace" ? { ...change, action: "create" } : change,
+  );
+  run.outdated = run.outdated.difference(names);
 }
 
 /** Machines have gone or been replaced since the resources were brought in step. Whatever was to be deleted is gone by now. */

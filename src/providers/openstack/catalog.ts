@@ -22,6 +22,8 @@ const imageSchema = z.object({
     .nullable()
     .transform((name) => name ?? ""),
   status: z.string(),
+  os_distro: z.string().nullish(),
+  os_version: z.string().nullish(),
   min_disk: z.int().nullish(),
   min_ram: z.int().nullish(),
   virtual_size: z.number().nullish(),

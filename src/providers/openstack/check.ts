@@ -9,8 +9,9 @@ import {
   subnetProblems,
 } from "../cloud/check.ts";
 import { tenantOf } from "../cloud/names.ts";
+import { oldestSystems } from "../oldest-systems.ts";
 import type { PlannedMachine, Problem, ProviderSpec } from "../provider.ts";
-import type { Build } from "./catalog.ts";
+import type { Build, Image } from "./catalog.ts";
 import type { Cloud } from "./cloud.ts";
 import { listOwn } from "./network/items.ts";
 import { ownerOfAddress, ownerOfPort } from "./network/ports.ts";
@@ -43,7 +44,7 @@ export async function findProblems(cloud: Cloud, spec: ProviderSpec, signal: Abo
   });
 }
 
-/** Says which flavor an amount of memory is, because that decides the bill, and warns of a connection that is not protected. */
+/** Says which flavor an amount of memory is, because that decides the bill. Warns of an image of another system, and of a connection that is not protected. */
 export async function advise(
   { client, catalog }: Cloud,
   spec: ProviderSpec,
@@ -51,7 +52,9 @@ export async function advise(
 ): Promise<readonly Problem[]> {
   const amounts = [...new Set(spec.requests.flatMap(sizesOf))].filter((size) => /^\d+[mg]b$/i.test(size));
   const flavors = await Promise.all(amounts.map((size) => catalog.flavor(size, signal).catch(() => undefined)));
-  const login = await client.login().catch(() => undefined); // both are problems of the check
+  const names = new Set(spec.requests.map(({ options }) => optionsOf(options).image));
+  const images = await Promise.all([...names].map((name) => catalog.image(name, signal).catch(() => undefined)));
+  const login = await client.login().catch(() => undefined); // each failure is a problem of the check
   const insecure = {
     message:
       "the connection to OpenStack is not verified: anyone on the way can take the credentials and the machines' first host keys",
@@ -63,8 +66,22 @@ export async function advise(
       const message = `the size ${size} is the flavor ${name} here, with ${vcpus} vCPU and ${ram} MiB`;
       return name === size ? [] : { message, hint: "to choose another, set size to its name" };
     }),
+    ...images.flatMap((image) => (image && isOtherSystem(image) ? otherSystem(image) : [])),
     ...(login?.isInsecure ? [insecure] : []),
   ];
+}
+
+/** Only what an image says of itself counts; the bootstrap asks the machine. */
+function isOtherSystem({ os_distro: system, os_version: version }: Image): boolean {
+  const [, oldest] = Object.entries(oldestSystems).find(([id]) => id === system?.toLowerCase()) ?? [];
+  return Boolean(system) && (oldest === undefined || Number.parseFloat(version ?? "") < Number(oldest));
+}
+
+function otherSystem({ name, os_distro: system, os_version: version }: Image): Problem {
+  return {
+    message: `the image ${name} says that it is ${[system, version].filter(Boolean).join(" ")}, where belt cannot install Docker Engine`,
+    hint: "choose a current Debian or Ubuntu, unless the image has the engine already",
+  };
 }
 
 async function serverProblems(

@@ -1,5 +1,6 @@
 import { unlessGone } from "../cloud/api/fault.ts";
 import { removeWith } from "../cloud/remove.ts";
+import { waitForAction } from "../cloud/waits.ts";
 import { removeEach } from "../outcomes.ts";
 import type { Machine, Provider } from "../provider.ts";
 import { type Cloud, serverOf } from "./cloud.ts";
@@ -49,8 +50,10 @@ async function clearAfter(cloud: Cloud, machine: Machine, signal: AbortSignal): 
 }
 
 /** Some clouds only hide a deleted server for a while. It then keeps its port and its disks. */
-async function purge({ client }: Cloud, { id, name }: Machine, signal: AbortSignal): Promise<void> {
+async function purge({ client, clock }: Cloud, { id, name }: Machine, signal: AbortSignal): Promise<void> {
   if ((await findServer(client, id, signal))?.status !== "SOFT_DELETED") return;
   const call = { path: `${serverPath(id)}/action`, body: { forceDelete: null }, doing: `delete ${name} for good` };
   await client.change({ service: "compute", method: "POST", ...call, isRepeatable: true }, signal).catch(unlessGone);
+  const wait = { cloud: "OpenStack", doing: call.doing, timeoutMs: 5 * 60_000, everyMs: 2000 };
+  await waitForAction(clock, wait, signal, async () => !(await findServer(client, id, signal)));
 }

@@ -75,6 +75,30 @@ test("user data may have words that only name a kind of login", async () => {
   expect(shop.project.userData[0]).toContain("no password here");
 });
 
+test("the plan warns of an image of another system, and its machines are replaced without being set up first", async () => {
+  await using shop = await openShop("", {
+    groups: "managers: { role: manager, machines: mg1 }, workers: { role: worker, machines: node1 }",
+  });
+  shop.project.images.push(imageNamed("old", { os_distro: "Ubuntu", os_version: "16.04" }));
+  expect(await shop.must("plan")).not.toContain("cannot install");
+  await shop.edit("debian-13", "old");
+  expect(await shop.must("plan")).toContain("the image old says that it is Ubuntu 16.04, where belt cannot install");
+  await shop.belt("up", "--yes"); // no engine can be installed on these machines
+  await shop.edit("image: old", "image: debian-13");
+  await shop.must("up --yes", 4);
+  await shop.belt("up", "--yes", "--allow-remove", "--allow-data-loss");
+  expect([...shop.project.servers.values()].map(({ image }) => image.name)).toEqual(["debian-13", "debian-13"]);
+});
+
+test("the page of a proxy is quoted as text", async () => {
+  await using shop = await openShop();
+  const body =
+    "<html><head><title>503</title></head><body><h1>Service Unavailable</h1>\nNo server is free.</body></html>";
+  const effect = { kind: "reply", reply: { status: 503, body } };
+  shop.cloud.faults.add({ on: "GET /compute/v2.1/servers/detail", times: 99, effect });
+  expect(await shop.must("plan", 5)).toContain("list the servers: Service Unavailable No server is free. (");
+});
+
 test("a resize to a smaller disk is refused, and one that finds no host is no success", async () => {
   await using shop = await openShop("size: m1.medium");
   await shop.must("up --yes");
@@ -101,7 +125,6 @@ test("servers that the cloud only hides when they are deleted are deleted for go
   shop.project.deletesSoftly = true;
   await shop.must("up --yes");
   await shop.must("down shop --yes");
-  await shop.pass(10_000);
   expect(shop.cloud.left()).toEqual(nothingLeft);
 });
 

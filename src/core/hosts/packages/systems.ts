@@ -1,3 +1,4 @@
+import { oldestSystems } from "../../../providers/oldest-systems.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { isAtLeast } from "../../plan/engine-versions.ts";
 import type { HostFacts } from "../inspect/facts.ts";
@@ -21,7 +22,7 @@ const systems: readonly SupportedSystem[] = [
   {
     id: "debian",
     title: "Debian",
-    oldest: "12",
+    oldest: oldestSystems.debian,
     enginePackage: "docker.io",
     clientPackage: "docker-cli",
     dockerRepositoryUrl: "https://download.docker.com/linux/debian",
@@ -29,7 +30,7 @@ const systems: readonly SupportedSystem[] = [
   {
     id: "ubuntu",
     title: "Ubuntu",
-    oldest: "22.04",
+    oldest: oldestSystems.ubuntu,
     enginePackage: "docker.io",
     clientPackage: "docker-cli",
     dockerRepositoryUrl: "https://download.docker.com/linux/ubuntu",

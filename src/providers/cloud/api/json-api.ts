@@ -36,7 +36,7 @@ export interface Dialect {
   throttle(call: ApiCall, signal: AbortSignal): Promise<number>;
   /** What a reply's headers say about the rate: the milliseconds to wait before the next call, if any. */
   waitMs(call: ApiCall, reply: Pick<Response, "status" | "headers">): number | undefined;
-  /** What an error reply says. */
+  /** What an error reply says; a body that is not JSON is its text. */
   refusalIn(body: unknown, headers: Headers): Pick<Answer, "id" | "message" | "requestId">;
   /** Error codes of calls that changed nothing and may succeed in a moment, whatever their status. */
   readonly transient?: ReadonlySet<string>;
@@ -101,7 +101,7 @@ export class JsonApi {
         kind: "unreadable",
         reason: ok ? "it is not JSON" : `it is a redirect (status ${status})`,
       });
-    const refusal = this.#dialect.refusalIn(body?.value, headers);
+    const refusal = this.#dialect.refusalIn(body ? body.value : text, headers);
     throw new CallFailed(scrubbed({ kind: "answer", status, ...refusal, waitMs }, [token.reveal()]));
   }
 }

@@ -28,8 +28,9 @@ export const roomHint =
 export const quotaHint =
   "Remove what the project does not need, or ask the cloud's operator for more. See the limits with: openstack quota show";
 
-/** Keystone, Nova, Cinder and Neutron each wrap an error in an object of another name; Glance does not wrap it. */
-export const refusalIn: Dialect["refusalIn"] = (body, headers) => {
+/** Keystone, Nova, Cinder and Neutron each wrap an error in an object of another name; Glance and proxies send a page. */
+export const refusalIn: Dialect["refusalIn"] = (reply, headers) => {
+  const body = typeof reply === "string" ? { message: pageText(reply) } : reply;
   const [[wrapper, inner] = []] = Object.entries(Object(body));
   const isWrapped = textIn(body, "message") === undefined;
   const error = isWrapped ? inner : body;
@@ -40,6 +41,12 @@ export const refusalIn: Dialect["refusalIn"] = (body, headers) => {
     requestId: headers.get("x-openstack-request-id") ?? undefined,
   };
 };
+
+/** The first words of a page. No word is cut, so that a secret among them can still be recognized. */
+function pageText(html: string): string {
+  const words = html.replace(/<(head|script|style)\b.*?<\/\1>|<[^<>]*>/gis, " ").match(/\S+/g) ?? [];
+  return words.slice(0, 40).join(" ");
+}
 
 /** Whether a call was refused because its subject is in use, or in another state than the call needs. */
 export function isConflict(error: unknown): boolean {

@@ -78,7 +78,7 @@ export function instanceXml(account: Account, instance: Instance): Xml {
     instanceType: type,
     amiLaunchIndex: instance.launchIndex,
     instanceState: { code: codes[state], name: state },
-    launchTime: timestamp(account, instance.launchedMs),
+    launchTime: timestamp(account, instance.launchedMs ?? instance.createdMs),
     instanceLifecycle: instance.isSpot ? "spot" : undefined,
     placement: { availabilityZone: zone },
     clientToken: instance.token,

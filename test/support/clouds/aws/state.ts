@@ -65,11 +65,11 @@ export interface Instance extends HasBehind {
   readonly metadata: { readonly tokens: string; readonly hopLimit: number };
   readonly diskGiB: number | undefined;
   readonly createdMs: number;
-  /** When it was last started. */
-  launchedMs: number;
+  /** When it was last started. The accounts that releases have recorded lack this and `volumeTags`. */
+  launchedMs?: number;
   readonly tags: Tags;
   /** The tags of its root volume. */
-  readonly volumeTags: Tags;
+  readonly volumeTags?: Tags;
   state: "pending" | "running" | "shutting-down" | "terminated" | "stopping" | "stopped";
   reason: { readonly code: string; readonly message: string } | undefined;
   publicFromMs: number;

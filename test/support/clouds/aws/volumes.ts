@@ -111,7 +111,7 @@ function rootVolumes({ instances }: Account): readonly Volume[] {
     .map((instance) => ({
       ...instance,
       id: instance.id.replace("i-", "vol-"),
-      tags: instance.volumeTags,
+      tags: instance.volumeTags ?? new Map(),
       size: instance.diskGiB ?? 8,
       type: "gp3",
       isEncrypted: false,
