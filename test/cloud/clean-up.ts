@@ -1,9 +1,8 @@
-import { rm } from "node:fs/promises";
 import type { Belt } from "./belt.ts";
 import { isNothing, type Leftovers, leftoversText, sweep } from "./leftovers.ts";
 import { listDisks } from "./listings.ts";
 import { type Outcome, perform } from "./outcomes.ts";
-import { addNotes, cleaningCommand, openSite, readNotes, type Site } from "./site.ts";
+import { addNotes, cleaningCommand, openSite, readNotes, removeSite, type Site } from "./site.ts";
 import { say } from "./terminal.ts";
 
 /** How a cleanup went. */
@@ -32,7 +31,7 @@ export async function cleanUp(site: Site, belt: Belt): Promise<Cleanup> {
   if (hasFound) outcomes.push(await perform({ title: "search again", limitMinutes: 30, run: search }));
   // The credentials of another account find nothing either, but make down fail.
   const isComplete = outcomes.at(-1)?.kind === "passed" && (down.kind === "passed" || hasFound);
-  if (isComplete) await rm(site.folder, { recursive: true });
+  if (isComplete) await removeSite(site);
   else {
     say(`\nThe cleanup is NOT complete: parts of ${site.name} may still exist, and be billed.`);
     say(`Its folder is kept. To finish, with the same credentials:\n  ${cleaningCommand(site)}`);

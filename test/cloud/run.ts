@@ -1,6 +1,6 @@
 /** `npm run test:cloud`: the life of a small cluster on a real account. See docs/cloud-test.md. */
 import { randomBytes } from "node:crypto";
-import { rm, writeFile } from "node:fs/promises";
+import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import { messageOf } from "../../src/util/errors.ts";
 import { beltIn } from "./belt.ts";
@@ -10,7 +10,7 @@ import { readArguments, type TestOptions, usage } from "./options.ts";
 import { perform, performInTurn } from "./outcomes.ts";
 import { redacting } from "./redact.ts";
 import { type Findings, reportOf, verdictOf } from "./report.ts";
-import { cleaningCommand, newSite, siteIn } from "./site.ts";
+import { cleaningCommand, enterSite, newSite, removeSite } from "./site.ts";
 import { stepsOf } from "./steps.ts";
 import { agrees, interruption, say } from "./terminal.ts";
 import { versionsOf } from "./versions.ts";
@@ -28,15 +28,15 @@ if (wish.kind === "help") say(usage);
 else process.exitCode = exitCodes[await (wish.kind === "clean" ? finish(wish.folder) : test(wish.options))];
 
 async function test(options: TestOptions): Promise<keyof typeof exitCodes> {
-  const site = await newSite();
+  const site = await newSite(cwd);
   const passphrase = { BELT_PASSPHRASE: randomBytes(24).toString("hex") };
   const belt = beltIn(site.folder, passphrase);
+  const redact = await redacting(options, { ...process.env, ...passphrase });
   const facts: Record<string, string> = {
     Date: new Date().toISOString(),
     "Keys given with --set": options.sets.map(([key]) => key).join(", ") || "none",
   };
   const conclude = async (found: Pick<Findings, "isClean" | "outcomes">): Promise<keyof typeof exitCodes> => {
-    const redact = await redacting(options, { ...process.env, ...passphrase });
     const report = reportOf({ provider: options.plugin.name, facts, ...found }, redact);
     await save(report, options.report ?? path.join(cwd, `${site.name}.md`));
     say(
@@ -54,7 +54,7 @@ async function test(options: TestOptions): Promise<keyof typeof exitCodes> {
   const planned = await perform({ title: "plan", limitMinutes: 5, run: plan }, interrupted);
   if (planned.kind === "passed") say(`\n${offer}\n`);
   if (planned.kind !== "passed" || !(options.yes || (await agrees("Create all this?", interrupted)))) {
-    await rm(site.folder, { recursive: true });
+    await removeSite(site);
     say("Nothing was created.");
     return planned.kind === "passed" ? "refused" : await conclude({ outcomes: [planned], isClean: true });
   }
@@ -66,7 +66,7 @@ async function test(options: TestOptions): Promise<keyof typeof exitCodes> {
 }
 
 async function finish(folder: string): Promise<keyof typeof exitCodes> {
-  const { isComplete } = await cleanUp(await siteIn(folder).catch(refuse), beltIn(folder));
+  const { isComplete } = await cleanUp(await enterSite(folder).catch(refuse), beltIn(folder));
   if (isComplete) say("\nNothing remains.");
   return isComplete ? "passed" : "failed";
 }

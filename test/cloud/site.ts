@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { mkdir, mkdtemp, readFile, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { z } from "zod";
@@ -25,20 +25,35 @@ export type Notes = z.infer<typeof notesSchema>;
 
 const notesFile = (folder: string): string => path.join(folder, "cloud-test.json");
 
-/** Makes a temporary folder for a cluster with a random name. */
-export async function newSite(): Promise<Site> {
+/** The files with a login that belt looks for in its working folder. */
+const loginFiles = /^(clouds|secure|clouds-public)\.(ya?ml|json)$/;
+
+/** Makes a temporary folder for a cluster with a random name, in which belt finds the same login as in `cwd`. */
+export async function newSite(cwd: string): Promise<Site> {
   const name = `cloudtest-${randomBytes(4).toString("hex")}`;
   const folder = await mkdtemp(path.join(tmpdir(), `${name}-`));
   await mkdir(path.join(folder, ".belt")); // so that no folder above is taken for the home
   await writeFile(notesFile(folder), JSON.stringify({ name }));
-  return { folder, name };
+  for (const file of await readdir(cwd))
+    if (loginFiles.test(file)) await symlink(path.join(cwd, file), path.join(folder, file));
+  return await enterSite(folder);
 }
 
-/** The site of an earlier run. Rejects for any other folder, whose cluster must not be removed. */
-export async function siteIn(folder: string): Promise<Site> {
+/**
+ * Makes a run's folder the working one, so that the library in this process uses the same account as belt. Rejects for any other
+ * folder, whose cluster must not be removed.
+ */
+export async function enterSite(folder: string): Promise<Site> {
   const notes = await readNotes({ folder }).catch(() => undefined);
   if (!notes) throw new Error(`${folder} is not the folder of a cloud test`);
+  process.chdir(folder);
   return { folder, name: notes.name };
+}
+
+/** Deletes the folder, with the cluster's keys and its backup. */
+export async function removeSite({ folder }: Site): Promise<void> {
+  process.chdir(tmpdir());
+  await rm(folder, { recursive: true });
 }
 
 /** Opens the cluster through the library, for what no command does. This works after `belt down` too. */

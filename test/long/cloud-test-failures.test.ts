@@ -1,4 +1,6 @@
 import { existsSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
+import path from "node:path";
 import { expect, it } from "vitest";
 import { mount } from "../cloud/files.ts";
 import { operator } from "../support/clouds/belt-beside.ts";
@@ -7,7 +9,8 @@ import { type FakeHetzner, goodToken, nothingLeft } from "../support/clouds/hetz
 import { createPart } from "../support/clouds/hetzner/parts.ts";
 import { openServerRig } from "../support/clouds/hetzner/server-rig.ts";
 import { nextId } from "../support/clouds/hetzner/state.ts";
-import { disksAtHetzner } from "../support/clouds/plugged-disks.ts";
+import { openServerRig as openOpenStackRig } from "../support/clouds/openstack/server-rig.ts";
+import { disksAtHetzner, disksAtOpenStack } from "../support/clouds/plugged-disks.ts";
 import { changesIn } from "../support/clouds/tell-calls.ts";
 import { marksIn } from "../support/marks.ts";
 
@@ -63,6 +66,18 @@ it("a size that the provider lacks is refused before anything is created", async
   expect(await rig.report()).toMatch(/## plan\n.*cx9999/s);
   expect(changesIn(rig.cloud.ledger)).toEqual({});
   expect(await rig.folders()).toEqual([]);
+});
+
+it("a login in the working folder is found, as by belt, and is not in the report", async () => {
+  await using rig = await openCloudTestRig(
+    await openOpenStackRig({ name: "unused", text: "", env: { OS_CLOUD: "campus", OS_USERNAME: "" } }),
+    disksAtOpenStack,
+  );
+  await writeFile(path.join(rig.folder, "clouds.yaml"), "clouds: { campus: { auth: { username: carol } } }");
+  const { code, output } = await rig.start(["--yes"]).ended;
+  expect(code, output).toBe(1);
+  expect(output).toContain("the password of the user carol");
+  expect(await rig.report()).toContain("the password of the user [hidden]");
 });
 
 it("the report has the error of a failed step, without the secrets that the cloud put into it", async () => {

@@ -43,6 +43,7 @@ export interface CloudTestRig<Cloud> extends AsyncDisposable, Pick<RealRig<Cloud
   folders(): Promise<readonly string[]>;
 }
 
+const root = path.resolve(import.meta.dirname, "../../..");
 const image = "localhost:1/busybox:1";
 
 /** Takes a rig over, and from now on follows its cloud's disks and balancers. */
@@ -76,7 +77,7 @@ export async function openCloudTestRig<Cloud extends { readonly resources?: Pick
   const env = { ...process.env, ...offline, ...rig.variables, TMPDIR: at("tmp"), npm_config_update_notifier: "false" };
   const runs: { readonly run: CloudTestRun; readonly end: () => void }[] = [];
   const launch = (argv: readonly string[]): CloudTestRun => {
-    const launched = startInGroup([...resolver.prefix, ...argv], env);
+    const launched = startInGroup([...resolver.prefix, ...argv], rig.folder, env);
     runs.push(launched);
     return launched.run;
   };
@@ -88,7 +89,19 @@ export async function openCloudTestRig<Cloud extends { readonly resources?: Pick
     answering: balancers.answering,
     start: (words, { onTerminal = false } = {}) => {
       const argv = [
-        ...["npm", "run", "test:cloud", "--", file.provider, "--operators", operator, "--report", at("report.md")],
+        ...[
+          "npm",
+          "--prefix",
+          root,
+          "run",
+          "test:cloud",
+          "--",
+          file.provider,
+          "--operators",
+          operator,
+          "--report",
+          at("report.md"),
+        ],
         ...["--image", image, "--image-file", at("image.tar")],
         ...file.block.flatMap((line) => ["--set", line.replace(": ", "=")]),
         ...words,
@@ -117,8 +130,8 @@ async function busyboxImage(): Promise<Buffer> {
   return tarOf(savedFiles({ names: [image], layers: [layer] }));
 }
 
-function startInGroup([command = "", ...args]: readonly string[], env: NodeJS.ProcessEnv) {
-  const child = spawn(command, args, { cwd: path.resolve(import.meta.dirname, "../../.."), env, detached: true });
+function startInGroup([command = "", ...args]: readonly string[], cwd: string, env: NodeJS.ProcessEnv) {
+  const child = spawn(command, args, { cwd, env, detached: true });
   let output = "";
   let isOver = false;
   for (const stream of [child.stdout, child.stderr])

@@ -14,12 +14,14 @@ import type { FakeOpenStack } from "./openstack/fake-openstack.ts";
 
 export function disksAtAws({ account }: FakeAws): readonly PluggedDisk[] {
   account.agenda.catchUp();
-  return [...account.volumes.values()].map((volume) => ({
-    uuid: volume.tags.get(diskKeys.uuid) ?? "",
-    sizeGiB: volume.size,
-    holder: instanceOf(account, volume)?.id,
-    device: `/dev/disk/by-id/nvme-Amazon_Elastic_Block_Store_${volume.id.replace("-", "")}`,
-  }));
+  return [...account.volumes.values()]
+    .filter(({ state }) => state !== "deleting")
+    .map((volume) => ({
+      uuid: volume.tags.get(diskKeys.uuid) ?? "",
+      sizeGiB: volume.size,
+      holder: instanceOf(account, volume)?.id,
+      device: `/dev/disk/by-id/nvme-Amazon_Elastic_Block_Store_${volume.id.replace("-", "")}`,
+    }));
 }
 
 export function disksAtAzure({ subscription }: FakeAzure): readonly PluggedDisk[] {
