@@ -190,3 +190,10 @@ test.each([
 ])("a console that showed %j and now shows %j has added %j", (earlier, later, added) => {
   expect(addedTo(earlier, later)).toBe(added);
 });
+
+test("the plan does not call a disk free, since the cloud may bill it", async () => {
+  await using shop = await openShop("", {
+    groups: "data: { role: manager, machines: mg1, disks: { data: { size: 10, mount: /srv/data } } }",
+  });
+  expect(await shop.must("plan")).toContain("at a price that the provider does not report");
+});

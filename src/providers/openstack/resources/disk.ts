@@ -41,7 +41,7 @@ export function diskDriver(cloud: Cloud): DiskDriver {
     name: "OpenStack",
     sizes: { leastGiB: 1, mostGiB: 65_536 },
     slots: async () => 24, // virtio has 26 devices, two of which the server may use itself
-    price: async () => undefined, // many clouds bill nothing, and none tells
+    price: async () => ({}), // a cloud may bill it, and none tells
     placeBeside: ({ zone }, options) => ({ ...Object(options), ...(zone !== undefined && { zones: [zone] }) }),
     list: (clusterName, signal) => listVolumes(client, clusterName, signal),
     find: (id, signal) => findVolume(client, id, signal),
