@@ -1,6 +1,6 @@
 import type { LogLine } from "../../../ops/tasks/log-lines.ts";
 import type { TaskLogOptions } from "../../../ops/tasks/logs.ts";
-import { BeltError } from "../../../util/errors.ts";
+import { BeltError, messageOf } from "../../../util/errors.ts";
 import { parseDurationMs } from "../../../util/text/durations.ts";
 import { visible, visibleLine } from "../../../util/text/visible.ts";
 import type { CliCommand } from "../../command.ts";
@@ -8,30 +8,40 @@ import { exitCodes } from "../../exit-code.ts";
 import { stoppable } from "../../host/stoppable.ts";
 import { openCluster, quiet } from "../../open-cluster.ts";
 import { say } from "../../output.ts";
-import { prefixLines, writeAll } from "../../render/machine-output.ts";
+import { withColors, withoutColors } from "../../render/log-colors.ts";
+import { writeAll } from "../../render/machine-output.ts";
 
 /** Prints the logs of tasks. */
 export const logs: CliCommand = {
   usage: "<name...>",
   details:
-    'A name is a service, a stack or a task, as for belt ps. The lines of all tasks, including ended ones, are merged by time, and each starts with its task and node. If running tasks are shown too, the ended ones are marked with (ended). If a node does not answer, belt names it on standard error and exits with 3. With --json, each line is an object with "event": "log", time, taskId, task, node, stream and text.',
+    'A name is a service, a stack or a task, as for belt ps. The lines of all tasks, including ended ones, are merged by time, and each starts with its task and node. If running tasks are shown too, the ended ones are marked with (ended). On a terminal, the lines keep their colors; other control characters are escaped. --grep searches the lines that --tail and --since select, so it may print fewer than --tail. If a node does not answer, belt names it on standard error and exits with 3. With --json, each line is an object with "event": "log", time, taskId, task, node, stream and text.',
   options: [
     { flags: "-f, --follow", summary: "Keep printing new lines, also of new tasks, until Ctrl-C" },
     { flags: "-n, --tail <lines>", summary: "Show only this many of the last lines of each task" },
     { flags: "--since <time>", summary: "Show lines since a time (2026-12-17T06:00Z), or of a recent period (10m)" },
     { flags: "--running", summary: "Leave out the tasks that have ended" },
     { flags: "-t, --timestamps", summary: "Show the time of each line, in UTC" },
+    { flags: "--grep <pattern>", summary: "Show only the lines whose text matches a regular expression" },
+    {
+      flags: "--raw",
+      summary: "Print only the text of each line, without its task",
+      excludes: ["--timestamps", "--json"],
+    },
   ],
   examples: [
     ["belt logs web", "All tasks of a service"],
     ["belt logs shop -f --tail 10", "Follow a stack"],
     ["belt logs web.2 --since 1h", "The last hour of one slot"],
+    ["belt logs web --grep 'WARN|ERROR'", "Only the lines that match"],
+    ["belt logs web --raw | jq .msg", "Read a log of JSON lines"],
   ],
   json: "lines",
   changes: () => false,
   run: async (call, outer) => {
     const { io, globals } = outer;
     const [tail, sinceMs] = [parseTail(call.text("--tail")), parseSince(call.text("--since"), io.clock.now())];
+    const pattern = parsePattern(call.text("--grep"));
     await using cluster = await openCluster(outer, quiet);
     let width = 0;
     let code: number = exitCodes.done;
@@ -42,10 +52,16 @@ export const logs: CliCommand = {
     };
     const showsTime = call.flag("--timestamps");
     const marked = new Set<string | undefined>();
+    const isRaw = call.flag("--raw");
+    const hasColors = outer.paint.stdout("bold", "") !== "";
+    const ownText = ({ text }: LogLine): string => text.replace(/\r$/, "");
+    const matches = (line: LogLine): boolean => pattern?.test(withoutColors(ownText(line))) ?? true;
     const textOf = (line: LogLine): string => {
-      const source = `${sourceOf(line)}${marked.has(line.taskId) ? " (ended)" : ""}`;
+      const text = hasColors ? withColors(ownText(line)) : visible(withoutColors(ownText(line)));
+      if (isRaw) return `${text}\n`;
       // A mark does not widen the lines of running tasks.
-      return prefixLines(source, [showsTime ? `${line.time} ${line.text}` : line.text], Math.max(width, source.length));
+      const source = `${sourceOf(line)}${marked.has(line.taskId) ? " (ended)" : ""}: `.padEnd(width + 2);
+      return `${source}${showsTime ? `${line.time} ` : ""}${text}\n`;
     };
     const format = (line: LogLine): string =>
       globals.json ? `${visible(JSON.stringify({ version: 1, event: "log", ...line }))}\n` : textOf(line);
@@ -69,7 +85,7 @@ export const logs: CliCommand = {
       const signal = AbortSignal.any([context.signal, io.outputClosed]);
       try {
         for await (const lines of cluster.tasks.logs(call.args, options, signal))
-          await writeAll(io.stdout, lines.map(format).join(""), signal);
+          await writeAll(io.stdout, lines.filter(matches).map(format).join(""), signal);
       } catch (error) {
         if (!io.outputClosed.aborted) throw error;
       }
@@ -77,6 +93,18 @@ export const logs: CliCommand = {
     });
   },
 };
+
+function parsePattern(text: string | undefined): RegExp | undefined {
+  try {
+    return text === undefined ? undefined : new RegExp(text);
+  } catch (cause) {
+    const why = messageOf(cause).replace(/^.*: /s, "").toLowerCase();
+    throw new BeltError("usage.invalid", `--grep: "${text}" is not a regular expression: ${why}`, {
+      hint: "Use JavaScript's syntax. To match a character such as ( [ * or +, put a backslash before it.",
+      cause,
+    });
+  }
+}
 
 function parseTail(text: string | undefined): number | undefined {
   if (text === undefined || text === "all") return undefined;
