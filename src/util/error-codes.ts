@@ -292,6 +292,10 @@ const explanations: Readonly<Record<ErrorCode, Omit<CodeExplanation, "code">>> =
     meaning: "No running task matches the name.",
     fix: "Run `belt ps NAME` to see why the tasks are not running.",
   },
+  "task.no-shell": {
+    meaning: "`belt run` needs `/bin/sh` in the image to give a command input or a terminal, and the image has none.",
+    fix: "Leave out `-i` and `-t`, or use `belt exec` on a running task.",
+  },
   "task.failed": {
     meaning: "The task of `belt run` did not start, or its node was lost.",
     fix: "Correct what the message names, then run the command again.",

@@ -75,6 +75,7 @@ export type ErrorCode =
   | "swarm.unverified"
   | "swarm.rollback-failed"
   | "task.not-running"
+  | "task.no-shell"
   | "task.failed"
   | "stack.failed"
   | "stack.no-client"

@@ -41,6 +41,10 @@ export function realIo(umask = process.umask()): Io {
     stdout,
     stderr,
     terminal,
+    isInputPiped: () => {
+      const input = process.getBuiltinModule("node:fs").fstatSync(0);
+      return input.isFIFO() || (input.isFile() && input.size > 0);
+    },
     // Some programs create terminals without a width, which cannot be drawn on.
     screen:
       terminal.stderr && stderr.columns > 0 && env["TERM"] !== "dumb" ? { drawn: stderr, other: stdout } : undefined,

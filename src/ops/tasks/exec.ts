@@ -50,10 +50,19 @@ export async function execInTask(
   { name, ...options }: TaskExecOptions & { readonly name: string },
   signal: AbortSignal,
 ): Promise<number> {
+  if (options.argv.length === 0) throw new BeltError("usage.invalid", "no command was given to run");
+  return await execIn(context, await enterTask(context, swarm, name, signal), options, signal);
+}
+
+/** The same for a task that was found, with the session of its machine. */
+export async function execIn(
+  context: EngineContext,
+  { task, session }: { readonly task: NamedTask; readonly session: Session },
+  options: TaskExecOptions,
+  signal: AbortSignal,
+): Promise<number> {
   const { clock } = context.deps;
   const { argv, stdin, terminal } = options;
-  if (argv.length === 0) throw new BeltError("usage.invalid", "no command was given to run");
-  const { task, session } = await enterTask(context, swarm, name, signal);
   const { calls } = session;
   const size = terminal?.size();
   const screen = { Tty: terminal !== undefined, ...(size && { ConsoleSize: [size.rows, size.columns] }) };

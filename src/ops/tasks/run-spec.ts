@@ -12,6 +12,17 @@ export interface RunOverrides extends Pick<TaskCommand, "argv" | "env" | "user" 
   readonly entrypoint?: string | undefined;
 }
 
+/** The spec of a run's service, with the parts that are read again. */
+export type RunSpec = RawObject & {
+  readonly TaskTemplate: {
+    readonly ContainerSpec: {
+      readonly Image: string;
+      readonly Command?: readonly string[] | null | undefined;
+      readonly Args?: readonly string[] | null | undefined;
+    };
+  };
+};
+
 const raw = z.record(z.string(), z.unknown());
 const networks = z.array(raw).nullish();
 const specSchema = z.object({
@@ -20,6 +31,8 @@ const specSchema = z.object({
   TaskTemplate: z.looseObject({
     ContainerSpec: z.looseObject({
       Image: z.string(),
+      Command: z.array(z.string()).nullish(),
+      Args: z.array(z.string()).nullish(),
       Env: z.array(z.string()).nullish(),
       Labels: raw.nullish(),
       Mounts: z.array(raw).nullish(),
@@ -39,7 +52,7 @@ export function runSpec(
   service: RawObject,
   { name, owner, home }: { readonly name: string; readonly owner: string; readonly home?: RunNode | undefined },
   { argv, env = {}, user, workdir, entrypoint }: RunOverrides,
-): RawObject & { readonly TaskTemplate: { readonly ContainerSpec: { readonly Image: string } } } {
+): RunSpec {
   const { Labels, Networks, TaskTemplate: template } = specSchema.parse(ownSpec(service));
   const container = template.ContainerSpec;
   const ofData = [dataLabel, disposableLabel].flatMap((key) => {

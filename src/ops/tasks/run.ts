@@ -12,8 +12,9 @@ import { bootId, processHasEnded, processStartTime } from "../../util/process/li
 import { randomHex } from "../../util/random.ts";
 import { parseJson } from "../../util/text/json.ts";
 import { registryAuthFor } from "../images/login.ts";
-import { relay, type TaskCommand, untilAborted } from "./exec.ts";
+import { execIn, relay, type TaskCommand, type TaskExecOptions, untilAborted } from "./exec.ts";
 import { explainTask } from "./explain.ts";
+import { commandOf, keeperShell, withKeeper } from "./run-keeper.ts";
 import { nodeForRun } from "./run-node.ts";
 import { type RunOverrides, runSpec } from "./run-spec.ts";
 import {
@@ -26,8 +27,11 @@ import {
   noSuchName,
 } from "./select.ts";
 
-/** A task that runs once. With an empty `argv`, it runs the service's own command. */
-export interface TaskRunOptions extends TaskCommand, RunOverrides {
+/**
+ * A task that runs once. With an empty `argv`, it runs the service's own command. With `stdin` or `terminal`, the command is not the
+ * container's first process, and an image without `/bin/sh` fails with `task.no-shell` before the command starts.
+ */
+export interface TaskRunOptions extends TaskExecOptions, RunOverrides {
   /** How long the task may take to find a node, get its image and start, in milliseconds; 5 minutes by default. */
   readonly startTimeoutMs?: number | undefined;
 }
@@ -45,6 +49,8 @@ type Owner = z.output<typeof ownerSchema>;
 /** How long an owner on another host has to read the output of a task that has ended. */
 const abandonedMs = 600_000;
 const answerMs = 30_000;
+
+const outOfMemory = { event: "note", message: "The task ran out of memory." } as const;
 
 const containerSchema = z.object({
   State: z.object({ Running: z.boolean(), ExitCode: z.number(), OOMKilled: z.boolean().nullish() }),
@@ -71,7 +77,9 @@ export async function runTask(
   const isCopy = options.argv.length === 0 && options.entrypoint === undefined;
   const home = await nodeForRun(context, swarm, { service, spec: specs.spec, services, isCopy }, signal);
   if (home) emit(context, { event: "note", message: home.note });
-  const body = runSpec(specs.spec, { name, owner: JSON.stringify(owner), home }, options);
+  const spec = runSpec(specs.spec, { name, owner: JSON.stringify(owner), home }, options);
+  const hasKeeper = options.stdin !== undefined || options.terminal !== undefined;
+  const body = hasKeeper ? withKeeper(spec) : spec;
   const login = registryAuthFor(context.spec, body.TaskTemplate.ContainerSpec.Image);
   const headers = login ? { "X-Registry-Auth": login.reveal() } : {};
   signal.throwIfAborted();
@@ -82,7 +90,7 @@ export async function runTask(
     const call = { method: "POST", path: "/services/create", body, headers } as const;
     const { ID: id } = await calls.send(call, z.object({ ID: z.string() }), steady);
     const own = { ...service, id };
-    const started = await startedTask(context, swarm, { service: own, startTimeoutMs }, signal);
+    const started = await startedTask(context, swarm, { service: own, startTimeoutMs, hasKeeper }, signal);
     const isKnown = swarm.observed.nodes.some((node) => node.id === started.nodeId && node.status === "ready");
     const [task] = nameTasks([started], [own], (isKnown ? swarm : await openSwarm(context, signal)).observed);
     if (!task) throw new BeltError("internal", `${name} has a task of another service`);
@@ -99,12 +107,19 @@ export async function runTask(
         },
       );
     stopped = () => ended(steady);
+    if (hasKeeper) {
+      const argv = await commandOf(node.calls, at, spec, signal);
+      const code = await execIn(context, { task, session: node }, { ...options, argv }, signal);
+      const after = await node.calls.get(`${at}/json`, containerSchema, signal).catch(() => undefined);
+      if (after?.State.OOMKilled) emit(context, outOfMemory);
+      return code;
+    }
     const output = new RunOutput(context, node.calls, task, options);
     const mayLackEnd = await output.read(true, signal);
     const { ExitCode, OOMKilled } = await ended(signal);
     stopped = undefined;
     if (mayLackEnd) await output.read(false, signal);
-    if (OOMKilled) emit(context, { event: "note", message: "The task ran out of memory." });
+    if (OOMKilled) emit(context, outOfMemory);
     return ExitCode;
   } finally {
     await removeRun(context, calls, name, steady);
@@ -154,11 +169,11 @@ class RunOutput {
   }
 }
 
-/** Waits until the task's command has started. @throws BeltError `task.failed`, `timeout` */
+/** Waits until the task's command has started. @throws BeltError `task.failed`, `task.no-shell`, `timeout` */
 async function startedTask(
   { deps }: Pick<LiveCluster, "deps">,
   { manager, observed }: SwarmSession,
-  { service, startTimeoutMs }: { readonly service: SwarmService; readonly startTimeoutMs: number },
+  { service, startTimeoutMs, hasKeeper }: { service: SwarmService; startTimeoutMs: number; hasKeeper: boolean },
   signal: AbortSignal,
 ): Promise<TaskDetails> {
   let why = "";
@@ -170,6 +185,12 @@ async function startedTask(
     if (["running", "complete"].includes(task.state) || task.error.startsWith("task: non-zero exit")) return task;
     why = explainTask(task, { service, nodes: observed.nodes }) || task.state;
     if (!hasEnded(task)) return undefined;
+    if (hasKeeper && task.error.includes(`exec: "${keeperShell}"`)) {
+      const message = `the image of ${service.name} has no ${keeperShell}, which belt run needs for input or a terminal`;
+      throw new BeltError("task.no-shell", message, {
+        hint: `Leave out -i and -t, or run the command in a running task: belt exec ${service.name}`,
+      });
+    }
     throw new BeltError("task.failed", `the task of ${service.name} did not start: ${why}`, {
       hint: "Fix the cause, then run the same command again.",
     });

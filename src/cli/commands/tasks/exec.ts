@@ -1,4 +1,4 @@
-import type { TaskCommand } from "../../../ops/tasks/exec.ts";
+import type { TaskCommand, TaskExecOptions } from "../../../ops/tasks/exec.ts";
 import { BeltError, isBeltError } from "../../../util/errors.ts";
 import { dryRun } from "../../arguments/options.ts";
 import { parseDuration } from "../../arguments/units.ts";
@@ -9,6 +9,7 @@ import { endIfDryRun } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { stoppable } from "../../host/stoppable.ts";
 import { notesTo, openCluster } from "../../open-cluster.ts";
+import { say } from "../../output.ts";
 import { renderError } from "../../render/error.ts";
 import { writeAll } from "../../render/machine-output.ts";
 
@@ -22,6 +23,9 @@ const commandOptions: readonly OptionSpec[] = [
   { flags: "-w, --workdir <folder>", summary: "Run in this folder" },
 ];
 
+const tty: OptionSpec = { flags: "-t, --tty", summary: "Always give the command a terminal", excludes: ["--no-tty"] };
+const noTty: OptionSpec = { flags: "-T, --no-tty", summary: "Give the command no terminal" };
+
 /** Runs a command in a running task. */
 export const exec: CliCommand = {
   usage: "<task> [-- CMD...]",
@@ -29,13 +33,8 @@ export const exec: CliCommand = {
     "A task is SERVICE.SLOT, SERVICE.NODE, the start of its id, or SERVICE if only one of its tasks runs; belt ps lists them. A stack's services are named STACK_SERVICE. The command, sh by default, reads standard input, and has a terminal if input and output are one. No shell reads its arguments. If belt is interrupted, the command is ended too. The exit code is the command's; 255 if its node cannot be reached.",
   options: [
     ...commandOptions,
-    {
-      flags: "-t, --tty",
-      alias: "--terminal",
-      summary: "Always give the command a terminal",
-      excludes: ["--no-tty"],
-    },
-    { flags: "-T, --no-tty", summary: "Give the command no terminal" },
+    { ...tty, alias: "--terminal" },
+    noTty,
     {
       flags: "-i, --interactive",
       summary: "Accepted as in docker exec -it; input is always passed on",
@@ -56,8 +55,7 @@ export const exec: CliCommand = {
     const { io } = context;
     const command = commandOf(call, context);
     const argv = command.argv.length > 0 ? command.argv : ["sh"];
-    const hasTerminal = io.terminal.stdin && io.terminal.stdout && !call.flag("--no-tty");
-    const terminal = hasTerminal || call.flag("--tty") ? io.streams : undefined;
+    const terminal = terminalOf(call, context);
     await using cluster = await openCluster(context);
     return await attached(context, (output, signal) =>
       cluster.tasks.exec(firstArgument(call), { ...command, ...output, argv, stdin: io.stdin, terminal }, signal),
@@ -69,14 +67,21 @@ export const exec: CliCommand = {
 export const run: CliCommand = {
   usage: "<service> [-- CMD...]",
   details:
-    "Starts one task with the service's image, environment, secrets, configs, mounts, constraints and networks, and without its ports, network aliases, health check and labels. The command replaces the service's, after the entrypoint, and has no input. The task is removed afterwards, also if belt is interrupted. The exit code is the command's.",
+    "Starts one task with the service's image, environment, secrets, configs, mounts, constraints and networks, and without its ports, network aliases, health check and labels. The command replaces the service's, after the entrypoint. It has a terminal if input and output are one, as with belt exec. Without a terminal, it reads standard input only with -i. Both need /bin/sh in the image. The task is removed afterwards, also if belt is interrupted. The exit code is the command's.",
   options: [
     dryRun,
     ...commandOptions,
+    tty,
+    noTty,
+    { flags: "-i, --interactive", summary: "Pass standard input on, also without a terminal" },
     { flags: "--entrypoint <program>", summary: "Run this program in place of the entrypoint" },
     { flags: "--timeout <duration>", summary: "How long the task may take to start (default: 5m)" },
   ],
-  examples: [["belt run shop_web -- ./manage.py migrate", "A migration, with the service's secrets and networks"]],
+  examples: [
+    ["belt run shop_web -- ./manage.py migrate", "A migration, with the service's secrets and networks"],
+    ["belt run shop_web -- sh", "A shell in a new task"],
+    ["belt run -i shop_db -- psql -h db < dump.sql", "Standard input goes to the command"],
+  ],
   json: "none",
   rest: "after-dashes",
   run: async (call, context) => {
@@ -91,11 +96,30 @@ export const run: CliCommand = {
       cluster.tasks.list([firstArgument(call)], {}, context.signal),
     );
     context.endHeartbeat?.(); // the wait for the task reports by itself
-    return await attached(context, (output, signal) =>
-      cluster.tasks.run(firstArgument(call), { ...options, ...output }, signal),
-    );
+    const terminal = terminalOf(call, context);
+    // Unasked, belt would take the lines of a `while read` loop, or let a command wait for input that never ends.
+    const stdin = terminal || call.flag("--interactive") ? context.io.stdin : undefined;
+    if (!stdin && context.io.isInputPiped())
+      say(context, "The command gets no input. Add -i to pass standard input on, or < /dev/null to hide this note.");
+    return await attached(context, async (output, signal) => {
+      const start = (input: Pick<TaskExecOptions, "stdin" | "terminal">): Promise<number> =>
+        cluster.tasks.run(firstArgument(call), { ...options, ...output, ...input }, signal);
+      try {
+        return await start({ stdin, terminal });
+      } catch (error) {
+        if (!isBeltError(error, "task.no-shell") || call.flag("--tty") || call.flag("--interactive")) throw error;
+        say(context, "The image has no /bin/sh, so the command runs without a terminal and without input.");
+        return await start({});
+      }
+    });
   },
 };
+
+/** The user's terminal, if the command is to have one. */
+function terminalOf(call: Call, { io }: CliContext): TaskExecOptions["terminal"] {
+  const hasTerminal = io.terminal.stdin && io.terminal.stdout && !call.flag("--no-tty");
+  return hasTerminal || call.flag("--tty") ? io.streams : undefined;
+}
 
 function commandOf(call: Call, { io }: CliContext): TaskCommand {
   const [, ...words] = call.args;
