@@ -13,7 +13,7 @@ import { machinesOn } from "./machines.ts";
 import { nodesOn } from "./nodes.ts";
 import { stacksOn } from "./stacks.ts";
 import { stateOn } from "./state.ts";
-import { tasksOn } from "./tasks.ts";
+import { watchableTasksOn } from "./task-watch.ts";
 import type { Cluster } from "./types.ts";
 import { volumesOn } from "./volumes.ts";
 import type { OpenAs } from "./watch.ts";
@@ -39,7 +39,7 @@ export function clusterOn(context: ClusterContext, reopen: Cluster["reopen"], op
       remove: async (names, signal) => (await disks()).remove(names, signal),
     },
     nodes: nodesOn(context, cache),
-    tasks: tasksOn(context),
+    tasks: watchableTasksOn(context),
     stacks: stacksOn(context),
     volumes: volumesOn(context),
     file: fileOn(context),

@@ -28,7 +28,7 @@ import type { Nodes } from "./nodes.ts";
 import type { PushOutcome } from "./push.ts";
 import type { Stacks } from "./stacks.ts";
 import type { State } from "./state.ts";
-import type { Tasks } from "./tasks.ts";
+import type { WatchableTasks } from "./task-watch.ts";
 import type { Volumes } from "./volumes.ts";
 import type { Watch } from "./watch.ts";
 
@@ -46,7 +46,7 @@ export interface Cluster extends AsyncDisposable {
   readonly machines: Machines;
   readonly disks: Disks;
   readonly nodes: Nodes;
-  readonly tasks: Tasks;
+  readonly tasks: WatchableTasks;
   readonly stacks: Stacks;
   readonly volumes: Volumes;
   readonly file: ClusterFile;

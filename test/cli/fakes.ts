@@ -81,6 +81,7 @@ export function fakeIo(stdout: Captured, stderr: Captured, setting: Setting): Io
     stdout,
     stderr,
     terminal: { stdin: hasTerminal, stdout: hasTerminal, stderr: hasTerminal },
+    isInputPiped: () => setting.stdin !== undefined,
     screen: setting.screen,
     columns: setting.columns,
     env: { NO_COLOR: "1", ...setting.env },
@@ -258,6 +259,7 @@ export function fakeCluster(given: ClusterChange = {}): Cluster {
     tasks: {
       list: unscripted("list"),
       logs: () => ({ [Symbol.asyncIterator]: () => ({ next: unscripted("logs") }) }),
+      watch: () => ({ [Symbol.asyncIterator]: () => ({ next: unscripted("watch") }) }),
       stats: unscripted("stats"),
       exec: unscripted("exec"),
       copyFrom: unscripted("copyFrom"),

@@ -1,9 +1,11 @@
 import type { EngineContext } from "../../core/context.ts";
 import { judgeServices } from "../../core/observe/judge-services.ts";
 import type { SwarmSession } from "../../core/observe/manager-session.ts";
+import type { TaskPort } from "../../swarm/tasks/evidence.ts";
 import { whyDown, whyUnclear } from "../../swarm/tasks/judge.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { explainTask } from "./explain.ts";
+import { portsOf } from "./ports.ts";
 import { postMortem } from "./post-mortem.ts";
 import { hasEnded, type NamedTask, selectTasks } from "./select.ts";
 
@@ -25,6 +27,8 @@ export interface Task {
   readonly containerId: string | null;
   /** When it last changed, by the leader's clock, in ISO 8601. */
   readonly updatedAt: string;
+  /** The published ports that lead to it; empty unless it runs. belt always sets it. */
+  readonly ports?: readonly TaskPort[];
 }
 
 /** How long a failure is shown beside the task that runs in its place, in milliseconds: a crash loop runs now and then. */
@@ -60,6 +64,7 @@ export async function explainedTasks(
     postMortem(context, { task, observed, lines: 0 }, signal),
   );
   signal.throwIfAborted();
+  const ports = await portsOf(swarm.manager.calls, tasks, signal);
   return tasks.map((task) => {
     const asked = facts[unclear.indexOf(task)];
     const container = asked?.status === "fulfilled" ? asked.value : undefined;
@@ -76,6 +81,7 @@ export async function explainedTasks(
       image: task.image,
       containerId: task.containerId || null,
       updatedAt: new Date(task.updatedMs).toISOString(),
+      ports: ports.get(task.id) ?? [],
     };
   });
 }

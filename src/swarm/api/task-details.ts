@@ -1,5 +1,5 @@
 import { z } from "zod";
-import type { TaskDetails } from "../tasks/evidence.ts";
+import type { TaskDetails, TaskPort } from "../tasks/evidence.ts";
 import type { EngineCalls } from "./calls.ts";
 import { filtered, text } from "./values.ts";
 
@@ -14,6 +14,31 @@ export async function listTasks(
   return (await calls.list(`/tasks${filtered(filters)}`, schema, signal)).toSorted((a, b) => a.atMs - b.atMs);
 }
 
+/** The engine's `Ports`, in ascending order and each once: a node reports a port for IPv4 and again for IPv6. */
+export const publishedPorts = z
+  .array(
+    z.object({
+      Protocol: text,
+      PublishMode: text,
+      PublishedPort: z.number().nullish(),
+      TargetPort: z.number().nullish(),
+    }),
+  )
+  .nullish()
+  .transform((listed): readonly TaskPort[] => {
+    const ports = (listed ?? []).map(
+      ({ PublishMode, Protocol, PublishedPort, TargetPort }): TaskPort => ({
+        mode: PublishMode === "host" ? "host" : "ingress",
+        protocol: Protocol || "tcp",
+        published: PublishedPort ?? 0,
+        target: TargetPort ?? 0,
+      }),
+    );
+    return [...new Map(ports.map((port) => [JSON.stringify(port), port])).values()]
+      .filter(({ published }) => published > 0)
+      .sort((a, b) => a.published - b.published || a.protocol.localeCompare(b.protocol));
+  });
+
 const schema = z
   .object({
     ID: text,
@@ -27,6 +52,7 @@ const schema = z
       State: text,
       Err: text,
       ContainerStatus: z.object({ ContainerID: text }).nullish(),
+      PortStatus: z.object({ Ports: publishedPorts }).nullish(),
     }),
     Spec: z
       .object({
@@ -53,5 +79,6 @@ const schema = z
       jobIteration: JobIteration ? (JobIteration.Index ?? 0) : undefined,
       atMs: Date.parse(task.CreatedAt) || 0,
       updatedMs: Date.parse(task.UpdatedAt) || 0,
+      ...(Status.PortStatus?.Ports.length ? { ports: Status.PortStatus.Ports } : {}),
     }),
   );

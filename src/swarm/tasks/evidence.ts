@@ -42,4 +42,17 @@ export interface TaskDetails {
   /** When it was created. */
   readonly atMs: number;
   readonly updatedMs: number;
+  /** The ports that its node has bound for it in host mode; absent if there are none. */
+  readonly ports?: readonly TaskPort[];
+}
+
+/** A published port that leads to a task. */
+export interface TaskPort {
+  /** `ingress` is the routing mesh, which listens on all nodes; `host` listens only on the task's node. */
+  readonly mode: "ingress" | "host";
+  /** `tcp`, `udp` or `sctp`. */
+  readonly protocol: string;
+  readonly published: number;
+  /** The port in the container. */
+  readonly target: number;
 }

@@ -1,38 +1,34 @@
 import { bytesText } from "../../../util/text/bytes-text.ts";
 import { visibleLine } from "../../../util/text/visible.ts";
-import { ageText } from "../../arguments/units.ts";
 import type { CliCommand } from "../../command.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { openCluster, quiet } from "../../open-cluster.ts";
-import { printJson, printTable, say } from "../../output.ts";
+import { printJson, printTable, printText, say } from "../../output.ts";
+import { taskTable } from "../../render/tasks.ts";
 
 /** Lists tasks. */
 export const ps: CliCommand = {
   usage: "[name...]",
   details:
-    "A name is a service, a stack or a task: SERVICE.SLOT, SERVICE.NODE or the start of its id. Without a name, all services are listed. Pending and failed tasks are shown with the reason. The last ended task of a slot is shown for a minute, or for as long as no task replaces it.",
-  options: [{ flags: "-a, --all", summary: "Show all ended tasks that the swarm remembers" }],
+    'A name is a service, a stack or a task: SERVICE.SLOT, SERVICE.NODE or the start of its id. Without a name, all services are listed. Pending and failed tasks are shown with the reason. The last ended task of a slot is shown for a minute, or for as long as no task replaces it. PORTS has the published ports of running tasks: *:8080->80/tcp on all nodes, node1:8080->80/tcp on one. --watch redraws the list on a terminal, and otherwise prints a line for each change; with --json, each line is an object whose "event" is task, task-gone, stale or current.',
+  options: [
+    { flags: "-a, --all", summary: "Show all ended tasks that the swarm remembers" },
+    { flags: "--watch", summary: "Keep the list current, until Ctrl-C" },
+  ],
   examples: [
     ["belt ps", "The tasks of all services"],
     ["belt ps shop --all", "Those of a stack, with their history"],
+    ["belt ps shop --watch", "Follow a deploy"],
   ],
   json: "document",
   run: async (call, context) => {
+    if (call.flag("--watch")) return await (await import("./ps-watch.ts")).watchTasks(call, context);
     await using cluster = await openCluster(context, quiet);
     const tasks = await cluster.tasks.list(call.args, { all: call.flag("--all") }, context.signal);
-    if (context.globals.json) return printJson(context, { cluster: cluster.name, tasks });
-    if (tasks.length === 0) return say(context, "There are no tasks.");
-    const hasReasons = tasks.some(({ reason }) => reason !== null);
-    const rows = tasks.map(({ name, id, node, state, desiredState, updatedAt, image, reason }) => [
-      name,
-      id.slice(0, 12),
-      node ?? "-",
-      state === "running" && desiredState !== "running" ? "stopping" : state,
-      ageText(context.io.clock.now() - Date.parse(updatedAt)),
-      image.replace(/@.*/, ""),
-      reason ?? "",
-    ]);
-    printTable(context, ["TASK", "ID", "NODE", "STATE", "FOR", "IMAGE", ...(hasReasons ? ["WHY"] : [])], rows);
+    if (context.globals.json) printJson(context, { cluster: cluster.name, tasks });
+    else if (tasks.length === 0) say(context, "There are no tasks.");
+    else printText(context, taskTable(tasks, context.io.clock.now(), context.io.columns));
+    return exitCodes.done;
   },
 };
 
