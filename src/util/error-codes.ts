@@ -294,7 +294,7 @@ const explanations: Readonly<Record<ErrorCode, Omit<CodeExplanation, "code">>> =
   },
   "task.no-shell": {
     meaning: "`belt run` needs `/bin/sh` in the image to give a command input or a terminal, and the image has none.",
-    fix: "Leave out `-i` and `-t`, or use `belt exec` on a running task.",
+    fix: "Leave out `-i` and `-t`, or run the command in a running task with `belt exec NAME`.",
   },
   "task.failed": {
     meaning: "The task of `belt run` did not start, or its node was lost.",
