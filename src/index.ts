@@ -54,6 +54,7 @@ export type { Resizing } from "./ops/rollout/resize.ts";
 export type { RolloutStatus, StoredRollout } from "./ops/rollout/status.ts";
 export type {
   FieldChange,
+  ImageChange,
   ServiceChange,
   ServiceFailure,
   StackDiff,

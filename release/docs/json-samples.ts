@@ -293,7 +293,17 @@ const cluster = fakeCluster({
       {
         name: "shop",
         services: [{ name: "shop_web", ready: 3, desired: 3 }],
-        revisions: [{ number: 4, state: "good", by: "anna on laptop", at: made, restores: 2 }],
+        revisions: [
+          {
+            number: 4,
+            state: "good",
+            by: "anna on laptop",
+            at: made,
+            restores: 2,
+            changes: [{ service: "shop_web", from: "web:2", to: "web:1" }],
+            images: [{ service: "shop_web", image: "web:1" }],
+          },
+        ],
       },
     ],
   },

@@ -154,6 +154,22 @@ describe("a deploy of some services", () => {
   });
 });
 
+it("keeps what each revision has changed when the one before it is gone, and blames nobody for a change by hand", async () => {
+  for (const tag of [1, 2, 3, 4]) await deploy({ web: app(tag) });
+  byHand(["TaskTemplate", "ContainerSpec", "Image"], "localhost:1/app:5");
+  await world.wait(60_000);
+  await deploy({ web: app(5, { hostname: "other" }) });
+  const { revisions } = await listed();
+  const change = (from: number, to: number) => [{ service: "shop_web", from: app(from).image, to: app(to).image }];
+  expect(revisions.map(({ number, by, changes }) => [number, by !== "", changes])).toEqual([
+    [6, true, []],
+    [5, false, change(4, 5)],
+    [4, true, change(3, 4)],
+    [3, true, change(2, 3)],
+    [2, true, change(1, 2)],
+  ]);
+});
+
 it("names the old tasks that outlast a deploy", async () => {
   const rest = { stop_grace_period: "1h", deploy: { update_config: { order: "start-first" } } };
   changeSwarm(() => ({ behaviors: [{ image: "localhost:1/app:1", stopMs: 3_600_000 }] }));

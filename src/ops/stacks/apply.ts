@@ -15,6 +15,7 @@ import { findingText, refuseFindings } from "./compare/finding.ts";
 import { type Awaited, concludeSettled, converge, isSettled } from "./converge.ts";
 import { differences, fieldChanges, isRunTime, replacesTasks } from "./differences.ts";
 import { misfitText, refuseMisfits } from "./fit.ts";
+import { imageChanges } from "./history.ts";
 import { type LiveStack, listServices, objectOf, readStack, withConfigs } from "./live.ts";
 import { forAll } from "./manager.ts";
 import { loginHash, type StackPlan } from "./plan.ts";
@@ -203,7 +204,6 @@ async function beginRevision(
     const revision = { number, at: new Date(clock.now()).toISOString(), ...rest };
     await managers.call(signal, ({ engine }) => addRevision(engine.configs, { stack, data, revision }, signal));
   };
-  const data = packed(content);
   // Changes made with plain docker are stored as a revision first, so that a rollback returns to them.
   const found = {
     salt: content.salt,
@@ -213,8 +213,14 @@ async function beginRevision(
   // Services that were not selected stay as they are, also in the rollback of this deploy.
   const judged = [...verdicts].filter(([name]) => !(desired.unselected && keeps.includes(name)));
   const isKnownGood = !newest || (isGood(newest) && judged.every(([, verdict]) => isSettled(verdict)));
-  if (isKnownGood && found.services.length > 0 && !isSame(live.content, found) && !isSame(content, found))
-    await add(packed(found), { state: "good", by: "" });
+  const storesFound =
+    isKnownGood && found.services.length > 0 && !isSame(live.content, found) && !isSame(content, found);
+  const before = storesFound ? found : (live.content ?? found);
+  const data = packed(content, imageChanges(before.services, content.services));
+  if (storesFound) {
+    const byHand = live.content && imageChanges(live.content.services, found.services);
+    await add(packed(found, byHand), { state: "good", by: "" });
+  }
   await add(data, { state: "unfinished", by: `${username} on ${hostname}`, restores });
   return number;
 }

@@ -1,8 +1,9 @@
 import { emit, type LiveCluster } from "../../core/context.ts";
 import { unclearText } from "../../swarm/tasks/judge.ts";
 import { naturalCompare } from "../../util/ranges/natural-compare.ts";
+import { historyOf } from "./history.ts";
 import { openManagers } from "./manager.ts";
-import { publicRevision, revisionLabel, revisionsAmong } from "./revisions.ts";
+import { revisionLabel, revisionsAmong } from "./revisions.ts";
 import { sampler } from "./sample.ts";
 import { labelOf, stackLabel } from "./spec.ts";
 import type { StackSummary } from "./types.ts";
@@ -26,6 +27,6 @@ export async function listStacks(context: LiveCluster, signal: AbortSignal): Pro
         return { name: service.name, ready, desired };
       })
       .sort((a, b) => naturalCompare(a.name, b.name)),
-    revisions: (revisions.get(name) ?? []).map(publicRevision),
+    revisions: historyOf(revisions.get(name) ?? []),
   }));
 }

@@ -7,7 +7,7 @@ import { BeltError } from "../../util/errors.ts";
 import { randomHex } from "../../util/random.ts";
 import { parseExactly, parseJson } from "../../util/text/json.ts";
 import { labelOf, stackLabel } from "./spec.ts";
-import type { StackRevision } from "./types.ts";
+import type { ImageChange, StackRevision } from "./types.ts";
 
 /** What a stack is to be. Services refer to networks, secrets and configs by name, and the content of those is not here. */
 export interface Content {
@@ -16,6 +16,9 @@ export interface Content {
   readonly services: readonly RawObject[];
   readonly networks: readonly RawObject[];
 }
+
+/** What a revision's config holds. Its `changes` outlast the revision before it; earlier releases stored none. */
+export type StoredContent = Content & { readonly changes?: readonly ImageChange[] | undefined };
 
 /** A revision, as a config of the swarm. It has Docker's label of the stack, so that `docker stack rm` removes it too. */
 export interface Revision extends StackRevision {
@@ -41,6 +44,9 @@ const contentSchema = z.object({
   salt: z.string(),
   services: z.array(raw),
   networks: z.array(raw),
+  changes: z
+    .array(z.object({ service: z.string(), from: z.string().nullable(), to: z.string().nullable() }))
+    .optional(),
 });
 const labelSchema = z.object({
   number: z.number(),
@@ -61,13 +67,13 @@ export function revisionsAmong(configs: readonly SwarmConfig[]): readonly Revisi
     .sort((a, b) => b.number - a.number);
 }
 
-/** A revision as users see it. */
+/** What users see of a revision's label. */
 export function publicRevision({ number, state, by, at, restores }: StackRevision): StackRevision {
   return { number, state, by, at, ...(restores !== undefined && { restores }) };
 }
 
 /** @throws BeltError `state.damaged`, `state.newer` */
-export function contentOf({ config, number, stack }: Revision): Content {
+export function contentOf({ config, number, stack }: Revision): StoredContent {
   requireKnownFormat(config, `revision ${number} of ${stack}`);
   try {
     const text = brotliDecompressSync(config.data, { maxOutputLength: mostUnpackedBytes }).toString();
@@ -81,9 +87,9 @@ export function contentOf({ config, number, stack }: Revision): Content {
 }
 
 /** The data of a revision's config. @throws BeltError `usage.invalid` if it is too large. */
-export function packed({ salt, services, networks }: Content): Buffer {
+export function packed({ salt, services, networks }: Content, changes?: readonly ImageChange[]): Buffer {
   const params = { [constants.BROTLI_PARAM_QUALITY]: 6 };
-  const data = brotliCompressSync(JSON.stringify({ format: 1, salt, services, networks }), { params });
+  const data = brotliCompressSync(JSON.stringify({ format: 1, salt, services, networks, changes }), { params });
   if (data.length <= mostBytesOfOne) return data;
   throw new BeltError("usage.invalid", `the stack's services exceed ${mostBytesOfOne / 1024} KiB when compressed`, {
     hint: "Move long values into configs, or split the stack.",

@@ -2,6 +2,7 @@ import type { RawObject } from "../../swarm/engine.ts";
 import { constraintsOf } from "../../swarm/tasks/data-spec.ts";
 import { fits, type PlacementNode } from "../../swarm/tasks/placement.ts";
 import { isObject, objectAt, present } from "../../swarm/tasks/previous-spec.ts";
+import { isPushedReference, noRegistry, parseImageName, pushedPath } from "../images/reference.ts";
 
 /** Docker's labels: the stack of an object, and a service's image as its file names it. */
 export const stackLabel = "com.docker.stack.namespace";
@@ -51,6 +52,14 @@ export function labelOf(spec: RawObject, key: string): string | undefined {
 
 export function imageOf(spec: RawObject): string {
   return String(valueAt(spec, ...container, "Image") ?? "");
+}
+
+/** The name under which a service's image was pushed; `undefined` for other images. */
+export function pushedNameOf(spec: RawObject): string | undefined {
+  const [image, label = ""] = [imageOf(spec), labelOf(spec, imageLabel)];
+  const name = label !== image && isPushedReference(image) && parseImageName(label);
+  // The label stays when someone sets another image by hand.
+  return name && image.startsWith(`${noRegistry}${pushedPath(name)}:`) ? label : undefined;
 }
 
 /** `Replicated`, `Global`, `ReplicatedJob` or `GlobalJob`. */

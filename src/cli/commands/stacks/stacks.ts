@@ -15,6 +15,7 @@ import { notesTo, openCluster } from "../../open-cluster.ts";
 import { printJson, printTable, printText, say } from "../../output.ts";
 import { type Performed, perform } from "../../perform.ts";
 import { confirm } from "../../prompts/prompt.ts";
+import { imagesText } from "./history.ts";
 
 const resolving = ["always", "changed", "never"] as const;
 
@@ -248,10 +249,11 @@ function diffLines(
 /** Lists the stacks, or the revisions of one. */
 export const stackLs: CliCommand = {
   usage: "[stack]",
-  details: "READY counts the tasks that run, and those of jobs and one-shot services that have completed.",
+  details:
+    "READY counts the tasks that run, and those of jobs and one-shot services that have completed. For one stack, IMAGES shows which images each revision has changed, or all of its images if the revision before it is no longer stored.",
   examples: [
     ["belt stack ls", "All stacks"],
-    ["belt stack ls shop", "The revisions of one"],
+    ["belt stack ls shop", "The revisions of one: who changed which image, and when"],
   ],
   json: "document",
   run: async ({ args: [name] }, context) => {
@@ -263,13 +265,14 @@ export const stackLs: CliCommand = {
     if (name !== undefined) {
       const rows = stacks
         .flatMap(({ revisions }) => revisions)
-        .map(({ number, state, at, by, restores }) => [
-          String(number),
-          state,
-          time(at),
-          `${by || "(found running)"}${restores === undefined ? "" : `, back to ${restores}`}`,
+        .map((one) => [
+          String(one.number),
+          one.state,
+          time(one.at),
+          `${one.by || "(found running)"}${one.restores === undefined ? "" : `, back to ${one.restores}`}`,
+          imagesText(name, one),
         ]);
-      return printTable(context, ["REVISION", "STATE", "AT", "BY"], rows);
+      return printTable(context, ["REVISION", "STATE", "AT", "BY", "IMAGES"], rows);
     }
     const rows = stacks.map(({ name: stack, services, revisions: [last] }) => {
       const total = (key: "ready" | "desired"): number => services.reduce((sum, service) => sum + service[key], 0);
