@@ -12,6 +12,7 @@ export {
 } from "./api/open.ts";
 export { readPlan, type WrittenPlan, writePlan } from "./api/plan-document.ts";
 export type { PushOutcome } from "./api/push.ts";
+export type { Services } from "./api/services.ts";
 export type { Stacks } from "./api/stacks.ts";
 export type { State } from "./api/state.ts";
 export type { WatchableTasks } from "./api/task-watch.ts";
@@ -57,6 +58,7 @@ export type {
   ImageChange,
   ServiceChange,
   ServiceFailure,
+  ServicesPlan,
   StackDiff,
   StackFiles,
   StackOptions,

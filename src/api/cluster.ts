@@ -11,6 +11,7 @@ import { cacheOn } from "./cache.ts";
 import { fileOn } from "./file.ts";
 import { machinesOn } from "./machines.ts";
 import { nodesOn } from "./nodes.ts";
+import { servicesOn } from "./services.ts";
 import { stacksOn } from "./stacks.ts";
 import { stateOn } from "./state.ts";
 import { watchableTasksOn } from "./task-watch.ts";
@@ -41,6 +42,7 @@ export function clusterOn(context: ClusterContext, reopen: Cluster["reopen"], op
     nodes: nodesOn(context, cache),
     tasks: watchableTasksOn(context),
     stacks: stacksOn(context),
+    services: servicesOn(context),
     volumes: volumesOn(context),
     file: fileOn(context),
     state: stateOn(context),

@@ -26,6 +26,7 @@ import type { ClusterFile } from "./file.ts";
 import type { Machines } from "./machines.ts";
 import type { Nodes } from "./nodes.ts";
 import type { PushOutcome } from "./push.ts";
+import type { Services } from "./services.ts";
 import type { Stacks } from "./stacks.ts";
 import type { State } from "./state.ts";
 import type { WatchableTasks } from "./task-watch.ts";
@@ -48,6 +49,7 @@ export interface Cluster extends AsyncDisposable {
   readonly nodes: Nodes;
   readonly tasks: WatchableTasks;
   readonly stacks: Stacks;
+  readonly services: Services;
   readonly volumes: Volumes;
   readonly file: ClusterFile;
   readonly state: State;

@@ -44,6 +44,7 @@ export const everyday: readonly string[] = [
 /** The words that begin a family of commands, each with its line in `belt --help`. */
 export const families: Readonly<Record<string, string>> = {
   stack: "Deploy, compare and roll back stacks of services",
+  service: "Restart or scale services, and wait until they run",
   volume: "List, move, back up and restore the data in volumes",
   swarm: "List, drain, label, promote and join the swarm's nodes",
   upgrade: "Upgrade Docker Engine or the hosts, one machine at a time",
@@ -162,6 +163,8 @@ export const program: readonly Entry[] = [
   { name: "stack rollback", heading: "Services", summary: "Undo the last deploy of a stack", load: async () => (await import("./commands/stacks/stacks.ts")).stackRollback },
   { name: "stack rm", heading: "Services", summary: "Remove a stack; its volumes stay", load: async () => (await import("./commands/stacks/stacks.ts")).stackRm },
   { name: "stack template", heading: "Services", summary: "Print a stack file to start from", load: async () => (await import("./commands/stacks/template.ts")).stackTemplate },
+  { name: "service restart", heading: "Services", summary: "Replace the tasks of services, and wait until they run", load: async () => (await import("./commands/stacks/services.ts")).serviceRestart },
+  { name: "service scale", heading: "Services", summary: "Set the replicas of services, and wait until they run", load: async () => (await import("./commands/stacks/services.ts")).serviceScale },
   { name: "rebalance", heading: "Services", summary: "Spread tasks evenly over the nodes", load: async () => (await import("./commands/swarm/services.ts")).rebalance },
   { name: "rollback", heading: "Services", summary: "Undo the last update of one service", load: async () => (await import("./commands/swarm/services.ts")).rollback },
   { name: "provider ls", heading: "Help", summary: "List the providers, including third-party ones", load: async () => (await import("./commands/tools/provider.ts")).providerLs },

@@ -302,7 +302,7 @@ const explanations: Readonly<Record<ErrorCode, Omit<CodeExplanation, "code">>> =
   },
   "stack.failed": {
     meaning:
-      "A service of the stack did not reach its deployed state, or a resource of a removed stack is still in use.",
+      "A service did not reach the state that a deploy, rollback, restart or scale asked for, or a resource of a removed stack is still in use.",
     fix: "Correct the cause that the message names and run the command again, or roll back with `belt stack rollback STACK`.",
   },
   "stack.no-client": {

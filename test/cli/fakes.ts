@@ -212,6 +212,7 @@ type Subject =
   | "keys"
   | "tasks"
   | "stacks"
+  | "services"
   | "volumes"
   | "watch";
 
@@ -305,6 +306,13 @@ export function fakeCluster(given: ClusterChange = {}): Cluster {
       diffRollback: unscripted("diffRollback"),
       remove: unscripted("remove"),
       ...change.stacks,
+    },
+    services: {
+      restart: unscripted("services.restart"),
+      planRestart: unscripted("services.planRestart"),
+      scale: unscripted("services.scale"),
+      planScale: unscripted("services.planScale"),
+      ...change.services,
     },
     watch: {
       run: unscripted("run"),

@@ -12,7 +12,8 @@ test("the help of belt fits one screen of 80 by 40, and has the everyday command
   const { stdout } = await belt(["--help"], { columns: 80 });
   expect(stdout.trimEnd().split("\n").length).toBeLessThanOrEqual(40);
   const firstWords = shown.filter((name) => name.includes(" ")).map((name) => name.split(" ")[0]);
-  expect([...everyday, ...firstWords].filter((name) => !stdout.includes(`\n  ${name} `))).toEqual([]);
+  expect(everyday.filter((name) => !stdout.includes(`\n  ${name} `))).toEqual([]);
+  expect(firstWords.filter((name) => !everyday.includes(name) && !stdout.includes(` ${name} ...`))).toEqual([]);
 });
 
 test.each(["help --all", "--help --all"])("belt %s lists every command", async (line) => {

@@ -11,3 +11,15 @@ it.each([
   expect(diff.mock.calls[0][0].services).toEqual(services);
   expect(stderr).toContain(text);
 });
+
+it.each([
+  ["scale web", "is not of the form SERVICE=REPLICAS"],
+  ["scale web=-1", "is not of the form SERVICE=REPLICAS"],
+  ["scale web=1 web=2", "web is named twice"],
+  ["ls", "belt docker service ls"],
+])("belt service %s is refused with a way out", async (words, text) => {
+  expect(await belt(["service", ...words.split(" ")])).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining(text),
+  });
+});

@@ -87,6 +87,8 @@ const lines = {
   "stack deploy": ["stack deploy -c stack.yml shop", "app:2 → localhost:1/app:3"],
   "stack rollback": ["stack rollback shop", "app:2 → localhost:1/app:1"],
   "stack rm": ["stack rm shop", "with 1 service"],
+  "service restart": ["service restart shop_web", "Would restart shop_web"],
+  "service scale": ["service scale shop_web=3", "deploy.replicas: 1 → 3"],
   rebalance: ["rebalance", "Nothing to move"],
   rollback: ["rollback shop_web", "Would undo the last update"],
   "lock break": ["lock break", "Nobody is changing"],
@@ -170,6 +172,7 @@ describe("a dry run is refused like the command itself", () => {
     ["swarm unlock-key rotate", 2],
     ["watch install node1", 2],
     ["stack rollback shop --to-revision 9", 2],
+    ["service restart nothing", 2],
     ["cluster new shop --provider world", 2],
   ])("belt %s", same);
 

@@ -13,8 +13,10 @@ afterAll(() => shop[Symbol.asyncDispose]());
 
 it.each([
   ["ssh shop_web -- ls -l", "shop_web is a service. Did you mean: belt exec shop_web -- ls -l"],
-  ["restart shop_web", "belt docker service update --force shop_web"],
-  ["scale shop_web=3", "belt docker service scale shop_web=3"],
+  ["restart shop_web", "belt service restart shop_web"],
+  ["scale shop_web=3", "belt service scale shop_web=3"],
+  ["service restart node1", "node1 is a machine. Did you mean: belt restart node1"],
+  ["service scale shop=2", "shop is a stack. Did you mean: belt ps shop"],
   ["rm shop --yes", "shop is a stack. Did you mean: belt stack rm shop"],
   ["evacuate shop", "belt ps shop"],
   ["rollback shop", "belt stack rollback shop"],

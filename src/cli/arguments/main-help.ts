@@ -8,6 +8,9 @@ type Row = readonly [term: string, meaning: string];
 
 const usage = "Usage: belt [options] COMMAND ...";
 
+/** The families that share one line, so that the help fits a screen. */
+const minor: readonly string[] = ["template", "provider", "disk", "image"];
+
 /** `belt --help`: one screen, for those who are new. */
 export function mainHelp(columns: number | undefined): string {
   const width = helpWidth(columns);
@@ -16,7 +19,10 @@ export function mainHelp(columns: number | undefined): string {
     ["belt template ls", "List cluster files to start from, also for clouds"],
   ];
   const daily = everyday.flatMap((name) => program.filter((entry) => entry.name === name)).map(rowOf);
-  const grouped = Object.entries(families).map(([name, summary]): Row => [`${name} ...`, summary]);
+  const grouped = Object.entries(families)
+    .filter(([name]) => !minor.includes(name))
+    .map(([name, summary]): Row => [`${name} ...`, summary]);
+  const others: Row = ["and also", minor.map((name) => `${name} ...`).join(", ")];
   const more: readonly Row[] = [
     ["belt COMMAND --help", "Options and examples of a command or a family"],
     ["belt help --all", "All commands, and the options that they share"],
@@ -26,7 +32,7 @@ export function mainHelp(columns: number | undefined): string {
     `${usage}\n${wrapText("Create machines, form a Docker Swarm from them, and keep it running.", width)}`,
     `Start here:\n${listed(start, width)}`,
     `Everyday commands:\n${listed(daily, width)}`,
-    `Families of commands:\n${listed(grouped, width)}`,
+    `Families of commands:\n${listed([...grouped, others], width)}`,
     listed(more, width).replace(/^ {2}/gm, ""),
   ]);
 }

@@ -67,7 +67,11 @@ export async function applyStack(context: LiveCluster, applying: Applying, signa
     const written = new Map(writes.map((write) => [nameOf(write.spec), write]));
     const { credentials } = plan.desired;
     if (writes.length > 0 || !isStable)
-      await converge(context, { ...applying, stack: live.name, services, written, credentials, hint }, signal);
+      await converge(
+        context,
+        { ...applying, scope: live.name, title: `the stack ${live.name}`, services, written, credentials, hint },
+        signal,
+      );
     else await concludeSettled(context, applying, verdicts, signal);
   };
   const { findings, misfits } = await compareStack(context, applying, signal);

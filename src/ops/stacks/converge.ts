@@ -15,13 +15,15 @@ import { differences, fieldChanges, isRunTime } from "./differences.ts";
 import { mayGrowFor } from "./growth.ts";
 import type { LiveService } from "./live.ts";
 import { forAll, type Managers } from "./manager.ts";
-import { type Sample, sampler } from "./sample.ts";
+import { type Sample, type Scope, sampler } from "./sample.ts";
 import { container, modeOf, nameOf, replicasOf, valueAt } from "./spec.ts";
 import type { ServiceFailure, StackOptions } from "./types.ts";
 
 /** What to wait for. */
 export interface Awaited extends StackOptions {
-  readonly stack: string;
+  readonly scope: Scope;
+  /** What fails if they do not converge, such as `the stack shop`. */
+  readonly title: string;
   readonly managers: Managers;
   /** As they were deployed. */
   readonly services: readonly RawObject[];
@@ -35,6 +37,9 @@ export interface Awaited extends StackOptions {
   /** What to do if it fails, given the services that Docker rolls back by itself. */
   hint(undone: readonly string[]): string;
 }
+
+/** How long a command waits for all its services. */
+export const defaultTimeoutMs = 600_000;
 
 /** How long the same tasks must run, unless `update_config.monitor` says more. It is Docker's default for that. */
 const steadyMs = 5000;
@@ -90,7 +95,8 @@ class Course {
   see({ services, verdicts, tasks }: Sample, nowMs: number, calmMs: number): undefined {
     const service = services.find(({ name }) => name === this.name);
     const verdict = verdicts.get(this.name);
-    if (!service || !verdict) return this.#fail("someone removed the service during the deploy");
+    const when = typeof this.#awaited.scope === "string" ? "during the deploy" : "meanwhile";
+    if (!service || !verdict) return this.#fail(`someone removed the service ${when}`);
     [this.service, this.verdict] = [service, verdict];
     this.#seeComing(tasks.get(service.id) ?? [], nowMs);
     const fresh = verdict.failures.filter(({ id }) => !this.#knownFailures.has(id));
@@ -113,7 +119,7 @@ class Course {
       return this.#fail(
         service.update.startsWith("rollback")
           ? "Docker is rolling it back"
-          : `someone else changed the service during the deploy: ${fields}`,
+          : `someone else changed the service ${when}: ${fields}`,
       );
     const monitorMs = Number(valueAt(service.spec, "UpdateConfig", "Monitor") ?? 0) / nanosecondsPerMillisecond;
     // A scheduler may start the next run before any has been steady.
@@ -180,11 +186,11 @@ class Course {
  * @throws BeltError `stack.failed` with each failing task, its node and the cause.
  */
 export async function converge(context: LiveCluster, awaited: Awaited, signal: AbortSignal): Promise<void> {
-  const { stack, managers, written, timeoutMs = 600_000 } = awaited;
+  const { scope, title, managers, written, timeoutMs = defaultTimeoutMs } = awaited;
   const { clock } = context.deps;
   const courses = awaited.services.map((spec) => new Course(spec, awaited));
   const open = (): readonly Course[] => courses.filter(({ state }) => state !== "steady");
-  const sampleStack = sampler(context, managers, stack, awaited.before.found);
+  const sampleStack = sampler(context, managers, scope, awaited.before.found);
   const replaced = new Set(courses.flatMap(({ old }) => old));
   const unfinished = new Map(written);
   const noted = new Set<Course>();
@@ -261,7 +267,7 @@ export async function converge(context: LiveCluster, awaited: Awaited, signal: A
     : "";
   const undone = courses.filter(({ service }) => /^rollback_(?:started|completed)$/.test(service?.update ?? ""));
   const hint = awaited.hint(undone.map(({ name }) => name).filter((name) => written.has(name)));
-  throw new BeltError("stack.failed", [`the stack ${stack} ${end}`, ...lines].join("\n"), {
+  throw new BeltError("stack.failed", [`${title} ${end}`, ...lines].join("\n"), {
     hint: `${growth}${images}${hint}`,
   });
 }

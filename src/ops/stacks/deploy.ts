@@ -10,7 +10,7 @@ import { misfitText } from "./fit.ts";
 import { readStack, withConfigs } from "./live.ts";
 import { openManagers } from "./manager.ts";
 import { diffOf, planStack, type StackPlan } from "./plan.ts";
-import { sampler } from "./sample.ts";
+import { nodesRunning, sampler } from "./sample.ts";
 import { selectServices } from "./select.ts";
 import type { StackDiff, StackFiles, StackOptions } from "./types.ts";
 
@@ -81,11 +81,7 @@ export async function findStack(
   const reading = managers.call(signal, (manager) => readStack(manager, name, signal));
   const services = reading.then((own) => [...own.services.values()]);
   const [live, before] = await Promise.all([reading, sampler(context, managers, name)(signal, services)]);
-  const nodesOf = (service: string) => {
-    const tasks = before.tasks.get(live.services.get(service)?.id ?? "") ?? [];
-    const ids = new Set(tasks.filter(({ desiredState }) => desiredState === "running").map(({ nodeId }) => nodeId));
-    return managers.observed.nodes.filter(({ id }) => ids.has(id));
-  };
+  const nodesOf = (service: string) => nodesRunning(before, managers.observed.nodes, service);
   const disks = new Disks(context, managers, signal);
   askAhead({ live, nodesOf }, disks);
   return { managers, disks, live, before, nodesOf };

@@ -9,6 +9,7 @@ import { visibleLine } from "../../util/text/visible.ts";
 import { replacesTasks } from "./differences.ts";
 import type { Managers } from "./manager.ts";
 import type { StackPlan } from "./plan.ts";
+import type { Scope } from "./sample.ts";
 import {
   constraintsOf,
   fitsOn,
@@ -62,15 +63,19 @@ export function misfitText({ name, cause, fix }: Misfit): string {
 }
 
 /** @throws BeltError `stack.failed` if a service cannot get its node or its image, unless the caller has chosen how long to wait. */
-export function refuseMisfits(stack: string, misfits: readonly Misfit[], { graceMs, onFailure }: StackOptions): void {
+export function refuseMisfits(scope: Scope, misfits: readonly Misfit[], { graceMs, onFailure }: StackOptions): void {
   const certain = misfits.filter(({ isCertain }) => isCertain);
   if (certain.length === 0 || graceMs !== undefined) return;
   for (const { name, cause } of certain)
     onFailure?.({ service: name, task: name, node: undefined, cause: `it ${cause}`, lastLines: [] });
   const lines = certain.map(({ name, cause }) => visibleLine(`${name} ${cause}`));
   const fixes = [...new Set(certain.map(({ fix }) => fix))].join(" ");
-  throw new BeltError("stack.failed", [`the stack ${stack} cannot work on these nodes`, ...lines].join("\n"), {
-    hint: `Nothing was changed. ${fixes} To deploy now and provide what is missing later, add --grace 30s.`,
+  const [title, verb] =
+    typeof scope === "string"
+      ? [`the stack ${scope}`, "deploy"]
+      : [certain.map(({ name }) => name).join(", "), "go ahead"];
+  throw new BeltError("stack.failed", [`${title} cannot work on these nodes`, ...lines].join("\n"), {
+    hint: `Nothing was changed. ${fixes} To ${verb} now and provide what is missing later, add --grace 30s.`,
   });
 }
 

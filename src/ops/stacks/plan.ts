@@ -36,6 +36,8 @@ export interface StackPlan {
   readonly nodesOf: (service: string) => readonly SwarmNode[];
   /** The whole stack afterwards. */
   readonly content: Content;
+  /** Whether services are only restarted or scaled. No files are involved, and `live` has only these services, of any stack. */
+  readonly isInPlace?: boolean;
 }
 
 /** Older engines take only half of that for a config. */

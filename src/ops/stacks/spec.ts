@@ -67,6 +67,11 @@ export function modeOf(spec: RawObject): string {
   return Object.entries(objectAt(spec, "Mode")).find(([, value]) => value)?.[0] ?? "Replicated";
 }
 
+/** Whether a service is a job, which runs again with every write. */
+export function isJob(spec: RawObject): boolean {
+  return modeOf(spec).endsWith("Job");
+}
+
 /** The number of tasks; `undefined` for a global service. */
 export function replicasOf(spec: RawObject): number | undefined {
   const { Replicas, TotalCompletions } = Object(valueAt(spec, "Mode", modeOf(spec)));

@@ -79,6 +79,9 @@ export interface StackDiff {
   readonly creates: readonly { readonly kind: "network" | "secret" | "config"; readonly name: string }[];
 }
 
+/** What a restart or a change of replicas would do. Services that it leaves as they are are absent. */
+export type ServicesPlan = Pick<StackDiff, "services" | "warnings">;
+
 /** One deploy or rollback that the swarm remembers. */
 export interface StackRevision {
   readonly number: number;

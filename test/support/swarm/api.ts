@@ -369,9 +369,10 @@ function nodeBody({ manager, resources, ...node }: SwarmNode, { versionOf }: Cal
   };
 }
 
-function serviceBody(id: string, { version, spec, previous, status }: Service): RawObject {
+function serviceBody(id: string, { version, spec, previous, status, iteration }: Service): RawObject {
   const UpdateStatus = status && { State: status };
-  return { ID: id, Version: { Index: version }, Spec: spec, PreviousSpec: previous, UpdateStatus };
+  const JobStatus = iteration && { JobIteration: { Index: iteration } };
+  return { ID: id, Version: { Index: version }, Spec: spec, PreviousSpec: previous, UpdateStatus, JobStatus };
 }
 
 /** A task counts as running until its node reports otherwise, which a dead one never does. */
@@ -386,7 +387,18 @@ function servicesBody({ services = {}, tasks = [] }: Swarm): readonly RawObject[
   });
 }
 
-function taskBody({ id, serviceId, slot, nodeId, template, desired, state, error, sinceMs }: Task): RawObject {
+function taskBody({
+  id,
+  serviceId,
+  slot,
+  nodeId,
+  template,
+  desired,
+  state,
+  error,
+  sinceMs,
+  iteration,
+}: Task): RawObject {
   const ContainerStatus = state === "pending" ? undefined : { ContainerID: `container-of-${id}` };
   const Status = { State: state, Err: error, ContainerStatus, Timestamp: new Date(sinceMs).toISOString() };
   const CreatedAt = new Date(Number(id.replace(/\D/g, ""))).toISOString(); // only their order is modeled
@@ -398,6 +410,7 @@ function taskBody({ id, serviceId, slot, nodeId, template, desired, state, error
     NodeID: nodeId,
     Spec: template,
     DesiredState: desired,
+    JobIteration: iteration && { Index: iteration },
     Status,
   };
 }

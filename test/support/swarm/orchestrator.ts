@@ -33,7 +33,8 @@ export function withSpec(service: Service, next: RawObject | "previous"): Servic
   // An updater goes on undisturbed if it has this goal already, but nobody sees its status any more.
   const update = service.update && isDeepStrictEqual(spec, service.spec) ? service.update : "due";
   const status = next === "previous" ? "rollback_started" : undefined;
-  return { version: service.version + 1, spec, previous: service.spec, status, update };
+  const run = isJob(service) && { iteration: (service.iteration ?? 0) + 1 };
+  return { version: service.version + 1, spec, previous: service.spec, status, update, ...run };
 }
 
 export function templateOf({ spec }: Service): RawObject {
@@ -135,8 +136,10 @@ class Round {
   }
 
   /** Gives a service as many slots as its mode asks for. */
-  #scale(id: string, live: readonly Task[]): void {
+  #scale(id: string, all: readonly Task[]): void {
     const service = this.#services[id];
+    const live = all.filter(({ iteration }) => iteration === service.iteration);
+    this.#stop(all.filter(({ iteration }) => iteration !== service.iteration));
     const { Replicated, ReplicatedJob, Global, GlobalJob } = Object(service.spec["Mode"]);
     const slots = Map.groupBy(live, slotOf);
     if (Global || GlobalJob) {
@@ -257,7 +260,8 @@ class Round {
     const id = `task-${++this.#taskCount}`;
     const desired = hold ? "ready" : isJob(service) ? "complete" : "running";
     const task = { id, serviceId, slot, nodeId: slot === 0 ? nodeId : "", template: templateOf(service), hold };
-    this.#tasks.set(id, { ...task, desired, state: "pending", error: "", sinceMs: this.#timer.nowMs });
+    const run = service.iteration && { iteration: service.iteration };
+    this.#tasks.set(id, { ...task, ...run, desired, state: "pending", error: "", sinceMs: this.#timer.nowMs });
     this.#hasChangedTasks = true;
     return id;
   }

@@ -64,6 +64,8 @@ export interface Service {
   readonly isImplied?: boolean;
   /** The engine's `UpdateStatus.State`. */
   readonly status?: "updating" | "paused" | "completed" | `rollback_${"started" | "paused" | "completed"}` | undefined;
+  /** How often a job has been written since it was created: each write runs it again. */
+  readonly iteration?: number;
   /** `due` until the updater has seen a new spec. */
   readonly update?: Update | "due" | undefined;
 }
@@ -104,6 +106,8 @@ export interface Task {
   readonly isLost?: boolean;
   /** Whether its restart policy has given it up. It keeps its slot until an update replaces it. */
   readonly isGivenUp?: boolean;
+  /** The run of its job that it belongs to. */
+  readonly iteration?: number;
   /** How many restarts led to it. */
   readonly attempts?: number;
   /** What its engine knows of its ended container: how long it ran, whether it was told to stop, and whether it is gone. */

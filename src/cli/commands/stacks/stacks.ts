@@ -1,11 +1,11 @@
 import type { Cluster } from "../../../api/types.ts";
-import type { ServiceChange, ServiceFailure, StackDiff, StackFiles, StackOptions } from "../../../ops/stacks/types.ts";
+import type { ServiceChange, StackDiff, StackFiles } from "../../../ops/stacks/types.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { BoundedBytes } from "../../../util/text/bounded-bytes.ts";
 import { decodeText } from "../../../util/text/decode.ts";
 import { visibleLine } from "../../../util/text/visible.ts";
-import { allowDataLoss, dryRun } from "../../arguments/options.ts";
-import { count, parseDuration } from "../../arguments/units.ts";
+import { dryRun } from "../../arguments/options.ts";
+import { count } from "../../arguments/units.ts";
 import { firstArgument } from "../../arguments/values.ts";
 import type { Call, CliCommand, OptionSpec } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
@@ -13,9 +13,10 @@ import { endIfDryRun } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { notesTo, openCluster } from "../../open-cluster.ts";
 import { printJson, printTable, printText, say } from "../../output.ts";
-import { type Performed, perform } from "../../perform.ts";
+import { perform } from "../../perform.ts";
 import { confirm } from "../../prompts/prompt.ts";
 import { imagesText } from "./history.ts";
+import { consentOf, durationOf, waiting, waitOptions } from "./waiting.ts";
 
 const resolving = ["always", "changed", "never"] as const;
 
@@ -43,18 +44,6 @@ const fileOptions: readonly OptionSpec[] = [
     choices: resolving,
   },
   { flags: "--with-registry-auth", summary: "Also use the registry logins of this host's docker client" },
-];
-
-const waitOptions: readonly OptionSpec[] = [
-  {
-    ...allowDataLoss,
-    summary: "Continue even if a service leaves its data behind, or two tasks would write to the same data",
-  },
-  {
-    flags: "--grace <duration>",
-    summary: "How long tasks may fail or lack a node before that is a failure (default: 30s)",
-  },
-  { flags: "--timeout <duration>", summary: "How long to wait for all services (default: 10m)" },
 ];
 
 const mostInputBytes = 16 * 2 ** 20;
@@ -86,40 +75,6 @@ async function filesOf(call: Call, { io }: CliContext): Promise<StackFiles> {
 /** What a command is about: a stack, or some of its services. */
 function subjectOf({ name, services }: StackFiles): string {
   return services ? `${name} (only ${services.join(", ")})` : name;
-}
-
-function consentOf(call: Call): Pick<StackOptions, "moveLocalVolumes"> {
-  return { moveLocalVolumes: call.flag("--allow-data-loss") };
-}
-
-function durationOf(call: Call, option: `--${string}`): number | undefined {
-  const text = call.text(option);
-  return text === undefined ? undefined : parseDuration(text, option);
-}
-
-/** {@link perform} for work that waits. The log lines of failed tasks follow the progress, and stay out of belt's own log. */
-async function waiting(
-  call: Call,
-  context: CliContext,
-  work: (cluster: Cluster, wait: StackOptions, warned: () => string) => Promise<Performed>,
-): Promise<number> {
-  const failures: ServiceFailure[] = [];
-  const onFailure = (failure: ServiceFailure): void => void failures.push(failure);
-  const warnings: string[] = [];
-  const warned = (): string => (warnings.length > 0 ? `, with ${count(warnings.length, "warning")}` : "");
-  const wait = {
-    timeoutMs: durationOf(call, "--timeout"),
-    graceMs: durationOf(call, "--grace"),
-    ...consentOf(call),
-    onFailure,
-    onWarning: (warning: string): void => void warnings.push(warning),
-  };
-  try {
-    return await perform(context, (cluster) => work(cluster, wait, warned));
-  } finally {
-    for (const { task, lastLines } of context.globals.log === undefined ? failures : [])
-      for (const line of lastLines) context.io.stderr.write(`${visibleLine(`${task} | ${line}`)}\n`);
-  }
 }
 
 /** With `--dry-run`, shows the changes to a stack and ends the command. */
@@ -221,8 +176,9 @@ export const stackDiff: CliCommand = {
   },
 };
 
-function diffLines(
-  { stack, isTakeover, services, creates }: StackDiff,
+/** The changes to a stack or to some services, as `diff` and dry runs print them. */
+export function diffLines(
+  { stack, isTakeover, services, creates = [] }: Pick<StackDiff, "services"> & Partial<StackDiff>,
   { paint: { stdout: paint } }: CliContext,
 ): readonly string[] {
   const linesOf = ({ service, action, restarts, fields }: ServiceChange): readonly string[] => {

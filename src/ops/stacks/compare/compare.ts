@@ -14,6 +14,7 @@ import { compareNetworks } from "./networks.ts";
 import { takenHostPorts, unappliedPlacement } from "./room.ts";
 import { compareStored } from "./stored.ts";
 import { subjectsOf } from "./subject.ts";
+import { disturbedWork } from "./under-way.ts";
 import { compareVolumes, hasSettings } from "./volumes.ts";
 import { secondWriters } from "./writers.ts";
 
@@ -60,7 +61,7 @@ export async function compareStack(
   });
   const all = [
     ...[compareNetworks(plan), compareStored(plan), volumes],
-    ...[left, secondWriters(plan, subjects), ports, placement, disks.unknown()],
+    ...[left, secondWriters(plan, subjects), disturbedWork(plan, subjects, before), ports, placement, disks.unknown()],
   ].flat();
   // Services that share a volume find the same.
   const findings = [...new Map(all.map((one) => [one.found, one])).values()];
@@ -71,8 +72,9 @@ export async function compareStack(
 }
 
 /** A rollback restores what it can, and `--grace` is for what the nodes get later. Only its own flag waives the data guard. */
-function isWaived({ refusal }: Finding, { moveLocalVolumes, graceMs, restores }: Comparing): boolean {
+function isWaived({ refusal }: Finding, { plan, moveLocalVolumes, graceMs, restores }: Comparing): boolean {
   if (refusal === "guard.data") return moveLocalVolumes === true;
+  if (refusal === "usage.invalid" && plan.isInPlace) return true; // there are no files to correct
   return restores !== undefined || (refusal === "stack.failed" && graceMs !== undefined);
 }
 

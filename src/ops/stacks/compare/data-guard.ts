@@ -115,7 +115,9 @@ async function movedAway(guarded: Guarded, subject: Subject): Promise<readonly F
     fitsOn(spec, node)
       ? {
           found: `${name} may start on another node, without ${text}`,
-          fix: `To keep the service on that node, add the constraint node.hostname==${node.hostname}`,
+          fix: `To keep the service on that node, add the constraint node.hostname==${node.hostname}${plan.isInPlace ? " first." : ""}`,
+          // Nobody expects a restart to move a service.
+          refusal: plan.isInPlace ? "guard.data" : undefined,
         }
       : {
           found: `the constraints of ${name} move it away from ${text}`,

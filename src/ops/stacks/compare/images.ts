@@ -10,7 +10,7 @@ import { distributionCall } from "../desired.ts";
 import type { Misfit } from "../fit.ts";
 import { forAll, type Managers } from "../manager.ts";
 import type { StackPlan } from "../plan.ts";
-import { imageOf, labelOf, loginLabel } from "../spec.ts";
+import { imageOf, labelOf, loginLabel, pushedNameOf } from "../spec.ts";
 import { nodeNames } from "./finding.ts";
 import type { Subject } from "./subject.ts";
 
@@ -22,7 +22,7 @@ interface Setting {
   readonly managers: Managers;
 }
 
-/** Finds updates to an image that nodes may not get. The swarm stops a healthy task before it learns that. */
+/** Finds new tasks whose image the nodes may not get. The swarm stops a healthy task before it learns that. */
 export async function missingImages(
   context: LiveCluster,
   { subjects, ...setting }: Setting & { readonly subjects: readonly Subject[] },
@@ -31,7 +31,8 @@ export async function missingImages(
   const found = await forAll(subjects, async (subject): Promise<readonly Misfit[]> => {
     const { name, spec, before, mayRunOn } = subject;
     const image = imageOf(spec);
-    if (!before || imageOf(before) === image || !setting.plan.desired.unpinned?.has(name)) return [];
+    const { isInPlace, desired } = setting.plan;
+    if (!before || (imageOf(before) === image && !isInPlace) || !desired.unpinned?.has(name)) return [];
     const supplies = await forAll(mayRunOn, (node) => supplyOn(context, { ...setting, subject, node }, signal));
     if (supplies.every((one) => one === "gets")) return [];
     const told = (supply: Supply, say: (names: string) => string): readonly string[] => {
@@ -46,9 +47,11 @@ export async function missingImages(
     const isCertain = supplies.every((one) => one === "never");
     const risk = isCertain
       ? "no new task can start"
-      : "on nodes that cannot pull it, the update may stop the old tasks and fail to start new ones";
-    const cause = `changes to the image ${image}, which ${facts.join("; it ")}: ${risk}`;
-    const fix = `Check the image's name. To send a local image to the nodes, deploy with --push, or run: belt push ${quoteArgument(image)}.`;
+      : `on nodes that cannot pull it, ${isInPlace ? "new tasks will fail to start" : "the update may stop the old tasks and fail to start new ones"}`;
+    const cause = `${isInPlace ? "uses" : "changes to"} the image ${image}, which ${facts.join("; it ")}: ${risk}`;
+    const fix = isInPlace
+      ? `To send the same image to the nodes from a computer that has it, run: belt push ${quoteArgument(pushedNameOf(spec) ?? image)}.`
+      : `Check the image's name. To send a local image to the nodes, deploy with --push, or run: belt push ${quoteArgument(image)}.`;
     return [{ name, cause, fix, isCertain }];
   });
   return found.flat();

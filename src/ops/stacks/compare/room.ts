@@ -82,7 +82,7 @@ export function unappliedPlacement(
   const most = Number(valueAt(spec, "TaskTemplate", "Placement", "MaxReplicas")) || Number.POSITIVE_INFINITY;
   const isShrunk = changed.some(({ path, from, to }) => path.endsWith(".Replicas") && Number(to) < Number(from));
   const crowded = isShrunk ? [] : runsOn.filter((node) => tasksOn(node) > most);
-  const fix = `To reschedule its tasks: belt docker service update --detach --force ${name}`;
+  const fix = `To reschedule its tasks: belt service restart ${name}`;
   if (crowded.length > 0)
     return [
       { found: `${name} keeps more tasks on ${nodeNames(crowded)} than its max_replicas_per_node of ${most}`, fix },

@@ -1,0 +1,31 @@
+import type { StackPlan } from "../plan.ts";
+import type { Sample } from "../sample.ts";
+import { isJob, replicasOf } from "../spec.ts";
+import type { Finding } from "./finding.ts";
+import type { Subject } from "./subject.ts";
+
+/** Finds what any write to a service disturbs: it stops the current run of a job, and resumes a paused update. Pure. */
+export function disturbedWork(
+  plan: StackPlan,
+  subjects: readonly Subject[],
+  { tasks, verdicts }: Sample,
+): readonly Finding[] {
+  return subjects.flatMap(({ name, spec, changed }): Finding | [] => {
+    const live = plan.live.services.get(name);
+    if (!live || changed.length === 0) return [];
+    const runs = tasks.get(live.id)?.some(({ state, isEnding }) => state === "running" && !isEnding);
+    // A job that keeps failing would never let its fix in.
+    const isAtWork = runs && verdicts.get(name)?.failures.length === 0;
+    if (isAtWork && plan.isInPlace && isJob(spec))
+      return {
+        found: `the job ${name} is still running, and would be stopped in the middle of its work`,
+        fix: `Wait until "belt ps ${name}" shows that it has ended.`,
+        refusal: "guard.data",
+      };
+    if (!plan.isInPlace || !live.update.endsWith("paused") || replicasOf(spec) === 0) return [];
+    return {
+      found: `the last update of ${name} is paused, and Docker resumes it with any change to the service`,
+      fix: `To undo that update: belt rollback ${name}`,
+    };
+  });
+}
