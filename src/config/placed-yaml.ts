@@ -19,8 +19,16 @@ export interface PlacedEntry {
   readonly value: Placed;
 }
 
+/** A map or a list. */
+export interface PlacedCollection {
+  readonly kind: "map" | "list";
+  readonly entries: readonly PlacedEntry[];
+  /** The offsets in the text at which it begins and ends, without its anchor. */
+  readonly range: readonly number[];
+}
+
 /** A value in a YAML file. Aliases and merge keys share the entries of their anchor. */
-export type Placed = PlacedText | { readonly kind: "map" | "list"; readonly entries: readonly PlacedEntry[] };
+export type Placed = PlacedText | PlacedCollection;
 
 /** A YAML document with the line of everything in it. */
 export interface PlacedYaml {
@@ -42,7 +50,9 @@ export function parsePlacedYaml(content: string): PlacedYaml | undefined {
   const lineOf = (node: unknown): number => lineCounter.linePos(rangeOf(node)[0] ?? 0).line;
   const entry = (key: string, at: unknown, value: Placed): PlacedEntry => ({ key, line: lineOf(at), value });
   const build = (node: unknown, key: string): Placed => {
-    if (isSeq(node)) return { kind: "list", entries: node.items.map((item) => entry("", item, place(item, key))) };
+    const range = rangeOf(node).slice(0, 2);
+    if (isSeq(node))
+      return { kind: "list", range, entries: node.items.map((item) => entry("", item, place(item, key))) };
     if (isMap(node)) {
       const all = node.items.map((pair) => entry(String(pair.key), pair.key, place(pair.value, String(pair.key))));
       const inherited = all.flatMap(({ key, value }) => (key === "<<" ? mergedFrom(value) : []));
@@ -50,12 +60,12 @@ export function parsePlacedYaml(content: string): PlacedYaml | undefined {
       if (merged > mostMerged) throw new RangeError("too many merged keys");
       const byKey = new Map([...inherited, ...all].map((one) => [one.key, one]));
       byKey.delete("<<");
-      return { kind: "map", entries: [...byKey.values()] };
+      return { kind: "map", range, entries: [...byKey.values()] };
     }
     const [text, isPlain] = isScalar(node)
       ? [String(node.value ?? ""), node.type === "PLAIN" && !node.tag]
       : ["", true];
-    const [start, end] = rangeOf(node);
+    const [start, end] = range;
     const placed = { kind: "text", text, isPlain, key, source: content.slice(start, end), line: lineOf(node) } as const;
     texts.push(placed);
     return placed;

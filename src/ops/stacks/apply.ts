@@ -5,7 +5,9 @@ import { RunResults } from "../../core/run/results.ts";
 import type { Outcome } from "../../state/result.ts";
 import type { EngineCalls } from "../../swarm/api/calls.ts";
 import type { RawObject } from "../../swarm/engine.ts";
+import { pinnedLike, refuseHalted } from "../../swarm/tasks/data-spec.ts";
 import type { Verdict } from "../../swarm/tasks/judge.ts";
+import { ownersSpec } from "../../swarm/tasks/temporary-spec.ts";
 import { poll } from "../../util/async/wait.ts";
 import { digest } from "../../util/digest.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
@@ -18,11 +20,13 @@ import { misfitText, refuseMisfits } from "./fit.ts";
 import { imageChanges } from "./history.ts";
 import { type LiveStack, listServices, objectOf, readStack, withConfigs } from "./live.ts";
 import { forAll } from "./manager.ts";
+import { stagesOf } from "./migrations.ts";
 import { loginHash, type StackPlan } from "./plan.ts";
 import { push } from "./push.ts";
 import { removedHaveStopped, removeObject, removeUnneeded } from "./remove.ts";
 import { addRevision, type Content, contentOf, markRevision, packed, type Revision } from "./revisions.ts";
-import { labelOf, loginLabel, modeOf, nameOf, valueAt, withReferences, withValue } from "./spec.ts";
+import { sampler } from "./sample.ts";
+import { isJob, isMigration, labelOf, loginLabel, modeOf, nameOf, valueAt, withReferences, withValue } from "./spec.ts";
 import type { StackOptions } from "./types.ts";
 
 /** A plan to carry out. */
@@ -34,6 +38,11 @@ interface Write {
   readonly work: string;
   readonly restarts: boolean;
   readonly isForced?: boolean;
+}
+
+/** What is left of a deploy: its writes, the stack before them, and when its wait began if it has had stages. */
+interface Remainder extends Pick<Awaited, "before" | "startedMs"> {
+  readonly writes: readonly Write[];
 }
 
 /** How recent a failed task must be to make a deploy without changes watch its service. Generous, as it compares two hosts' clocks. */
@@ -60,16 +69,25 @@ export async function applyStack(context: LiveCluster, applying: Applying, signa
   const [newest] = live.revisions;
   const hasWork = writes.length + plan.creates.length + plan.removes.length > 0;
   const isRecorded = isOnRecord(plan, verdicts);
-  const wait = async (): Promise<void> => {
+  const wait = async (rest: Remainder): Promise<void> => {
     const canRollBack = applying.restores === undefined && !isRecorded && live.services.size > 0;
     const hint = (undone: readonly string[]): string =>
       `Fix the cause and deploy again${canRollBack ? rollbackHint(plan, undone) : ""}. All tasks: belt ps ${live.name}`;
-    const written = new Map(writes.map((write) => [nameOf(write.spec), write]));
+    const written = byName(rest.writes);
     const { credentials } = plan.desired;
     if (writes.length > 0 || !isStable)
       await converge(
         context,
-        { ...applying, scope: live.name, title: `the stack ${live.name}`, services, written, credentials, hint },
+        {
+          ...applying,
+          ...rest,
+          scope: live.name,
+          title: `the stack ${live.name}`,
+          services,
+          written,
+          credentials,
+          hint,
+        },
         signal,
       );
     else await concludeSettled(context, applying, verdicts, signal);
@@ -78,18 +96,20 @@ export async function applyStack(context: LiveCluster, applying: Applying, signa
   refuseFindings(findings);
   // A rollback is not refused for misfits: it restores as much as it can.
   if (applying.restores === undefined) refuseMisfits(live.name, misfits, applying);
-  const left = `services that are no longer in the Compose files were kept: ${keeps.join(", ")}; to remove them, deploy with --prune`;
+  // A rollback leaves migrations alone, and has said so.
+  const kept = keeps.filter((name) => applying.restores === undefined || !isJob(live.services.get(name)?.spec ?? {}));
+  const left = `services that are no longer in the Compose files were kept: ${kept.join(", ")}; to remove them, deploy with --prune`;
   for (const message of [
     ...findings.map(findingText),
     ...misfits.map(misfitText),
-    ...(keeps.length > 0 && !unselected ? [left] : []),
+    ...(kept.length > 0 && !unselected ? [left] : []),
   ]) {
     emit(context, { event: "note", message });
     applying.onWarning?.(message);
   }
   const hasPushed = await push(context, applying, signal);
   const on = `stack ${live.name}`;
-  if (!hasWork && isRecorded) await wait();
+  if (!hasWork && isRecorded) await wait({ writes, before });
   else
     await context.journal.around("update", on, async () => {
       const number = await beginRevision(context, { ...applying, verdicts }, signal);
@@ -98,8 +118,10 @@ export async function applyStack(context: LiveCluster, applying: Applying, signa
           markRevision(engine.configs, { stack: live.name, number, ...change }, signal),
         );
       try {
-        await write(context, applying, writes, signal);
-        await wait();
+        await createObjects(applying, signal);
+        const rest = await migrate(context, { ...applying, writes, number }, signal);
+        await write(context, applying, rest.writes, signal);
+        await wait(rest);
       } catch (error) {
         if (isBeltError(error, "stack.failed", "engine.refused")) await mark({ state: "failed" });
         throw error;
@@ -119,6 +141,73 @@ export async function applyStack(context: LiveCluster, applying: Applying, signa
   await context.journal.closeOpen((intent) => intent.on === on); // of interrupted commands
   results.changed = hasWork || hasPushed || (newest !== undefined && !isGood(newest) && !isRecorded);
   return conclude(context, results, [], `belt ps ${live.name}`);
+}
+
+/** Runs the migrations that are due, each after the services that it needs, and changes no other service. */
+async function migrate(
+  context: LiveCluster,
+  applying: Applying & Remainder & { readonly number: number },
+  signal: AbortSignal,
+): Promise<Remainder> {
+  const { plan, managers } = applying;
+  const { services: all, needs = new Map(), credentials } = plan.desired;
+  const scope = plan.live.name;
+  let { writes, before } = applying;
+  const stages = stagesOf({ services: all, needs, written: new Set(byName(writes).keys()), verdicts: before.verdicts });
+  if (stages.length === 0) return { writes, before };
+  const startedMs = context.deps.clock.elapsed();
+  const started: string[] = [];
+  for (const services of stages) {
+    const own = writes.filter(({ spec }) => services.includes(spec));
+    const names = services.map(nameOf);
+    const isMigrating = services.every(isMigration);
+    const title = isMigrating ? `the migration ${names.join(", ")}` : `the stack ${scope}`;
+    const hint = (_: unknown, isLate: boolean): string =>
+      [
+        started.length > 0
+          ? `Apart from ${started.join(", ")}, no other service was changed.`
+          : "No other service was changed.",
+        isLate ? "To wait longer and then go on, deploy again." : "Fix the cause and deploy again.",
+        ...(isMigrating && !isLate
+          ? [
+              "If the migration needs a new service, name that in its depends_on; if it needs a change to a running service, deploy that first with --service.",
+            ]
+          : []),
+        `The whole log: belt logs ${names.join(" ")}`,
+      ].join(" ");
+    await write(context, applying, own, signal);
+    const stage = { scope, title, services, written: byName(own), before, credentials, startedMs, hint };
+    await converge(context, { ...applying, ...stage }, signal);
+    started.push(...byName(own).keys());
+    writes = writes.filter((one) => !own.includes(one));
+    const now = await managers.call(signal, (manager) => readStack(manager, scope, signal));
+    requireUndisturbed(now, { ...applying, writes });
+    before = await sampler(context, managers, scope, before.found)(signal, Promise.resolve([...now.services.values()]));
+  }
+  return { writes, before, startedMs };
+}
+
+/** Other commands may run during a stage, and the writes that were planned before it must not undo their work. */
+function requireUndisturbed(
+  now: LiveStack,
+  { plan: { live }, writes, number }: Pick<Applying, "plan"> & Pick<Remainder, "writes"> & { readonly number: number },
+): void {
+  const specIn = ({ services }: LiveStack, name: string): RawObject => services.get(name)?.spec ?? {};
+  const owners = (spec: RawObject): RawObject => pinnedLike(ownersSpec(spec), spec);
+  const names = [...byName(writes).keys()];
+  for (const name of names) refuseHalted(specIn(now, name));
+  const changed = names.filter(
+    (name) => !differences(owners(specIn(live, name)), owners(specIn(now, name))).every(isRunTime),
+  );
+  if (now.revisions[0]?.number === number && changed.length === 0) return;
+  const what = changed.join(", ") || `the stack ${live.name}`;
+  throw new BeltError("stack.failed", `someone else changed ${what} while this deploy was waiting`, {
+    hint: `The remaining services were not updated. Check what has happened, and then deploy again: belt stack ls ${live.name}`,
+  });
+}
+
+function byName(writes: readonly Write[]): ReadonlyMap<string, Write> {
+  return new Map(writes.map((one) => [nameOf(one.spec), one]));
 }
 
 function isGood({ state }: Revision): boolean {
@@ -144,9 +233,12 @@ function rollbackHint({ live, writes }: StackPlan, undone: readonly string[]): s
   // What earlier failed deploys have changed counts too.
   const release = good && good !== newest ? contentOf(good).services : undefined;
   const earlier = [...live.services.values()].filter(
-    ({ asDeployed }) => release && !release.some((spec) => differences(spec, asDeployed).length === 0),
+    ({ asDeployed }) =>
+      !isMigration(asDeployed) && release && !release.some((spec) => differences(spec, asDeployed).length === 0),
   );
-  const now = writes.map(({ spec }) => nameOf(spec)).filter((name) => !undone.includes(name));
+  const now = writes
+    .flatMap(({ spec }) => (isMigration(spec) ? [] : nameOf(spec)))
+    .filter((name) => !undone.includes(name));
   const left = [...new Set([...now, ...earlier.map(({ name }) => name)])].join(", ");
   return (
     left && `. Docker's automatic rollback does not undo the changes to ${left}; to undo those changes: ${command}`
@@ -168,7 +260,8 @@ function writesOf({ writes, desired, live }: StackPlan, verdicts: ReadonlyMap<st
     const now = live.services.get(name);
     const { state, down = [] } = verdicts.get(name) ?? {};
     const isStuck = state === "stuck";
-    if (!now) return [{ spec, work: `Create ${name}`, restarts: false }];
+    const run = isMigration(spec) ? `Run ${name}` : undefined;
+    if (!now) return [{ spec, work: run ?? `Create ${name}`, restarts: false }];
     if (!changed && !isStuck) return [];
     const restarts = replacesTasks(changed ?? []);
     // Any write resumes a paused update, and runs a job again.
@@ -177,7 +270,7 @@ function writesOf({ writes, desired, live }: StackPlan, verdicts: ReadonlyMap<st
       (now.update.endsWith("paused") && mayRestart && down.length === 0) || modeOf(spec).endsWith("Job");
     const isForced = isStuck && !restarts && !isResumed;
     const again = down.length > 0 && down.every(({ error }) => error === "") ? `Start ${name} again` : `Retry ${name}`;
-    return [{ spec, work: changed ? `Update ${name}` : again, restarts: restarts || isForced, isForced }];
+    return [{ spec, work: run ?? (changed ? `Update ${name}` : again), restarts: restarts || isForced, isForced }];
   });
 }
 
@@ -229,13 +322,7 @@ async function beginRevision(
   return number;
 }
 
-async function write(
-  context: LiveCluster,
-  applying: Applying,
-  writes: readonly Write[],
-  signal: AbortSignal,
-): Promise<void> {
-  const { plan, managers } = applying;
+async function createObjects({ plan, managers }: Applying, signal: AbortSignal): Promise<void> {
   await forAll(plan.creates, ({ kind, spec }) =>
     managers.call(signal, ({ calls }) =>
       calls.post(`/${kind}s/create`, spec, signal).catch((error: unknown) => {
@@ -243,6 +330,15 @@ async function write(
       }),
     ),
   );
+}
+
+async function write(
+  context: LiveCluster,
+  applying: Applying,
+  writes: readonly Write[],
+  signal: AbortSignal,
+): Promise<void> {
+  const { plan, managers } = applying;
   const live = await managers.call(signal, async (manager) =>
     withConfigs(
       manager,

@@ -16,7 +16,7 @@ import { mayGrowFor } from "./growth.ts";
 import type { LiveService } from "./live.ts";
 import { forAll, type Managers } from "./manager.ts";
 import { type Sample, type Scope, sampler } from "./sample.ts";
-import { container, modeOf, nameOf, replicasOf, valueAt } from "./spec.ts";
+import { container, isJob, modeOf, nameOf, replicasOf, valueAt } from "./spec.ts";
 import type { ServiceFailure, StackOptions } from "./types.ts";
 
 /** What to wait for. */
@@ -34,8 +34,10 @@ export interface Awaited extends StackOptions {
   readonly credentials: readonly string[];
   /** Lets other commands run during the wait. */
   readonly aside?: Held["aside"];
-  /** What to do if it fails, given the services that Docker rolls back by itself. */
-  hint(undone: readonly string[]): string;
+  /** When `timeoutMs` began, by the clock's `elapsed`, if that was before this wait. */
+  readonly startedMs?: number | undefined;
+  /** What to do if it fails, given the services that Docker rolls back by itself, and whether only the time has run out. */
+  hint(undone: readonly string[], isLate: boolean): string;
 }
 
 /** How long a command waits for all its services. */
@@ -202,7 +204,8 @@ export async function converge(context: LiveCluster, awaited: Awaited, signal: A
     `tasks of ${open()
       .map(({ progress }) => progress)
       .join(", ")}`;
-  const waiting = poll(context.deps, { ms: timeoutMs, everyMs: 500, what }, signal, async () => {
+  const ms = timeoutMs - (awaited.startedMs === undefined ? 0 : clock.elapsed() - awaited.startedMs);
+  const waiting = poll(context.deps, { ms, everyMs: 500, what }, signal, async () => {
     sample = await sampleStack(signal, undefined, { nodes, replaced });
     const nowMs = clock.elapsed();
     if (nowMs - nodesMs > 10_000) {
@@ -259,14 +262,17 @@ export async function converge(context: LiveCluster, awaited: Awaited, signal: A
   if (going.length > 0) lines.push(`still starting: ${going.map(({ progress }) => progress).join(", ")}`);
   const end = isOver
     ? "has failed"
-    : `did not converge within ${Math.round(timeoutMs / 1000)} s; the swarm keeps trying in the background`;
+    : `did not ${awaited.services.every(isJob) ? "finish" : "converge"} within ${Math.round(timeoutMs / 1000)} s; the swarm keeps trying in the background`;
   const isShort = context.spec.extras?.length && failures.some(({ cause }) => cause.includes("no room"));
   const growth = isShort ? "No watcher has added a machine in time: belt watch status. " : "";
   const images = failures.some(({ cause }) => cause.startsWith("no such image"))
     ? "Send a local image to the nodes with --push or belt push; a private registry needs its login in engine.registries, or --with-registry-auth. "
     : "";
   const undone = courses.filter(({ service }) => /^rollback_(?:started|completed)$/.test(service?.update ?? ""));
-  const hint = awaited.hint(undone.map(({ name }) => name).filter((name) => written.has(name)));
+  const hint = awaited.hint(
+    undone.map(({ name }) => name).filter((name) => written.has(name)),
+    !isOver,
+  );
   throw new BeltError("stack.failed", [`${title} ${end}`, ...lines].join("\n"), {
     hint: `${growth}${images}${hint}`,
   });

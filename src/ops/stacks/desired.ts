@@ -13,6 +13,7 @@ import { type Chosen, referencesToPush } from "./choose-images.ts";
 import type { Converted } from "./compose/convert.ts";
 import type { LiveStack } from "./live.ts";
 import { forAll, type Managers } from "./manager.ts";
+import type { Needs } from "./migrations.ts";
 import type { Content } from "./revisions.ts";
 import {
   container,
@@ -35,6 +36,8 @@ export interface Desired extends Content {
   readonly stored: readonly (Reference & { readonly spec: RawObject; readonly fileName?: string })[];
   /** In a deploy of only some services: the other ones, as the files have them. */
   readonly unselected?: readonly RawObject[] | undefined;
+  /** What the services depend on, if the stack has a migration. */
+  readonly needs?: Needs;
   /** By service. */
   readonly logins: ReadonlyMap<string, Secret>;
   /** The images to send to the nodes, by their names on this host. */
@@ -117,6 +120,7 @@ export async function desiredStack(context: LiveCluster, sources: Sources, signa
     services: specs,
     networks: network.map(({ spec }) => spec),
     stored: [...stored.values()],
+    needs: converted.needs,
     logins,
     unpinned,
     pushes: [...pushed].flatMap(([image, { isSent }]) => (isSent ? [image] : [])),

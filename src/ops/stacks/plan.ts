@@ -10,6 +10,7 @@ import type { Content } from "./revisions.ts";
 import {
   contentLabel,
   fitsOn,
+  isMigration,
   labelOf,
   listAt,
   loginLabel,
@@ -208,6 +209,7 @@ function checkPorts({ live, desired, keeps }: StackPlan, spec: RawObject): void 
 function checkData({ live, desired, keeps }: StackPlan, spec: RawObject): void {
   const claims = newClaims(live, spec).filter(({ kind }) => kind === "data");
   for (const other of claims.length > 0 ? live.services.values() : []) {
+    if (isMigration(other.spec)) continue; // it works on the data of other services, and a rollback leaves it in place
     const next = [...desired.services, ...(desired.unselected ?? [])].find((one) => nameOf(one) === other.name);
     for (const claim of sharedClaims(claims, other.spec)) {
       const message = `${nameOf(spec)} cannot take over ${claim.title}: ${other.name} still mounts it`;
@@ -234,10 +236,11 @@ export function diffOf(
     fields: [],
   });
   const written = writes.map(({ spec, changed }): ServiceChange => {
-    if (changed.length === 0) return whole("create")(nameOf(spec));
+    const order = isMigration(spec) && { runsFirst: true as const };
+    if (changed.length === 0) return { ...whole("create")(nameOf(spec)), ...order };
     const isEvicted = nodesOf(nameOf(spec)).some((node) => !fitsOn(spec, node));
     const restarts = isEvicted || replacesTasks(changed) || modeOf(spec).endsWith("Job");
-    return { service: nameOf(spec), action: "update", restarts, fields: fieldChanges(changed, hide) };
+    return { service: nameOf(spec), action: "update", restarts, fields: fieldChanges(changed, hide), ...order };
   });
   return {
     stack: live.name,

@@ -5,14 +5,16 @@ import { visibleLine } from "../../util/text/visible.ts";
 import { registryAuthFor } from "../images/login.ts";
 import { type Applying, applyStack, isSame } from "./apply.ts";
 import type { Comparing } from "./compare/compare.ts";
+import { isSettled } from "./converge.ts";
 import { type Consent, diffWithWarnings, findStack } from "./deploy.ts";
 import { type LiveStack, withConfigs } from "./live.ts";
 import { diffOf, planStack } from "./plan.ts";
 import { type Content, contentOf, type Revision } from "./revisions.ts";
-import { imageOf, nameOf, withValue } from "./spec.ts";
+import type { Sample } from "./sample.ts";
+import { imageOf, isMigration, nameOf, withValue } from "./spec.ts";
 import type { ServiceChange, StackDiff, StackOptions } from "./types.ts";
 
-/** Returns a stack to an earlier revision. Services that later revisions have added are removed. */
+/** Returns a stack to an earlier revision. Services that later revisions have added are removed, and no migration runs. */
 export async function rollBackStack(
   context: LiveCluster,
   { name, to, ...wait }: StackOptions & Pick<Applying, "aside"> & Returning,
@@ -42,7 +44,10 @@ interface Returning {
 async function prepare(context: LiveCluster, { name, to }: Returning, signal: AbortSignal): Promise<Comparing> {
   const { managers, disks, before, nodesOf, live: own } = await findStack(context, name, signal);
   const target = targetOf(own, to);
-  const { services, networks, salt } = contentOf(target);
+  const { services: stored, networks, salt } = contentOf(target);
+  // Any write to a job runs it, and an old migration must not meet the new data.
+  const migrations = new Set([...stored, ...asRunning(own).services].filter(isMigration).map(nameOf));
+  const services = stored.filter((spec) => !migrations.has(nameOf(spec)));
   const logins = new Map(
     services.flatMap((spec) => {
       const login = registryAuthFor(context.spec, imageOf(spec));
@@ -54,14 +59,27 @@ async function prepare(context: LiveCluster, { name, to }: Returning, signal: Ab
     live.revisions.filter(({ by }) => by !== "").flatMap((one) => contentOf(one).services.map(nameOf)),
   );
   const desired = { salt, services, networks, logins, stored: [], pushes: [], credentials: [] };
-  const plan = planStack(live, desired, (service) => added.has(service), nodesOf);
+  const mayRemove = (service: string): boolean =>
+    migrations.has(service) ? isAbandoned(service, before) : added.has(service);
+  const plan = planStack(live, desired, mayRemove, nodesOf);
   emit(context, {
     event: "note",
     message: `rolling back to revision ${target.number} from ${target.at.slice(0, 19)}Z`,
   });
+  for (const migration of migrations)
+    emit(context, {
+      event: "note",
+      message: `the migration ${migration} is not run again, and its changes to the data are not undone`,
+    });
   const other = to === undefined && otherWayBack(live, target);
   if (other) emit(context, { event: "note", message: other });
   return { managers, disks, before, plan, restores: target.number };
+}
+
+/** Whether a migration has neither completed nor is at work. The swarm could still start it, under the release that it was not for. */
+function isAbandoned(name: string, { services, tasks, verdicts }: Sample): boolean {
+  const own = tasks.get(services.find((one) => one.name === name)?.id ?? "") ?? [];
+  return !isSettled(verdicts.get(name)) && !own.some(({ state }) => state === "running");
 }
 
 /** Where else to go, if the user may have expected another revision. */
@@ -120,7 +138,9 @@ function previousRelease({ revisions, services }: LiveStack): Revision | undefin
   if (newest.state !== "good") return newest.restores === undefined ? good[0] : newest;
   const current = contentOf(newest);
   // What was found running is the release before it, if it was only scaled.
-  const compared = originOf(newest, revisions).by === "" ? unscaled : (content: Content) => content;
+  const scaled = originOf(newest, revisions).by === "" ? unscaled : (content: Content) => content;
+  // A rollback has left the migrations as they were, which does not make it another release than the one that it restored.
+  const compared = (content: Content): Content => scaled(newest.restores === undefined ? content : unmigrated(content));
   const earlier = good.find((one) => !isSame(compared(contentOf(one)), compared(current)));
   return earlier ?? good.find((one) => !isSame(contentOf(one), asRunning({ services })));
 }
@@ -128,6 +148,10 @@ function previousRelease({ revisions, services }: LiveStack): Revision | undefin
 function originOf(revision: Revision, all: readonly Revision[]): Revision {
   const restored = all.find(({ number }) => number === revision.restores && number < revision.number);
   return restored ? originOf(restored, all) : revision;
+}
+
+function unmigrated(content: Content): Content {
+  return { ...content, services: content.services.filter((spec) => !isMigration(spec)) };
 }
 
 function unscaled(content: Content): Content {

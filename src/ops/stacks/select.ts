@@ -3,7 +3,8 @@ import { BeltError } from "../../util/errors.ts";
 import { nearest } from "../../util/text/nearest.ts";
 import { visibleLine } from "../../util/text/visible.ts";
 import type { Converted } from "./compose/convert.ts";
-import { nameOf, referencesIn } from "./spec.ts";
+import { withNeeded } from "./migrations.ts";
+import { isMigration, nameOf, referencesIn } from "./spec.ts";
 import type { StackFiles } from "./types.ts";
 
 /**
@@ -25,7 +26,7 @@ export function selectServices(
   const known = `The Compose files define ${[...byName.keys()].join(", ")}.`;
   if (names.length === 0)
     throw new BeltError("usage.invalid", "the list of services to deploy is empty", { hint: known });
-  const selected = names.map((name) => {
+  const named = names.map((name) => {
     const found = byName.get(name) ?? all.find(({ spec }) => nameOf(spec) === name);
     if (found) return found;
     const near = nearest(name, [...byName.keys(), ...all.map(({ spec }) => nameOf(spec))]);
@@ -33,6 +34,12 @@ export function selectServices(
       hint: near === undefined ? known : `Did you mean "${near}"?`,
     });
   });
+  // A service must not roll without its migration.
+  const awaited = withNeeded(
+    named.map(({ spec }) => nameOf(spec)),
+    converted.needs,
+  );
+  const selected = all.filter((one) => named.includes(one) || (isMigration(one.spec) && awaited.has(nameOf(one.spec))));
   const needed = selected.flatMap(({ spec }) => referencesIn(spec));
   const objects = converted.objects.filter(
     (one) => selected.includes(one) || needed.some(({ kind, name }) => kind === one.kind && name === nameOf(one.spec)),

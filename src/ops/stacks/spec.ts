@@ -11,6 +11,8 @@ export const imageLabel = "com.docker.stack.image";
 export const loginLabel = "belt.login";
 /** On the secrets and configs that beltkit made: a salted hash of the content. */
 export const contentLabel = "belt.content";
+/** On a job that must complete before a deploy changes the other services. From it, a rollback knows what not to run again. */
+export const migrationLabel = "belt.migration";
 /** Set by users: a constraint that at least one node of a global service must meet. */
 export const needsLabel = "belt.needs";
 
@@ -70,6 +72,11 @@ export function modeOf(spec: RawObject): string {
 /** Whether a service is a job, which runs again with every write. */
 export function isJob(spec: RawObject): boolean {
   return modeOf(spec).endsWith("Job");
+}
+
+/** Whether a service is a job that a deploy runs first. */
+export function isMigration(spec: RawObject): boolean {
+  return isJob(spec) && labelOf(spec, migrationLabel) !== undefined;
 }
 
 /** The number of tasks; `undefined` for a global service. */

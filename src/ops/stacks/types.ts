@@ -6,7 +6,7 @@ export interface StackFiles {
   readonly stdin?: string | undefined;
   /** Files with values for the variables. Later ones win, and the environment wins over all. */
   readonly envFiles?: readonly string[] | undefined;
-  /** Only these services, with the networks, secrets and configs that they need; the others stay as they run. Excludes `prune`. */
+  /** Only these services, with the migrations, networks, secrets and configs that they need; the others stay as they run. Excludes `prune`. */
   readonly services?: readonly string[] | undefined;
   /** Whether services that the files no longer have are removed. */
   readonly prune?: boolean | undefined;
@@ -61,6 +61,8 @@ export interface ServiceChange {
   /** Whether its tasks are replaced, or a job runs again. */
   readonly restarts: boolean;
   readonly fields: readonly FieldChange[];
+  /** Set for a migration, which must complete before the other services change. */
+  readonly runsFirst?: true;
 }
 
 /** What a deploy would do. Services that match their files are absent. */

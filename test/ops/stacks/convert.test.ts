@@ -1,7 +1,71 @@
 import { describe, expect, it } from "vitest";
 import { listTemplates, readTemplate } from "../../../src/config/templates.ts";
-import { container, imageOf, nameOf, referencesIn, valueAt } from "../../../src/ops/stacks/spec.ts";
+import { container, imageOf, isMigration, nameOf, referencesIn, valueAt } from "../../../src/ops/stacks/spec.ts";
 import { convert, web } from "../../support/convert-files.ts";
+
+describe("depends_on", () => {
+  const job = "{ image: localhost:1/web:1, deploy: { mode: replicated-job } }";
+  const text = `x-app: &app
+  image: localhost:1/web:1
+  depends_on: &needs
+    # first
+    migrate:
+      condition: service_completed_successfully # or nothing changes
+    cache: { condition: service_started }
+    absent: { condition: service_started, required: false }
+
+  hostname: app
+services:
+  web:
+    <<: *app
+    secrets: [key]
+  worker: { image: localhost:1/web:1, depends_on: *needs }
+  migrate: ${job}
+  cache: { image: localhost:1/web:1 }
+  db:
+    image: localhost:1/web:1
+secrets: { key: { file: key.txt } }
+`;
+
+  it.each(["\n", "\r\n"])("is read through anchors and from several files, with the line end %j", async (end) => {
+    const more = "services:\n  migrate:\n    depends_on:\n      db:\n        condition: service_healthy\n    user: me";
+    const files = { "a.yml": text.replaceAll("\n", end), "b.yml": more, "key.txt": "hush" };
+    const { objects, needs, warnings } = await convert(files, { files: ["a.yml", "b.yml"] });
+    const both = ["shop_migrate", "shop_cache"];
+    expect(Object.fromEntries(needs)).toEqual({ shop_web: both, shop_worker: both, shop_migrate: ["shop_db"] });
+    const specs = objects.map(({ spec }) => spec);
+    expect(specs.filter(isMigration)).toMatchObject([
+      { Name: "shop_migrate", TaskTemplate: { RestartPolicy: { Condition: "none" }, ContainerSpec: { User: "me" } } },
+    ]);
+    expect(
+      valueAt(
+        specs.find(({ Name }) => Name === "shop_web"),
+        ...container,
+        "Hostname",
+      ),
+    ).toBe("app");
+    expect(warnings).toEqual(
+      ["web", "worker"].map((name) => expect.stringContaining(`a.yml:7: ${name} does not wait for cache`)),
+    );
+  });
+
+  it("as a list makes no migration", async () => {
+    const { objects, needs } = await convert({
+      "a.yml": `services:\n  web: { image: localhost:1/web:1, depends_on: [migrate] }\n  migrate: ${job}`,
+    });
+    expect([objects.filter(({ spec }) => isMigration(spec)), needs.size]).toEqual([[], 0]);
+  });
+
+  it.each([
+    ["mode: replicated-job", "replicas: 1", "a.yml:5: web waits for migrate to complete, but migrate is not a job"],
+    ["cache: { condition", "cash: { condition", "a.yml:7: web depends on cash, which the Compose files do not define"],
+    ["service_started", "started", "a.yml:7: the condition on which web depends on cache is unknown"],
+    ["replicated-job }", "replicated-job }, depends_on: [web]", "web depends on migrate, and so on itself"],
+    ["    secrets: [key]", "    mem_limit: 1g", "a.yml:14: services.web.mem_limit is not allowed"],
+  ])("with %j changed to %j is refused", async (from, to, message) => {
+    await expect(convert({ "a.yml": text.replace(from, to), "key.txt": "hush" })).rejects.toThrow(message);
+  });
+});
 
 describe("Docker's converter", () => {
   it("merges files, keeps $$, and takes external objects on trust", async () => {

@@ -105,7 +105,7 @@ function warningLines({ warnings, refusals = [] }: StackDiff): readonly string[]
 export const stackDeploy: CliCommand = {
   usage: "<stack>",
   details:
-    "Creates or updates the services of Compose files, and exits with 0 once all of them run and have kept running. Otherwise it names the failing task, its node and the cause, with the end of its log. Secrets and configs are named after their content, so a changed file updates the services that use it. The files are read by the docker client of this host.",
+    "Creates or updates the services of Compose files, and exits with 0 once all of them run and have kept running. Otherwise it names the failing task, its node and the cause, with the end of its log. A job that services depend on with condition: service_completed_successfully is a migration: it runs first, and they change only if it succeeds. Secrets and configs are named after their content, so a changed file updates the services that use it. The files are read by the docker client of this host.",
   options: [dryRun, ...fileOptions, ...waitOptions],
   examples: [
     ["belt stack deploy -c stack.yml shop", "Deploy the stack shop"],
@@ -181,12 +181,17 @@ export function diffLines(
   { stack, isTakeover, services, creates = [] }: Pick<StackDiff, "services"> & Partial<StackDiff>,
   { paint: { stdout: paint } }: CliContext,
 ): readonly string[] {
-  const linesOf = ({ service, action, restarts, fields }: ServiceChange): readonly string[] => {
+  const linesOf = ({ service, action, restarts, fields, runsFirst }: ServiceChange): readonly string[] => {
+    const remark = runsFirst ? " (a migration: it runs first)" : restarts ? " (its tasks are replaced)" : "";
     if (action === "keep") return [];
     if (action !== "update")
-      return [action === "create" ? paint("green", `+ service ${service}`) : paint("red", `- service ${service}`)];
+      return [
+        action === "create"
+          ? `${paint("green", `+ service ${service}`)}${remark}`
+          : paint("red", `- service ${service}`),
+      ];
     return [
-      `${paint("yellow", `~ service ${service}`)}${restarts ? " (its tasks are replaced)" : ""}`,
+      `${paint("yellow", `~ service ${service}`)}${remark}`,
       ...fields.map(({ field, from, to }) => {
         const change = from === to ? "changed" : `${from ?? "unset"} → ${to ?? "unset"}`;
         return `    ${visibleLine(`${field}: ${change}`)}`;
@@ -247,7 +252,7 @@ function noStack(name: string): BeltError {
 export const stackRollback: CliCommand = {
   usage: "<stack>",
   details:
-    "Returns the stack to its previous deploy, or after a failed deploy to the last good one, and lists what changed. Changes made by hand since then are reverted, and services that were added since are removed. Running it again undoes the rollback; --to-revision goes further back. It needs no Compose files and no docker client.",
+    "Returns the stack to its previous deploy, or after a failed deploy to the last good one, and lists what changed. Changes made by hand since then are reverted, and services that were added since are removed. Migrations are neither undone nor run again. A second rollback undoes the first; --to-revision goes further back. It needs no Compose files and no docker client.",
   options: [
     dryRun,
     { flags: "--to-revision <revision>", alias: "--to", summary: "The number of the revision to return to" },

@@ -1,6 +1,6 @@
 import type { StackPlan } from "../plan.ts";
 import type { Sample } from "../sample.ts";
-import { isJob, replicasOf } from "../spec.ts";
+import { isJob, isMigration, replicasOf } from "../spec.ts";
 import type { Finding } from "./finding.ts";
 import type { Subject } from "./subject.ts";
 
@@ -16,7 +16,7 @@ export function disturbedWork(
     const runs = tasks.get(live.id)?.some(({ state, isEnding }) => state === "running" && !isEnding);
     // A job that keeps failing would never let its fix in.
     const isAtWork = runs && verdicts.get(name)?.failures.length === 0;
-    if (isAtWork && plan.isInPlace && isJob(spec))
+    if (isAtWork && (isMigration(live.spec) || (plan.isInPlace && isJob(spec))))
       return {
         found: `the job ${name} is still running, and would be stopped in the middle of its work`,
         fix: `Wait until "belt ps ${name}" shows that it has ended.`,

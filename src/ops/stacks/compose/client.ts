@@ -68,7 +68,9 @@ export async function askClient(
   const env = Object.fromEntries(
     [...sources.variables].map(([name, value]) => [isWithheld(name) ? disguise + name : name, value]),
   );
-  const needsCopies = sources.files.some(({ text = "" }) => disguised(text, (name) => withheld.has(name)) !== text);
+  const needsCopies = sources.files.some(
+    ({ text = "", isEdited }) => isEdited || disguised(text, (name) => withheld.has(name)) !== text,
+  );
   const { files, ...options } = needsCopies
     ? await withCopies(host, sources, { env, withheld, folder: path.dirname(recorder.path) })
     : {

@@ -4,9 +4,11 @@ import { BeltError } from "../../../util/errors.ts";
 import { pathExists } from "../../../util/fs/host-files.ts";
 import { naturalCompare } from "../../../util/ranges/natural-compare.ts";
 import { visibleLine } from "../../../util/text/visible.ts";
+import type { Needs } from "../migrations.ts";
 import { nameOf } from "../spec.ts";
 import type { StackFiles } from "../types.ts";
 import { askClient, findClient, type Host } from "./client.ts";
+import { takeDependencies, withMigrations } from "./depends-on.ts";
 import type { Recorded } from "./recorder.ts";
 import { readSources } from "./sources.ts";
 import { variableWarnings } from "./variables.ts";
@@ -15,6 +17,8 @@ import { variableWarnings } from "./variables.ts";
 export interface Converted {
   /** Sorted by name. */
   readonly objects: readonly Recorded[];
+  /** Empty unless the stack has a migration. */
+  readonly needs: Needs;
   readonly warnings: readonly string[];
   /** The credentials among the variables. */
   readonly credentials: readonly string[];
@@ -28,7 +32,7 @@ export interface Converted {
 export async function convertStack(host: Host, stack: StackFiles, signal: AbortSignal): Promise<Converted> {
   requireStackName(stack.name);
   const client = { ...host, docker: await findClient(host) };
-  const sources = await readSources(host, stack);
+  const { sources, dependencies } = await takeDependencies(await readSources(host, stack));
   const [answer, remarks, unread] = await Promise.all([
     askClient(client, stack, sources, signal),
     variableWarnings(host.cwd, sources),
@@ -47,7 +51,8 @@ export async function convertStack(host: Host, stack: StackFiles, signal: AbortS
       hint: `To remove the stack: belt stack rm ${stack.name}`,
     });
   const said = hide(answer.stderr).split("\n").filter(Boolean).map(visibleLine);
-  return { objects, warnings: [...said, ...warnings, ...unread], credentials };
+  const ordered = withMigrations(stack.name, objects, dependencies);
+  return { ...ordered, warnings: [...said, ...warnings, ...ordered.warnings, ...unread], credentials };
 }
 
 /** @throws BeltError `usage.invalid` for a name that the swarm would refuse in the names of services. */

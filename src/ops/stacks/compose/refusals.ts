@@ -26,7 +26,7 @@ const instead: Readonly<Record<string, string>> = {
 const cases: readonly (readonly [RegExp, string])[] = [
   [
     /depends_on must be a list/,
-    "Remove depends_on: a swarm starts all services at once, and restarts tasks that fail. For a migration, use belt run.",
+    "Remove depends_on: a swarm starts all services at once, and restarts tasks that fail. Only a migration is waited for: a job that services depend on with condition: service_completed_successfully.",
   ],
   [
     /^(?:secrets|configs)\.\S+\.(?:environment|content) is not allowed/,

@@ -15,6 +15,8 @@ export interface Source {
   readonly argument: string;
   /** `undefined` if it cannot be read here; the client then has the last word. */
   readonly text: string | undefined;
+  /** Whether `text` differs from the file, so that the client must get a copy. */
+  readonly isEdited?: boolean;
 }
 
 /** The files of a stack, and the variables for them. */
