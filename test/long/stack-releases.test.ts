@@ -70,6 +70,7 @@ it("migrates before the services roll, and never in a rollback", async () => {
   await deploy(0, 1);
   const first = await web();
   expect([await runs(), first]).toEqual([["1"], [expect.stringContaining("app:1 ")]]);
+  expect(await sh(0, "TAG=1 belt stack diff -c shop.yml shop")).toContain("matches its files");
   expect(await deploy(0, 1)).toContain("Nothing changed");
 
   const failure = await deploy(1, 2, "echo no such column; exit 3");

@@ -3,7 +3,7 @@ import { isObject } from "../../swarm/tasks/previous-spec.ts";
 import { hidingCredentials, saysCredential } from "../../util/credentials.ts";
 import { naturalCompare } from "../../util/ranges/natural-compare.ts";
 import { bytesText } from "../../util/text/bytes-text.ts";
-import { imageLabel, modeOf } from "./spec.ts";
+import { imageLabel, modeOf, valueAt } from "./spec.ts";
 import type { FieldChange } from "./types.ts";
 
 /** One setting in which two specs differ, by its path in the Engine API. */
@@ -27,7 +27,7 @@ const defaults: Readonly<Record<string, unknown>> = {
 
 /** The settings whose zero is not the same as their absence. */
 const zeroCounts =
-  /(?:Replicated\.Replicas|\.Parallelism|\.StopGracePeriod|\.Init|RestartPolicy\.Delay|\.Swap\w+|\.MemorySwappiness)$/;
+  /(?:Replicated\.Replicas|\.TotalCompletions|\.Parallelism|\.StopGracePeriod|\.Init|RestartPolicy\.Delay|\.Swap\w+|\.MemorySwappiness)$/;
 /** The maps whose keys are the user's. */
 const freeMaps = /(?:^|\.)(?:Labels|Options|DriverOpts|Sysctls)$/;
 
@@ -64,6 +64,11 @@ function settingsOf(spec: RawObject): ReadonlyMap<string, string> {
   const mode = modeOf(spec);
   const settings = new Map([["Mode", mode]]);
   if (mode === "Replicated") settings.set("Mode.Replicated.Replicas", "1");
+  if (mode === "ReplicatedJob") {
+    // The engine fills these in, and a difference would run the job again.
+    const atOnce = String(valueAt(spec, "Mode", mode, "MaxConcurrent") ?? 1);
+    for (const key of ["MaxConcurrent", "TotalCompletions"]) settings.set(`Mode.${mode}.${key}`, atOnce);
+  }
   const visit = (value: unknown, path: string, key: string): void => {
     const keyOfItem = keysOfItems[key];
     if (isObject(value))

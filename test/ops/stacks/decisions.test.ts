@@ -38,6 +38,12 @@ describe("the differences of two specs", () => {
     expect(differences(stored, aSpec("web", {}, { Mode: { Replicated: {} } }))).toEqual([]);
   });
 
+  it("leave out the counts that the engine gives a job without replicas", () => {
+    const job = (ReplicatedJob: object) => aSpec("job", {}, { Mode: { ReplicatedJob } });
+    expect(differences(job({ MaxConcurrent: 1, TotalCompletions: 1 }), job({}))).toEqual([]);
+    expect(differences(job({ MaxConcurrent: 2, TotalCompletions: 2 }), job({}))).toHaveLength(2);
+  });
+
   it.each([
     [{ StopGracePeriod: 0 }, {}, { field: "stop_grace_period", from: undefined, to: "0s" }, true],
     [{}, { Mode: { Replicated: { Replicas: 0 } } }, { field: "deploy.replicas", from: "1", to: "0" }, false],
