@@ -2,6 +2,7 @@ import { benchCommands } from "./commands.ts";
 import { benchDeploy } from "./deploy.ts";
 import { benchExec } from "./exec.ts";
 import { benchFanOut } from "./fan-out.ts";
+import { benchForward } from "./forward.ts";
 import { benchHelp } from "./help.ts";
 import { benchHosts } from "./hosts.ts";
 import { benchLaptop } from "./laptop.ts";
@@ -24,6 +25,7 @@ const benchmarks: Readonly<Record<string, () => AsyncIterable<Report>>> = {
   lost: benchLost,
   fanout: benchFanOut,
   exec: benchExec,
+  forward: benchForward,
   push: benchPush,
   move: benchMove,
   scale: benchScale,

@@ -67,6 +67,7 @@ export type {
 } from "./ops/stacks/types.ts";
 export type { TaskCopy, TaskCopyOptions } from "./ops/tasks/copy.ts";
 export type { TaskExecOptions } from "./ops/tasks/exec.ts";
+export type { ForwardEvent, ForwardedPort, TaskForward, TaskForwardOptions } from "./ops/tasks/forward/types.ts";
 export type { Task } from "./ops/tasks/list.ts";
 export type { LogLine } from "./ops/tasks/log-lines.ts";
 export type { TaskLogOptions } from "./ops/tasks/logs.ts";

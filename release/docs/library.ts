@@ -16,6 +16,7 @@ export const growingUnions: readonly string[] = [
   "ChangeAction",
   "ErrorCode",
   "FileEdit",
+  "ForwardEvent",
   "JudgedChange",
   "NodeState",
   "OpenOptions",

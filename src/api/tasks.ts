@@ -2,6 +2,7 @@ import type { ClusterContext } from "../core/context.ts";
 import type { SwarmSession } from "../core/observe/manager-session.ts";
 import type { TaskCopy, TaskCopyOptions } from "../ops/tasks/copy.ts";
 import type { TaskExecOptions } from "../ops/tasks/exec.ts";
+import type { TaskForward, TaskForwardOptions } from "../ops/tasks/forward/types.ts";
 import type { Task } from "../ops/tasks/list.ts";
 import type { LogLine } from "../ops/tasks/log-lines.ts";
 import type { TaskLogOptions } from "../ops/tasks/logs.ts";
@@ -31,6 +32,14 @@ export interface Tasks {
   copyFrom(name: string, options: TaskCopyOptions, signal: AbortSignal): Promise<TaskCopy>;
   /** Copies a file or folder from this host into a running task. */
   copyTo(name: string, options: TaskCopyOptions, signal: AbortSignal): Promise<TaskCopy>;
+  /**
+   * Forwards TCP ports on this host's loopback to one running task, and resolves once they are ready. A service with several tasks is not
+   * ambiguous here. If the task or its machine goes, new connections wait up to 60 seconds for the next task that the name allows. The
+   * forward lasts until it is disposed or the signal aborts.
+   *
+   * @throws BeltError `usage.local-port`, or `host.unfit` if the task's machine lacks perl or nsenter.
+   */
+  forward(name: string, options: TaskForwardOptions, signal: AbortSignal): Promise<TaskForward>;
   /**
    * Runs one new task with a service's image, environment, secrets, configs, mounts, constraints and networks, and resolves with its exit
    * code. It gets none of the service's traffic, and is removed afterwards, also after an abort.
@@ -63,6 +72,10 @@ export function tasksOn(context: ClusterContext): Tasks {
       (await copies()).copyFromTask(context, await swarm(signal), { ...options, name }, signal),
     copyTo: async (name, options, signal) =>
       (await copies()).copyToTask(context, await swarm(signal), { ...options, name }, signal),
+    forward: async (name, options, signal) => {
+      const { forwardToTask } = await import("../ops/tasks/forward/forward.ts");
+      return await forwardToTask(context, await swarm(signal), { ...options, name }, signal);
+    },
     run: async (service, options, signal) =>
       (await import("../ops/tasks/run.ts")).runTask(context, await swarm(signal), { ...options, service }, signal),
   };

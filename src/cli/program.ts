@@ -134,6 +134,7 @@ export const program: readonly Entry[] = [
   { name: "stats", heading: "Services", summary: "Show the CPU, memory, network and disk use of tasks", load: async () => (await import("./commands/tasks/ps.ts")).stats },
   { name: "exec", heading: "Services", summary: "Open a shell or run a command in a task", load: async () => (await import("./commands/tasks/exec.ts")).exec },
   { name: "cp", heading: "Services", summary: "Copy files to and from a task", load: async () => (await import("./commands/tasks/cp.ts")).cp },
+  { name: "forward", heading: "Services", summary: "Forward a local port to a service, published or not", load: async () => (await import("./commands/tasks/forward.ts")).forward },
   { name: "run", heading: "Services", summary: "Run a command in a new task of a service", load: async () => (await import("./commands/tasks/exec.ts")).run },
   { name: "volume ls", heading: "Volumes", summary: "List volumes with their nodes, sizes, services and last backups", load: async () => (await import("./commands/volumes/volumes.ts")).volumeLs },
   { name: "volume move", heading: "Volumes", summary: "Move a volume and its services to another node", load: async () => (await import("./commands/volumes/volumes.ts")).volumeMove },

@@ -43,6 +43,10 @@ const explanations: Readonly<Record<ErrorCode, Omit<CodeExplanation, "code">>> =
     meaning: "The name matches several running tasks, but the command needs exactly one.",
     fix: "Name one of the tasks that the message lists.",
   },
+  "usage.local-port": {
+    meaning: "`belt forward` cannot listen on the local port: it is in use, or your user may not use it.",
+    fix: "Choose another one with `LOCAL:PORT`, or a free one with `0:PORT`.",
+  },
   "usage.plugin": {
     meaning:
       "A provider plug-in cannot be loaded, has changed since you trusted it, or does not implement the provider interface.",

@@ -15,6 +15,7 @@ export type ErrorCode =
   | "usage.no-such-machine"
   | "usage.no-such-task"
   | "usage.ambiguous-task"
+  | "usage.local-port"
   | "usage.plugin"
   | "spec.invalid"
   | "guard.quorum"

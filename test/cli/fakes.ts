@@ -265,6 +265,7 @@ export function fakeCluster(given: ClusterChange = {}): Cluster {
       exec: unscripted("exec"),
       copyFrom: unscripted("copyFrom"),
       copyTo: unscripted("copyTo"),
+      forward: unscripted("forward"),
       run: unscripted("run"),
       ...change.tasks,
     },

@@ -30,8 +30,8 @@ const reading = [
     "volume key",
   ],
 ];
-/** These run a command of the user's, whose effect belt cannot know. */
-const passing = ["ssh", "exec", "docker"];
+/** These pass on the user's commands or connections, whose effect belt cannot know. */
+const passing = ["ssh", "exec", "forward", "docker"];
 
 it.each(program)("belt $name has --dry-run if it changes something", async ({ name, load }) => {
   const { options = [] } = await load();

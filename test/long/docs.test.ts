@@ -43,6 +43,20 @@ const pages: readonly Page[] = [
   { file: "docs/push.md", before: up },
   { file: "docs/ssh.md", before: up },
   { file: "docs/tasks.md", before: [...up, ...runService] },
+  {
+    file: "docs/forward.md",
+    before: [
+      "echo '{ version: 1, name: shop, provider: local, groups: { all: { role: manager, machines: node1 } } }' >cluster.yml",
+      ...up,
+      "tar -C / -c bin/busybox | belt docker import - localhost:1/box",
+      "belt docker service create -q --name shop_db --no-resolve-image localhost:1/box /bin/busybox httpd -f -p 5432",
+    ],
+    instead: {
+      // The command runs until Ctrl-C, or until its service is removed.
+      "belt forward shop_db 15432:5432":
+        "belt forward shop_db 15432:5432 | { read -r line && echo $line && belt docker service rm shop_db; }",
+    },
+  },
   { file: "docs/health.md", before: up },
   { file: "docs/plan.md", before: up },
   { file: "docs/nodes.md", before: up },

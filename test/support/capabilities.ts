@@ -18,7 +18,7 @@ export const capabilities: Readonly<Record<string, readonly string[]>> = {
   disks: ["test/long/disks*.test.ts"],
   docs: ["test/e2e/{book,examples}.test.ts", "test/long/{docs,tutorial}.test.ts"],
   doctor: ["test/long/{doctor,faults-*,health}.test.ts"],
-  tasks: ["test/long/tasks.test.ts", "test/long/live-tasks.test.ts"],
+  tasks: ["test/long/tasks.test.ts", "test/long/live-tasks.test.ts", "test/long/forward.test.ts"],
   volumes: ["test/long/volume-*.test.ts"],
   watch: ["test/long/watch*.test.ts"],
   stacks: ["test/long/{compose-reference,dead-servers,stacks,stack-*,template-pairs}.test.ts"],
