@@ -61,5 +61,6 @@ export const handedOut: readonly string[] = [
   "SwarmService",
   "SwarmTask",
   "TaskRecord",
+  "Tasks",
   "Workspace",
 ];
