@@ -10,12 +10,12 @@ export {
   openWorkspace,
   type WorkspaceOptions,
 } from "./api/open.ts";
+export type { Overview } from "./api/overview.ts";
 export { readPlan, type WrittenPlan, writePlan } from "./api/plan-document.ts";
 export type { PushOutcome } from "./api/push.ts";
 export type { Services } from "./api/services.ts";
 export type { Stacks } from "./api/stacks.ts";
 export type { State } from "./api/state.ts";
-export type { WatchableTasks } from "./api/task-watch.ts";
 export type { Tasks } from "./api/tasks.ts";
 export type { ResumeOptions } from "./api/types.ts";
 export type { Volumes } from "./api/volumes.ts";
@@ -50,6 +50,7 @@ export type { BalancerAddress, BalancerStatus, TargetStatus } from "./ops/doctor
 export type { Condition } from "./ops/doctor/condition.ts";
 export type { NodePush, PushOptions } from "./ops/images/push.ts";
 export type { SentImage } from "./ops/images/transfer.ts";
+export type { Activity, BackupList, SwarmMap } from "./ops/overview/types.ts";
 export type { NodePruning, PruneOutcome, PrunePlan } from "./ops/prune/prune.ts";
 export type { Resizing } from "./ops/rollout/resize.ts";
 export type { RolloutStatus, StoredRollout } from "./ops/rollout/status.ts";

@@ -11,10 +11,11 @@ import { cacheOn } from "./cache.ts";
 import { fileOn } from "./file.ts";
 import { machinesOn } from "./machines.ts";
 import { nodesOn } from "./nodes.ts";
+import { overviewOn } from "./overview.ts";
 import { servicesOn } from "./services.ts";
 import { stacksOn } from "./stacks.ts";
 import { stateOn } from "./state.ts";
-import { watchableTasksOn } from "./task-watch.ts";
+import { tasksOn } from "./tasks.ts";
 import type { Cluster } from "./types.ts";
 import { volumesOn } from "./volumes.ts";
 import type { OpenAs } from "./watch.ts";
@@ -40,10 +41,11 @@ export function clusterOn(context: ClusterContext, reopen: Cluster["reopen"], op
       remove: async (names, signal) => (await disks()).remove(names, signal),
     },
     nodes: nodesOn(context, cache),
-    tasks: watchableTasksOn(context),
+    tasks: tasksOn(context),
     stacks: stacksOn(context),
     services: servicesOn(context),
     volumes: volumesOn(context),
+    overview: overviewOn(context),
     file: fileOn(context),
     state: stateOn(context),
     access: accessOn(context),

@@ -119,6 +119,8 @@ interface Described {
   readonly stale?: Error;
   /** If it was read already. */
   readonly journal?: Journal | undefined;
+  /** That of the same cluster, if it is open already: the passphrase is asked for once. */
+  readonly vault?: Vault;
 }
 
 /** Opens the cluster of a cluster file. Nothing is written before the first command that changes something. */
@@ -126,7 +128,7 @@ export async function openDescribed(home: Home, described: Described, deps: Depe
   const context = await contextFor(home, described, deps);
   return clusterOn(
     context,
-    async () => await openDescribed(home, await readAgain(context, deps), deps),
+    async () => await openDescribed(home, { ...(await readAgain(context, deps)), vault: context.vault }, deps),
     (other) => contextFor(home, { ...other, source: context.source }, deps),
   );
 }
@@ -210,7 +212,7 @@ async function contextFor(home: Home, described: Described, outside: Dependencie
   const deps = { ...outside, username, providers: await registryFor(outside, placeOf(source, spec, outside.cwd)) };
   const journal = described.journal ?? (await openJournal(deps.store.journal(folder.journal), deps.clock));
   refuseMoved(folder, spec.name, journal.state);
-  const vault = new Vault(folder, spec.name, deps);
+  const vault = described.vault ?? new Vault(folder, spec.name, deps);
   const sshKey = once(async () => {
     if (journal.state.met.size > 0) await requireSshKey(folder, spec.name);
     return await ensureSshKey(folder, spec.name, vault);

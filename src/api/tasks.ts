@@ -8,6 +8,7 @@ import type { LogLine } from "../ops/tasks/log-lines.ts";
 import type { TaskLogOptions } from "../ops/tasks/logs.ts";
 import type { TaskRunOptions } from "../ops/tasks/run.ts";
 import type { TaskStats } from "../ops/tasks/stats.ts";
+import type { TaskListing } from "../ops/tasks/watch.ts";
 
 /**
  * The tasks of the swarm's services, wherever they run. A name is a service, a stack, `SERVICE.SLOT`, `SERVICE.NODE` or the start of a
@@ -19,6 +20,11 @@ import type { TaskStats } from "../ops/tasks/stats.ts";
 export interface Tasks {
   /** The current tasks, and those whose end explains a gap; with `all`, every task that the swarm remembers. */
   list(names: readonly string[], options: { readonly all?: boolean }, signal: AbortSignal): Promise<readonly Task[]>;
+  /**
+   * What `list` returns, every 2 seconds until the signal aborts, whether or not it has changed. Only the first listing throws. Later, a
+   * name that is gone has no tasks, and while no manager answers, the last listing is repeated with a `staleReason`.
+   */
+  watch(names: readonly string[], options: { readonly all?: boolean }, signal: AbortSignal): AsyncIterable<TaskListing>;
   /** The lines of the tasks' logs in batches, merged by time, with those of ended tasks. They are read only as fast as they are taken. */
   logs(names: readonly string[], options: TaskLogOptions, signal: AbortSignal): AsyncIterable<readonly LogLine[]>;
   /** What the running tasks use, measured over a second. */
@@ -51,15 +57,22 @@ export interface Tasks {
 
 /** The tasks of an open cluster. Each operation is loaded at first use. */
 export function tasksOn(context: ClusterContext): Tasks {
-  const swarm = async (signal: AbortSignal): Promise<SwarmSession> => {
-    // Typing a passphrase must not count against the managers' time to answer.
+  // Typing a passphrase must not count against the managers' time to answer.
+  const unlock = async (): Promise<void> => {
     if (await context.vault.isLocked()) await context.vault.identity();
+  };
+  const swarm = async (signal: AbortSignal): Promise<SwarmSession> => {
+    await unlock();
     return await (await import("../core/observe/manager-session.ts")).openSwarm(context, signal);
   };
   const copies = () => import("../ops/tasks/copy.ts");
   return {
     list: async (names, { all = false }, signal) =>
       (await import("../ops/tasks/list.ts")).explainedTasks(context, await swarm(signal), { names, all }, signal),
+    async *watch(names, { all = false }, signal) {
+      await unlock();
+      yield* (await import("../ops/tasks/watch.ts")).watchedTasks(context, { names, all }, signal);
+    },
     async *logs(names, options, signal) {
       const { taskLogs } = await import("../ops/tasks/logs.ts");
       yield* taskLogs(context, await swarm(signal), { ...options, names }, signal);

@@ -25,11 +25,12 @@ import type { Disks } from "./disks.ts";
 import type { ClusterFile } from "./file.ts";
 import type { Machines } from "./machines.ts";
 import type { Nodes } from "./nodes.ts";
+import type { Overview } from "./overview.ts";
 import type { PushOutcome } from "./push.ts";
 import type { Services } from "./services.ts";
 import type { Stacks } from "./stacks.ts";
 import type { State } from "./state.ts";
-import type { WatchableTasks } from "./task-watch.ts";
+import type { Tasks } from "./tasks.ts";
 import type { Volumes } from "./volumes.ts";
 import type { Watch } from "./watch.ts";
 
@@ -47,10 +48,12 @@ export interface Cluster extends AsyncDisposable {
   readonly machines: Machines;
   readonly disks: Disks;
   readonly nodes: Nodes;
-  readonly tasks: WatchableTasks;
+  readonly tasks: Tasks;
   readonly stacks: Stacks;
   readonly services: Services;
   readonly volumes: Volumes;
+  /** What `belt ui` shows. */
+  readonly overview: Overview;
   readonly file: ClusterFile;
   readonly state: State;
   /** The operators' own access. */

@@ -73,6 +73,8 @@ export interface Host {
   ): Promise<number>;
   /** Listens on a unix socket in a new folder that only this user can enter; removed when disposed, and at exit. */
   serveSocket(onConnection: (socket: Duplex) => void): Promise<ServedSocket>;
+  /** Has the user's browser open an address; `false` if there is none to start, or it has failed at once. */
+  openInBrowser(url: string): Promise<boolean>;
   /** Whether a TCP connection to an address can be made from here; decided within seconds. */
   answersAt(address: string, port: number, signal: AbortSignal): Promise<boolean>;
   /** `mode` is 0644 unless given. */

@@ -30,13 +30,22 @@ interface Lookup {
 export class Fleet implements AsyncDisposable {
   readonly #context: FleetContext;
   readonly #clusterFor: ClusterFor | undefined;
-  readonly #open = new Map<string, Promise<OpenProvider>>();
+  #open = new Map<string, Promise<OpenProvider>>();
+  #listed: readonly Machine[] | undefined;
   readonly #lookups = new Map<string, Gathering<Lookup>>();
 
   /** Without `clusterFor`, the providers are opened without a cluster. */
   constructor(context: FleetContext, clusterFor?: ClusterFor) {
     this.#context = context;
     this.#clusterFor = clusterFor;
+  }
+
+  /** The same open providers, with a list that was made before in place of theirs. Only for reading, and never disposed. */
+  withList(machines: readonly Machine[]): Fleet {
+    const fleet = new Fleet(this.#context, this.#clusterFor);
+    fleet.#open = this.#open;
+    fleet.#listed = machines;
+    return fleet;
   }
 
   /** @throws BeltError `usage.invalid` for an unknown provider. */
@@ -55,6 +64,7 @@ export class Fleet implements AsyncDisposable {
    * @throws BeltError `provider.refused`
    */
   async list(names: readonly string[], clusterId: string, signal: AbortSignal): Promise<readonly Machine[]> {
+    if (this.#listed) return this.#listed.filter(({ provider }) => names.includes(provider));
     const lists = await Promise.all(
       names.map(async (name) => (await this.open(name)).provider.list(clusterId, signal)),
     );

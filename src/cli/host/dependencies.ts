@@ -146,6 +146,8 @@ function realHost({ uid, pid, hostname, platform, env }: ReturnType<typeof surro
     runStreaming: async (argv, env, output, signal) =>
       (await import("../../util/process/child-processes.ts")).runStreaming({ argv, env, umask }, output, signal),
     serveSocket: async (onConnection) => (await import("../../util/net/unix-socket.ts")).serveUnixSocket(onConnection),
+    openInBrowser: async (url) =>
+      (await import("../../util/process/browser.ts")).openInBrowser(url, { platform, env, umask }),
     answersAt: async (address, port, signal) =>
       (await import("../../util/net/answering.ts")).answersAt(address, port, signal),
     writeFile: async (file, text, mode) => (await import("../../util/fs/files.ts")).writeOutputFile(file, text, mode),

@@ -36,6 +36,14 @@ export function runStreaming(
   return exitOf(file, child, signal);
 }
 
+/** Starts a program that may outlive us, such as a browser. Resolves like {@link runAttached}, but does not keep us running. */
+export function runDetached({ argv, env, umask }: AttachedProgram): Promise<number> {
+  const [file = "", ...rest] = argv;
+  const child = withUmask(umask, () => spawn(file, rest, { env, stdio: "ignore", detached: true }));
+  child.unref();
+  return exitOf(file, child);
+}
+
 /** A new process inherits our current umask; Node.js has no other way to set it. */
 function withUmask<T>(umask: number | undefined, start: () => T): T {
   if (umask === undefined) return start();
