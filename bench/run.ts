@@ -11,6 +11,7 @@ import { benchMove } from "./move.ts";
 import { benchPush } from "./push.ts";
 import { benchScale } from "./scale.ts";
 import { type Report, tableText } from "./support/report.ts";
+import { benchLargeUi, benchUi } from "./ui.ts";
 import { benchUp } from "./up.ts";
 import { benchIdle, benchRepair } from "./watch.ts";
 
@@ -29,6 +30,8 @@ const benchmarks: Readonly<Record<string, () => AsyncIterable<Report>>> = {
   push: benchPush,
   move: benchMove,
   scale: benchScale,
+  ui: benchUi,
+  "ui-large": benchLargeUi,
   repair: benchRepair,
   idle: benchIdle,
 };

@@ -9,6 +9,7 @@ const root = path.resolve(import.meta.dirname, "..");
 /** All that the build depends on. The hidden lockfile tells which packages are installed. */
 const sources = [
   "src/**/*.ts",
+  "page/*",
   "release/*.ts",
   "templates/**/*.yml",
   "{package,tsconfig,tsconfig.build}.json",

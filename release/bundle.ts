@@ -8,6 +8,7 @@ import {
   rolldown,
 } from "rolldown";
 import manifest from "../package.json" with { type: "json" };
+import { pageModules } from "../src/util/page-files.ts";
 import { type Inside, insideOf, licensesOf, packagesOf } from "./inside.ts";
 import { leanSsh2 } from "./lean-ssh2.ts";
 import { sbomOf } from "./sbom.ts";
@@ -39,7 +40,7 @@ const toBeLicenses = "the licenses, once it is known what is inside";
 const ownFiles: Plugin = {
   name: "own-files",
   load: {
-    filter: { id: /\/src\/util\/(?:own-files|licenses)\.ts$/ },
+    filter: { id: /\/src\/util\/(?:own-files|page-files|licenses)\.ts$/ },
     handler: async (file) => {
       const exported = file.endsWith("licenses.ts") ? { licenses: toBeLicenses } : await import(file);
       const lines = Object.entries(exported).map(([name, value]) => `export const ${name} = ${JSON.stringify(value)};`);
@@ -139,7 +140,7 @@ export async function bundle({ withLibrary, more = [] }: Wish): Promise<Bundle> 
     intro: (chunk) => (withLibrary && chunk.isEntry ? loadingBackports(chunk.fileName) : ""),
   });
   const chunks = output.filter((one): one is OutputChunk => one.type === "chunk");
-  const inside = [...(await packagesOf(chunks.flatMap(({ moduleIds }) => moduleIds))), ...more];
+  const inside = [...(await packagesOf([...chunks.flatMap(({ moduleIds }) => moduleIds), ...pageModules])), ...more];
   const own = await insideOf(root);
   const notices = licensesOf(own, inside);
   const licenses = JSON.stringify(notices);

@@ -23,6 +23,11 @@ export interface FleetCost extends Cost {
 /** A cluster file for a simulated fleet, which runs in another process. Disposing ends that, and so all machines. */
 export interface FleetBench extends AsyncDisposable {
   readonly folder: string;
+  /** The words before a program that is to run in the fleet's network, and the environment that belt needs there. */
+  readonly enter: readonly string[];
+  readonly env: Readonly<Record<string, string>>;
+  /** Replaces all tasks with so many new ones. */
+  deploy(tasks: number): Promise<void>;
   /** Runs a program in the fleet's network. Rejects if it fails. */
   run(...argv: readonly string[]): Promise<FleetCost>;
   belt(...words: readonly string[]): Promise<FleetCost>;
@@ -42,13 +47,20 @@ export async function openFleet(machines: number): Promise<FleetBench> {
     return message;
   };
   const env = await answer();
+  const enter = ["nsenter", `--net=/proc/${fleet.pid}/ns/net`];
   const run: FleetBench["run"] = async (...argv) => {
-    const cost = await measure(["nsenter", `--net=/proc/${fleet.pid}/ns/net`, ...argv], folder.path, env);
+    const cost = await measure([...enter, ...argv], folder.path, env);
     fleet.send("count");
     return { ...cost, ...(await answer()) };
   };
   return {
     folder: folder.path,
+    enter,
+    env,
+    deploy: async (tasks) => {
+      fleet.send({ tasks });
+      await answer();
+    },
     run,
     belt: (...words) => run(...current.argv, ...words),
     [Symbol.asyncDispose]: async () => {

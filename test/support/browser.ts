@@ -11,12 +11,24 @@ export interface ShownPage {
   readonly messages: readonly string[];
   /** The value of a JavaScript expression in the page. */
   evaluate(expression: string): Promise<unknown>;
+  /** Presses a key, such as `a` or `Escape`. */
+  press(key: string): Promise<void>;
+  /** The whole page as a PNG. */
+  picture(): Promise<Buffer>;
+  /** Changes how it is looked at. */
+  look(look: Look): Promise<void>;
+  /** Calls a method of the Chrome DevTools Protocol. */
+  send(method: string, params?: object): Promise<Record<string, unknown>>;
 }
 
 /** How a page is looked at. */
 export interface Look {
   readonly width: number;
   readonly scheme: "light" | "dark";
+  /** 900 by default. */
+  readonly height?: number;
+  /** Pixels of a picture for each one of the page; 1 by default. */
+  readonly scale?: number;
 }
 
 /** An expression: by how many pixels the page is wider than its window, without the scroll bar. */
@@ -40,15 +52,16 @@ type Answer = z.infer<typeof answerSchema>;
 /** Without these, it looks for updates and for Google's hosts at every start. */
 const quiet = ["background-networking", "component-update", "sync", "gpu", "quic"].map((what) => `--disable-${what}`);
 
-/** Starts Chromium, which must be installed. */
-export async function openBrowser(): Promise<Browser> {
+/** Starts Chromium, which must be installed; with `through`, by a command that becomes it, such as nsenter. */
+export async function openBrowser(through: readonly string[] = []): Promise<Browser> {
   if (!thisHost().hasProgram("chromium"))
     throw new Error("this test opens a page in a browser; as root: apt-get install -y chromium");
   const folder = await temporaryFolder();
   // Its sandbox refuses to run as root.
   const asRoot = process.getuid?.() === 0 ? ["--no-sandbox"] : [];
   const words = ["--headless", "--no-first-run", "--remote-debugging-pipe", `--user-data-dir=${folder.path}`];
-  const child = spawn("chromium", [...words, ...quiet, ...asRoot], {
+  const [program = "", ...args] = [...through, "chromium", ...words, ...quiet, ...asRoot];
+  const child = spawn(program, args, {
     stdio: ["ignore", "ignore", "ignore", "pipe", "pipe"],
   });
   const [, , , input, output] = child.stdio;
@@ -99,7 +112,7 @@ function speak(input: Writable, output: Readable): Protocol {
   };
 }
 
-async function openPage({ send, listen }: Protocol, url: string, { width, scheme }: Look): Promise<ShownPage> {
+async function openPage({ send, listen }: Protocol, url: string, first: Look): Promise<ShownPage> {
   const { targetId } = await send("Target.createTarget", { url: "about:blank" });
   const attached = await send("Target.attachToTarget", { targetId, flatten: true });
   const session = String(attached["sessionId"]);
@@ -111,21 +124,39 @@ async function openPage({ send, listen }: Protocol, url: string, { width, scheme
         messages.push(JSON.stringify(params));
     });
   });
-  const features = [{ name: "prefers-color-scheme", value: scheme }];
-  await send(
-    "Emulation.setDeviceMetricsOverride",
-    { width, height: 900, deviceScaleFactor: 1, mobile: false },
-    session,
-  );
-  await send("Emulation.setEmulatedMedia", { features }, session);
+  const own: ShownPage["send"] = (method, params = {}) => send(method, params, session);
+  const look: ShownPage["look"] = async ({ width, height = 900, scale = 1, scheme }) => {
+    await own("Emulation.setDeviceMetricsOverride", { width, height, deviceScaleFactor: scale, mobile: false });
+    await own("Emulation.setEmulatedMedia", { features: [{ name: "prefers-color-scheme", value: scheme }] });
+  };
+  await look(first);
+  await own("Emulation.setFocusEmulationEnabled", { enabled: true }); // or only the last page would count as visible
   for (const domain of ["Log", "Runtime", "Page"]) await send(`${domain}.enable`, {}, session);
   await send("Page.navigate", { url }, session);
   await loaded;
   return {
     messages,
+    look,
+    send: own,
+    press: async (key) => {
+      const text = { Enter: "\r" }[key] ?? (key.length === 1 ? key : "");
+      for (const type of ["keyDown", "keyUp"]) await own("Input.dispatchKeyEvent", { type, key, text });
+    },
+    picture: async () => {
+      await own("Emulation.setScrollbarsHidden", { hidden: true });
+      const { cssContentSize } = await own("Page.getLayoutMetrics");
+      const width = (await own("Runtime.evaluate", { expression: "innerWidth" }))["result"];
+      const clip = { ...Object(cssContentSize), width: Object(width).value, scale: 1 };
+      const { data } = await own("Page.captureScreenshot", { clip, captureBeyondViewport: true });
+      return Buffer.from(String(data), "base64");
+    },
     evaluate: async (expression) => {
-      const { result } = await send("Runtime.evaluate", { expression, returnByValue: true }, session);
-      return z.object({ value: z.unknown() }).parse(result).value;
+      const { result } = await send(
+        "Runtime.evaluate",
+        { expression, returnByValue: true, awaitPromise: true },
+        session,
+      );
+      return z.object({ value: z.unknown().optional() }).parse(result).value;
     },
   };
 }

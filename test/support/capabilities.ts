@@ -19,6 +19,7 @@ export const capabilities: Readonly<Record<string, readonly string[]>> = {
   docs: ["test/e2e/{book,examples}.test.ts", "test/long/{docs,tutorial}.test.ts"],
   doctor: ["test/long/{doctor,faults-*,health}.test.ts"],
   tasks: ["test/long/tasks.test.ts", "test/long/live-tasks.test.ts", "test/long/forward.test.ts"],
+  ui: ["test/long/ui.test.ts"],
   volumes: ["test/long/volume-*.test.ts"],
   watch: ["test/long/watch*.test.ts"],
   stacks: ["test/long/{compose-reference,dead-servers,stacks,stack-*,template-pairs}.test.ts"],

@@ -30,7 +30,7 @@ export const projects = [
   {
     name: "gate:browser",
     need: "chromium",
-    include: ["test/cli/report/browser.test.ts", "test/release/site-browser.test.ts"],
+    include: ["test/cli/{report,ui}/browser.test.ts", "test/release/site-browser.test.ts"],
   },
   // The package as its users install it.
   { name: "gate:package", include: ["test/e2e/{package,provider-package}.test.ts"] },
@@ -63,7 +63,7 @@ export const projects = [
     name: "long:large",
     need: "machines",
     include: [
-      "test/long/{backup,balancer,evacuate,identity,membership,recover,rolls,sixty,upgrade,watch}.test.ts",
+      "test/long/{backup,balancer,evacuate,identity,membership,recover,rolls,sixty,ui,upgrade,watch}.test.ts",
       "test/long/{aws,azure,cloud-test*,digitalocean,hetzner,openstack}.test.ts",
     ],
   },

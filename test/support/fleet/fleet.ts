@@ -10,6 +10,7 @@ import { paperHosts } from "../clouds/paper-hosts.ts";
 import { advance } from "../swarm/advance.ts";
 import { type Call, mustBeLed, Refused, read, write } from "../swarm/api.ts";
 import type { Host, Simulation } from "../swarm/state.ts";
+import { deployed } from "../swarm/workload.ts";
 import { run } from "../world/host.ts";
 import { changeWorld, dropWorld, keepWorld } from "../world/state.ts";
 
@@ -121,6 +122,17 @@ export class Fleet {
     const { counts } = this;
     this.counts = noCounts();
     return counts;
+  }
+
+  /** Makes so many tasks run, evenly on its workers, in services of a hundred; they replace all that ran. */
+  deploy(tasks: number): void {
+    const workers = this.nodes.filter(({ role }) => role === "worker");
+    const replicas = Array.from({ length: tasks }, (_, index) => ({
+      on: workers[index % workers.length].hostname,
+      service: `service${Math.floor(index / 100) + 1}`,
+    }));
+    const swarms = Object.entries(this.#swarms).map(([id, swarm]) => [id, deployed(swarm, replicas, {}, this.#nowMs)]);
+    this.#swarms = Object.fromEntries(swarms);
   }
 
   /** Makes the leader step down. */

@@ -26,7 +26,8 @@ fleet.onCall = ({ name }, call) => {
   if (name === sample || call.path.includes(`/nodes/${sample}-`)) calls.push({ ...call, isManager: name !== sample });
 };
 
-process.on("message", () => {
+process.on("message", ({ tasks }) => {
+  if (tasks !== undefined) fleet.deploy(tasks);
   const ready = fleet.nodes.filter(({ status }) => status === "ready").length;
   process.send?.({ ...fleet.takeCounts(), cloudCalls: cloud.ledger.entries.length, ready, calls });
   cloud.ledger.clear();

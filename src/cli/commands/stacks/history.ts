@@ -10,7 +10,8 @@ export function imagesText(stack: string, { changes, images }: StackRevision): s
   return images ? `(all) ${listed(images, ({ image }) => withoutHash(image))}` : "(unreadable)";
 }
 
-function changeText({ from, to }: ImageChange): string {
+/** One change, as `OLD → NEW`. */
+export function changeText({ from, to }: ImageChange): string {
   if (from === null || to === null) return `${withoutHash(to ?? from ?? "")} (${from === null ? "new" : "removed"})`;
   // A hash is shown only where nothing else tells the two apart.
   return [from, to].map(withoutHash(from) === withoutHash(to) ? withShortHash : withoutHash).join(" → ");
