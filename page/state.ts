@@ -1,4 +1,4 @@
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useState } from "preact/hooks";
 import type { PanelMessage, Panels } from "../src/cli/ui/messages.ts";
 import { Refused, readStream, whileVisible } from "./connection.ts";
 
@@ -22,7 +22,8 @@ const retryMs = 2000;
 export function useBoard(): { readonly board: Board; readonly link: Link } {
   const [board, setBoard] = useState<Board>({});
   const [link, setLink] = useState<Link>("opening");
-  useEffect(() => {
+  // Unlike a plain effect, this does not wait for the first frame.
+  useLayoutEffect(() => {
     const take = ({ panel, data, ageMs, staleMs, error }: PanelMessage): void => {
       const readMs = ageMs === undefined ? undefined : Date.now() - ageMs;
       setLink("open");

@@ -17,6 +17,9 @@ import { Poll, type Source } from "./poll.ts";
 /** The pause between two reads of each panel, in milliseconds. The providers set that of the machines and the balancer. */
 const everyMs = { map: 1000, activity: 3000, health: 15_000, revisions: 15_000, backups: 30_000 };
 
+/** How long the other polls leave the processor to the first picture, in milliseconds. */
+const firstPictureMs = 50;
+
 /** How many concluded decisions of the watchers are kept. */
 const mostPast = 8;
 
@@ -87,6 +90,8 @@ export class Follower implements AsyncDisposable {
     const mapped = this.#polls.get("map")?.once(signal);
     const polls = [...this.#polls].map(async ([panel, poll]) => {
       const restMs = (await mapped) ?? 0;
+      await this.#with.board.watched(signal);
+      await this.#with.clock.sleep(firstPictureMs, signal);
       await poll.repeat(panel === "map" || panel === "cluster" ? restMs : await poll.once(signal), signal);
     });
     await Promise.allSettled(polls);
