@@ -17,7 +17,7 @@ const look = { width: 1440, scheme: "light" } as const;
 /** An hour of logs at a hundred lines a second, which are written in steps, as fast as they are taken. */
 const hour = { steps: 6, lines: 60_000 };
 
-const large = { machines: 1000, tasks: 10_000, deploys: 4 };
+const large = { machines: 1000, tasks: 10_000, deploys: 15 };
 
 /** The time to the first picture, in turns with `belt status`; then the memory of a tab that shows logs. */
 export async function* benchUi(): AsyncIterable<Report> {

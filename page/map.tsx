@@ -115,14 +115,15 @@ function Unplaced({ tasks }: { readonly tasks: readonly MapTask[] }): VNode | nu
 }
 
 /** How much of a node its tasks have reserved. */
-export function Reserved({ node: { cpus, memoryBytes } }: { readonly node: MapNode }): VNode {
+export function Reserved({ node: { cpus, memoryBytes } }: { readonly node: MapNode }): VNode | null {
+  if (cpus.all === 0 || memoryBytes.all === 0) return null; // it has not reported yet
   const meter = ({ all, reserved }: MapNode["cpus"], text: (amount: number) => string, unit: string): VNode => (
     <span
       class="meter"
       title={`${text(reserved)} of ${text(all)}${unit} reserved`}
-      style={{ "--share": String(all && reserved / all) }}
+      style={{ "--share": String(reserved / all) }}
     >
-      {all && Math.round((100 * reserved) / all)}% of {text(all)}
+      {Math.round((100 * reserved) / all)}% of {text(all)}
       {unit}
     </span>
   );
@@ -177,7 +178,7 @@ function Dense({ shown: { columns, unplaced } }: { readonly shown: Filtered }): 
     const { tone } = standingOf(machine);
     return tone === "good" && tasks.some((task) => taskTone(task) === "bad") ? "busy" : tone;
   };
-  const [rows, more] = useFirst(byUrgency(columns, toneOf), 25, "machine");
+  const [rows, more] = useFirst(byUrgency(columns, toneOf), 15, "machine");
   return (
     <>
       {/* The table has the same for the keyboard and for screen readers. */}
@@ -199,6 +200,9 @@ function Dense({ shown: { columns, unplaced } }: { readonly shown: Filtered }): 
           );
         })}
       </div>
+      <p class="legend">
+        A stronger green means more tasks, and a round cell is a manager. The table begins with the red and amber ones.
+      </p>
       <Unplaced tasks={unplaced} />
       <Table heads={["Machine", "Status", "Role", "Reserved", "Tasks"]}>
         {rows.map(({ machine, tasks }) => (

@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { openBrowser, tooWide } from "../../support/browser.ts";
 import { groupsOf, openInWorld } from "../../support/in-world.ts";
 import { textsOf } from "../../support/ui.ts";
+import { fakeCluster } from "../fakes.ts";
 import { uiOn } from "./in-process.ts";
 
 const markup = "<img src=x onerror=alert(1)>";
@@ -87,4 +88,64 @@ test("the page follows a simulated swarm until its quorum is lost, and shows it 
     await texts(".machines.stale .age", tab).toEqual([expect.stringMatching(/^stale · /)]);
     await texts(".verdict > p", tab).toEqual(["?The swarm's state is unknown"]);
   });
+}, 180_000);
+
+test("many machines become a grid with the faults on top, beside a rollout, a watcher's decisions and a balancer", async () => {
+  const amount = { all: 4, reserved: 1 };
+  const node = { status: "ready", availability: "active", labels: {}, cpus: amount, memoryBytes: amount };
+  const machines = Array.from({ length: 60 }, (_, index) => ({
+    name: `node${index + 1}`,
+    role: "worker",
+    state: index === 41 ? "stopped" : "running",
+    node,
+  }));
+  const [seen, at] = [{ machines: [], nodes: [] }, new Date().toISOString()];
+  const rollout = {
+    command: "belt upgrade engine",
+    state: "paused",
+    by: "ops on ci",
+    startedAt: at,
+    next: "belt rollout resume",
+  };
+  const watch = {
+    watchers: ["root on mg1"],
+    alerts: ["node42 is stopped"],
+    decisions: [{ id: "1", machine: "node42", action: "start", reason: "node42 is stopped" }],
+  };
+  const target = (name, status) => ({ name, state: "in", health: [{ port: 80, status }] });
+  const cluster = fakeCluster({
+    balancer: async () => ({
+      kind: "found",
+      addresses: ["203.0.113.10"],
+      ports: [{ port: 80, to: 8080 }],
+      targets: [target("node1", "healthy"), target("node42", "unhealthy")],
+    }),
+    overview: {
+      list: async () => ({ listed: seen, everyMs: 60_000 }),
+      map: async () => ({ observed: seen, map: { source: "swarm", machines, services: [], tasks: [] } }),
+      activity: async () => ({
+        isComplete: true,
+        rollout: { ...rollout, done: ["node1"], underWay: [], failed: [], left: ["node2", "node3"] },
+        watch: { ...watch },
+      }),
+      revisions: async () => ({}),
+      backups: () => Promise.reject(new Error("the bucket does not answer")),
+    },
+  });
+  await using ui = await uiOn(cluster);
+  await using browser = await openBrowser();
+  const page = await browser.open(ui.url, look);
+  const texts = (selector) => expect.poll(() => textsOf(page, selector), { timeout: 60_000 });
+  await texts(".grid a").toHaveLength(60);
+  await texts("tbody tr:first-child :is(a, .status)").toEqual(["node42", "off"]);
+  await texts("[aria-label=Changes] .command code").toEqual(["belt --cluster shop rollout resume"]);
+  await texts("[aria-label=Balancer] li").toEqual(["203.0.113.1080 → 8080", "node42unhealthy", "node1healthy"]);
+  await texts("[aria-label=Backups].stale .why-stale").toEqual(["Cannot be read now: the bucket does not answer"]);
+  await texts("[aria-label=Watcher] li").toContain("start node42opennode42 is stopped");
+  watch.decisions = [];
+  await texts("[aria-label=Watcher] li").toContainEqual(expect.stringMatching(/^start node42\d+ s ago/));
+  expect(page.messages).toEqual([]);
+
+  await page.evaluate("localStorage.clear(); location.reload()");
+  await texts("h1").toEqual(["This browser needs a new link"]);
 }, 180_000);
