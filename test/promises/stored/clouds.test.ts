@@ -1,7 +1,9 @@
+import { existsSync } from "node:fs";
 import { copyFile, readFile, rm, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { describe, expect, it } from "vitest";
 import { engines } from "../../support/world/state.ts";
+import { folderOf, releases } from "../releases.ts";
 import { type CloudFixture, type CloudRig, openCloudRig } from "./cloud-rig.ts";
 import { fakeClouds } from "./fake-clouds.ts";
 import { fixtures } from "./files.ts";
@@ -35,7 +37,13 @@ function optionsIn(journal = "", kind: "spec" | "defaults") {
 
 const threeAlike = { count: 3, listed: 1, made: 1 };
 
-describe.each(Object.keys(fakeClouds))("a cluster on %s", (provider) => {
+// A provider that no release has had yet has nothing stored.
+const released = Object.keys(fakeClouds).filter(
+  (name) =>
+    name !== "openstack" || releases.some((one) => existsSync(path.join(folderOf(one), "stored", `${name}.json`))),
+);
+
+describe.each(released)("a cluster on %s", (provider) => {
   describe.each(fixtures<CloudFixture>(provider))("that %s made", (release, fixture) => {
     const open = async (from = fixture) => {
       const rig = await openCloudRig(today, provider, from);

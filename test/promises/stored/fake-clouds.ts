@@ -6,6 +6,7 @@ import { startAzure } from "../../support/clouds/azure/fake-azure.ts";
 import { goodToken, startDigitalOcean } from "../../support/clouds/digitalocean/fake-digitalocean.ts";
 import { goodToken as hetznerToken, startHetzner } from "../../support/clouds/hetzner/fake-hetzner.ts";
 import type { CloudHosts } from "../../support/clouds/hosts.ts";
+import { startOpenStack } from "../../support/clouds/openstack/fake-openstack.ts";
 
 /** A fake cloud that runs. */
 export interface FakeCloud {
@@ -39,6 +40,10 @@ export const fakeClouds: Readonly<Record<string, Start>> = {
   hetzner: async (options) => {
     const fake = await startHetzner(options);
     return { fake, state: fake.project, env: { HCLOUD_TOKEN: hetznerToken, HCLOUD_ENDPOINT: fake.url } };
+  },
+  openstack: async (options) => {
+    const fake = await startOpenStack(options);
+    return { fake, state: fake.project, env: { ...fake.env } };
   },
 };
 
