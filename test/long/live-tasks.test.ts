@@ -169,3 +169,22 @@ it("belt ps shows ports, and --watch follows a service until it is gone", async 
   expect([await piped.code, await drawn.code]).toEqual([130, 130]);
   expect(drawn.seen.output).toContain("\u001b[?1049l");
 });
+
+describe("a log with a damaged line", () => {
+  it("is reported every time, and followed beyond the damage", async () => {
+    await create("torn", 'n=0; while :; do echo "line $((n += 1))"; sleep 0.2; done', "--log-driver=json-file");
+    await expect.poll(async () => (await rig.belt("logs", "torn")).stdout, patiently).toContain("line 10");
+    await manager.script(`f=$(docker inspect -f '{{.LogPath}}' $(docker ps -q -f name=torn))
+      dd if=/dev/zero of=$f bs=1 seek=$(head -4 $f | wc -c) count=$(sed -n 5p $f | wc -c) conv=notrunc status=none`);
+    // The engine sends its error only most of the time.
+    for (let round = 0; round < 12; round += 1) {
+      const { code, stdout, stderr } = await rig.belt("logs", "torn", "--raw");
+      expect([code, stderr]).toEqual([3, expect.stringContaining("Docker cannot read the whole log of torn.1")]);
+      expect(stdout).toMatch(/^(line [1-4]\n?)*$/);
+    }
+    const [, fix] = /last lines: (belt .*)/.exec((await rig.belt("logs", "torn")).stderr);
+    await expect.poll(async () => (await shell(fix)).code, patiently).toBe(0);
+    using following = start([...program, "logs", "torn", "-f"]);
+    await following.shows(/Only its new lines follow.*line \d\d/s);
+  }, 120_000);
+});

@@ -20,8 +20,12 @@ const stamped = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(\.\d{9})(Z|[+-]\d\d:\d\d) /;
 /** The engine cuts lines at 16 KiB, and repeats the time before each part. In characters of up to four bytes: */
 const shortestCut = 4096;
 
+const longestError = 300;
+
 /** Reads the reply to `GET /containers/{id}/logs?timestamps=1`. */
 export class LogParser {
+  /** The error with which the engine has ended its reply; empty if there is none. */
+  error = "";
   readonly #task: Pick<NamedTask, "id" | "name" | "nodeName" | "hasTerminal">;
   readonly #frames = new FrameSplitter();
   readonly #lines = { stdout: new LineSplitter(), stderr: new LineSplitter() };
@@ -37,7 +41,11 @@ export class LogParser {
     const frames: readonly Frame[] = this.#task.hasTerminal
       ? [{ stream: "stdout", data: chunk }]
       : this.#frames.push(chunk);
-    return frames.flatMap(({ stream, data }) => this.#lines[stream].push(data).map((line) => this.#read(stream, line)));
+    return frames.flatMap(({ stream, data, isError }) => {
+      if (!isError) return this.#lines[stream].push(data).map((line) => this.#read(stream, line));
+      this.error = `${this.error}${data}`.slice(0, longestError);
+      return [];
+    });
   }
 
   /** The last lines, if they had no newline. */

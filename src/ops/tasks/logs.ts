@@ -1,6 +1,8 @@
+import { z } from "zod";
 import type { LiveCluster } from "../../core/context.ts";
 import { openSwarm, type SwarmSession } from "../../core/observe/manager-session.ts";
 import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
+import type { EngineCalls } from "../../swarm/api/calls.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { IdleDeadline } from "../../util/async/idle-deadline.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
@@ -39,10 +41,16 @@ const caughtUpMs = 1000;
 const pollMs = 1000;
 const retryMs = 5000;
 
+const runningSchema = z.object({ State: z.object({ Running: z.boolean() }) }).transform(({ State }) => State.Running);
+
 /** How far the log of one task was read. */
 interface Cursor {
-  readonly tail: number | undefined;
+  tail: number | undefined;
   lastTime?: string | undefined;
+  /** Whether the last followed stream ended by itself, as it does when the container stops. */
+  hasEnded?: boolean;
+  /** Whether only new lines can be read: the engine finds a time by reading from the start, which fails at a damaged line. */
+  isDamaged?: boolean;
   /** When to read on, by the monotonic clock; never while it is being read, or is complete. */
   dueMs: number;
 }
@@ -173,10 +181,6 @@ class LogReader {
       if (cursor.dueMs > clock.elapsed()) continue;
       cursor.dueMs = Number.POSITIVE_INFINITY;
       const source = this.merge.add(isFirst);
-      const done = (): void => {
-        // The log of a container that has not started ends at once.
-        if (task.state !== "running" && !hasEnded(task)) cursor.dueMs = 0;
-      };
       const failed = (error: unknown): void => {
         if (this.#signal.aborted || isBeltError(error, "engine.missing")) return; // old containers are removed
         if (isBeltError(error, "engine.refused")) {
@@ -188,7 +192,7 @@ class LogReader {
         cursor.dueMs = clock.elapsed() + retryMs;
         this.failed(task.nodeName, error);
       };
-      this.#readOne(task, cursor, source).then(done, failed).finally(source.end);
+      this.#readOne(task, cursor, source).catch(failed).finally(source.end);
     }
   }
 
@@ -212,9 +216,13 @@ class LogReader {
     const follows = this.#options.follow === true && !hasEnded(task);
     using place = await this.#pool.take(machineOfTask(task));
     using idle = new IdleDeadline({ ms: idleMs, what: `${task.nodeName} sent no log data` }, clock, this.#signal);
-    const call = { method: "GET", path: `${containerPath(task)}/logs?${this.#query(cursor, follows)}` } as const;
     const late = { ms: openMs, what: `${task.nodeName} did not answer` };
-    const { body, headers } = await withDeadline(late, clock, idle.signal, (inner) => place.calls.open(call, inner));
+    const ask = <T>(work: (inner: AbortSignal) => Promise<T>): Promise<T> =>
+      withDeadline(late, clock, idle.signal, work);
+    // An engine does not always say that it has given up in the middle of a log.
+    const endTime = follows || cursor.tail === 0 ? "" : await ask((inner) => this.#endTime(place.calls, task, inner));
+    const call = { method: "GET", path: `${containerPath(task)}/logs?${this.#query(cursor, follows)}` } as const;
+    const { body, headers } = await ask((inner) => place.calls.open(call, inner));
     this.answered(task.nodeName);
     // The node's own time, because its clock may differ from ours.
     const present = new Date(Date.parse(headers.date ?? "") || 0).toISOString().slice(0, 19);
@@ -223,11 +231,13 @@ class LogReader {
     if (follows) quiet.signal.addEventListener("abort", source.release);
     const counted = follows ? quiet : idle;
     const parser = new LogParser(task);
+    const fromTime = cursor.lastTime ?? "";
     const pass = async (lines: readonly LogLine[]): Promise<void> => {
       counted.pause();
       await source.push(lines);
       counted.restart();
-      cursor.lastTime = lines.at(-1)?.time ?? cursor.lastTime;
+      // Lines of stdout and stderr may be slightly out of order.
+      for (const { time } of lines) if (time > (cursor.lastTime ?? "")) cursor.lastTime = time;
       if (follows && (cursor.lastTime ?? "") >= present) source.release();
     };
     (follows ? idle : quiet).pause();
@@ -238,11 +248,39 @@ class LogReader {
       throw new BeltError("engine.unreachable", `the connection to ${task.nodeName} broke`, { cause });
     }
     await pass(parser.flush());
+    const reachedTime = cursor.lastTime ?? "";
+    const isStuck = follows && task.state === "running" && cursor.hasEnded === true && reachedTime === fromTime;
+    const runs = (inner: AbortSignal) => place.calls.get(`${containerPath(task)}/json`, runningSchema, inner);
+    if (parser.error !== "" || reachedTime < endTime || (isStuck && (await ask(runs))))
+      this.#cutShort(task, cursor, parser.error);
+    cursor.hasEnded = follows;
+    // Its container has stopped or has yet to start: the next list of tasks tells which.
+    if (follows) cursor.dueMs = 0;
   }
 
-  #query({ lastTime, tail }: Cursor, follows: boolean): URLSearchParams {
+  /** The time of a log's last line; empty if it has none that is wanted. */
+  async #endTime(calls: EngineCalls, task: NamedTask, signal: AbortSignal): Promise<string> {
+    const path = `${containerPath(task)}/logs?${this.#query({ tail: 1 }, false)}`;
+    const parser = new LogParser(task);
+    let time = "";
+    for await (const chunk of (await calls.open({ method: "GET", path }, signal)).body)
+      time = parser.push(chunk).at(-1)?.time ?? time;
+    return time;
+  }
+
+  #cutShort({ id, name, nodeName }: NamedTask, cursor: Cursor, error: string): void {
+    const said = error.trim() && ` (${error.trim()})`;
+    const next = this.#options.follow
+      ? "Only its new lines follow."
+      : `For its last lines: belt logs ${name} --tail 10`;
+    this.failed(nodeName, `Docker cannot read the whole log of ${name}${said}. ${next}`, id);
+    Object.assign(cursor, { isDamaged: true, tail: 0, lastTime: undefined });
+  }
+
+  #query({ lastTime, tail, isDamaged }: Omit<Cursor, "dueMs">, follows: boolean): URLSearchParams {
     const { sinceMs } = this.#options;
     const query = new URLSearchParams({ stdout: "1", stderr: "1", timestamps: "1", follow: follows ? "1" : "0" });
+    if (isDamaged) return new URLSearchParams([...query, ["tail", "0"]]);
     if (sinceMs !== undefined) query.set("since", (Math.max(0, sinceMs) / 1000).toFixed(3));
     if (lastTime !== undefined) query.set("since", justAfter(lastTime));
     else if (tail !== undefined) query.set("tail", String(tail));

@@ -2,6 +2,8 @@
 export interface Frame {
   readonly stream: "stdout" | "stderr";
   readonly data: Buffer;
+  /** Whether this is the engine's own error, with which it ends the stream. */
+  readonly isError?: true;
 }
 
 const headerBytes = 8;
@@ -13,6 +15,7 @@ const headerBytes = 8;
 export class FrameSplitter {
   #rest: Buffer = Buffer.alloc(0);
   #stream: Frame["stream"] = "stdout";
+  #isError = false;
   #leftBytes = 0;
 
   /** The pieces in this chunk. */
@@ -23,12 +26,13 @@ export class FrameSplitter {
     while (bytes.length - at >= (this.#leftBytes > 0 ? 1 : headerBytes)) {
       if (this.#leftBytes === 0) {
         this.#stream = bytes[at] === 1 ? "stdout" : "stderr";
+        this.#isError = bytes[at] === 3;
         this.#leftBytes = bytes.readUInt32BE(at + 4);
         at += headerBytes;
         continue;
       }
       const data = bytes.subarray(at, at + this.#leftBytes);
-      frames.push({ stream: this.#stream, data });
+      frames.push({ stream: this.#stream, data, ...(this.#isError && { isError: true }) });
       this.#leftBytes -= data.length;
       at += data.length;
     }
