@@ -6,7 +6,7 @@ import { checkPorts, parsePorts, portRefused } from "../../../src/ops/tasks/forw
 
 describe("the ports of a forward", () => {
   it("are read alone or as pairs, with any number of free ones", () => {
-    expect(parsePorts(["5432", "8080:80", "0:80", "0:81"])).toEqual([
+    expect(parsePorts(["5432", "8080:80", "0:80", ":81"])).toEqual([
       { local: 5432, remote: 5432 },
       { local: 8080, remote: 80 },
       { local: 0, remote: 80 },
@@ -16,7 +16,7 @@ describe("the ports of a forward", () => {
 
   it.each([
     [["http"], '"http" is not a port'],
-    [["0.0.0.0:80:80"], "is not a port to forward"],
+    [["0.0.0.0:80:80"], "names an address, but belt listens only on 127.0.0.1"],
     [["53/udp"], "is not a port to forward"],
     [["0"], "0 is not a port from 1 to 65535"],
     [["65536:80"], "65536 is not a port"],

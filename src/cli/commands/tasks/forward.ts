@@ -14,7 +14,7 @@ import { printText, say } from "../../output.ts";
 export const forward: CliCommand = {
   usage: "<service> <port...>",
   details:
-    'Each port is PORT or LOCAL:PORT, and a LOCAL of 0 picks a free one. belt listens on 127.0.0.1 until Ctrl-C, and carries TCP connections over SSH to one running task of the service. A task can be named as for belt exec. The port need not be published, and the image needs no shell. If the task is replaced or its machine is lost, new connections wait up to 60 seconds for the next task. With --json, each line is an object whose "event" is forwarding, suspended or refused.',
+    'Each port is PORT or LOCAL:PORT, and a LOCAL of 0 picks a free one. belt listens on 127.0.0.1 until Ctrl-C, and carries TCP connections over SSH to one running task of the service. A task can be named as for belt exec. The port need not be published, and the image needs no shell. If the task is replaced or its machine is lost, new connections wait up to 60 seconds for the next task. With --json, each line is an object whose "event" is forwarding, suspended or refused.\n\nThere is no option for another address, because the port would be open to your network without a login. Another computer can reach it through ssh -L.',
   examples: [
     ["belt forward shop_db 5432", "The database, on the same local port"],
     ["belt forward web.2 8080:80 0:9090", "Two ports of one replica"],

@@ -11,7 +11,11 @@ const hint = "Write each port as PORT or LOCAL:PORT, such as 5432 or 8080:80. 0:
 /** Reads words of the form `[LOCAL:]PORT`. @throws BeltError `usage.invalid` */
 export function parsePorts(words: readonly string[]): TaskForwardOptions["ports"] {
   const ports = words.map((word) => {
-    const [, local, remote] = /^(?:(\d+):)?(\d+)$/.exec(word) ?? [];
+    const [, local, remote] = /^(?:(\d*):)?(\d+)$/.exec(word) ?? []; // kubectl writes :80 for a free port
+    if (/^.+:\d*:\d+$/.test(word))
+      throw new BeltError("usage.invalid", `"${word}" names an address, but belt listens only on 127.0.0.1`, {
+        hint: "Leave the address out. Another computer can reach the port through ssh -L; for more users, publish it in the stack file.",
+      });
     if (remote === undefined) throw new BeltError("usage.invalid", `"${word}" is not a port to forward`, { hint });
     return { local: Number(local ?? remote), remote: Number(remote) };
   });
