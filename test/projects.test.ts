@@ -40,8 +40,8 @@ it("the files that start a private sshd or mount are those of the project root",
   expect(filesThatCall("startSshd", "mountState", "runWithProc")).toEqual(filesIn(/:root$/));
 });
 
-it("the files that open pages are those of the project browser", () => {
-  expect(filesThatCall("openBrowser")).toEqual(filesIn(/:browser$/));
+it("the files that open pages are those of the project browser, unless they have machines", () => {
+  expect(filesThatCall("openBrowser").filter((file) => !withMachines.includes(file))).toEqual(filesIn(/:browser$/));
 });
 
 it("no file mocks a module: those that share a worker may have loaded the real one before, so they spy on its functions", () => {

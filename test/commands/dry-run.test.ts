@@ -16,7 +16,7 @@ convertInRealTime();
 /** These only read, or write the page or plan that they are asked for. */
 const reading = [
   ...["init", "plan", "adopt", "ls", "ip", "inspect", "status", "console", "ssh-config", "env", "inventory"],
-  ...["ps", "logs", "stats", "schema", "policy", "doctor", "report", "explain", "completion", "version"],
+  ...["ps", "logs", "stats", "schema", "policy", "doctor", "report", "explain", "completion", "version", "ui"],
   ...["cluster ls", "cluster config", "backup ls", "backup verify", "backup timer", "access ls", "keys unlock"],
   ...["watch status", "watch unit", "rollout status", "disk ls", "image ls", "swarm status", "stack diff", "stack ls"],
   ...[

@@ -3,7 +3,7 @@ import type { CliCommand } from "../../command.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { stoppable } from "../../host/stoppable.ts";
 import { openCluster, quiet } from "../../open-cluster.ts";
-import { printJson, printText, say } from "../../output.ts";
+import { printText, say } from "../../output.ts";
 import { Access } from "../../ui/access.ts";
 import { Board } from "../../ui/board.ts";
 import { Follower } from "../../ui/follow.ts";
@@ -27,7 +27,7 @@ export const ui: CliCommand = {
     ["belt ui --no-open --port 9000", "On a server, for a tunnel such as ssh -L 9000:127.0.0.1:9000"],
   ],
   seeAlso: [["belt status", "For the same health in the terminal, and for scripts"]],
-  json: "document",
+  json: "none",
   run: async (call, outer) => {
     const { io, globals } = outer;
     const port = parsePort(call.text("--port") ?? "0");
@@ -42,8 +42,7 @@ export const ui: CliCommand = {
       // Not wrapped: a broken link cannot be opened.
       const onUse = (): void => void io.stderr.write(`For another browser: ${link({ onUse })}\n`);
       const following = follower.run(context.signal);
-      if (globals.json) printJson(context, { cluster: cluster.name, url: link({ onUse }) });
-      else printText(context, link({ onUse }));
+      printText(context, link({ onUse }));
       say(context, `Showing ${cluster.name} at this link, which works once. Press Ctrl-C to end.`);
       const open = async (): Promise<void> => {
         if (call.flag("--no-open") || (await io.host.openInBrowser(link({ lastsMs: launchMs })))) return;
