@@ -95,7 +95,7 @@ export const clouds: Readonly<Record<string, CloudUnderTest>> = {
     open: (options) => openUsualRig(options && { pageSize: options.machinesPerPage }),
     calls: {
       create: ["POST /compute/v2.1/servers", (count) => count],
-      list: ["GET /compute/v2.1/servers/detail", 1000, 2], // one for hosts, one for addresses
+      list: ["GET /compute/v2.1/servers/detail", 999, 2], // for hosts and addresses; a full page of 1000 links to another
       remove: ["DELETE /compute/v2.1/servers/{id}", (count) => count],
     },
     withinMs: () => 90_000,
