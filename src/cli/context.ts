@@ -19,6 +19,8 @@ export interface Io {
   readonly terminal: { readonly stdin: boolean; readonly stdout: boolean; readonly stderr: boolean };
   /** Whether standard input is a pipe, or a file that is not empty. It is not read for that. */
   isInputPiped(): boolean;
+  /** Whether another process group has the terminal, as under `timeout`. Setting its mode would then stop this process. */
+  isInBackground(): boolean;
   /** Standard error and standard output as drawable streams; absent unless standard error is a terminal. */
   readonly screen: { readonly drawn: NodeJS.WriteStream; readonly other: NodeJS.WriteStream } | undefined;
   /** The characters of a line of standard output; `undefined` unless it is a terminal. */

@@ -81,6 +81,7 @@ export function fakeIo(stdout: Captured, stderr: Captured, setting: Setting): Io
     stdout,
     stderr,
     terminal: { stdin: hasTerminal, stdout: hasTerminal, stderr: hasTerminal },
+    isInBackground: () => false,
     isInputPiped: () => setting.stdin !== undefined,
     screen: setting.screen,
     columns: setting.columns,

@@ -142,6 +142,12 @@ describe("belt run", () => {
     using run = onTerminal(belt("run", "bare", "/bin/busybox", "echo", "done"));
     expect([await run.code, run.seen.output]).toEqual([0, expect.stringMatching(/has no \/bin\/sh.*done/s)]);
   });
+
+  it("leaves the terminal alone in the background, where a script's timeout puts it", async () => {
+    using run = onTerminal(`timeout -s KILL 15 ${belt("run", "app", "env")}; echo code=$?`);
+    await run.code;
+    expect(run.seen.output).toMatch(/VIA=entrypoint.*code=0/s);
+  });
 });
 
 it("belt logs shows colors on a terminal, and filters the lines that --tail selects", async () => {

@@ -45,6 +45,7 @@ export function realIo(umask = process.umask()): Io {
       const input = process.getBuiltinModule("node:fs").fstatSync(0);
       return input.isFIFO() || (input.isFile() && input.size > 0);
     },
+    isInBackground,
     // Some programs create terminals without a width, which cannot be drawn on.
     screen:
       terminal.stderr && stderr.columns > 0 && env["TERM"] !== "dumb" ? { drawn: stderr, other: stdout } : undefined,
@@ -80,6 +81,14 @@ export function realIo(umask = process.umask()): Io {
       if ("unref" in process.stdin) process.stdin.unref();
     },
   };
+}
+
+/** Source: proc(5), fields 5 and 8 of /proc/PID/stat. Without /proc, as on macOS, the answer is no. */
+function isInBackground(): boolean {
+  const fs = process.getBuiltinModule("node:fs");
+  const stat = fs.existsSync("/proc/self/stat") ? fs.readFileSync("/proc/self/stat", "utf8") : "";
+  const [, , group, , , foreground] = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+  return Number(foreground) > 0 && foreground !== group;
 }
 
 function listenForSignals(): Interrupts {

@@ -117,7 +117,7 @@ export const run: CliCommand = {
 
 /** The user's terminal, if the command is to have one. */
 function terminalOf(call: Call, { io }: CliContext): TaskExecOptions["terminal"] {
-  const hasTerminal = io.terminal.stdin && io.terminal.stdout && !call.flag("--no-tty");
+  const hasTerminal = io.terminal.stdin && io.terminal.stdout && !call.flag("--no-tty") && !io.isInBackground();
   return hasTerminal || call.flag("--tty") ? io.streams : undefined;
 }
 
