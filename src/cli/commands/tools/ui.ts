@@ -6,7 +6,7 @@ import { openCluster, quiet } from "../../open-cluster.ts";
 import { printText, say } from "../../output.ts";
 import { Access } from "../../ui/access.ts";
 import { Board } from "../../ui/board.ts";
-import { Follower } from "../../ui/follow.ts";
+import { Feed } from "../../ui/feed.ts";
 import { logStream } from "../../ui/logs.ts";
 import { type Site, servePage } from "../../ui/server.ts";
 
@@ -33,15 +33,15 @@ export const ui: CliCommand = {
     const port = parsePort(call.text("--port") ?? "0");
     await using cluster = await openCluster(outer, quiet);
     const [board, access] = [new Board(io.clock), new Access(io.clock)];
-    await using follower = await Follower.of(cluster, { board, clock: io.clock, named: globals.cluster }, outer.signal);
+    await using feed = await Feed.of(cluster, { board, clock: io.clock, named: globals.cluster }, outer.signal);
     outer.endHeartbeat?.();
     return await stoppable(outer, async (context) => {
-      await using served = await servePage({ access, streams: streamsOf(board, follower) }, port);
+      await using served = await servePage({ access, streams: streamsOf(board, feed) }, port);
       const link = (options: Parameters<Access["newCode"]>[0]): string =>
         `${served.origin}/#code=${access.newCode(options)}`;
       // Not wrapped: a broken link cannot be opened.
       const onUse = (): void => void io.stderr.write(`For another browser: ${link({ onUse })}\n`);
-      const following = follower.run(context.signal);
+      const following = feed.run(context.signal);
       printText(context, link({ onUse }));
       say(context, `Showing ${cluster.name} at this link, which works once. Press Ctrl-C to end.`);
       const open = async (): Promise<void> => {
@@ -54,11 +54,11 @@ export const ui: CliCommand = {
   },
 };
 
-function streamsOf(board: Board, follower: Follower): Site["streams"] {
+function streamsOf(board: Board, feed: Feed): Site["streams"] {
   return {
     "/api/panels": (_query, signal) => board.read(signal),
     async *"/api/logs"(query, signal) {
-      using held = follower.hold();
+      using held = feed.hold();
       yield* logStream(held.cluster.tasks, query, signal);
     },
   };

@@ -6,9 +6,9 @@ import { waitFor } from "../../../util/async/wait.ts";
 import { BeltError, hasErrno, isBeltError, messageOf } from "../../../util/errors.ts";
 import { reset, type ServedPort, servedAddress, servePort } from "../../../util/net/serve-port.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
-import { Follower, pollMs } from "./follower.ts";
 import { checkPorts, portRefused } from "./ports.ts";
 import type { Relay } from "./relay.ts";
+import { pollMs, Tracker } from "./tracker.ts";
 import type { ForwardEvent, ForwardedPort, TaskForward, TaskForwardOptions } from "./types.ts";
 
 /** How long a new connection waits for a task. */
@@ -36,8 +36,8 @@ export async function forwardToTask(
   };
   try {
     for (const pair of options.ports) await forwarder.listen(pair);
-    const first = await forwarder.follower.begin(options.name, signal);
-    const ended = forwarder.follower
+    const first = await forwarder.tracker.begin(options.name, signal);
+    const ended = forwarder.tracker
       .follow(options.name, first, signal)
       .catch((error: unknown) => {
         if (!signal.aborted) throw error;
@@ -55,9 +55,9 @@ export async function forwardToTask(
   }
 }
 
-/** Hands each local connection to the follower's current relay. */
+/** Hands each local connection to the tracker's current relay. */
 class Forwarder {
-  readonly follower: Follower;
+  readonly tracker: Tracker;
   readonly ports: ForwardedPort[] = [];
   readonly #clock: Clock;
   readonly #name: string;
@@ -78,7 +78,7 @@ class Forwarder {
     this.#name = name;
     this.#emit = onEvent;
     this.#signal = signal;
-    this.follower = new Follower(context, swarm, {
+    this.tracker = new Tracker(context, swarm, {
       onAttached: (relay, isFirst) => this.#attached(relay, isFirst),
       onDetached: (why) => {
         const message = `${why}; new connections wait up to ${waitMs / 1000} s for a running task of ${name}`;
@@ -130,7 +130,7 @@ class Forwarder {
     let refused: { readonly by: Relay; readonly untilMs: number } | undefined;
     try {
       await waitFor({ clock }, wait, signal, async (inner) => {
-        const { relay } = this.follower;
+        const { relay } = this.tracker;
         if (!relay) return false;
         const attempt = await relay.join(socket, port, inner);
         if (typeof attempt === "string") return attempt === "joined";

@@ -7,8 +7,8 @@ import { hasEnded, machineOfTask, type NamedTask, selectTasks } from "../select.
 import { firstCandidates, isServing, successorsOf } from "./choose.ts";
 import { Relay, taskEnded } from "./relay.ts";
 
-/** What a follower reports. */
-export interface FollowerReports {
+/** What a tracker reports. */
+export interface TrackerReports {
   /** New connections go through this relay from now on. */
   readonly onAttached: (relay: Relay, isFirst: boolean) => void;
   /** Why no relay takes new connections at the moment. */
@@ -24,9 +24,9 @@ const answerMs = 2 * readingDeadlineMs;
 const mostFirstTries = 3;
 
 /** Keeps a relay in one running task of a service, and moves on when that task or its machine goes. */
-export class Follower {
+export class Tracker {
   readonly #context: LiveCluster;
-  readonly #reports: FollowerReports;
+  readonly #reports: TrackerReports;
   /** How often each task could not be entered since the last relay started, by its id. */
   readonly #failures = new Map<string, number>();
   #swarm: SwarmSession;
@@ -34,7 +34,7 @@ export class Follower {
   #needsObserving = false;
   #relay: Relay | undefined;
 
-  constructor(context: LiveCluster, swarm: SwarmSession, reports: FollowerReports) {
+  constructor(context: LiveCluster, swarm: SwarmSession, reports: TrackerReports) {
     this.#context = context;
     this.#swarm = swarm;
     this.#reports = reports;

@@ -32,7 +32,7 @@ export interface Following {
 }
 
 /** Keeps a board up to date with a cluster, also when other commands change its file, its journal and its machines. */
-export class Follower implements AsyncDisposable {
+export class Feed implements AsyncDisposable {
   readonly #first: Cluster;
   readonly #with: Following;
   #cluster: Cluster;
@@ -47,8 +47,8 @@ export class Follower implements AsyncDisposable {
   readonly #causes = new Map<keyof Panels, string>();
 
   /** Lists the machines first, so that missing credentials and locked keys end the command. */
-  static async of(cluster: Cluster, following: Following, signal: AbortSignal): Promise<Follower> {
-    return new Follower(cluster, await cluster.overview.list(signal), following);
+  static async of(cluster: Cluster, following: Following, signal: AbortSignal): Promise<Feed> {
+    return new Feed(cluster, await cluster.overview.list(signal), following);
   }
 
   private constructor(cluster: Cluster, list: Awaited<ReturnType<Cluster["overview"]["list"]>>, following: Following) {
