@@ -2,10 +2,14 @@ import type { Vm } from "./vm.ts";
 
 /** Everything of a running system that belt could leave behind, one trace a line: what is made, started or set, and folders for it. */
 export async function traces({ script }: Vm): Promise<readonly string[]> {
-  return (await script(listing))
-    .split("\n")
-    .filter((line) => line !== "" && !comesAndGoes.test(line) && !mayStay.has(line));
+  const lines = (await script(listing)).split("\n");
+  const unlisted = onEverySystem.filter((kind) => !lines.some((line) => line.startsWith(`${kind} `)));
+  if (unlisted.length > 0) throw new Error(`the listing of traces shows no ${unlisted.join(", ")}`);
+  return lines.filter((line) => line !== "" && !comesAndGoes.test(line) && !mayStay.has(line));
 }
+
+/** A program that fails in the listing prints nothing, which would pass for a clean system. */
+const onEverySystem = ["link", "route", "rule", "namespace", "mount", "cgroup", "process", "setting", "file"];
 
 const listing = `
   list() { sed "s|^|$1 |"; }
@@ -13,7 +17,7 @@ const listing = `
   ip route | list route
   ip rule | list rule
   ls /run/netns 2>/dev/null | list namespace
-  lsns --noheadings --output TYPE,COMMAND --type net,pid,mnt,uts,ipc,cgroup | list namespace
+  lsns --list --noheadings --output TYPE,COMMAND | list namespace
   cut -d ' ' -f 2,3 /proc/self/mounts | list mount
   iptables-save 2>/dev/null | grep -- ^-A | list iptables
   ip6tables-save 2>/dev/null | grep -- ^-A | list ip6tables
