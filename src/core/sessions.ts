@@ -41,9 +41,18 @@ export function reachWith({ connect, clock, random, emit }: Reaching): Reach {
 
 type Reaching = Pick<Dependencies, "connect" | "clock" | "random" | "emit">;
 
+/** Channels that are opened together are late together: within this time, their waits count as one. */
+const sameWaitMs = 1000;
+
 /** Emits events for machines that belt waits for. */
 export function reportWaiting({ clock, emit }: Pick<Dependencies, "clock" | "emit">): OnWaiting {
-  return (waiting) => emit({ event: "waiting", at: clock.now(), ...waiting });
+  const reportedMs = new Map<string, number>();
+  return (waiting) => {
+    const wait = `${waiting.machine} ${waiting.owes}`;
+    if (clock.elapsed() - (reportedMs.get(wait) ?? -Infinity) < sameWaitMs) return;
+    reportedMs.set(wait, clock.elapsed());
+    emit({ event: "waiting", at: clock.now(), ...waiting });
+  };
 }
 
 /** The real login as the operator, which starts their OpenSSH only when needed. */

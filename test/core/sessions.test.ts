@@ -1,11 +1,12 @@
 import { describe, expect, it } from "vitest";
-import { Sessions } from "../../src/core/sessions.ts";
+import { reportWaiting, Sessions } from "../../src/core/sessions.ts";
 import type { GivenHost } from "../../src/providers/hosts.ts";
 import type { Machine } from "../../src/providers/provider.ts";
 import type { Target } from "../../src/ssh/connection.ts";
 import type { OwnHost } from "../../src/ssh/openssh/own-host.ts";
 import { systemClock } from "../../src/util/async/clock.ts";
 import { Secret } from "../../src/util/secret.ts";
+import { JumpingClock } from "../support/jumping-clock.ts";
 import { ScriptedConnection } from "../support/scripted-connection.ts";
 import { aMachine } from "../support/world.ts";
 
@@ -130,4 +131,21 @@ it("reaches a new machine anew, although one with its name was reached before", 
   );
   for (const machine of [old, old, replacement]) if (machine) await sessions.connect(machine, 1000, signal);
   expect(seen).toEqual(["192.0.2.1", "192.0.2.2"]);
+});
+
+it("reports a machine's late channels once, and again if it is late once more", async () => {
+  const clock = new JumpingClock(0);
+  const said: string[] = [];
+  const onWaiting = reportWaiting({ clock, emit: ({ at, machine, owes }) => said.push(`${at} ${machine} ${owes}`) });
+  const late = (machine: string, owes: string) => onWaiting({ machine, owes, until: clock.now() + 12_000 });
+  for (const machine of ["mg1", "mg1", "node1", "mg1"]) late(machine, "open a socket");
+  late("mg1", "start a command");
+  await clock.sleep(5000, signal);
+  late("mg1", "open a socket");
+  expect(said).toEqual([
+    "0 mg1 open a socket",
+    "0 node1 open a socket",
+    "0 mg1 start a command",
+    "5000 mg1 open a socket",
+  ]);
 });
