@@ -24,14 +24,12 @@ const clusterName = "cloud";
  */
 export function carryDisks(hosts: LocalHosts): (disks: readonly PluggedDisk[]) => Promise<void> {
   const { disks: driver } = hosts;
-  /** By the disks' UUIDs. */
-  const plugged = new Map<string, { readonly holder: string; readonly device: string }>();
+  /** The holders, by the disks' UUIDs. */
+  const plugged = new Map<string, string>();
 
+  /** The link stays, and leads nowhere: the cloud may be deleting the machine already. */
   const unplug = async (disk: Disk): Promise<void> => {
-    const { holder = "", device = "" } = plugged.get(disk.uuid) ?? {};
     await driver.detach(disk, signal);
-    const machine = hosts.machine(holder);
-    if (machine) await outside(machine).run("rm", "-f", device);
     plugged.delete(disk.uuid);
   };
 
@@ -40,14 +38,14 @@ export function carryDisks(hosts: LocalHosts): (disks: readonly PluggedDisk[]) =
     if (!machine || plugged.has(uuid)) return;
     const order = { clusterId: clusterName, clusterName, machine: uuid, name: "data", sizeGiB, uuid };
     const [node = ""] = await driver.attach(await driver.create(order, machine, signal), machine, signal);
-    plugged.set(uuid, { holder, device });
+    plugged.set(uuid, holder);
     await outside(machine).script(`mkdir -p ${path.dirname(device)}; ln -sf ${node} ${quoteArgument(device)}`);
   };
 
   return async (disks) => {
     for (const made of await driver.list(clusterName, signal)) {
       const wanted = disks.find(({ uuid }) => uuid === made.uuid);
-      if (plugged.has(made.uuid) && plugged.get(made.uuid)?.holder !== wanted?.holder) await unplug(made);
+      if (plugged.has(made.uuid) && plugged.get(made.uuid) !== wanted?.holder) await unplug(made);
       if (!wanted) await driver.remove(made, signal);
     }
     for (const disk of disks) await plug(disk);
