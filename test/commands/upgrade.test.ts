@@ -1,8 +1,10 @@
 import { describe, expect, it } from "vitest";
 import { exitCodeOf } from "../../src/cli/exit-code.ts";
+import type { Connect } from "../../src/ssh/connection.ts";
 import type { Outcome } from "../../src/state/result.ts";
 import { accepting, groupsOf, type InWorld, openInWorld } from "../support/in-world.ts";
-import { mustHave } from "../support/world/host.ts";
+import { JumpingClock } from "../support/jumping-clock.ts";
+import { mustHave, worldConnect } from "../support/world/host.ts";
 import { engines } from "../support/world/state.ts";
 
 const signal = new AbortController().signal;
@@ -49,6 +51,29 @@ describe("upgrading engines", () => {
     expect(await upgrade(all, ...names)).toMatchObject({ kind: "unchanged" });
     const current = Object.fromEntries(names.map((name) => [name, "26.1.9"]));
     expect([all.news(), await plan()]).toMatchObject([[], { upgrades: [], current }]);
+  });
+
+  it("names the machines whose apt is slow to check for upgrades", async () => {
+    const clock = new JumpingClock(Date.now());
+    const connect: Connect = async (target, ...rest) => {
+      const connection = await worldConnect(all.folder, { now: () => clock.now() })(target, ...rest);
+      return {
+        ...connection,
+        exec: async (argv, options) => {
+          if (String(options.stdin).includes("look for newer engines"))
+            await clock.sleep(target.name === "node2" ? 20_000 : 10_000, signal);
+          return await connection.exec(argv, options);
+        },
+      };
+    };
+    await using all: InWorld = await openInWorld(groupsOf("mg1", "node[1:2]"), {}, undefined, { clock, connect });
+    await all.up();
+    const before = all.events.length;
+    await all.with((cluster) => cluster.machines.planUpgrade(["node1", "node2"], { what: "engine" }, signal));
+    expect(all.events.slice(before).flatMap((event) => (event.event === "note" ? [event.message] : []))).toEqual([
+      "still waiting (8 s of at most 1200 s): node[1:2] did not finish checking for upgrades yet",
+      "still waiting (16 s of at most 1200 s): node2 did not finish checking for upgrades yet",
+    ]);
   });
 
   it("takes workers in batches if the file says so, after the first one", async () => {

@@ -1,4 +1,5 @@
 import { type ClusterContext, emit, machinesByName } from "../../core/context.ts";
+import { aptDeadlineMs } from "../../core/hosts/packages/apt.ts";
 import { managerAmong } from "../../core/observe/manager-client.ts";
 import { observe } from "../../core/observe/observe.ts";
 import { machinesIn, type Observed } from "../../core/observe/observed.ts";
@@ -18,6 +19,7 @@ import type { Outcome } from "../../state/result.ts";
 import { isMember } from "../../swarm/members.ts";
 import { type Move, movesOf } from "../../swarm/tasks/moves.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
+import { withProgress } from "../../util/async/wait.ts";
 import { isBeltError, messageOf } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
@@ -245,11 +247,14 @@ async function findDue(
   const observed = await observe(context, true, signal);
   if (context.journal.state.swarmId !== undefined && what !== "undo") requireNodes(observed); // undo may be what repairs the managers
   const targets = pickViews(names, observed.machines);
-  const settled = await mapBounded(
-    targets,
-    maxAtOnce,
-    async ({ machine }) => [machine.id, await kind.find(machine, signal)] as const,
-  );
+  const pending = new Set(namesOf(targets));
+  const wait = {
+    ms: aptDeadlineMs * Math.ceil(targets.length / maxAtOnce),
+    what: () => `${compressNames([...pending])} did not finish checking for upgrades`,
+  };
+  const find = async ({ name, machine }: PresentView) =>
+    [machine.id, await kind.find(machine, signal).finally(() => pending.delete(name))] as const;
+  const settled = await withProgress(context.deps, wait, signal, () => mapBounded(targets, maxAtOnce, find));
   signal.throwIfAborted();
   const found = new Map(
     settled.map((result) => {
