@@ -12,26 +12,37 @@ import type { Report } from "./support/report.ts";
 const rounds = 3;
 const idle = { workers: Number(process.env["BELT_BENCH_WORKERS"] ?? 47), warmMs: 60_000, ms: 300_000 };
 
-/** A worker is deleted, and brought back in turn by `belt up` and by a watcher. Both begin once the swarm sees its node down. */
+/**
+ * A worker is deleted, and brought back in turn by `belt up` and by a watcher. Both begin once the swarm sees its node down, and are timed
+ * until the new node has joined: the watcher reports its result only in its next round.
+ */
 export async function* benchRepair(): AsyncIterable<Report> {
   const busyBeforePercent = await untilQuiet();
   await using bench = await openBench();
   await bench.write("cluster.yml", `${localFile({ managers: 1, workers: 2 })}watch: {}\n`);
   await bench.belt("up", "--yes");
-  const times = { up: [] as number[], repair: [] as number[], whole: [] as number[] };
+  const joinedMs = async (): Promise<number> => {
+    const { stdout } = await bench.belt("docker", "node", "inspect", "--format", "{{json .CreatedAt}}", "node1");
+    return Date.parse(JSON.parse(stdout));
+  };
+  const times = { up: [] as number[], repair: [] as number[], whole: [] as number[], report: [] as number[] };
   for (let round = 0; round < rounds; round += 1) {
     await removeAtProvider(bench.folder, "bench", "node1");
     while (!(await bench.belt("docker", "node", "ls")).stdout.includes("Down")) await delay(1000);
-    times.up.push((await bench.belt("up", "--yes")).wallMs);
+    const startMs = Date.now();
+    await bench.belt("up", "--yes");
+    times.up.push((await joinedMs()) - startMs);
 
     await using watcher = startWatcher(bench);
     await delay(5000); // it notes that the node holds no data
     await removeAtProvider(bench.folder, "bench", "node1");
-    const goneMs = performance.now();
+    const goneMs = Date.now();
     const seenMs = await watcher.until(/(alert|waits) +node1 is gone/);
-    const backMs = await watcher.until(/repaired/);
+    const reportedMs = await watcher.until(/repaired/);
+    const backMs = await joinedMs();
     times.repair.push(backMs - seenMs);
     times.whole.push(backMs - goneMs);
+    times.report.push(reportedMs - backMs);
   }
   const [upMs, repairMs] = [median(times.up), median(times.repair)];
   yield {
@@ -43,8 +54,9 @@ export async function* benchRepair(): AsyncIterable<Report> {
       { key: "repairMs", heading: "WATCHER, FROM THE LIST", unit: "s" },
       { key: "ratio", heading: "RATIO", unit: "ratio" },
       { key: "wholeMs", heading: "FROM THE DELETION", unit: "s" },
+      { key: "reportMs", heading: "THEN, UNTIL ITS REPORT", unit: "s" },
     ],
-    rows: [{ upMs, repairMs, ratio: repairMs / upMs, wholeMs: median(times.whole) }],
+    rows: [{ upMs, repairMs, ratio: repairMs / upMs, wholeMs: median(times.whole), reportMs: median(times.report) }],
   };
 }
 
@@ -86,7 +98,7 @@ function startWatcher({ build, folder }: Bench) {
       for (;;) {
         const { value, done } = await lines.next();
         if (done || value.includes(" error ")) throw new Error(`the watcher has failed: ${value}`);
-        if (wanted.test(value)) return performance.now();
+        if (wanted.test(value)) return Date.now();
       }
     },
     [Symbol.asyncDispose]: async () => {
