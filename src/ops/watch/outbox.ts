@@ -1,6 +1,7 @@
 import type { ClusterContext } from "../../core/context.ts";
 import { type Ledger, ledgerSchema, type Queued, type SharedRecord, updateRecord } from "../../core/shared/record.ts";
 import type { Engine } from "../../swarm/engine.ts";
+import { Mutex } from "../../util/async/concurrency.ts";
 import { messageOf } from "../../util/errors.ts";
 import { readTextIfThere, writeFileAtomic } from "../../util/fs/files.ts";
 import { parseJson } from "../../util/text/json.ts";
@@ -30,6 +31,8 @@ export class Outbox {
   readonly #id: string;
   readonly #reporter: Reporter;
   #own: Ledger | undefined;
+  /** Channels finish together: unless they take turns, one's older queue replaces the other's, and an alert is sent again. */
+  readonly #changing = new Mutex();
   /** By channel, or by channel and alert if only that was refused. */
   readonly #setbacks = new Map<string, { readonly count: number; readonly untilMs: number }>();
   /** The last alert that each channel has taken: the swarm may not have learned of it. */
@@ -85,8 +88,10 @@ export class Outbox {
       due.includes(channel) && mayTry(channel) && mayTry(`${channel} ${id}`);
     for (const alert of (await this.#read(context)).outbox) {
       if (!isDue(alert) || !(await this.#send(context, channel, alert, signal))) continue;
-      const own = await this.#read(context);
-      await this.#keep(context, { ...own, outbox: withoutDue(own.outbox, alert.id, channel) });
+      await this.#changing.run(async () => {
+        const own = await this.#read(context);
+        await this.#keep(context, { ...own, outbox: withoutDue(own.outbox, alert.id, channel) });
+      });
     }
     if (!shared) return;
     for (const alert of shared.record.outbox)
