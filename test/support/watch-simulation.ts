@@ -111,7 +111,11 @@ export async function simulateWatching(
       await describe("daemon: { log-driver: fluentd }");
       await cleo.up().catch(() => {});
       await describe();
-      await operate((one) => one.machines.upgrade(["node1"], { ...accepting, what: "undo" }, signal));
+      await operate(async (one) => {
+        const { machines: changed } = await one.state.undoable(await one.observe({ swarm: false }, signal));
+        const names = changed.filter((name) => machines()[name]);
+        await one.machines.upgrade(names, { ...accepting, what: "undo" }, signal);
+      });
       cluster.destroy("node3");
     },
     "the disks of the watchers are full": () => {
