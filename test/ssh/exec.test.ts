@@ -312,12 +312,17 @@ describe("a connection that dies", () => {
 
   it("reads the same when more is sent to a machine that has died unnoticed", async () => {
     await using doomed = await connect(sshd.target({ name: "doomed" }), signal);
+    // With anything unread, its kernel would reset the connection, as above: let it answer the last thing that was sent.
+    const { promise: hasRead, resolve: onStdout } = Promise.withResolvers();
+    const running = doomed.exec(["sh", "-c", "cat; echo up; sleep 600"], { signal, onStdout });
+    await hasRead;
     kill(sshd);
     while (sshd.sessions().length > 0); // nothing else runs here meanwhile
     const first = doomed.exec(["true"], { signal });
     await new Promise((resolve) => process.nextTick(resolve)); // that is sent, and nothing is read yet
-    for (const one of [first, doomed.exec(["true"], { signal })])
-      await expect(one).rejects.toMatchObject({ message: "the connection to doomed ended", cause: { code: "EPIPE" } });
+    const ends = await Promise.allSettled([running, first, doomed.exec(["true"], { signal })]);
+    const reason = { message: "the connection to doomed ended", cause: { code: "EPIPE" } };
+    expect(ends).toMatchObject([{ reason }, { reason }, { reason }]);
     connection = await connect(sshd.target(), signal); // the shared one died with it
   });
 
