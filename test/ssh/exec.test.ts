@@ -314,7 +314,7 @@ describe("a connection that dies", () => {
     await using doomed = await connect(sshd.target({ name: "doomed" }), signal);
     // With anything unread, its kernel would reset the connection, as above: let it answer the last thing that was sent.
     const { promise: hasRead, resolve: onStdout } = Promise.withResolvers();
-    const running = doomed.exec(["sh", "-c", "cat; echo up; sleep 600"], { signal, onStdout });
+    const running = doomed.exec(["sh", "-c", "cat; echo up; exec sleep 600"], { signal, onStdout });
     await hasRead;
     kill(sshd);
     while (sshd.sessions().length > 0); // nothing else runs here meanwhile
