@@ -45,7 +45,9 @@ export function withoutDeadlines(clock: Clock): Clock {
     now: () => clock.now(),
     elapsed: () => clock.elapsed(),
     sleep: async (ms, signal) => {
-      if (!new Error().stack?.split("\n")[2]?.includes("/util/async/deadline.")) return await clock.sleep(ms, signal);
+      const frames = new Error().stack?.split("\n").slice(2);
+      const caller = frames?.find((frame) => !frame.includes("/util/async/clock."));
+      if (!caller?.includes("/util/async/deadline.")) return await clock.sleep(ms, signal);
       if (!signal.aborted) await once(signal, "abort");
       throw signal.reason;
     },

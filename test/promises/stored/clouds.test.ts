@@ -1,9 +1,7 @@
-import { existsSync } from "node:fs";
 import { copyFile, readFile, rm, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { describe, expect, it } from "vitest";
 import { engines } from "../../support/world/state.ts";
-import { folderOf, releases } from "../releases.ts";
 import { type CloudFixture, type CloudRig, openCloudRig } from "./cloud-rig.ts";
 import { fakeClouds } from "./fake-clouds.ts";
 import { fixtures } from "./files.ts";
@@ -37,13 +35,7 @@ function optionsIn(journal = "", kind: "spec" | "defaults") {
 
 const threeAlike = { count: 3, listed: 1, made: 1 };
 
-// A provider that no release has had yet has nothing stored.
-const released = Object.keys(fakeClouds).filter(
-  (name) =>
-    name !== "openstack" || releases.some((one) => existsSync(path.join(folderOf(one), "stored", `${name}.json`))),
-);
-
-describe.each(released)("a cluster on %s", (provider) => {
+describe.each(Object.keys(fakeClouds))("a cluster on %s", (provider) => {
   describe.each(fixtures<CloudFixture>(provider))("that %s made", (release, fixture) => {
     const open = async (from = fixture) => {
       const rig = await openCloudRig(today, provider, from);
@@ -62,7 +54,8 @@ describe.each(released)("a cluster on %s", (provider) => {
       await belt("scale", "workers=2", "--yes");
       expect(restartsIn(rig)).toEqual([]);
       const [before, after] = [fixture, rig.save()].map(({ files }) => files[".belt/shop/journal"]?.text);
-      expect(optionsIn(after, "defaults")).toMatchObject(optionsIn(before, "spec"));
+      const inFile = provider === "openstack" && { image: "debian-13" };
+      expect({ ...optionsIn(after, "defaults"), ...inFile }).toMatchObject(optionsIn(before, "spec"));
       expect(await makesOf(belt, rig)).toEqual(threeAlike);
       expect(await changesOf(belt)).toEqual([]);
       await belt("down", "shop", "--yes");
@@ -84,7 +77,7 @@ describe.each(released)("a cluster on %s", (provider) => {
       );
       const grown = JSON.parse(await rig.belt("plan", "--json"));
       expect(grown.summary.create).toBe(1);
-      expect("fallbacks" in grown).toBe(hadFallbacks);
+      expect("fallbacks" in grown).toBe(hadFallbacks && provider !== "openstack"); // each cloud has its own flavors
     });
 
     it("is imported from its bundle, and grows there", async () => {
@@ -99,7 +92,8 @@ describe.each(released)("a cluster on %s", (provider) => {
     it("keeps its machines with its image in the file, and without its journal", async () => {
       await using rig = await open();
       const text = await readFile(rig.at("cluster.yml"), "utf8");
-      await writeFile(rig.at("cluster.yml"), `${text}${provider}: { image: ${fixture.listed[0]?.["image"]} }\n`);
+      const others = text.replace(/^openstack: .*\n/m, ""); // it has no default image
+      await writeFile(rig.at("cluster.yml"), `${others}${provider}: { image: ${fixture.listed[0]?.["image"]} }\n`);
       expect(await changesOf(rig.belt)).toEqual([]);
       await writeFile(rig.at("cluster.yml"), text);
       await rm(rig.at(".belt/shop/journal"));

@@ -48,7 +48,15 @@ export const fakeClouds: Readonly<Record<string, Start>> = {
 };
 
 /** The parts of a fake's state that belong to its process. */
-const transient: ReadonlySet<string> = new Set(["agenda", "hosts", "timings", "underWay", "failures"]);
+const transient: ReadonlySet<string> = new Set([
+  "agenda",
+  "hosts",
+  "timings",
+  "underWay",
+  "failures",
+  "url",
+  "catalog",
+]);
 
 /** The state of a fake on which nothing is under way, as JSON. */
 export function saveState({ state }: FakeCloud): unknown {

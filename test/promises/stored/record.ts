@@ -64,13 +64,14 @@ async function knows(belt: Belt, command: string, option = `belt ${command}`): P
   return (await belt(...command.split(" "), "--help").catch(() => "")).includes(option);
 }
 
-/** A file that leaves all of the provider's options to their defaults. */
+/** A file that leaves all of the provider's options to their defaults. OpenStack has no default image. */
 function cloudFile(provider: string, workers: string, more = ""): string {
+  const options = provider === "openstack" ? "openstack: { image: debian-13 }\n" : "";
   return `version: 1
 name: shop
 provider: ${provider}
 firewall: { operators: [203.0.113.7/32] }
-${more}groups:
+${options}${more}groups:
   managers: { role: manager, machines: mg1 }
   workers: { role: worker, machines: "${workers}" }
 `;

@@ -1,0 +1,3 @@
+# docs/scripting.md
+node library.mjs
+belt plan --detailed-exit-code
