@@ -14,7 +14,6 @@ test.each([
   ["restore shop.age --as copy --onto moved.yml", "--onto and --as exclude each other"],
   ["report --otlp --out page.html", "--otlp and --out exclude each other"],
   ["create 1gb node9 --no-wait", "--no-wait needs --bare"],
-  ["ssh node1 --sudo", "--sudo needs a command"],
   ["down dev --cluster prod --yes", "the command names two clusters: dev and prod"],
   ["recover dev --cluster prod --yes", "the command names two clusters: dev and prod"],
   ["up shop --cluster prod --yes", "the command names two clusters: shop and prod"],

@@ -108,6 +108,13 @@ describe("belt ssh to one machine", () => {
     expect(run).toMatchObject({ code: 255, stderr: expect.stringContaining("the terminal was closed") });
     expect(given.at.get("node1")?.commands).toMatchObject([{ argv: ["the login shell"] }]);
   });
+
+  test.each(["--sudo", "--group"])("%s without a command warns, and opens the login shell", async (flag) => {
+    const given = machines({ node1: {} });
+    const run = await belt(["ssh", "node1", flag], given);
+    expect(run.stderr).toContain(`warning: ${flag} has no effect without a command`);
+    expect(given.at.get("node1")?.commands).toMatchObject([{ argv: ["the login shell"] }]);
+  });
 });
 
 test.each([

@@ -11,6 +11,7 @@ import type { CliContext } from "../../context.ts";
 import { exitCodes } from "../../exit-code.ts";
 import { stoppable } from "../../host/stoppable.ts";
 import { openCluster } from "../../open-cluster.ts";
+import { say } from "../../output.ts";
 import { renderError } from "../../render/error.ts";
 import { execAttached, indentLines, prefixLines, reportOn, widest, writeAll } from "../../render/machine-output.ts";
 
@@ -45,7 +46,7 @@ export const ssh: CliCommand = {
     const argv = command.length === 0 ? undefined : remoteArgv(command);
     const sudo = call.flag("--sudo");
     const [only] = names;
-    if (argv === undefined) refuseWithoutCommand(call, names);
+    if (argv === undefined) warnOfIdleOptions(context, call);
     if (argv === undefined) return await stoppable(context, (inner) => openShell(inner, cluster, names));
     if (only !== undefined && names.length === 1 && !call.flag("--group"))
       return await stoppable(context, (inner) => runOnOne(inner, cluster, { name: only, argv, sudo }));
@@ -57,13 +58,9 @@ export const ssh: CliCommand = {
   },
 };
 
-/** @throws BeltError `usage.invalid` for options that are about a command */
-function refuseWithoutCommand(call: Call, names: readonly string[]): void {
-  const option = (["--sudo", "--group"] as const).find((name) => call.flag(name));
-  if (option === undefined) return;
-  throw new BeltError("usage.invalid", `${option} needs a command`, {
-    hint: quoteCommand(["belt", "ssh", option, compressNames(names), "--", "uptime"]),
-  });
+function warnOfIdleOptions(context: CliContext, call: Call): void {
+  for (const option of ["--sudo", "--group"] as const)
+    if (call.flag(option)) say(context, `warning: ${option} has no effect without a command.`);
 }
 
 /** Without dashes, the command begins at the first argument that neither names a machine nor could be a mistyped name of one. */
