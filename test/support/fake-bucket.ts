@@ -17,6 +17,8 @@ export interface BucketTraits {
   readonly lastPage?: string;
   /** Where it stops answering. */
   readonly silent?: "at once" | "in the body";
+  /** Whether it wants the bucket in the host name, and refuses it in the path. */
+  readonly needsHostNames?: boolean;
 }
 
 /** How many objects a page of the listing has. */
@@ -35,7 +37,8 @@ export async function openFakeBucket(
   );
   const answer = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     const { pathname, searchParams } = new URL(request.url ?? "", "http://localhost");
-    const [, inBucket = "", key = ""] = /^\/([^/]*)\/?(.*)$/.exec(decodeURIComponent(pathname)) ?? [];
+    const inHost = traits.needsHostNames ? `/${request.headers.host?.split(".")[0]}` : "";
+    const [, inBucket = "", key = ""] = /^\/([^/]*)\/?(.*)$/.exec(inHost + decodeURIComponent(pathname)) ?? [];
     const refuse = (status: number, code: string): void => {
       const error = `<Error><Code>${code}</Code><Message>refused by the test</Message></Error>`;
       response.writeHead(status, { "content-type": "application/xml" }).end(error);
@@ -49,6 +52,7 @@ export async function openFakeBucket(
       response.setHeader("x-amz-bucket-region", traits.region);
       return refuse(301, "PermanentRedirect");
     }
+    if (inBucket === "") return void response.end("<ListAllMyBucketsResult><Buckets/></ListAllMyBucketsResult>");
     if (inBucket !== bucket) return refuse(404, "NoSuchBucket");
     if (request.method === "PUT") {
       const chunks: Buffer[] = [];
@@ -59,7 +63,9 @@ export async function openFakeBucket(
       objects.delete(key);
       response.writeHead(204).end();
     } else if (key === "") {
-      response.writeHead(200, { "content-type": "application/xml" }).end(listing(objects, searchParams, traits));
+      response
+        .writeHead(200, { "content-type": "application/xml" })
+        .end(listing(bucket, objects, searchParams, traits));
     } else {
       const text = objects.get(key);
       if (text === undefined) return refuse(404, "NoSuchKey");
@@ -83,6 +89,7 @@ export async function openFakeBucket(
 }
 
 function listing(
+  bucket: string,
   objects: ReadonlyMap<string, string>,
   asked: URLSearchParams,
   { lastPage = "" }: BucketTraits,
@@ -94,5 +101,5 @@ function listing(
   const next =
     from + pageSize < all.length ? `<NextContinuationToken>${from + pageSize}</NextContinuationToken>` : lastPage;
   const contents = page.map(([key, text]) => `<Contents><Key>${key}</Key><Size>${text.length}</Size></Contents>`);
-  return `<?xml version="1.0"?><ListBucketResult>${contents.join("")}${next}</ListBucketResult>`;
+  return `<?xml version="1.0"?><ListBucketResult><Name>${bucket}</Name>${contents.join("")}${next}</ListBucketResult>`;
 }

@@ -42,17 +42,17 @@ export function bucketStore(
     throw new BeltError("usage.invalid", `${url} is not a bucket`, { hint: "For example: s3://backups/shop" });
   const prefix = folder === "" ? "" : `${folder}/`;
   const name = `s3://${Bucket}/${folder}`.replace(/\/$/, "");
-  let opening: Promise<S3> | undefined;
+  let opening: Promise<Sender> | undefined;
   const call = async <T>(
     what: string,
     work: (s3: S3, options: Sending) => Promise<T>,
     signal: AbortSignal,
   ): Promise<T> => {
-    opening ??= openS3(env, limits);
+    opening ??= openS3({ Bucket, Prefix: prefix }, env, limits);
     try {
-      const s3 = await opening;
+      const send = await opening;
       const deadline = { ms: limits.callMs, what: `could not ${what} ${name}` };
-      return await withDeadline(deadline, clock, signal, (abortSignal) => work(s3, { abortSignal }));
+      return await withDeadline(deadline, clock, signal, (abortSignal) => send(work, { abortSignal }));
     } catch (cause) {
       signal.throwIfAborted();
       if (isBeltError(cause)) throw cause;
@@ -88,8 +88,16 @@ interface Sending {
   readonly abortSignal: AbortSignal;
 }
 
-/** The SDK is large, and loaded only for this. Servers that are only compatible know neither its checksums nor bucket host names. */
-async function openS3(env: Env, { silenceMs }: BucketLimits): Promise<S3> {
+interface Folder {
+  readonly Bucket: string;
+  readonly Prefix: string;
+}
+
+/** Makes a call with the client that suits the server. */
+type Sender = <T>(work: (s3: S3, options: Sending) => Promise<T>, options: Sending) => Promise<T>;
+
+/** The SDK is large, and loaded only for this. Most servers that are only compatible know neither its checksums nor bucket host names. */
+async function openS3(folder: Folder, env: Env, { silenceMs }: BucketLimits): Promise<Sender> {
   const { S3 } = await import("@aws-sdk/client-s3");
   const variable = endpointVariables.find((one) => env[one]);
   const other = variable && { endpoint: safeEndpoint(variable, env[variable] ?? ""), forcePathStyle: true };
@@ -105,19 +113,35 @@ async function openS3(env: Env, { silenceMs }: BucketLimits): Promise<S3> {
     },
   } as const;
   const s3 = new S3({ ...settings, ...other });
-  return !other && (await profileNeedsPaths(s3)) ? new S3({ ...settings, forcePathStyle: true }) : s3;
+  const style = other ? undefined : await styleOfProfile(s3);
+  if (style === undefined || style === "virtual") return (work, options) => work(s3, options);
+  const byPath = new S3({ ...settings, forcePathStyle: true });
+  let proven = style === "path" ? byPath : undefined;
+  return async (work, options) => {
+    if (proven) return await work(proven, options);
+    try {
+      const result = await work(byPath, options);
+      proven = byPath;
+      return result;
+    } catch (error) {
+      // A server that ignores the host name would take the folder for the bucket, so it has to name the bucket first.
+      const listing = await s3.listObjectsV2({ ...folder, Delimiter: "/", MaxKeys: 1 }, options).catch(() => undefined);
+      if (listing?.Name !== folder.Bucket) throw error;
+      proven = s3;
+      return await work(s3, options);
+    }
+  };
 }
 
-/** Whether the profile names another server, itself or in its `services` section, and does not ask for bucket host names. */
-async function profileNeedsPaths({ config }: S3): Promise<boolean> {
-  if (!(await config.serviceConfiguredEndpoint?.())) return false;
+/** The profile's `addressing_style`, if the profile names another server, itself or in its `services` section. */
+async function styleOfProfile({ config }: S3): Promise<string | undefined> {
+  if (!(await config.serviceConfiguredEndpoint?.())) return undefined;
   const { loadConfig } = await import("@smithy/core/config");
-  const style = await loadConfig({
+  return await loadConfig({
     environmentVariableSelector: () => undefined,
     configFileSelector: (profile) => profile["s3.addressing_style"],
-    default: "path",
+    default: "auto",
   })();
-  return style !== "virtual";
 }
 
 /** Without a region in the profile, the SDK's own search would go on to the metadata address, and wait for it off EC2. */
@@ -137,7 +161,7 @@ async function textOf(body: IncomingMessage): Promise<string> {
 
 async function listAll(
   s3: S3,
-  request: { readonly Bucket: string; readonly Prefix: string },
+  request: Folder,
   options: Sending,
   { pages }: BucketLimits,
 ): Promise<readonly { readonly name: string; readonly size: number }[]> {

@@ -132,3 +132,37 @@ it("names the bucket in the host name if the profile asks for that", async () =>
   await expect(bucketStore("s3://backups", { env: {}, clock }).list(signal)).rejects.toThrow("no such host");
   expect(asked).toContain("backups.localhost");
 });
+
+/** A profile that names the server, which all host names lead to. */
+function withWildcardServer(url: string, more = ""): Promise<AsyncDisposable> {
+  const lookup = vi
+    .spyOn(dns, "lookup")
+    .mockImplementation((_name, _options, done) => setImmediate(done, null, [{ address: "127.0.0.1", family: 4 }]));
+  onTestFinished(() => lookup.mockRestore());
+  return withProfile(`[default]\nendpoint_url = ${url.replace("127.0.0.1", "localhost")}\n${more}`);
+}
+
+it("finds out once that the profile's server needs the bucket in the host name", async () => {
+  await using server = await openFakeBucket("backups", "AKTEST", { needsHostNames: true });
+  await using _profile = await withWildcardServer(server.url);
+  const place = bucketStore("s3://backups/shop", { env: {}, clock });
+  await place.write("a.age", "sealed", signal);
+  expect([...server.objects]).toEqual([["shop/a.age", "sealed"]]);
+  const requests = server.regions.length;
+  expect(await place.read("a.age", signal)).toBe("sealed");
+  expect(server.regions).toHaveLength(requests + 1);
+});
+
+it("keeps to paths if the profile asks for them", async () => {
+  await using server = await openFakeBucket("backups", "AKTEST", { needsHostNames: true });
+  await using _profile = await withWildcardServer(server.url, "s3 =\n  addressing_style = path\n");
+  await expect(bucketStore("s3://backups", { env: {}, clock }).list(signal)).rejects.toThrow("NoSuchBucket");
+});
+
+it("writes to no other bucket of a server that ignores host names", async () => {
+  await using server = await openFakeBucket("shop", "AKTEST");
+  await using _profile = await withWildcardServer(server.url);
+  const place = bucketStore("s3://mistyped/shop", { env: {}, clock });
+  await expect(place.write("a.age", "sealed", signal)).rejects.toThrow("NoSuchBucket");
+  expect(server.objects.size).toBe(0);
+});
