@@ -53,6 +53,59 @@ export function describe(event: BeltEvent): string | undefined {
 }
 \`\`\``;
 
+/** The interfaces that programs get from belt and at most pass back. The tests of the promises let these gain required members. */
+export const handedOut: readonly string[] = [
+  "Access",
+  "Backups",
+  "Cluster",
+  "ClusterFile",
+  "ClusterSpec",
+  "Disks",
+  "Engine",
+  "KeysAtRest",
+  "Machines",
+  "Nodes",
+  "Overview",
+  "Plan",
+  "Rotation",
+  "ScalePlan",
+  "Services",
+  "Stacks",
+  "State",
+  "SwarmService",
+  "SwarmTask",
+  "TaskForward",
+  "Tasks",
+  "Volumes",
+  "Watch",
+  "Workspace",
+];
+
+const doubles = `## Interfaces that only belt implements
+
+Programs get these from belt, and at most pass them back: ${handedOut.map(code).join(", ")}.
+
+A release may add required members to them, and to those of their parts and results that the package does not export, such as
+\`Engine["swarm"]\`. Other exported types gain only optional members. That covers options, and all that a plug-in implements or receives.
+
+So a test double that lists every member, or a class with \`implements Cluster\`, may stop compiling. Write only the members that your test
+uses. Their names and types are still checked:
+
+\`\`\`ts
+import type { Cluster, Plan } from "beltkit";
+
+function double<T>(members: Partial<T>): T {
+  return members as T;
+}
+
+export const cluster: Cluster = double<Cluster>({
+  name: "shop",
+  plan: async () => double<Plan>({ changes: [] }),
+});
+\`\`\`
+
+Give such a double only to your own code: belt's functions may use any member.`;
+
 const [main, conformance] = ["src/index.ts", "src/conformance/index.ts"];
 
 /** A declaration under the name that programs use. */
@@ -93,7 +146,7 @@ export function libraryPage(): string {
     entries.map(link).join(" · "),
     ...entries.map(entry),
   ]);
-  return `${[intro, growth, ...sections].join("\n\n")}\n`;
+  return `${[intro, growth, doubles, ...sections].join("\n\n")}\n`;
 }
 
 /** The declarations that these mention, directly or through others, without themselves. */

@@ -42,25 +42,3 @@ export const laterEndings: Readonly<Record<string, string>> = {
   // The first release refused this as an invalid cluster file; since the second, a guard refuses it.
   "2 belt rm mg1 --yes": "4 belt rm mg1 --yes",
 };
-
-/** The types that programs get from the library and at most pass back. They may gain required members. */
-export const handedOut: readonly string[] = [
-  "Access",
-  "Cluster",
-  "Cluster'", // the same without the deprecated aliases
-  "ClusterFile",
-  "ClusterSpec",
-  "Engine",
-  "KeysAtRest",
-  "Machines",
-  "Nodes",
-  "Plan",
-  "ScalePlan",
-  "Stacks",
-  "State",
-  "SwarmService",
-  "SwarmTask",
-  "TaskRecord",
-  "Tasks",
-  "Workspace",
-];

@@ -1,7 +1,7 @@
 import path from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
-import { growingUnions } from "../../release/docs/library.ts";
-import { exceptions, handedOut } from "./exceptions.ts";
+import { growingUnions, handedOut } from "../../release/docs/library.ts";
+import { exceptions } from "./exceptions.ts";
 import { folderOf, releases, root } from "./releases.ts";
 import { grownUnions, typeBreaks } from "./surface/compare-types.ts";
 import { lostFacts, newRefusals } from "./surface/facts.ts";
@@ -39,7 +39,8 @@ describe.each(releases)("nothing has vanished from %s:", (release) => {
   beforeAll(async () => {
     recorded = await readSurface(path.join(folderOf(release), "surface"));
     const found = {
-      types: typeBreaks(recorded.library, library, handedOut),
+      // `Cluster'` is `Cluster` without the deprecated aliases.
+      types: typeBreaks(recorded.library, library, [...handedOut, "Cluster'"]),
       commands: [...lostFacts(recorded.commands, today.commands), ...newRefusals(recorded, today.refused)],
       clusterFile: lostFacts(recorded.clusterFile, today.clusterFile),
       session: lostInSession(recorded.session),
@@ -79,4 +80,31 @@ describe.each(releases)("nothing has vanished from %s:", (release) => {
 test("every exception excuses something", () => {
   const all = [...breaks.values()].flat();
   expect(exceptions.filter(({ change }) => !all.some((line) => change.test(line)))).toEqual([]);
+});
+
+describe("the interfaces that only belt implements", () => {
+  /** The named types that these exports mention, directly or through others. */
+  const reachedFrom = (pattern: RegExp) => {
+    const namesIn = (shape: unknown) => JSON.stringify(shape).match(/(?<="#)[^"]+/g) ?? [];
+    const names = new Set(namesIn(Object.entries(library.exports).filter(([name]) => pattern.test(name))));
+    for (const name of names) for (const one of namesIn(library.types[name])) names.add(one);
+    return names;
+  };
+
+  test("all come from an open cluster or workspace", () => {
+    expect([...new Set(handedOut).difference(reachedFrom(/ open(Cluster|Workspace)$/))]).toEqual([]);
+  });
+
+  test("are no part of a plug-in, of its tests, or of the options that open a cluster", () => {
+    const theirs = reachedFrom(/conformance |( define\w+|Plugin|Driver|Kind| (Open|Workspace)Options)$/);
+    expect([...theirs]).toEqual(expect.arrayContaining(["Provider", "Zone", "Machine", "Clock", "Trust"]));
+    expect(handedOut.filter((name) => theirs.has(name))).toEqual([]);
+  });
+
+  test("include each group of a cluster's methods", () => {
+    const parts = Object.values(library.types["Cluster"]).flatMap((one) => /^#(.+)/.exec(one)?.[1] ?? []);
+    const groups = parts.filter((name) => JSON.stringify(library.types[name]).includes('"()"'));
+    expect(groups).toContain("Nodes");
+    expect(groups.filter((name) => !handedOut.includes(name))).toEqual([]);
+  });
 });
