@@ -3,6 +3,7 @@ import path from "node:path";
 import { describe, expect, it } from "vitest";
 import { plan } from "../src/cli/commands/cluster/plan.ts";
 import { parseText } from "../src/core/load-spec.ts";
+import { contradictions } from "./promises/exceptions.ts";
 import { testDependencies } from "./support/dependencies.ts";
 import { blocksOf } from "./support/page-blocks.ts";
 import { comparable, patternOf } from "./support/shown-lines.ts";
@@ -50,6 +51,18 @@ it("docs/upgrading.md names every deprecated member of the library", () => {
   expect(names.length).toBeGreaterThan(30);
   expect(names.filter((name) => !listed.includes(name))).toEqual([]);
 });
+
+it.each(Object.entries(contradictions))(
+  "docs/upgrading.md tells users of %s each result that was overruled",
+  (release, reasons) => {
+    const title = { "2787315c": "0.2.0", "9cd58e40": "0.3.0" }[release] ?? `\`${release}\``;
+    const section = textOf("docs/upgrading.md")
+      .split("\n## ")
+      .find((one) => one.startsWith(`Coming from ${title}`));
+    const rows = section?.match(/(?<=^\| ).+?(?= +\|)/gm) ?? [];
+    expect(Object.keys(reasons).filter((subject) => !rows.includes(subject))).toEqual([]);
+  },
+);
 
 it("the README links to every guide and reference", () => {
   const forDevelopers = ["docs/design.md", "docs/invariants.md"];

@@ -5,7 +5,10 @@ export interface Exception {
   readonly reason: string;
 }
 
-/** Every deliberate break of the recorded surface. Where two releases contradict each other, the later one counts. */
+/**
+ * Every deliberate break of the recorded surface. Where two releases disagree, the programs of both must keep working if that can be
+ * done. If not, the behavior that loses nothing and deploys what its author meant is right, whichever release had it.
+ */
 export const exceptions: readonly Exception[] = [
   {
     change: /^belt up --report = \*$/,
@@ -41,4 +44,61 @@ export const exceptions: readonly Exception[] = [
 export const laterEndings: Readonly<Record<string, string>> = {
   // The first release refused this as an invalid cluster file; since the second, a guard refuses it.
   "2 belt rm mg1 --yes": "4 belt rm mg1 --yes",
+};
+
+/**
+ * The contradictions in behavior, under the release whose result was wrong, each with the reason for that choice. The keys are rows of
+ * docs/upgrading.md, which tells users both results.
+ */
+export const contradictions: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  "9cd58e40": {
+    "`stack rollback` after a manual change":
+      "0.2.0 undid that change. Undoing the last deploy too removes a release that nobody asked to remove.",
+    "unset variables in an env file":
+      "0.2.0 refused them. An emptied password is not what the author meant; a value that the stack does not use only warns.",
+    "comments and escapes in an env file":
+      "One line cannot have two values, and that of 0.2.0 is the one that its author meant.",
+    "`belt run` in a script at a terminal":
+      "Without a TTY, as in 0.2.0, nothing hangs and no output is lost. A typed command keeps its TTY.",
+    "`logs` and `ps` in a pipe":
+      "With the prefixes and columns of 0.2.0, filters lose no lines. A terminal keeps those of 0.3.0.",
+  },
+  "2787315c": {
+    "ports or settings that Docker rejects":
+      "The deploy fails in both releases, with 1 or 2. Only that of 0.3.0 leaves the stack whole.",
+    "a service that gets no node or image":
+      "Both exit with 1, unless the node or the image comes within the grace period. 0.3.0 stops no task.",
+    "edits to an existing network or volume":
+      "Docker cannot apply them, so a success would not be what the author meant.",
+    "a stack's data":
+      "The refusals of 0.3.0 keep a service from running on an empty volume, or beside a second writer.",
+    "`PATH` and proxies in an env file":
+      "A file of values must not choose the programs that get the operator's logins.",
+    "colors in piped `logs`":
+      "A line has either escaped codes or none. Without them, as in 0.3.0, filters find its words.",
+    "`rm` while no manager answers": "Permission to lose data is no permission for an outage, as 0.3.0 says.",
+    "`upgrade engine`": "Scripts of 0.3.0 rely on it for the runtime's security updates.",
+    "`doctor`, `plan --detailed-exit-code`": "Monitors written for 0.3.0 would miss a failed node.",
+    "`adopt`": "Scripts of 0.3.0 take exit code 0 to mean that the hosts can be adopted.",
+  },
+  "6e4b9a8c": {
+    "removing a machine": "Later releases promise that no data is destroyed without consent.",
+    "stopping or restarting a node": "Later releases promise that no task leaves its data without consent.",
+    "`up` that reverts a manual change": "Later releases promise to restart no engine unasked.",
+    "`restore`": "A manager that comes back would run a second swarm.",
+    "`doctor` on a broken swarm": "Monitors written for later releases rely on exit code 1.",
+    "rows without an address in `init`": "A cluster without some of its hosts is not what the list's author meant.",
+    "`azure.otherSizes: []`": "Its author meant no other sizes, as later releases read it.",
+  },
+  f00ad0a: {
+    "`.belt` folders": "That release left no mark that tells its own folder from a planted one.",
+    "credentials as variables": "Later releases promise that a cluster file cannot read them unasked.",
+    "`export`": "Scripts of later releases hand exports to people who must not get the CA's key.",
+    "`status` on an unhealthy swarm": "Monitors written for later releases rely on exit code 6.",
+    "a second cluster of one name":
+      "Pipelines of later releases rely on the refusal, so that a lost folder does not double their machines.",
+    "`scale` to other names": "The refusal of later releases destroys no machine.",
+    "`down A --cluster B`": "The refusal of later releases destroys no cluster.",
+    "roles in `init`": "Later releases follow the hosts' names, which say what their author meant.",
+  },
 };
