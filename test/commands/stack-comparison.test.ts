@@ -255,6 +255,13 @@ describe("a secret or config that keeps its name", () => {
     await content("old");
     expect(await deploy({ web: app() }, { configs: shared })).toBe("");
     await content("new");
+    expect(await deploy({ web: app() }, { configs: shared })).toContain("shared already exists with different content");
+  });
+
+  it("is refused with new content if belt has made it", async () => {
+    await content("old");
+    await deploy({ web: app() }, { configs: shared });
+    await content("new");
     expect((await refusal({ web: app() }, { configs: shared })).message).toContain(
       "config shared already exists with different content",
     );
@@ -287,6 +294,22 @@ describe("the data guard", () => {
     expect(await diff(labelled("disposable"), volumes)).toEqual([]);
     expect(await refusal(labelled("keep"), volumes)).toMatchObject({ code: "guard.data" });
     expect(await deploy(labelled("keep"), volumes, "shop", { moveLocalVolumes: true })).toContain(found);
+  });
+
+  it("lets disposable data pass to another service in one deploy, unless either service must be alone with it", async () => {
+    const cache = (labels = {}, mounts?: string[]) =>
+      db(mounts, on("node1", { labels: { "belt.data": "disposable", ...labels } }));
+    const refused = async (services) => (await refusal(services, volumes)).message;
+    for (const careful of [db(), cache({ "belt.move": "stop-first" })]) {
+      await deploy({ a: careful }, volumes);
+      expect(await refused({ b: cache() })).toContain("shop_a still mounts it");
+      await deploy({ a: cache() }, volumes);
+      expect(await refused({ b: careful })).toContain("shop_a still mounts it");
+    }
+    world.news();
+    await deploy({ a: cache({}, []), b: cache() }, volumes);
+    await deploy({ renamed: cache() }, volumes);
+    expect(world.news()).toEqual(expect.arrayContaining(["create service shop_b", "create service shop_renamed"]));
   });
 
   it("follows a renamed service", async () => {

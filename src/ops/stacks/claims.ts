@@ -1,5 +1,6 @@
 import type { RawObject } from "../../swarm/engine.ts";
-import { mountsOf } from "../tasks/mounts.ts";
+import { dataLabel, moveLabel } from "../../swarm/tasks/moving.ts";
+import { guardLabelOf, mountsOf } from "../tasks/mounts.ts";
 import type { LiveService, LiveStack } from "./live.ts";
 import { listAt, nameOf } from "./spec.ts";
 
@@ -36,6 +37,12 @@ export function newClaims({ services }: Pick<LiveStack, "services">, spec: RawOb
 export function sharedClaims(claims: readonly Claim[], other: RawObject): readonly Claim[] {
   const keys = new Set(claimsOf(other).map(({ key }) => key));
   return claims.filter(({ key }) => keys.has(key));
+}
+
+/** Whether a service's labels say that it can do without its data, and do not forbid a second writer. */
+export function toleratesWriters(spec: RawObject): boolean {
+  const order = guardLabelOf(spec, moveLabel) ?? "start-first";
+  return guardLabelOf(spec, dataLabel) === "disposable" && order === "start-first";
 }
 
 /** The first port that the swarm refuses beside another service. Only in host mode can two have the same, on different nodes. */

@@ -2,7 +2,7 @@ import type { RawObject, SwarmNode } from "../../swarm/engine.ts";
 import { pinnedLike, refuseHalted } from "../../swarm/tasks/data-spec.ts";
 import { hidingCredentials } from "../../util/credentials.ts";
 import { BeltError } from "../../util/errors.ts";
-import { claimsOf, inRounds, newClaims, refusedPort, sharedClaims } from "./claims.ts";
+import { claimsOf, inRounds, newClaims, refusedPort, sharedClaims, toleratesWriters } from "./claims.ts";
 import { type Desired, saltedHash } from "./desired.ts";
 import { type Difference, differences, fieldChanges, replacesTasks } from "./differences.ts";
 import { type LiveStack, objectOf } from "./live.ts";
@@ -210,6 +210,7 @@ function checkData({ live, desired, keeps }: StackPlan, spec: RawObject): void {
   const claims = newClaims(live, spec).filter(({ kind }) => kind === "data");
   for (const other of claims.length > 0 ? live.services.values() : []) {
     if (isMigration(other.spec)) continue; // it works on the data of other services, and a rollback leaves it in place
+    if (toleratesWriters(spec) && toleratesWriters(other.spec)) continue;
     const next = [...desired.services, ...(desired.unselected ?? [])].find((one) => nameOf(one) === other.name);
     for (const claim of sharedClaims(claims, other.spec)) {
       const message = `${nameOf(spec)} cannot take over ${claim.title}: ${other.name} still mounts it`;

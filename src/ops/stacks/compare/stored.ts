@@ -29,6 +29,7 @@ export function compareStored({ live, desired, creates }: StackPlan): readonly F
     const isSame = exists.data === undefined ? hash === labelOf(spec, contentLabel) : exists.data === spec["Data"];
     if (isSame) return [];
     const found = `the ${kind} ${name} already exists with different content, which Docker cannot change; belt does not give it a versioned name, because no service of this stack uses it`;
-    return { found, fix, refusal: "usage.invalid" };
+    // What belt did not create may be kept up by someone else.
+    return { found, fix, refusal: hash === undefined ? undefined : "usage.invalid" };
   });
 }
