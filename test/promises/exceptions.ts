@@ -52,6 +52,8 @@ export const laterEndings: Readonly<Record<string, string>> = {
  */
 export const contradictions: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   "9cd58e40": {
+    "harmless deploys": "They succeeded in 0.2.0, and lose nothing.",
+    "two deploys of one stack": "In 0.2.0, a deploy kept its stack to the end. Waiting lets both succeed.",
     "`stack rollback` after a manual change":
       "0.2.0 undid that change. Undoing the last deploy too removes a release that nobody asked to remove.",
     "unset variables in an env file":
@@ -64,6 +66,7 @@ export const contradictions: Readonly<Record<string, Readonly<Record<string, str
       "With the prefixes and columns of 0.2.0, filters lose no lines. A terminal keeps those of 0.3.0.",
   },
   "2787315c": {
+    "`stack rollback` after a failed one": "Trying it again, as 0.3.0 does, ends at the release that was asked for.",
     "ports or settings that Docker rejects":
       "The deploy fails in both releases, with 1 or 2. Only that of 0.3.0 leaves the stack whole.",
     "a service that gets no node or image":
