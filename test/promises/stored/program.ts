@@ -34,7 +34,7 @@ export interface Setting {
 }
 
 /** Of all exported clusters and backups here. */
-const passphrase = "a throwaway passphrase";
+export const passphrase = "a throwaway passphrase";
 
 /** The id of no process, so that a recorded lock has no living holder. */
 const pid = 2 ** 30;

@@ -11,6 +11,7 @@ import { type CloudFixture, type CloudRig, openCloudRig } from "./cloud-rig.ts";
 import { fakeClouds } from "./fake-clouds.ts";
 import { type Files, type Fixture, readFiles, readNamed, writeFiles } from "./files.ts";
 import { type Belt, listed, loadProgram, mustSucceed, type Program, run, type Setting } from "./program.ts";
+import { recordRotations } from "./record-rotations.ts";
 
 /** A cluster of the local provider, with that provider's records. */
 export interface LocalFixture extends Fixture {
@@ -43,6 +44,8 @@ export async function recordStored(checkout: string, outFolder: string): Promise
   }
   await using rig = await openCloudRig(program, "hetzner");
   if (await knows(rig.beltWith(), "stack deploy")) await keep("swarm", await recordSwarm(rig));
+  if (await knows(rig.beltWith(), "rotate"))
+    for (const [name, fixture] of Object.entries(await recordRotations(program))) await keep(name, fixture);
   await keep("trusted-providers", await recordTrust(program));
   await keep("local", await recordLocal(program));
   await keep("ssh", await recordSsh(program));
