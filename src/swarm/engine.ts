@@ -92,6 +92,8 @@ export interface SwarmTask {
   readonly isHeld: boolean;
   /** Whether it belongs to a job and is to run to its end, which no drain changes. */
   readonly isJob?: boolean;
+  /** Whether it is a migration's, which counts as a job although a drain would stop it. */
+  readonly isMigration?: boolean;
   /** The volumes of this node that its spec mounts for writing, whether or not they hold data. */
   readonly localVolumes: readonly string[];
   /** The engine's error message for the task; empty if there is none. */

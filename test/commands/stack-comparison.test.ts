@@ -1,6 +1,8 @@
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
+import { brotliDecompressSync } from "node:zlib";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { packed } from "../../src/ops/stacks/revisions.ts";
 import { groupsOf, type InWorld, openInWorld } from "../support/in-world.ts";
 import { withStopped } from "../support/swarm/endings.ts";
 import { withSpec } from "../support/swarm/orchestrator.ts";
@@ -99,6 +101,26 @@ describe("a network that exists", () => {
     expect(await deploy(services, internal)).toBe("");
   });
 
+  it("stays as it is with --keep-existing, and only warns until its settings change again", async () => {
+    const [internal, next] = [back({ internal: true }), { web: { ...services.web, hostname: "next" } }];
+    await deploy(services, back({}));
+    expect((await refusal(services, internal)).hint).toContain("--keep-existing");
+    expect(await deploy(services, internal, "shop", { keepExisting: true })).toContain("internal is false, not true");
+    for (const same of [services, next]) expect(await deploy(same, internal)).toContain("internal is false, not true");
+    expect((await refusal(next, back({ attachable: true }))).code).toBe("usage.invalid");
+  });
+
+  it("only warns if 0.2.0 may have deployed these files without a revision", async () => {
+    await deploy(services, back({}));
+    changeSwarm(({ configs }) => {
+      const [id, { spec }] = Object.entries(configs).find(([name]) => name.includes("belt-shop-1-"));
+      const Data = packed(JSON.parse(brotliDecompressSync(Buffer.from(spec.Data, "base64")))).toString("base64");
+      return { configs: { ...configs, [id]: { version: 1, spec: { ...spec, Data } } } };
+    });
+    for (const _ of ["records it", "finds it recorded"])
+      expect(await deploy(services, back({ internal: true }))).toContain("internal is false, not true");
+  });
+
   it("cannot be replaced by one of a single node", async () => {
     expect((await refusal(services, back({ driver: "bridge" }))).message).toContain("services cannot use");
   });
@@ -132,7 +154,13 @@ describe("a volume on a node", () => {
   it("is compared although the service matches its files", async () => {
     await deploy(services(), rows(nfs("addr=10.0.0.2")));
     changeMachine("node1", { volumes: [{ Name: "shop_rows", Driver: "local" }] });
-    expect((await refusal(services(), rows(nfs("addr=10.0.0.2")))).message).toContain("shop_rows on node1 differs");
+    expect(await deploy(services(), rows(nfs("addr=10.0.0.2")))).toContain("shop_rows on node1 differs");
+  });
+
+  it("stays as it is with --keep-existing", async () => {
+    await deploy(services(), rows({}));
+    expect((await refusal(services(), rows(nfs("addr=a")))).hint).toContain("--keep-existing");
+    expect(await deploy(services(), rows(nfs("addr=a")), "shop", { keepExisting: true })).toContain("node1 differs");
   });
 
   it("is compared wherever a task may run, and a silent node is said to be unknown", async () => {
@@ -149,11 +177,11 @@ describe("a volume on a node", () => {
     expect(await deploy(services(), rows({}))).toContain("driver_opts.type is nfs, not unset");
   });
 
-  it("that is external must be there", async () => {
-    expect(await refusal(services(), rows({ external: true }))).toMatchObject({
-      message: "the external volume rows is missing on node1, where shop_db would start with an empty volume",
-      hint: expect.stringMatching(/belt ssh --sudo node1 -- docker volume create rows$/),
-    });
+  it("that is external and missing is a warning", async () => {
+    expect(await deploy(services(), rows({ external: true }))).toMatch(
+      /^the external volume rows is missing on node1, where shop_db would start with an empty volume.*belt ssh --sudo node1 -- docker volume create rows$/,
+    );
+    world.change(() => ({ swarms: fresh.swarms }));
     changeMachine("node1", { volumes: [{ Name: "rows", Driver: "local" }] });
     expect(await diff(services({}), rows({ external: true }))).toContainEqual(
       expect.stringMatching(/on mg1.node2, .* may/),

@@ -169,6 +169,31 @@ it("keeps what each revision has changed when the one before it is gone, and bla
   expect(revisions.map(({ changes }) => changes !== undefined)).toEqual([true, true, true, true, true]);
 });
 
+it.each([
+  [
+    "an update",
+    ["TaskTemplate", "ContainerSpec", "Env"],
+    ["MODE=hush"],
+    "2",
+    "to undo that deploy too: belt stack rollback shop --to-revision 1",
+  ],
+  ["scaling", replicas, 3, "1", "to undo only that: belt stack rollback shop --to-revision 2"],
+  ["a restart", ["TaskTemplate", "ForceUpdate"], 1, "1", "rolling back to revision 1"],
+])("a rollback after %s by hand goes to the right release", async (_, keys, value, tag, note) => {
+  for (const release of [1, 2]) await deploy({ web: app(release) });
+  byHand(keys, value);
+  expect(await rollBack()).toContain(note);
+  expect(await stacks.deploy(await files({ web: app(tag) }))).toMatchObject({ kind: "unchanged" });
+});
+
+it("deploys a one-shot with a port, unless it is labelled as a server", async () => {
+  changeSwarm(() => ({ behaviors: [{ ends: true, runMs: 1000 }] }));
+  const web = (labels = {}) =>
+    app(1, { ports: ["8080:80"], deploy: { restart_policy: { condition: "none" }, labels } });
+  expect(await deploy({ web: web() })).toContain("shop_web has exited with 0, so nothing answers on its port");
+  expect((await failure({ web: web({ "belt.kind": "server" }) })).message).toContain("expected to keep running");
+});
+
 it("names the old tasks that outlast a deploy", async () => {
   const rest = { stop_grace_period: "1h", deploy: { update_config: { order: "start-first" } } };
   changeSwarm(() => ({ behaviors: [{ image: "localhost:1/app:1", stopMs: 3_600_000 }] }));

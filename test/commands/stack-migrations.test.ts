@@ -17,7 +17,10 @@ const rollBack = () => during(() => world().with((cluster) => cluster.stacks.rol
 const tagOf = (name: string) => stacks().spec(`shop_${name}`).TaskTemplate?.ContainerSpec.Image.split(":").at(-1);
 const did = (...writes: string[]) => ({
   error: undefined,
-  writes: writes.map((one) => one.replace(" ", " service shop_")),
+  // One write ends a migration's last run, and another starts the next.
+  writes: writes
+    .flatMap((one) => (one === "update migrate" ? [one, one] : one))
+    .map((one) => one.replace(" ", " service shop_")),
 });
 const failing = { serviceId: "id-shop_migrate", image: "localhost:1/app:bad", error: "task: non-zero exit (3)" };
 
@@ -40,9 +43,9 @@ it("starts the database, then the migration, then the rest, and runs nothing aga
 it("changes no other service if the migration fails, and tries it again in the next deploy", async () => {
   await deploy(shop(1));
   const { error, writes } = await deploying({ ...shop("bad", 2), extra: { image: "localhost:1/app:1" } });
-  expect(error.message).toMatch(/^the migration shop_migrate has failed\nshop_migrate\.1 on \w+: .*exit code 3/);
+  expect(error.message).toMatch(/^the migration shop_migrate has failed\nshop_migrate\.0 on \w+: .*exit code 3/);
   expect(error.hint).toContain("No other service was changed.");
-  expect(writes).toEqual(["update service shop_migrate"]);
+  expect(writes).toEqual(did("update migrate").writes);
   expect(tasks("shop_migrate").filter(({ state }) => state === "failed")).toHaveLength(1);
   behave();
   expect(await deploying(shop("bad", 2))).toMatchObject(did("update migrate", "update db", "update web"));

@@ -94,3 +94,16 @@ it.each([
   for (const command of commands) await belt(0, ...command.split(" "));
   await expectWell();
 });
+
+it("passes the check with a one-shot whose engine has restarted since it completed", async () => {
+  await mg1.script(
+    "docker service create -d --name shop_seed --restart-condition none --constraint node.role==worker --no-resolve-image localhost:1/idle:1 sh -c true",
+  );
+  await expect.poll(() => states("seed"), until).toMatch(/^Complete/);
+  await mg1.script("docker service rm shop_cache shop_db");
+  await node1.script("systemctl restart docker");
+  const check = () => rig.belt("status", "--check");
+  await expect
+    .poll(check, until)
+    .toMatchObject({ code: 0, stderr: expect.stringContaining("service shop_seed: it exited with 0") });
+});

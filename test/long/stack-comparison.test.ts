@@ -144,7 +144,9 @@ it("has what is missing made on its node, runs a task there, and rolls back afte
       { volumes: { rows: { external: true } } },
     );
   await db(1, on("node1"));
-  const fixes = (await deploy(2, "kept")).match(/belt ssh .*? (?:create rows|\/srv\/site)/g) ?? [];
+  await deploy(1, "kept");
+  const fixes =
+    (await sh(0, "belt stack diff -c kept.yml kept")).match(/belt ssh .*? (?:create rows|\/srv\/site)/g) ?? [];
   expect(fixes).toHaveLength(2);
   for (const fix of fixes) await sh(0, fix);
   await deploy(0, "kept");

@@ -18,6 +18,9 @@ export interface Claimant {
   readonly isFenced: boolean;
 }
 
+/** Secures the part of the cluster that a command needs to its end, before it gives the lock up. If that fails, it keeps the lock. */
+export type Keep = (holder: ClusterLock["holder"]) => Promise<void>;
+
 /** One command's hold on the cluster's lock and its journal. */
 export class LockTurn implements AsyncDisposable {
   readonly #context: ClusterContext;
@@ -52,7 +55,7 @@ export class LockTurn implements AsyncDisposable {
    *
    * @throws BeltError `guard.lock` if it does not get the lock back.
    */
-  async aside<T>(waiting: Promise<T>, signal: AbortSignal): Promise<T> {
+  async aside<T>(waiting: Promise<T>, keep: Keep | undefined, signal: AbortSignal): Promise<T> {
     const context = this.#context;
     const { clock, lockWaitMs = 0 } = context.deps;
     const ended = Promise.allSettled([waiting]);
@@ -60,6 +63,8 @@ export class LockTurn implements AsyncDisposable {
     const late = clock.sleep(asideMs.after, done.signal).catch(() => {});
     const isSoon = await Promise.race([ended, late]).finally(() => done.abort(noLongerNeeded));
     if (isSoon) return await waiting;
+    const [kept] = await Promise.allSettled([this.#lock && keep?.(this.#lock.holder)]);
+    if (kept.status === "rejected") return await waiting;
     // To other commands, open intents without a lock are those of an interrupted one.
     await context.journal.closeOwn();
     await this[Symbol.asyncDispose]();

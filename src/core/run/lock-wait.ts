@@ -33,9 +33,15 @@ export async function whenFree<T>(
       if (!isRepeated(error)) throw error;
       const { command, user, host } = error.holder;
       const { lockState } = await import("./lock-state.ts");
-      const wait = { ms: leftMs(error), everyMs: 0, what: `\`${command}\` run by ${user} on ${host} holds the lock` };
+      const { part } = error;
+      const wait = {
+        ms: leftMs(error),
+        everyMs: 0,
+        what: `\`${command}\` run by ${user} on ${host} holds ${part?.name ?? "the lock"}`,
+      };
       await poll(context.deps, wait, signal, async () => {
         await clock.sleep(Math.min(pauseMs.first * 1.5 ** looks++, pauseMs.most) * (0.5 + random()), signal);
+        if (part) return await part.isReleased(signal);
         const { folder, swarm } = await lockState(context, signal);
         return folder?.owner !== "alive" && (swarm?.expired ?? true);
       });

@@ -13,7 +13,7 @@ import type { Applied } from "../shared/revision.ts";
 import { openTraffic, trafficOf } from "../traffic/traffic-of.ts";
 import { type EditedFile, invert, withEdited, writeEdited } from "./file-edit.ts";
 import { forgetInterrupted, noteInterrupted, refuseHalfRestored } from "./interrupted.ts";
-import { LockTurn } from "./lock-turn.ts";
+import { type Keep, LockTurn } from "./lock-turn.ts";
 import { type Patience, whenFree } from "./lock-wait.ts";
 import { holdLastEvent, sourceName, upCommand } from "./outcome.ts";
 
@@ -54,7 +54,7 @@ export interface Held {
   /** Writes the file as it was before, if nothing came of the change. */
   readonly takeBack: () => Promise<void>;
   /** Gives the lock up while something that changes nothing takes long. */
-  readonly aside: <T>(waiting: Promise<T>) => Promise<T>;
+  readonly aside: <T>(waiting: Promise<T>, keep?: Keep) => Promise<T>;
   /** The command's signal, which is also aborted if the lock is lost. */
   readonly signal: AbortSignal;
 }
@@ -155,7 +155,7 @@ async function runOnce<Result extends Outcome>(
       await begin({ ...context, spec: before.spec });
       await share(before);
     };
-    const aside: Held["aside"] = (waiting) => turn.aside(waiting, signal);
+    const aside: Held["aside"] = (waiting, keep) => turn.aside(waiting, keep, signal);
     const outcome = await work({ context, save, takeBack, aside, signal: held });
     const isDone = outcome.kind === "done" || outcome.kind === "unchanged";
     const isWhole = appliesFile && !operation.isPartial;

@@ -3,7 +3,7 @@ import { judgeServices } from "../../core/observe/judge-services.ts";
 import { machinesIn, type Observed } from "../../core/observe/observed.ts";
 import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
 import type { TaskRecord } from "../../swarm/engine.ts";
-import { isShort, type Judged, unclearText } from "../../swarm/tasks/judge.ts";
+import { isShort, type Judged, unclearText, whyOverrun } from "../../swarm/tasks/judge.ts";
 import { listingTimeMs } from "../../swarm/tasks/listing-time.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { messageOf } from "../../util/errors.ts";
@@ -47,6 +47,12 @@ function conditionOf(judged: Judged): readonly Condition[] {
   const { service, ready, desired, reason, unclear, down } = judged;
   const { name } = service;
   const details = quoteCommand(["belt", "docker", "service", "ps", "--no-trunc", name]);
+  if (judged.state === "overrun") {
+    const fix = quoteCommand(["belt", "docker", "service", "rm", name]);
+    return [
+      { kind: "problem", name: "services", what: visibleLine(`service ${name}: ${whyOverrun}`), fix, service: name },
+    ];
+  }
   if (!isShort(judged))
     return unclear.length > 0
       ? [{ kind: "unknown", name: "services", what: visibleLine(unclearText(name)), fix: details, service: name }]

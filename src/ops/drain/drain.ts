@@ -63,12 +63,41 @@ export async function untilIdle(
   const longestMs = Math.max(stopMs, ...left.map(({ stopGraceMs = 0 }) => stopGraceMs + reportMs));
   await wait(`${whose} did not stop`, longestMs, ({ isJob }) => !isJob);
   if (left.length === 0) return;
-  const names = await retry(election, context.deps, signal, () => serviceNames(manager, signal));
-  for (const id of new Set(left.map(({ serviceId }) => serviceId))) {
-    const message = `waiting up to an hour for the job ${names.get(id) ?? id} to finish. To stop the job now: belt docker service rm ${names.get(id) ?? id}`;
-    emit(context, { event: "note", machine: hostname, message });
-  }
+  await announceJobs(context, { manager, node }, left, signal);
   await wait(`the jobs on ${hostname} did not finish`, jobMs, () => true);
+}
+
+/** Waits for the migrations on nodes that are to be drained: unlike other jobs, they would be stopped. @throws BeltError `timeout` */
+export async function untilMigrated(
+  context: Pick<ClusterContext, "deps">,
+  { manager, nodes }: Pick<Leaving, "manager"> & { readonly nodes: readonly SwarmNode[] },
+  signal: AbortSignal,
+): Promise<void> {
+  const open = nodes.filter(({ status, availability }) => status !== "down" && availability !== "drain");
+  const migrationsOn = async (some: readonly SwarmNode[], inner: AbortSignal): Promise<readonly SwarmTask[]> =>
+    (await manager.tasks.listOf({ nodes: some.map(({ id }) => id) }, inner)).filter(({ isMigration }) => isMigration);
+  const running = await retry(election, context.deps, signal, () => migrationsOn(open, signal));
+  for (const node of open) {
+    const own = running.filter(({ nodeId }) => nodeId === node.id);
+    if (own.length === 0) continue;
+    await announceJobs(context, { manager, node }, own, signal);
+    const isOver = async (inner: AbortSignal): Promise<boolean> =>
+      (await migrationsOn([node], inner)).length === 0 || (await manager.nodes.get(node.id, inner))?.status === "down";
+    await until(context, `the migration on ${node.hostname} did not finish`, signal, isOver, { ms: jobMs });
+  }
+}
+
+async function announceJobs(
+  context: Pick<ClusterContext, "deps">,
+  { manager, node }: Leaving,
+  tasks: readonly SwarmTask[],
+  signal: AbortSignal,
+): Promise<void> {
+  const names = await retry(election, context.deps, signal, () => serviceNames(manager, signal));
+  for (const name of new Set(tasks.map(({ serviceId }) => names.get(serviceId) ?? serviceId))) {
+    const message = `waiting up to an hour for the job ${name} to finish. To stop the job now: belt docker service rm ${name}`;
+    emit(context, { event: "note", machine: node.hostname, message });
+  }
 }
 
 /** The names of all services, by their ids. */

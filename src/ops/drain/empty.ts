@@ -6,6 +6,7 @@ import type { NodeUpdate, SwarmNode } from "../../swarm/engine.ts";
 import { isMember } from "../../swarm/members.ts";
 import { noteRunning } from "./bring-back.ts";
 import { guardMove } from "./data-guard.ts";
+import { untilMigrated } from "./drain.ts";
 import { changeEach, type Evacuation, evacuate } from "./move-tasks.ts";
 
 /** How to drain nodes. */
@@ -30,6 +31,7 @@ export async function emptyNodes(
   signal: AbortSignal,
 ): Promise<void> {
   const data = await guardMove(context, { manager, nodes, returns, removes }, { moveLocalVolumes }, signal);
+  await untilMigrated(context, { manager, nodes }, signal);
   const drain = async (): Promise<void> => {
     await noteRunning(context, { manager, nodes }, signal);
     await changeEach(context, { manager, nodes }, drained, signal);

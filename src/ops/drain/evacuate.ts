@@ -19,7 +19,7 @@ import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { bringBackOn, noteRunning } from "./bring-back.ts";
 import { type DataForecast, forecastData, guardMove, withDataOn } from "./data-guard.ts";
-import { untilIdle } from "./drain.ts";
+import { untilIdle, untilMigrated } from "./drain.ts";
 import { drainedByHand } from "./empty.ts";
 import { changeEach, evacuate, readWorkload } from "./move-tasks.ts";
 
@@ -48,6 +48,7 @@ export async function evacuateNamed(
   const nodes = targets.map(nodeOf);
   const manager = await managerAmong(context, machinesIn(observed), "", signal);
   const data = await guardMove(context, { manager, nodes }, options, signal);
+  await untilMigrated(context, { manager, nodes }, signal);
   const results = new RunResults(context);
   const drain = async (): Promise<void> => {
     await noteRunning(context, { manager, nodes }, signal);

@@ -34,6 +34,7 @@ import { hostAndPort, managementPort } from "../../swarm/ports.ts";
 import type { Mutex } from "../../util/async/concurrency.ts";
 import { retry } from "../../util/async/retry.ts";
 import { poll } from "../../util/async/wait.ts";
+import { untilMigrated } from "../drain/drain.ts";
 import { restoreSpecsFor } from "../drain/service-specs.ts";
 import type { LateImages } from "../images/late-images.ts";
 import type { EarlierNodes } from "./earlier-nodes.ts";
@@ -323,8 +324,10 @@ async function label(
   if (availability === "active" && present?.availability !== "active")
     await restoreSpecsFor(context, { manager: leader.engine, node: { id: nodeId, hostname: node.name } }, signal);
   // A node without our label has just joined, and has served nobody.
-  if (availability === "drain" && present?.availability !== "drain" && present?.labels[availabilityLabel])
+  if (availability === "drain" && present?.availability !== "drain" && present?.labels[availabilityLabel]) {
+    await untilMigrated(context, { manager: leader.engine, nodes: [present] }, signal);
     await trafficOf(context)?.takeOut({ of: [session.machine], reason: "drain" }, signal);
+  }
   const { zone } = session.machine;
   const inherited = before && { ...inheritedLabels(before), ...present?.labels };
   const hostKey = context.spec.watch && { [hostKeyLabel]: session.connection.hostKey };

@@ -1,9 +1,7 @@
-import { z } from "zod";
 import { emit, type LiveCluster } from "../../core/context.ts";
 import { conclude } from "../../core/run/outcome.ts";
 import { RunResults } from "../../core/run/results.ts";
 import type { Outcome } from "../../state/result.ts";
-import type { EngineCalls } from "../../swarm/api/calls.ts";
 import type { RawObject } from "../../swarm/engine.ts";
 import { pinnedLike, refuseHalted } from "../../swarm/tasks/data-spec.ts";
 import type { Verdict } from "../../swarm/tasks/judge.ts";
@@ -14,20 +12,24 @@ import { BeltError, isBeltError } from "../../util/errors.ts";
 import { inRounds, newClaims, refusedPort, sharedClaims } from "./claims.ts";
 import { type Comparing, compareStack } from "./compare/compare.ts";
 import { findingText, refuseFindings } from "./compare/finding.ts";
+import { isSameNetwork } from "./compare/networks.ts";
 import { type Awaited, concludeSettled, converge, isSettled } from "./converge.ts";
 import { differences, fieldChanges, isRunTime, replacesTasks } from "./differences.ts";
 import { misfitText, refuseMisfits } from "./fit.ts";
 import { imageChanges } from "./history.ts";
-import { type LiveStack, listServices, objectOf, readStack, withConfigs } from "./live.ts";
+import { keepingStack } from "./lease.ts";
+import { findService, type LiveStack, listServices, objectOf, readStack, withConfigs } from "./live.ts";
 import { forAll } from "./manager.ts";
 import { stagesOf } from "./migrations.ts";
 import { loginHash, type StackPlan } from "./plan.ts";
 import { push } from "./push.ts";
 import { removedHaveStopped, removeObject, removeUnneeded } from "./remove.ts";
 import { addRevision, type Content, contentOf, markRevision, packed, type Revision } from "./revisions.ts";
+import { isUnstarted, runMigration } from "./run-migration.ts";
 import { sampler } from "./sample.ts";
-import { isJob, isMigration, labelOf, loginLabel, modeOf, nameOf, valueAt, withReferences, withValue } from "./spec.ts";
+import { isJob, isMigration, modeOf, nameOf, valueAt, withReferences, withValue } from "./spec.ts";
 import type { StackOptions } from "./types.ts";
+import { writeService } from "./write-service.ts";
 
 /** A plan to carry out. */
 export type Applying = Comparing & StackOptions & Pick<Awaited, "aside">;
@@ -53,9 +55,11 @@ const recentMs = 600_000;
  *
  * @throws BeltError `stack.failed`
  */
-export async function applyStack(context: LiveCluster, applying: Applying, signal: AbortSignal): Promise<Outcome> {
-  const { plan, managers, before } = applying;
+export async function applyStack(context: LiveCluster, request: Applying, signal: AbortSignal): Promise<Outcome> {
+  const { plan, managers, before, aside } = request;
   const { live, keeps } = plan;
+  await using lease = aside && keepingStack(context, { managers, stack: live.name, aside }, signal);
+  const applying = lease ? { ...request, aside: lease.aside } : request;
   const results = new RunResults(context);
   const { verdicts } = before;
   const writes = writesOf(plan, verdicts);
@@ -128,7 +132,7 @@ export async function applyStack(context: LiveCluster, applying: Applying, signa
       }
       const read = () => managers.call(signal, (manager) => readStack(manager, live.name, signal));
       let after = await read();
-      // During a long wait, another command may have deployed this stack; that command then decides what to remove.
+      // An older belt, which knows no lease, may have deployed this stack meanwhile; it then decides what to remove.
       if (after.revisions[0]?.number !== number) return await mark({ state: "good" });
       await removeServices(context, applying, plan.removes, signal);
       if (plan.removes.length > 0) after = await read();
@@ -217,10 +221,18 @@ function isGood({ state }: Revision): boolean {
 /** Whether the newest revision needs no change. Deploying only some services does not mark a revision good while others fail. */
 function isOnRecord({ live, desired, content, keeps }: StackPlan, verdicts: ReadonlyMap<string, Verdict>): boolean {
   const isWell = live.revisions[0]?.state === "good";
+  if (hasOtherNetworks(live.content, content)) return false;
   if (!desired.unselected) return isWell && isSame(live.content, content);
   const names = new Set(desired.services.map(nameOf));
   const services = live.content?.services.filter((spec) => names.has(nameOf(spec))) ?? [];
   return isSame({ services }, desired) && (isWell || !keeps.every((name) => isSettled(verdicts.get(name))));
+}
+
+/** Whether the files describe a network differently now. The next deploy tells from the revision that this one has accepted that. */
+function hasOtherNetworks(stored: Content | undefined, { networks }: Content): boolean {
+  return networks.some((spec) =>
+    stored?.networks.some((one) => nameOf(one) === nameOf(spec) && !isSameNetwork(one, spec)),
+  );
 }
 
 /** The offer of a rollback after a failure, unless Docker has undone all changes by itself. */
@@ -259,7 +271,7 @@ function writesOf({ writes, desired, live }: StackPlan, verdicts: ReadonlyMap<st
     const { changed } = writes.find((one) => one.spec === spec) ?? {};
     const now = live.services.get(name);
     const { state, down = [] } = verdicts.get(name) ?? {};
-    const isStuck = state === "stuck";
+    const isStuck = state === "stuck" || (now !== undefined && isUnstarted(now));
     const run = isMigration(spec) ? `Run ${name}` : undefined;
     if (!now) return [{ spec, work: run ?? `Create ${name}`, restarts: false }];
     if (!changed && !isStuck) return [];
@@ -290,7 +302,7 @@ async function beginRevision(
     revisions: [newest],
   } = live;
   const { clock, username, hostname } = context.deps;
-  if (newest && isSame(live.content, content)) {
+  if (newest && isSame(live.content, content) && !hasOtherNetworks(live.content, content)) {
     const again = { stack, number: newest.number, state: "unfinished" } as const;
     if (!isGood(newest)) await managers.call(signal, ({ engine }) => markRevision(engine.configs, again, signal));
     return newest.number;
@@ -372,7 +384,7 @@ async function write(
     await forAll(round, async (one) => {
       emit(context, { event: "work-started", work: one.work });
       await context.lock.assertHeld();
-      await managers.call(signal, ({ calls }) => writeService(calls, { ...one, live, plan }, signal));
+      await writeOne(context, applying, { ...one, live }, signal);
     });
   }
 }
@@ -395,32 +407,24 @@ async function waitForPorts(
   });
 }
 
-async function writeService(
-  calls: EngineCalls,
-  { spec: portable, isForced, live, plan: { desired } }: Write & { readonly live: LiveStack; readonly plan: StackPlan },
+async function writeOne(
+  context: LiveCluster,
+  { managers, plan: { desired } }: Applying,
+  { spec: portable, isForced, live }: Write & { readonly live: LiveStack },
   signal: AbortSignal,
 ): Promise<void> {
   const name = nameOf(portable);
-  const now = (await listServices(calls, { name: [name] }, signal)).find((one) => one.name === name);
+  const before = live.services.get(name);
   const force = ["TaskTemplate", "ForceUpdate"];
   const linked = withReferences(portable, (reference) => objectOf(live, reference) ?? reference);
-  const forced = Number(valueAt(live.services.get(name)?.spec ?? {}, ...force) ?? 0) + (isForced ? 1 : 0);
-  // Without a new login the engine keeps the old one.
-  const hash = loginHash(desired, name) ?? (now && labelOf(now.spec, loginLabel));
-  const body = withValue(withValue(linked, force, forced), ["Labels", loginLabel], hash);
-  const login = desired.logins.get(name);
-  const headers = login ? { "x-registry-auth": login.reveal() } : {};
-  // An earlier attempt succeeded although its reply was lost; repeating it would run the job twice.
-  if (now && now.jobIteration > (live.services.get(name)?.jobIteration ?? -1) && modeOf(portable).endsWith("Job"))
-    return;
-  const path = now ? `/services/${now.id}/update?version=${now.version}` : "/services/create";
-  await calls.send({ method: "POST", path, body, headers }, z.unknown(), signal).catch((error: unknown) => {
-    if (!isBeltError(error, "engine.refused")) throw error;
-    const message = `the swarm refuses ${name}: ${error.message.replace(/^.*? refused POST \S+: /, "")}`;
-    throw new BeltError("stack.failed", message, {
-      hint: "Fix the service and deploy again. Other services may already have been updated.",
-      cause: error,
-    });
+  const spec = withValue(linked, force, Number(valueAt(before?.spec ?? {}, ...force) ?? 0) + (isForced ? 1 : 0));
+  const writing = { spec, login: desired.logins.get(name), loginHash: loginHash(desired, name) };
+  if (isMigration(spec) || before?.oneShot) return await runMigration(context, managers, writing, signal);
+  await managers.call(signal, async ({ calls }) => {
+    const now = await findService(calls, name, signal);
+    // An earlier attempt succeeded although its reply was lost; repeating it would run the job twice.
+    if (now && now.jobIteration > (before?.jobIteration ?? -1) && isJob(spec)) return;
+    await writeService(calls, now, writing, signal);
   });
 }
 

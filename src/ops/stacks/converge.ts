@@ -1,13 +1,16 @@
 import { emit, type LiveCluster } from "../../core/context.ts";
 import type { Held } from "../../core/run/under-lock.ts";
+import { goalOf } from "../../swarm/api/goal.ts";
 import type { TaskDetails } from "../../swarm/api/task-details.ts";
 import { nanosecondsPerMillisecond } from "../../swarm/api/values.ts";
 import type { RawObject, SwarmNode } from "../../swarm/engine.ts";
-import { unclearText, type Verdict } from "../../swarm/tasks/judge.ts";
+import { unclearText, type Verdict, whyOverrun } from "../../swarm/tasks/judge.ts";
 import { fits, isOpen } from "../../swarm/tasks/placement.ts";
 import { poll } from "../../util/async/wait.ts";
 import { credentialsIn, hidingCredentials } from "../../util/credentials.ts";
 import { BeltError } from "../../util/errors.ts";
+import { quoteCommand } from "../../util/process/shell.ts";
+import { compressNames } from "../../util/ranges/ranges.ts";
 import { noteEndings } from "../drain/note-endings.ts";
 import { explainTask } from "../tasks/explain.ts";
 import { postMortem } from "../tasks/post-mortem.ts";
@@ -15,8 +18,9 @@ import { differences, fieldChanges, isRunTime } from "./differences.ts";
 import { mayGrowFor } from "./growth.ts";
 import type { LiveService } from "./live.ts";
 import { forAll, type Managers } from "./manager.ts";
+import { retryOf, setSlots } from "./run-migration.ts";
 import { type Sample, type Scope, sampler } from "./sample.ts";
-import { container, isJob, modeOf, nameOf, replicasOf, valueAt } from "./spec.ts";
+import { container, isJob, isMigration, modeOf, nameOf, replicasOf, valueAt } from "./spec.ts";
 import type { ServiceFailure, StackOptions } from "./types.ts";
 
 /** What to wait for. */
@@ -66,6 +70,8 @@ class Course {
   isStalled = false;
   /** Whether a watcher is expected to add a machine for it. */
   awaitsGrowth = false;
+  /** The number of slots that a migration needs now, for another try. */
+  slotsDue: number | undefined;
   /** What became of its update. */
   fate = "";
   /** What others have done to it meanwhile that leaves the release in place. */
@@ -80,6 +86,7 @@ class Course {
   #firstSpec: RawObject | undefined;
   #same = { as: "", sinceMs: 0 };
   #troubledMs: number | undefined;
+  #failedMs = 0;
 
   constructor(spec: RawObject, awaited: Awaited) {
     const name = nameOf(spec);
@@ -99,7 +106,8 @@ class Course {
     const verdict = verdicts.get(this.name);
     const when = typeof this.#awaited.scope === "string" ? "during the deploy" : "meanwhile";
     if (!service || !verdict) return this.#fail(`someone removed the service ${when}`);
-    [this.service, this.verdict] = [service, verdict];
+    [this.service, this.verdict, this.slotsDue] = [service, verdict, undefined];
+    if (verdict.state === "overrun") return this.#fail("");
     this.#seeComing(tasks.get(service.id) ?? [], nowMs);
     const fresh = verdict.failures.filter(({ id }) => !this.#knownFailures.has(id));
     for (const { id } of fresh) this.#knownFailures.add(id);
@@ -136,7 +144,10 @@ class Course {
     const isFailing = fresh.length > 0 || verdict.state === "unplaced";
     if (isFailing) this.#troubledMs ??= nowMs;
     this.state = this.#troubledMs === undefined ? "starting" : "troubled";
-    if (verdict.state === "stuck" && sameMs >= stuckMs)
+    if (fresh.length > 0) this.#failedMs = nowMs;
+    const retry = retryOf(service, tasks.get(service.id) ?? []);
+    if (retry && nowMs - this.#failedMs >= retry.delayMs) this.slotsDue = retry.slots;
+    if (verdict.state === "stuck" && sameMs >= stuckMs && !retry)
       this.#fail(service.update.endsWith("paused") ? "its update is paused" : "the swarm will not restart the task");
     else if (
       isFailing &&
@@ -225,6 +236,7 @@ export async function converge(context: LiveCluster, awaited: Awaited, signal: A
     }
     if (courses.some(({ state, verdict }) => state === "starting" && !isSettled(verdict))) calmMs = nowMs;
     if (open().length === 0 || courses.some(({ state }) => state === "failed")) return true;
+    for (const { name, slotsDue } of courses) if (slotsDue) await setSlots(managers, name, slotsDue, signal);
     const stalled = courses.filter(({ isStalled }) => isStalled).map(({ name }) => name);
     if (stalled.length > 0 && !hasToldStall) {
       hasToldStall = true;
@@ -244,6 +256,11 @@ export async function converge(context: LiveCluster, awaited: Awaited, signal: A
       emit(context, {
         event: "note",
         message: `old tasks are still shutting down, for at most their stop_grace_period: ${stopping}`,
+      });
+    for (const { name } of courses.filter(hasClosedItsPort))
+      emit(context, {
+        event: "note",
+        message: `${name} has exited with 0, so nothing answers on its port; if it should keep running, give it the label belt.kind=server`,
       });
     const verdicts = new Map(courses.flatMap(({ name, verdict }) => (verdict ? [[name, verdict] as const] : [])));
     return await concludeSettled(context, awaited, verdicts, signal);
@@ -275,8 +292,25 @@ export async function converge(context: LiveCluster, awaited: Awaited, signal: A
     !isOver,
   );
   throw new BeltError("stack.failed", [`${title} ${end}`, ...lines].join("\n"), {
-    hint: `${growth}${images}${hint}`,
+    hint: overrunHint(failed, managers) ?? `${growth}${images}${hint}`,
   });
+}
+
+/** A job that has overrun goes on under any leader. Any manager may lead next, so all engines need a restart. */
+function overrunHint(failed: readonly Course[], { observed }: Managers): string | undefined {
+  const jobs = failed.filter(({ verdict }) => verdict?.state === "overrun");
+  if (jobs.length === 0) return undefined;
+  const managers = compressNames(observed.machines.flatMap(({ name, node }) => (node?.manager ? name : [])));
+  const remove = quoteCommand(["belt", "docker", "service", "rm", ...jobs.map(({ name }) => name)]);
+  const restart = quoteCommand(["belt", "restart", "--engine", managers]);
+  // The next deploy does not run a migration as a job.
+  const fix = jobs.every(({ service }) => isMigration(service?.spec ?? {})) ? remove : `${remove} && ${restart}`;
+  return `Check what the extra runs have done. To end them, run this and then deploy again: ${fix}`;
+}
+
+function hasClosedItsPort({ service, verdict }: Course): boolean {
+  const { kind, hasPorts = false } = service ? goalOf(service) : {};
+  return kind === "unstated" && hasPorts && verdict?.running === 0 && verdict.good.length > 0;
 }
 
 /** The replaced tasks that were told to stop and have not yet, each with its node. */
@@ -341,6 +375,8 @@ async function explain(
   const listed = await managers.call(signal, ({ engine }) => engine.services.list(signal));
   return await forAll(courses, async ({ name, culprit, laggard, verdict, service: live, progress }) => {
     const service = listed.find((one) => one.name === name);
+    if (verdict?.state === "overrun")
+      return { service: name, task: name, node: undefined, cause: whyOverrun, lastLines: [] };
     const isLate = !isSettled(verdict);
     const task = culprit ?? (isLate ? laggard : undefined);
     if (!task || !service || !live) {
@@ -361,9 +397,10 @@ async function explain(
         : "it was stopped, and ended with exit code 0";
     const isUnproven = awaitsHealth(task, live.spec) || (task.state === "starting" && facts.awaitsHealth);
     const waits = isUnproven ? "it is waiting for its health check to pass" : `it is still ${task.state}`;
+    const shutDown = live.oneShot ? "the swarm shut it down, so its work may be half done" : "it was shut down";
     const cause =
       explainTask(task, { service, nodes, container: facts }) ||
-      (task.state === "complete" ? ended : task.isEnding ? "it was shut down" : waits);
+      (task.state === "complete" ? ended : task.isEnding ? shutDown : waits);
     const slot = service.isGlobal || modeOf(live.spec) === "GlobalJob" ? node : task.slot;
     return { service: name, task: `${name}.${slot}`, node, cause: hide(cause), lastLines: facts.lastLines.map(hide) };
   });

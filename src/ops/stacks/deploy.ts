@@ -7,6 +7,7 @@ import { findingText } from "./compare/finding.ts";
 import { convertStack, requireStackName } from "./compose/convert.ts";
 import { desiredStack } from "./desired.ts";
 import { misfitText } from "./fit.ts";
+import { requireUnleased } from "./lease.ts";
 import { readStack, withConfigs } from "./live.ts";
 import { openManagers } from "./manager.ts";
 import { diffOf, planStack, type StackPlan } from "./plan.ts";
@@ -51,9 +52,13 @@ export async function deployStack(
   return await applyStack(context, { ...stack, ...(await prepare(context, stack, signal)) }, signal);
 }
 
-async function prepare(context: LiveCluster, stack: StackFiles, signal: AbortSignal): Promise<Applying> {
+async function prepare(
+  context: LiveCluster,
+  stack: StackFiles & Pick<Applying, "aside">,
+  signal: AbortSignal,
+): Promise<Applying> {
   // Connect to the swarm while the docker client reads the Compose files. Errors in the files are reported first.
-  const lookup = findStack(context, stack.name, signal);
+  const lookup = findStack(context, stack, signal);
   lookup.catch(() => {});
   const { converted, unselected } = selectServices(await convertStack(context.deps, stack, signal), stack);
   for (const message of converted.warnings) emit(context, { event: "note", message });
@@ -66,14 +71,15 @@ async function prepare(context: LiveCluster, stack: StackFiles, signal: AbortSig
     managers,
     disks,
     before,
+    keepExisting: stack.keepExisting,
     plan: planStack(live, { ...desired, unselected }, () => stack.prune === true, nodesOf),
   };
 }
 
-/** A stack as it is now, with its tasks. */
+/** A stack as it is now, with its tasks. @throws LockHeld for a command under the lock, if another one has the stack. */
 export async function findStack(
   context: LiveCluster,
-  name: string,
+  { name, aside }: Pick<StackFiles, "name"> & Pick<Applying, "aside">,
   signal: AbortSignal,
 ): Promise<Pick<Applying, "managers" | "disks" | "before"> & Pick<StackPlan, "live" | "nodesOf">> {
   requireStackName(name);
@@ -81,6 +87,7 @@ export async function findStack(
   const reading = managers.call(signal, (manager) => readStack(manager, name, signal));
   const services = reading.then((own) => [...own.services.values()]);
   const [live, before] = await Promise.all([reading, sampler(context, managers, name)(signal, services)]);
+  if (aside) await requireUnleased(context, { managers, live }, signal);
   const nodesOf = (service: string) => nodesRunning(before, managers.observed.nodes, service);
   const disks = new Disks(context, managers, signal);
   askAhead({ live, nodesOf }, disks);

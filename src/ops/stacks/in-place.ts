@@ -22,8 +22,20 @@ import { misfitText, refuseMisfits } from "./fit.ts";
 import { type LiveService, listServices } from "./live.ts";
 import { forAll, openManagers } from "./manager.ts";
 import type { StackPlan } from "./plan.ts";
+import { runMigration } from "./run-migration.ts";
 import { nodesRunning, sampler } from "./sample.ts";
-import { imageOf, isJob, labelOf, modeOf, nameOf, replicasOf, stackLabel, valueAt, withValue } from "./spec.ts";
+import {
+  imageOf,
+  isJob,
+  isMigration,
+  labelOf,
+  modeOf,
+  nameOf,
+  replicasOf,
+  stackLabel,
+  valueAt,
+  withValue,
+} from "./spec.ts";
 import type { ServicesPlan, StackOptions } from "./types.ts";
 
 /** A change to running services that needs no Compose files. */
@@ -83,7 +95,14 @@ export async function changeInPlace(
     emit(context, { event: "work-started", work: written.get(service.name)?.work ?? "" });
     await context.lock.assertHeld();
     await context.journal.around("update", `${ofService}${service.name}`, () =>
-      write(managers, { service, change }, signal),
+      isMigration(service.spec)
+        ? runMigration(
+            context,
+            managers,
+            { spec: service.spec, login: registryAuthFor(context.spec, imageOf(service.spec)) },
+            signal,
+          )
+        : write(managers, { service, change }, signal),
     );
   });
   const names = services.map(({ name }) => name);

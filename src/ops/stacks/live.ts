@@ -4,10 +4,11 @@ import type { EngineCalls } from "../../swarm/api/calls.ts";
 import { filtered, labels, text } from "../../swarm/api/values.ts";
 import type { RawObject, ServiceSpecs } from "../../swarm/engine.ts";
 import { pinnedLike } from "../../swarm/tasks/data-spec.ts";
+import { jobOf } from "../../swarm/tasks/migration-spec.ts";
 import { ownersSpec } from "../../swarm/tasks/temporary-spec.ts";
 import { digest } from "../../util/digest.ts";
 import { isBeltError } from "../../util/errors.ts";
-import { type Content, contentOf, type Revision, revisionsAmong } from "./revisions.ts";
+import { contentOf, type Revision, revisionsAmong, type StoredContent } from "./revisions.ts";
 import {
   type Kind,
   labelOf,
@@ -26,6 +27,8 @@ export interface LiveService extends ServiceSpecs {
   readonly update: string;
   /** Which run of a job is the current one. */
   readonly jobIteration: number;
+  /** For a migration, the spec that the engine has. `spec` is then its owner's job. */
+  readonly oneShot?: RawObject;
   /** The ports that the swarm has given it: also those that it chose, and for a moment those of the spec before. */
   readonly endpoint?: RawObject | undefined;
 }
@@ -53,7 +56,7 @@ export interface LiveStack {
   /** The newest first. */
   readonly revisions: readonly Revision[];
   /** What the newest revision holds. */
-  readonly content: Content | undefined;
+  readonly content: StoredContent | undefined;
 }
 
 /** Reads a stack. Other configs come with their data, so they are read only by {@link withConfigs}. */
@@ -131,6 +134,15 @@ export function listServices(
   return calls.list(`/services${filtered(filters)}`, serviceSchema, signal, true);
 }
 
+/** The service of this name. The engine's filter also matches the start of a name. */
+export async function findService(
+  calls: EngineCalls,
+  name: string,
+  signal: AbortSignal,
+): Promise<LiveService | undefined> {
+  return (await listServices(calls, { name: [name] }, signal)).find((one) => one.name === name);
+}
+
 /** A spec without ids, and without what beltkit and `docker service update --force` have added, except the pin of a moved volume. */
 function portable(spec: RawObject, networks: ReadonlyMap<string, string>): RawObject {
   const named = withReferences(pinnedLike(ownersSpec(spec), spec), ({ kind, name }) => ({
@@ -171,7 +183,11 @@ const serviceSchema = z
       update: UpdateStatus?.State ?? "",
       jobIteration: JobStatus?.JobIteration?.Index ?? 0,
     }),
-  );
+  )
+  .transform((service): LiveService => {
+    const job = jobOf(service.spec);
+    return job ? { ...service, spec: job, oneShot: service.spec, update: "" } : service;
+  });
 
 const networkSchema = z
   .looseObject({ Id: z.string(), Name: z.string(), Scope: text, Labels: labels })

@@ -6,6 +6,7 @@ import { listTasks } from "../../swarm/api/task-details.ts";
 import { poll } from "../../util/async/wait.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { requireStackName } from "./compose/convert.ts";
+import { requireUnleased } from "./lease.ts";
 import { type LiveObject, type LiveStack, listServices, objectOf, readStack } from "./live.ts";
 import { forAll, type Managers, openManagers } from "./manager.ts";
 import { contentOf } from "./revisions.ts";
@@ -88,6 +89,7 @@ export async function removeStack(
   const results = new RunResults(context);
   const managers = await openManagers(context, signal);
   const live = await managers.call(signal, (manager) => readStack(manager, name, signal));
+  await requireUnleased(context, { managers, live }, signal);
   const objects = live.objects.filter(({ labels }) => labels[stackLabel] === name);
   const [on, work] = [`stack ${name}`, `Remove ${name}`];
   results.changed = live.services.size + objects.length > 0;

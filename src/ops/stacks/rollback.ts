@@ -1,5 +1,6 @@
 import { emit, type LiveCluster } from "../../core/context.ts";
 import type { Outcome } from "../../state/result.ts";
+import { unpinnedSpec } from "../../swarm/tasks/data-spec.ts";
 import { BeltError } from "../../util/errors.ts";
 import { visibleLine } from "../../util/text/visible.ts";
 import { registryAuthFor } from "../images/login.ts";
@@ -20,7 +21,7 @@ export async function rollBackStack(
   { name, to, ...wait }: StackOptions & Pick<Applying, "aside"> & Returning,
   signal: AbortSignal,
 ): Promise<Outcome> {
-  const prepared = await prepare(context, { name, to }, signal);
+  const prepared = await prepare(context, { ...wait, name, to }, signal);
   const outcome = await applyStack(context, { ...wait, ...prepared }, signal);
   for (const message of diffOf(prepared.plan).services.flatMap(changeText)) emit(context, { event: "note", message });
   return outcome;
@@ -41,11 +42,15 @@ interface Returning {
   readonly to?: number | undefined;
 }
 
-async function prepare(context: LiveCluster, { name, to }: Returning, signal: AbortSignal): Promise<Comparing> {
-  const { managers, disks, before, nodesOf, live: own } = await findStack(context, name, signal);
+async function prepare(
+  context: LiveCluster,
+  { to, ...stack }: Returning & Pick<Applying, "aside">,
+  signal: AbortSignal,
+): Promise<Comparing> {
+  const { managers, disks, before, nodesOf, live: own } = await findStack(context, stack, signal);
   const target = targetOf(own, to);
   const { services: stored, networks, salt } = contentOf(target);
-  // Any write to a job runs it, and an old migration must not meet the new data.
+  // An old migration must not meet the new data.
   const migrations = new Set([...stored, ...asRunning(own).services].filter(isMigration).map(nameOf));
   const services = stored.filter((spec) => !migrations.has(nameOf(spec)));
   const logins = new Map(
@@ -85,18 +90,27 @@ function isAbandoned(name: string, { services, tasks, verdicts }: Sample): boole
 /** Where else to go, if the user may have expected another revision. */
 function otherWayBack(live: LiveStack, target: Revision): string | undefined {
   const [newest] = live.revisions;
-  if (newest?.state !== "good" || newest === target) return undefined;
+  if (newest?.state !== "good") return undefined;
   const command = ({ number }: Revision): string => `belt stack rollback ${live.name} --to-revision ${number}`;
+  if (newest === target) {
+    const earlier = releaseBefore(newest, live.revisions);
+    return (
+      earlier &&
+      `this undoes the changes that were made by hand since the last deploy; to undo that deploy too: ${command(earlier)}`
+    );
+  }
   const { restores } = newest;
   if (restores !== undefined && target.number > restores) {
     const further = live.revisions.find(({ state, number }) => state === "good" && number < restores);
     return `this undoes the last rollback${further ? `; to go further back: ${command(further)}` : ""}`;
   }
-  if (isSame(live.content, asRunning(live))) return undefined;
-  return `${live.name} was changed by hand since its last deploy; to undo only the manual changes: ${command(newest)}`;
+  if (isSame(comparable(contentOf(newest)), comparable(asRunning(live)))) return undefined;
+  return `${live.name} was scaled by hand since its last deploy; to undo only that: ${command(newest)}`;
 }
 
-function asRunning({ services }: Pick<LiveStack, "services">): Pick<Content, "services"> {
+type Specs = Pick<Content, "services">;
+
+function asRunning({ services }: Pick<LiveStack, "services">): Specs {
   return { services: [...services.values()].map(({ asDeployed }) => asDeployed) };
 }
 
@@ -111,7 +125,7 @@ function changeText({ service, action, fields }: ServiceChange): readonly string
   return [visibleLine(`changed ${service}: ${texts.join(", ")}`)];
 }
 
-/** The revision to return to: the release before the last one, or the last good one after a failure. Pure. */
+/** The revision to return to: the release before the last one, or the last good one after a failure or a change by hand. Pure. */
 export function targetOf(live: LiveStack, to: number | undefined): Revision {
   const { name, revisions, services } = live;
   const [newest] = revisions;
@@ -129,20 +143,25 @@ export function targetOf(live: LiveStack, to: number | undefined): Revision {
   );
 }
 
-/** What was scaled or updated by hand since the last deploy is no release, and does not change the answer. */
+/** A change by hand is the last thing to undo. Scaling is none: autoscalers do it all the time. */
 function previousRelease({ revisions, services }: LiveStack): Revision | undefined {
   const [newest] = revisions;
   const good = revisions.filter(({ state }) => state === "good");
   if (!newest) return undefined;
   // A rollback that has failed or was interrupted is tried again: the last good revision is the one that it was to leave.
   if (newest.state !== "good") return newest.restores === undefined ? good[0] : newest;
-  const current = contentOf(newest);
+  const running = asRunning({ services });
+  if (!isSame(unscaled(comparable(contentOf(newest))), unscaled(comparable(running)))) return newest;
+  return releaseBefore(newest, revisions) ?? good.find((one) => !isSame(contentOf(one), running));
+}
+
+function releaseBefore(newest: Revision, revisions: readonly Revision[]): Revision | undefined {
   // What was found running is the release before it, if it was only scaled.
-  const scaled = originOf(newest, revisions).by === "" ? unscaled : (content: Content) => content;
+  const scaled = originOf(newest, revisions).by === "" ? unscaled : (content: Specs) => content;
   // A rollback has left the migrations as they were, which does not make it another release than the one that it restored.
-  const compared = (content: Content): Content => scaled(newest.restores === undefined ? content : unmigrated(content));
-  const earlier = good.find((one) => !isSame(compared(contentOf(one)), compared(current)));
-  return earlier ?? good.find((one) => !isSame(contentOf(one), asRunning({ services })));
+  const compared = (content: Specs): Specs => scaled(newest.restores === undefined ? content : unmigrated(content));
+  const current = compared(contentOf(newest));
+  return revisions.find((one) => one.state === "good" && !isSame(compared(contentOf(one)), current));
 }
 
 function originOf(revision: Revision, all: readonly Revision[]): Revision {
@@ -150,10 +169,15 @@ function originOf(revision: Revision, all: readonly Revision[]): Revision {
   return restored ? originOf(restored, all) : revision;
 }
 
-function unmigrated(content: Content): Content {
-  return { ...content, services: content.services.filter((spec) => !isMigration(spec)) };
+/** Without what no rollback undoes: the migrations, and the pins of moved volumes. */
+function comparable(specs: Specs): Specs {
+  return { services: unmigrated(specs).services.map(unpinnedSpec) };
 }
 
-function unscaled(content: Content): Content {
-  return { ...content, services: content.services.map((spec) => withValue(spec, ["Mode"], undefined)) };
+function unmigrated({ services }: Specs): Specs {
+  return { services: services.filter((spec) => !isMigration(spec)) };
+}
+
+function unscaled({ services }: Specs): Specs {
+  return { services: services.map((spec) => withValue(spec, ["Mode"], undefined)) };
 }

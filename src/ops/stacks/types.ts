@@ -10,6 +10,8 @@ export interface StackFiles {
   readonly services?: readonly string[] | undefined;
   /** Whether services that the files no longer have are removed. */
   readonly prune?: boolean | undefined;
+  /** Whether to go on with networks and volumes as they exist, although the files have new settings for them. */
+  readonly keepExisting?: boolean | undefined;
   /** Whether the images that this host's engine has are sent to the nodes. */
   readonly push?: boolean | undefined;
   /** When a registry is asked for the digest of a tag; `always` by default. */

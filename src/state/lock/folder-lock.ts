@@ -194,16 +194,19 @@ export async function hasEnded(
 /** Another command has the lock. */
 export class LockHeld extends BeltError {
   readonly holder: Pick<Holder, "command" | "user" | "host" | "since"> & { readonly pid?: number };
+  /** What the holder has, if that is not the whole cluster. */
+  readonly part: { readonly name: string; isReleased(signal: AbortSignal): Promise<boolean> } | undefined;
 
-  constructor(holder: LockHeld["holder"]) {
+  constructor(holder: LockHeld["holder"], part?: LockHeld["part"]) {
     const process = holder.pid === undefined ? "" : ` (process ${holder.pid})`;
     super(
       "guard.lock",
-      `the cluster is locked: \`${holder.command}\` run by ${holder.user} on ${holder.host}${process} has been changing this cluster since ${holder.since}`,
+      `${part?.name ?? "the cluster"} is locked: \`${holder.command}\` run by ${holder.user} on ${holder.host}${process} has been changing ${part ? "it" : "this cluster"} since ${holder.since}`,
       {
-        hint: "Wait for that command to finish (--wait-for-lock 10m waits for you), or stop it on its host; nothing was changed here. Details: belt lock show",
+        hint: `Wait for that command to finish (--wait-for-lock 10m waits for you), or stop it on its host; nothing was changed here.${part ? "" : " Details: belt lock show"}`,
       },
     );
     this.holder = holder;
+    this.part = part;
   }
 }

@@ -35,7 +35,8 @@ export function goalOf({
   spec,
   update,
   jobIteration,
-}: Pick<ServiceGoal, "update" | "jobIteration"> & { readonly spec: unknown }): ServiceGoal {
+  oneShot,
+}: Pick<ServiceGoal, "update" | "jobIteration"> & { readonly spec: unknown; readonly oneShot?: unknown }): ServiceGoal {
   const { Labels, Mode, TaskTemplate, EndpointSpec } = specSchema.parse(spec);
   const { Replicated, ReplicatedJob, Global, GlobalJob } = Mode ?? {};
   const [isGlobal, isJob] = [Boolean(Global ?? GlobalJob), Boolean(ReplicatedJob ?? GlobalJob)];
@@ -45,18 +46,19 @@ export function goalOf({
     if ((TaskTemplate?.RestartPolicy?.Condition || "any") === "any") return "server";
     // A stack file's `labels` outside of `deploy` go to the containers.
     const stated = Labels[kindLabel] ?? TaskTemplate?.ContainerSpec?.Labels[kindLabel];
-    if (stated === "server" || stated === "one-shot") return stated;
-    return EndpointSpec?.Ports?.length ? "server" : "unstated";
+    return stated === "server" || stated === "one-shot" ? stated : "unstated";
   };
   const halt = haltOf({ Labels, Mode });
   return {
     isGlobal,
     isJob,
+    ...(oneShot !== undefined && { isMigration: true }),
     replicas: Replicated?.Replicas ?? ReplicatedJob?.TotalCompletions ?? ReplicatedJob?.MaxConcurrent ?? 1,
     jobIteration,
     constraints: TaskTemplate?.Placement?.Constraints ?? [],
     update,
     kind: kindOf(),
+    ...(EndpointSpec?.Ports?.length ? { hasPorts: true } : {}),
     isOptional: isGlobal && Boolean(Labels["belt.optional"]),
     ...(halt && { replicas: halt.replicas, haltedBy: halt.command }),
   };

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { isBeltError } from "../../util/errors.ts";
 import type { EngineServices, RawObject, ServiceSpecs, SwarmService } from "../engine.ts";
+import { jobOf } from "../tasks/migration-spec.ts";
 import { dataLabel, disposableLabel, moveLabel } from "../tasks/moving.ts";
 import { homesIn, isOwnersUpdate, noteIn } from "../tasks/temporary-spec.ts";
 import type { EngineCalls } from "./calls.ts";
@@ -145,6 +146,15 @@ const listedSchema = z
   .transform(({ item, service }): SwarmService => {
     const { Spec: spec, PreviousSpec: previous, UpdateStatus, JobStatus } = item as Listed;
     const jobIteration = JobStatus?.JobIteration?.Index ?? 0;
+    const job = jobOf(spec);
+    if (job)
+      return {
+        ...service,
+        isReplicated: false,
+        isGlobal: false,
+        update: "none",
+        goal: goalOf({ spec: job, oneShot: spec, update: "", jobIteration }),
+      };
     const whole: SwarmService = { ...service, goal: goalOf({ spec, update: UpdateStatus?.State ?? "", jobIteration }) };
     return previous && isOwnersUpdate({ spec, previous }) ? { ...whole, isOwnersUpdate: true } : whole;
   });

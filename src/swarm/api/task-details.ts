@@ -1,5 +1,6 @@
 import { z } from "zod";
 import type { TaskDetails, TaskPort } from "../tasks/evidence.ts";
+import { asJobTask, jobLabels } from "../tasks/migration-spec.ts";
 import type { EngineCalls } from "./calls.ts";
 import { filtered, text } from "./values.ts";
 
@@ -56,14 +57,15 @@ const schema = z
     }),
     Spec: z
       .object({
-        ContainerSpec: z.object({ Image: text, TTY: z.boolean().nullish() }).nullish(),
+        ContainerSpec: z.object({ Image: text, TTY: z.boolean().nullish(), Labels: jobLabels }).nullish(),
         RestartPolicy: z.object({ Condition: text, MaxAttempts: z.number().nullish() }).nullish(),
       })
       .nullish(),
     JobIteration: z.object({ Index: z.number().nullish() }).nullish(),
   })
+  .transform(asJobTask)
   .transform(
-    ({ Status, Spec, JobIteration, ...task }): TaskDetails => ({
+    ({ Status, Spec, JobIteration, isMigration, ...task }): TaskDetails => ({
       id: task.ID,
       serviceId: task.ServiceID,
       nodeId: task.NodeID,
@@ -76,7 +78,7 @@ const schema = z
       containerId: Status.ContainerStatus?.ContainerID ?? "",
       hasTerminal: Spec?.ContainerSpec?.TTY ?? false,
       mayBeLast: (Spec?.RestartPolicy?.Condition || "any") !== "any" || Boolean(Spec?.RestartPolicy?.MaxAttempts),
-      jobIteration: JobIteration ? (JobIteration.Index ?? 0) : undefined,
+      jobIteration: JobIteration || isMigration ? (JobIteration?.Index ?? 0) : undefined,
       atMs: Date.parse(task.CreatedAt) || 0,
       updatedMs: Date.parse(task.UpdatedAt) || 0,
       ...(Status.PortStatus?.Ports.length ? { ports: Status.PortStatus.Ports } : {}),

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { isBeltError } from "../../util/errors.ts";
 import type { EngineTasks, FailedTask, SwarmTask, TaskOwners } from "../engine.ts";
+import { asJobTask, jobLabels } from "../tasks/migration-spec.ts";
 import type { EngineCalls } from "./calls.ts";
 import { listTasks } from "./task-details.ts";
 import { filtered, labels, nanosecondsPerMillisecond, text } from "./values.ts";
@@ -68,7 +69,11 @@ const mountSchema = z.object({
   VolumeOptions: z.object({ DriverConfig: z.object({ Name: text, Options: labels }).nullish() }).nullish(),
 });
 
-const containerSchema = z.object({ Mounts: z.array(mountSchema).nullish(), StopGracePeriod: z.number().nullish() });
+const containerSchema = z.object({
+  Mounts: z.array(mountSchema).nullish(),
+  StopGracePeriod: z.number().nullish(),
+  Labels: jobLabels,
+});
 
 /** An item of `GET /tasks` if it failed, else nothing. */
 const failedSchema = z
@@ -101,6 +106,7 @@ const taskSchema = z
     DesiredState: text,
     Spec: z.object({ ContainerSpec: containerSchema.nullish() }).nullish(),
   })
+  .transform(asJobTask)
   .transform((raw): SwarmTask => {
     const volumes = (raw.Spec?.ContainerSpec?.Mounts ?? []).filter(
       ({ Type, ReadOnly }) => Type === "volume" && !ReadOnly,
@@ -120,6 +126,7 @@ const taskSchema = z
       localVolumes: local.map(({ Source }) => Source || "an anonymous volume"),
       isHeld: raw.DesiredState === "ready",
       ...(raw.DesiredState === "complete" && { isJob: true }),
+      ...(raw.isMigration && { isMigration: true }),
       error: raw.Status.Err,
       stopGraceMs: graceNs == null ? undefined : graceNs / nanosecondsPerMillisecond,
     };

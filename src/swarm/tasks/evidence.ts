@@ -2,6 +2,8 @@
 export interface ServiceGoal {
   readonly isGlobal: boolean;
   readonly isJob: boolean;
+  /** Whether it is a migration that runs as a one-shot service, and not as a job of the engine. */
+  readonly isMigration?: boolean;
   /** How many tasks should run, or for a job complete. The nodes decide that for a global service. */
   readonly replicas: number;
   /** Which run of a job is the current one. */
@@ -11,6 +13,8 @@ export interface ServiceGoal {
   readonly update: string;
   /** What the spec tells: a server keeps running, a one-shot ends, and so does the task of `belt run`. Either may be `unstated`. */
   readonly kind: "server" | "one-shot" | "run" | "unstated";
+  /** Whether it publishes a port, and so is taken for a server if nothing tells how its task ended. */
+  readonly hasPorts?: boolean;
   /** Whether it is global and may have no node. */
   readonly isOptional: boolean;
   /** The command that has stopped its tasks to work on their volumes, and that starts them again. */

@@ -9,8 +9,9 @@ export interface Verdict {
   /**
    * `done`: every task runs or has finished. `unclear`: the same, but a task that ended may have been a server. `starting`: the swarm is
    * at work. `unplaced`: a task fits on no node. `stuck`: tasks are down or an update is paused, and the swarm does nothing more.
+   * `overrun`: the engine has started more tasks of a job than were asked for.
    */
-  readonly state: "done" | "unclear" | "starting" | "unplaced" | "stuck";
+  readonly state: "done" | "unclear" | "starting" | "unplaced" | "stuck" | "overrun";
   /** How many slots there should be, how many have a running task, and how many have that or have finished their work. */
   readonly desired: number;
   readonly running: number;
@@ -86,7 +87,9 @@ function judge({ goal, tasks: all, nodes, endings, replaced }: Evidence): Verdic
     return node ? !isOpen(node) || !goal.constraints.every((one) => fits(one, node)) : isEnding;
   };
   const outcomeOf = (task: TaskDetails) => outcome(task, goal, endings.get(task.id));
-  const slots = [...Map.groupBy(tasks, slotOf).values()].flatMap((slot) => {
+  // The first slot of a replicated job is 0.
+  const bySlot = [...Map.groupBy(tasks, (task) => (isJob && !isGlobal ? task.slot : slotOf(task))).values()];
+  const slots = bySlot.flatMap((slot) => {
     const wanted = slot.filter(({ state, isEnding }) => !isEnding && state !== "complete");
     const last = wanted.at(-1) ?? slot.at(-1);
     if (!last || (isGlobal && isLeft(last) && !wanted.some(runs))) return [];
@@ -105,6 +108,7 @@ function judge({ goal, tasks: all, nodes, endings, replaced }: Evidence): Verdic
   const failures = tasks.filter((task) => /failed|rejected|complete/.test(task.state) && outcomeOf(task) === "down");
   const unplaced = busy.find(({ state, error }) => state === "pending" && error !== "");
   const stateOf = (): Verdict["state"] => {
+    if (isJob && !goal.isMigration && bySlot.some(hasSurplus)) return "overrun";
     // The swarm also pauses an update when a one-shot ends as it should.
     const isOver = settled.every(({ id, state }) => state === "complete" && !replaced?.has(id));
     if (update.endsWith("paused") && !(isOver && settled.length >= desired) && desired > 0) return "stuck";
@@ -142,14 +146,25 @@ export function slotOf({ slot, nodeId }: TaskDetails): string {
   return String(slot || nodeId);
 }
 
+/** A job's slot gets another task only after the swarm has given up the one before. */
+function hasSurplus(slot: readonly TaskDetails[]): boolean {
+  const counted = slot.filter(({ isEnding }) => !isEnding);
+  return counted.some(({ atMs }) => counted.length > 1 || slot.some((other) => other.atMs > atMs));
+}
+
+/** Why a job is `overrun`. */
+export const whyOverrun =
+  "Docker has started more tasks of this job than were asked for, and may keep repeating it. This is a fault of Docker's jobs under a manager that leads the swarm for a second time since its engine started";
+
 function outcome(
   { state }: TaskDetails,
-  { kind }: ServiceGoal,
+  { kind, hasPorts }: ServiceGoal,
   ending: Ending | undefined,
 ): "good" | "down" | "unclear" {
   if (state !== "complete" || kind === "server") return "down";
   if (ending === "stopped" || ending === "interrupted") return "down";
-  return kind !== "unstated" || ending === "finished" ? "good" : "unclear";
+  if (kind !== "unstated" || ending === "finished") return "good";
+  return hasPorts && ending === "unknown" ? "down" : "unclear";
 }
 
 function whyWaiting(task: TaskDetails | undefined): string {

@@ -138,7 +138,7 @@ describe("revisions", () => {
 
   it.each([
     [["good", "good"], 2, 1],
-    [["good", "good"], 9, 1], // changed with plain docker
+    [["good", "good"], 9, 2], // changed with plain docker
     [["good"], 9, 1],
     [["good", "good", "failed"], 2, 2], // Docker has rolled back already
     [["good", "failed", "good"], 3, 1],

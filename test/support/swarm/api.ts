@@ -1,10 +1,12 @@
 import { isDeepStrictEqual } from "node:util";
+import { modeOf } from "../../../src/ops/stacks/spec.ts";
 import type { RawObject, SwarmNode } from "../../../src/swarm/engine.ts";
 import { beginsWith, filtersIn, isLabeled, tasksMatching } from "./filters.ts";
 import { withSpec } from "./orchestrator.ts";
 import { isLed } from "./raft.ts";
 import { Refused } from "./refused.ts";
 import {
+  hasEnded,
   outside,
   type Service,
   type Simulation,
@@ -96,6 +98,7 @@ export function write<S extends Simulation>(state: S, call: Call): Written<S> {
   const { method, path } = call;
   const [, subject, key = ""] = path.split("/");
   if (subject === "nodes") return method === "DELETE" ? removeNode(state, call, key) : updateNode(state, call, key);
+  if (subject === "services" && method === "DELETE") return removeService(state, call, key);
   if (subject === "services") return key === "create" ? createService(state, call) : updateService(state, call, key);
   if (subject === "configs" || subject === "secrets" || subject === "networks")
     return writeObject(state, call, subject, key);
@@ -257,6 +260,17 @@ function createService<S extends Simulation>(state: S, { name, body }: Call): Wr
   return { state: withSwarm(state, id, { services }), event: `create service ${spec.Name}`, body: { ID } };
 }
 
+/** Its tasks go to another id, because a new service of the same name gets this one. */
+function removeService<S extends Simulation>(state: S, { name }: Call, serviceId: string): Written<S> {
+  const { id, swarm } = managed(state, name);
+  const { spec } = serviceIn(swarm, serviceId);
+  const { [serviceId]: _, ...services } = swarm.services ?? {};
+  const tasks = swarm.tasks?.flatMap((task) =>
+    task.serviceId !== serviceId ? task : hasEnded(task) ? [] : { ...task, serviceId: `removed-${serviceId}` },
+  );
+  return { state: withSwarm(state, id, { services, tasks }), event: `remove service ${spec["Name"]}` };
+}
+
 /** The engine takes networks by name, and stores their ids. */
 function withNetworkIds({ networks }: Swarm, spec: RawObject): RawObject {
   const template = Object(spec["TaskTemplate"]);
@@ -274,6 +288,7 @@ function updateService<S extends Simulation>(state: S, { name, query, body }: Ca
   if (query.get("version") !== String(before.version)) throw outOfSequence();
   const isRollback = query.get("rollback") === "previous";
   if (isRollback && !before.previous) throw failedPrecondition(`service ${serviceId} does not have a previous spec`);
+  if (modeOf(Object(body)) !== modeOf(before.spec)) throw new Refused(501, "service mode change is not allowed");
   const services = {
     ...swarm.services,
     [serviceId]: withSpec(before, isRollback ? "previous" : withNetworkIds(swarm, Object(body))),

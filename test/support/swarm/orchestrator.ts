@@ -37,6 +37,21 @@ export function withSpec(service: Service, next: RawObject | "previous"): Servic
   return { version: service.version + 1, spec, previous: service.spec, status, update, ...run };
 }
 
+/**
+ * Nodes report all their ended tasks to a new leader, in any order, so it may take an older task for a slot's last one. It fills such a
+ * slot again, and also that of a failed job.
+ */
+export function afterElection(swarm: Swarm): Swarm {
+  const { tasks = [], services = {} } = swarm;
+  const isRefilled = (task: Task): boolean =>
+    isJob(services[task.serviceId]) ||
+    tasks.some((other) => other !== task && other.serviceId === task.serviceId && slotOf(other) === slotOf(task));
+  return {
+    ...swarm,
+    tasks: tasks.map((task) => (task.isGivenUp && isRefilled(task) ? { ...task, isGivenUp: false } : task)),
+  };
+}
+
 export function templateOf({ spec }: Service): RawObject {
   return Object(spec["TaskTemplate"]);
 }
@@ -93,7 +108,11 @@ class Round {
     else if (state === "ready" && desired !== "ready") this.#set(task, { state: "starting" });
     else if (state === "starting" && this.#timer.reached(sinceMs + startMs))
       this.#set(task, { state: error ? "failed" : "running", error });
-    else if (state === "running" && (desired === "complete" || ends) && this.#timer.reached(sinceMs + runMs))
+    else if (
+      state === "running" &&
+      (desired === "complete" || ends || isMigration(task)) &&
+      this.#timer.reached(sinceMs + runMs)
+    )
       this.#set(task, { state: "complete", ranMs: runMs });
   }
 
@@ -143,21 +162,29 @@ class Round {
     this.#stop(all.filter(({ iteration }) => iteration !== service.iteration));
     const { Replicated, ReplicatedJob, Global, GlobalJob } = Object(service.spec["Mode"]);
     const slots = Map.groupBy(live, slotOf);
+    // The orchestrators of a leader's former terms all find the same slot of a job empty.
+    const create = (place: Pick<Task, "slot" | "nodeId">): void => {
+      const leader = isJob(service) && this.#swarm.nodes.find(({ manager }) => manager?.leader);
+      const formerTerms = (leader && this.#swarm.formerTerms?.[leader.id]) || 0;
+      for (let term = 0; term <= formerTerms; term++) this.#create(id, place);
+    };
     if (Global || GlobalJob) {
       for (const node of this.#nodes.values()) {
         const own = slots.get(node.id) ?? [];
         if (!meetsConstraints(templateOf(service), node)) this.#stop(Global ? own : []);
         else if (own.length === 0 && node.availability === "active" && node.status !== "down")
-          this.#create(id, { slot: 0, nodeId: node.id });
+          create({ slot: 0, nodeId: node.id });
       }
       return;
     }
     const { MaxConcurrent = 1, TotalCompletions = MaxConcurrent } = ReplicatedJob ?? {};
     const completed = live.filter(({ state }) => state === "complete").length;
+    // The engine subtracts these without a sign, so a job that has overshot always has more to do.
+    if (ReplicatedJob && completed > TotalCompletions && completed === live.length) create({ slot: 1, nodeId: "" });
     const count = ReplicatedJob ? Math.min(TotalCompletions, completed + MaxConcurrent) : (Replicated?.Replicas ?? 1);
     for (let slot = 1, missing = count - slots.size; missing > 0; slot++) {
       if (slots.has(String(slot))) continue;
-      this.#create(id, { slot, nodeId: "" });
+      create({ slot, nodeId: "" });
       missing -= 1;
     }
     if (slots.size <= count) return;
@@ -168,7 +195,10 @@ class Round {
       seen.set(nodeId, (seen.get(nodeId) ?? 0) + 1);
       return { tasks, rank: state === "running" ? (seen.get(nodeId) ?? 0) : slots.size + 1 };
     });
-    for (const { tasks } of ranked.sort((a, b) => a.rank - b.rank).slice(count)) this.#stop(tasks);
+    for (const { tasks } of ranked.sort((a, b) => a.rank - b.rank).slice(count)) {
+      this.#stop(tasks);
+      for (const task of tasks) if (task.isGivenUp || task.nodeId === "") this.#tasks.delete(task.id);
+    }
   }
 
   /** Takes a rolling update one step further. */
@@ -304,10 +334,16 @@ class Round {
       const key = `${task.serviceId} ${slotOf(task)}`;
       counts.set(key, (counts.get(key) ?? 0) + 1);
       if (!hasEnded(task) || task.desired !== "shutdown") return true;
+      if (task.isGivenUp && task.slot > 0) return task.serviceId in this.#services;
       return (counts.get(key) ?? 0) <= limit && this.#nodes.has(task.nodeId) && task.serviceId in this.#services;
     };
     return this.#all().toReversed().filter(isKept).reverse();
   }
+}
+
+/** Its program ends, although the engine does not know it as a job. */
+function isMigration({ template }: Task): boolean {
+  return "belt.job" in Object(Object(template["ContainerSpec"]).Labels);
 }
 
 function mayRestart({ template, state, attempts = 0 }: Task): boolean {

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { SwarmNode } from "../../../src/swarm/engine.ts";
+import { afterElection } from "./orchestrator.ts";
 import { type Simulation, type Swarm, type Timer, withHost, withSwarm } from "./state.ts";
 
 /** How late a swarm's reports are, in milliseconds, as measured on real ones. */
@@ -44,10 +45,26 @@ export function membersNow({ machines }: Simulation, id: string, swarm: Swarm, t
     return now === swarm.nodes[index] ? now : { ...now, version: now.version + 1 };
   });
   return {
-    ...led,
+    ...dead.reduce((now, node) => withoutTerms(now, node.id), led),
     nodes: nodes.every((node, index) => node === swarm.nodes[index]) ? swarm.nodes : nodes,
     gone: isDeepStrictEqual(gone, swarm.gone) ? swarm.gone : gone,
   };
+}
+
+/** A swarm whose leader was stalled until another manager took over. Its engine runs on. */
+export function withLeader(swarm: Swarm, hostname: string): Swarm {
+  const { nodes, formerTerms = {} } = swarm;
+  const { id = "" } = nodes.find(({ manager }) => manager?.leader) ?? {};
+  return {
+    ...afterElection(swarm),
+    nodes: nodes.map((node) => withManager(node, { leader: node.hostname === hostname })),
+    formerTerms: { ...formerTerms, [id]: (formerTerms[id] ?? 0) + 1 },
+  };
+}
+
+/** A swarm after a manager's engine has ended, and with it the orchestrators of its former terms. */
+function withoutTerms(swarm: Swarm, nodeId: string): Swarm {
+  return swarm.formerTerms?.[nodeId] ? { ...swarm, formerTerms: { ...swarm.formerTerms, [nodeId]: 0 } } : swarm;
 }
 
 function inItsRole(node: SwarmNode, requested: { readonly at: number } | undefined, timer: Timer): SwarmNode {

@@ -45,6 +45,8 @@ export interface Swarm {
   readonly leaderlessFrom?: number | undefined;
   /** When the leader became one, unless it founded the swarm. */
   readonly ledFrom?: number;
+  /** By node id, how often a manager has lost the lead since its engine started. Each term leaves an orchestrator of jobs behind. */
+  readonly formerTerms?: Readonly<Record<string, number>>;
   /** By id. */
   readonly services?: Readonly<Record<string, Service>>;
   /** Oldest first, with a history of those that ended. */

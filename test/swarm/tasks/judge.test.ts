@@ -6,6 +6,7 @@ import { readyNode } from "../../support/swarm/api.ts";
 const policy = (Condition: string, more = {}) => ({ TaskTemplate: { RestartPolicy: { Condition, ...more } } });
 const replicas = (Replicas: number) => ({ Mode: { Replicated: { Replicas } } });
 const [once, onFailure] = [policy("none"), policy("on-failure")];
+const withPort = { ...once, EndpointSpec: { Ports: [{}] } };
 const [global, job] = [{ Mode: { Global: {} } }, { Mode: { ReplicatedJob: { TotalCompletions: 1 } } }];
 
 /** A task is `SLOT DESIRED STATE [ENDING or ERROR]`, and runs on nSLOT. n3 has left the swarm, n4 is down, and n5 is drained. */
@@ -45,7 +46,11 @@ describe("the verdict", () => {
     ["an ending that nobody knows", onFailure, [`${ended} unknown`], "unclear 0/1"],
     ["that of a stated one-shot", { ...once, Labels: { "belt.kind": "one-shot" } }, [ended], "done 1/1"],
     ["that of a stated server", { ...once, Labels: { "belt.kind": "server" } }, [ended], "stuck 0/1 short"],
-    ["that of a service with a port", { ...once, EndpointSpec: { Ports: [{}] } }, [ended], "stuck 0/1 short"],
+    ["that of a service with a port", withPort, [`${ended} unknown`], "stuck 0/1 short"],
+    ["a finished one-shot with a port", withPort, [`${ended} finished`], "done 1/1"],
+    ["a job with two tasks at once", job, ["1 complete running", "1 complete running"], "overrun 0/1"],
+    ["a job that completed twice", job, ["1 complete complete", "1 complete complete"], "overrun 1/1"],
+    ["a job whose second task failed", job, ["1 complete complete", "1 shutdown failed"], "overrun 0/1"],
     ["a global one that crashes on a node", global, [runs, "2 shutdown failed", "2 ready ready"], "starting 1/2 short"],
     ["a global one beside closed nodes", global, [runs, "3 shutdown failed", "4 running running"], "done 1/1"],
     [

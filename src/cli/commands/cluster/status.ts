@@ -38,7 +38,7 @@ export const status: CliCommand = {
   options: [
     {
       flags: "--check",
-      summary: "Read the disks of all nodes too, and exit with 6 if anything is wrong or unknown",
+      summary: "Read the disks of all nodes too, and exit with 6 if anything is wrong or does not answer",
       excludes: ["--wait"],
     },
     {
@@ -131,7 +131,9 @@ export const status: CliCommand = {
       for (const line of [...risks, ...conditionLines(unseen, context.globals.cluster)]) say(context, line);
     }
     await followManager(context, cluster);
-    const isWhole = isHealthy(health) && !isUnformed && !hasOutsider(observed) && !(isCheck && conditions.length > 0);
+    // A service that exited with 0 is most likely a finished one-shot, even if its container is no longer there to prove it.
+    const failsCheck = conditions.some(({ kind, service }) => kind !== "unknown" || service === undefined);
+    const isWhole = isHealthy(health) && !isUnformed && !hasOutsider(observed) && !(isCheck && failsCheck);
     return goals.length > 0 || isWhole ? exitCodes.done : exitCodes.unhealthy;
   },
 };

@@ -37,6 +37,7 @@ const fileOptions: readonly OptionSpec[] = [
     repeatable: true,
   },
   { flags: "--prune", summary: "Remove the services that the files no longer have" },
+  { flags: "--keep-existing", summary: "Use existing networks and volumes, even if the files have other settings" },
   { flags: "--push", summary: "Use the images that this host's engine has, and send them to the nodes" },
   {
     flags: "--resolve-image <when>",
@@ -66,6 +67,7 @@ async function filesOf(call: Call, { io }: CliContext): Promise<StackFiles> {
     envFiles: call.list("--env-file"),
     ...(services.length > 0 && { services }),
     prune: call.flag("--prune"),
+    keepExisting: call.flag("--keep-existing"),
     push: call.flag("--push"),
     resolveImage: resolving.find((when) => when === call.text("--resolve-image")),
     withRegistryAuth: call.flag("--with-registry-auth"),
@@ -252,7 +254,7 @@ function noStack(name: string): BeltError {
 export const stackRollback: CliCommand = {
   usage: "<stack>",
   details:
-    "Returns the stack to its previous deploy, or after a failed deploy to the last good one, and lists what changed. Changes made by hand since then are reverted, and services that were added since are removed. Migrations are neither undone nor run again. A second rollback undoes the first; --to-revision goes further back. It needs no Compose files and no docker client.",
+    "Returns the stack to its previous deploy, or after a failed deploy to the last good one, and lists what changed. After a change by hand other than scaling, it returns to the last deploy. Services that later deploys added are removed. Migrations are neither undone nor run again. A second rollback undoes the first; --to-revision goes further back. It needs no Compose files and no docker client.",
   options: [
     dryRun,
     { flags: "--to-revision <revision>", alias: "--to", summary: "The number of the revision to return to" },

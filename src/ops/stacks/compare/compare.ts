@@ -5,7 +5,7 @@ import type { Managers } from "../manager.ts";
 import type { StackPlan } from "../plan.ts";
 import type { Sample } from "../sample.ts";
 import { constraintsOf } from "../spec.ts";
-import type { StackOptions } from "../types.ts";
+import type { StackFiles, StackOptions } from "../types.ts";
 import { dataLeftBehind } from "./data-guard.ts";
 import type { Disks } from "./disks.ts";
 import type { Finding } from "./finding.ts";
@@ -19,7 +19,9 @@ import { compareVolumes, hasSettings } from "./volumes.ts";
 import { secondWriters } from "./writers.ts";
 
 /** A plan, and the means to look at what exists. */
-export interface Comparing extends Pick<StackOptions, "moveLocalVolumes" | "graceMs"> {
+export interface Comparing
+  extends Pick<StackOptions, "moveLocalVolumes" | "graceMs">,
+    Pick<StackFiles, "keepExisting"> {
   readonly plan: StackPlan;
   readonly managers: Managers;
   readonly disks: Disks;
@@ -72,8 +74,12 @@ export async function compareStack(
 }
 
 /** A rollback restores what it can, and `--grace` is for what the nodes get later. Only its own flag waives the data guard. */
-function isWaived({ refusal }: Finding, { plan, moveLocalVolumes, graceMs, restores }: Comparing): boolean {
+function isWaived(
+  { refusal, isExisting }: Finding,
+  { plan, keepExisting, moveLocalVolumes, graceMs, restores }: Comparing,
+): boolean {
   if (refusal === "guard.data") return moveLocalVolumes === true;
+  if (isExisting && keepExisting) return true;
   if (refusal === "usage.invalid" && plan.isInPlace) return true; // there are no files to correct
   return restores !== undefined || (refusal === "stack.failed" && graceMs !== undefined);
 }

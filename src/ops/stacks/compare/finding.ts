@@ -11,13 +11,24 @@ export interface Finding {
   readonly fix: string;
   /** The error that stops a deploy; `undefined` for a warning. */
   readonly refusal?: "usage.invalid" | "guard.data" | "stack.failed" | undefined;
+  /** Whether it is about a network or a volume that exists with other settings. */
+  readonly isExisting?: boolean;
 }
 
-const waiver = "To accept the risk and continue, add --allow-data-loss.";
+/** The ways out of findings, with the flags that lift their refusals. */
+function waysOut(findings: readonly Finding[]): string {
+  const keeps = findings.some(({ refusal, isExisting }) => refusal && isExisting);
+  const risks = findings.some(({ refusal }) => refusal === "guard.data");
+  return [
+    ...(keeps ? ["To deploy without the new settings, add --keep-existing."] : []),
+    ...new Set(findings.map(({ fix }) => fix)),
+    ...(risks ? ["To accept the risk and continue, add --allow-data-loss."] : []),
+  ].join(" ");
+}
 
 /** A finding in one line. */
-export function findingText({ found, fix, refusal }: Finding): string {
-  return visibleLine(`${found}. ${fix}${refusal === "guard.data" ? ` ${waiver}` : ""}`);
+export function findingText(finding: Finding): string {
+  return visibleLine(`${finding.found}. ${waysOut([finding])}`);
 }
 
 /** @throws BeltError with the code of the first finding that stops a deploy, and with all of them. */
@@ -25,10 +36,8 @@ export function refuseFindings(findings: readonly Finding[]): void {
   const refused = findings.filter(({ refusal }) => refusal);
   const code = refused[0]?.refusal;
   if (!code) return;
-  const fixes = new Set(refused.map(({ fix }) => fix));
-  if (refused.some(({ refusal }) => refusal === "guard.data")) fixes.add(waiver);
   throw new BeltError(code, refused.map(({ found }) => visibleLine(found)).join("\n"), {
-    hint: visibleLine(["Nothing was changed.", ...fixes].join(" ")),
+    hint: visibleLine(`Nothing was changed. ${waysOut(refused)}`),
   });
 }
 

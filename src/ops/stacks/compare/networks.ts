@@ -1,7 +1,7 @@
 import type { RawObject } from "../../../swarm/engine.ts";
 import { objectAt } from "../../../swarm/tasks/previous-spec.ts";
 import { networksOverlap, parseIpv4Network } from "../../../util/net/ipv4-network.ts";
-import { optionText } from "../differences.ts";
+import { differences, optionText } from "../differences.ts";
 import { objectOf } from "../live.ts";
 import type { StackPlan } from "../plan.ts";
 import { listAt, nameOf, referencesIn, stackLabel, valueAt } from "../spec.ts";
@@ -16,7 +16,19 @@ export function compareNetworks(plan: StackPlan): readonly Finding[] {
   return plan.desired.unselected ? own : [...own, ...leftOver(plan)];
 }
 
-function changed({ live }: StackPlan, exists: RawObject, spec: RawObject): readonly Finding[] {
+/** Whether two sets of files say the same of a network, apart from its labels. Pure. */
+export function isSameNetwork(a: RawObject, b: RawObject): boolean {
+  const settingsOf = ({ Driver, Internal, Attachable, IPAM, Options }: RawObject) => ({
+    Driver,
+    Internal,
+    Attachable,
+    IPAM,
+    Options,
+  });
+  return differences(settingsOf(a), settingsOf(b)).length === 0;
+}
+
+function changed({ live, writes }: StackPlan, exists: RawObject, spec: RawObject): readonly Finding[] {
   const name = nameOf(spec);
   const deployed = live.content?.networks.find((one) => nameOf(one) === name) ?? {};
   // The engine adds options and subnets of its own, so only those count that the files have, or had.
@@ -46,7 +58,9 @@ function changed({ live }: StackPlan, exists: RawObject, spec: RawObject): reado
     ? `A new network cannot use the same subnet while the old network exists. Remove the stack (its volumes are kept), then deploy again: belt stack rm ${live.name}`
     : `To move the services to a new network, give the network "name: ${next}" in the Compose file.`;
   const found = `the network ${name} differs from the Compose files, and Docker cannot change a network: ${all.join("; ")}`;
-  return [{ found, fix, refusal: settings.length > 0 ? "usage.invalid" : undefined }];
+  // Neither plain docker nor 0.2.0, whose revisions have no `changes`, recorded a deploy that changed only a network.
+  const wasDeployed = isSameNetwork(deployed, spec) || (live.content?.changes === undefined && writes.length === 0);
+  return [{ found, fix, isExisting: true, refusal: settings.length > 0 && !wasDeployed ? "usage.invalid" : undefined }];
 }
 
 /** An empty `encrypted` turns encryption on. */

@@ -13,9 +13,10 @@ export function disturbedWork(
   return subjects.flatMap(({ name, spec, changed }): Finding | [] => {
     const live = plan.live.services.get(name);
     if (!live || changed.length === 0) return [];
-    const runs = tasks.get(live.id)?.some(({ state, isEnding }) => state === "running" && !isEnding);
-    // A job that keeps failing would never let its fix in.
-    const isAtWork = runs && verdicts.get(name)?.failures.length === 0;
+    const runs = tasks.get(live.id)?.some(({ state, isEnding }) => /running|starting/.test(state) && !isEnding);
+    // A job that the swarm keeps starting would never let its fix in.
+    const { state, failures } = verdicts.get(name) ?? {};
+    const isAtWork = runs && state !== "overrun" && failures?.length === 0;
     if (isAtWork && (isMigration(live.spec) || (plan.isInPlace && isJob(spec))))
       return {
         found: `the job ${name} is still running, and would be stopped in the middle of its work`,

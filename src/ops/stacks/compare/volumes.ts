@@ -29,12 +29,15 @@ export function hasSettings({ kind, driver, options }: SpecMount): boolean {
 
 /** The nodes where a mount can be other than the files say. A plain one that tasks run with cannot. */
 function nodesToAsk(subject: Subject, mount: SpecMount): readonly SwarmNode[] {
-  const { mountsBefore, isPlacedAnew, changed, mayRunOn, runsOn } = subject;
-  const isNew = !mountsBefore.some((one) => isDeepStrictEqual(one, mount));
-  if (isNew || isPlacedAnew) return mayRunOn;
+  const { isPlacedAnew, changed, mayRunOn, runsOn } = subject;
+  if (isNew(subject, mount) || isPlacedAnew) return mayRunOn;
   const canDiffer = hasSettings(mount) || isExternal(mount) || (mount.kind === "bind" && mount.isLocal);
   if (canDiffer && replacesTasks(changed)) return mayRunOn;
   return hasSettings(mount) ? runsOn : [];
+}
+
+function isNew({ mountsBefore }: Subject, mount: SpecMount): boolean {
+  return !mountsBefore.some((one) => isDeepStrictEqual(one, mount));
 }
 
 /** Docker's client labels every volume that the stack may create. */
@@ -77,11 +80,14 @@ async function compareVolume(subject: Subject, mount: SpecMount, disks: Disks): 
     // Files that never said what a volume is get what somebody has prepared under its name.
     const isFalse =
       (hasSettings(mount) || hadSettings) && some.some(({ volume }) => settingsOf(volume, mount).length > 0);
+    const wasDeployed =
+      !isNew(subject, mount) && (!subject.isPlacedAnew || some.every(({ node }) => subject.runsOn.includes(node)));
     const nodes = nodeNames([...new Set(some.map(({ node }) => node))]);
     return {
       found: `the volume ${mount.source} on ${nodes} differs from the Compose files, and Docker cannot change a volume: ${text}`,
       fix: `To get a new volume, give it "name: ${next}" in the Compose file; the old volume keeps its data. To use the existing volume, write its current settings in the Compose file.`,
-      refusal: isFalse ? "usage.invalid" : undefined,
+      isExisting: true,
+      refusal: isFalse && !wasDeployed ? "usage.invalid" : undefined,
     };
   });
 }
@@ -118,7 +124,6 @@ function missingVolume(subject: Subject, { source }: SpecMount, lacking: readonl
     {
       found: `the external volume ${source} is missing on ${nodeNames(lacking)}, where ${subject.name} ${isCertain ? "would" : "may"} start with an empty volume`,
       fix: `Constrain the service to nodes that have the volume, or create it: ${onNodes(lacking, `docker volume create ${source}`)}`,
-      refusal: isCertain ? "usage.invalid" : undefined,
     },
   ];
 }

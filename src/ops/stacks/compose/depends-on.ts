@@ -1,8 +1,9 @@
 import type { PlacedCollection, PlacedEntry } from "../../../config/placed-yaml.ts";
+import { isRetriedByEngine } from "../../../swarm/tasks/migration-spec.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { visibleLine } from "../../../util/text/visible.ts";
 import { type Needs, withNeeded } from "../migrations.ts";
-import { isJob, migrationLabel, nameOf, valueAt, withValue } from "../spec.ts";
+import { isJob, isMigration, migrationLabel, nameOf, valueAt, withValue } from "../spec.ts";
 import type { Recorded } from "./recorder.ts";
 import { entriesOf, placesIn, type Source, type Sources } from "./sources.ts";
 
@@ -91,10 +92,16 @@ export function withMigrations(
   const marked = objects.map((one) =>
     one.kind === "service" && migrations.has(nameOf(one.spec)) ? asMigration(one) : one,
   );
-  return { objects: marked, needs, warnings };
+  const retried = marked
+    .filter(({ spec }) => isMigration(spec) && isRetriedByEngine(spec))
+    .map(
+      ({ spec }) =>
+        `${nameOf(spec)} is a global migration with a restart_policy: on a node where it needed a retry, Docker may run it again after an election. To rule that out, remove the restart_policy.`,
+    );
+  return { objects: marked, needs, warnings: [...warnings, ...retried] };
 }
 
-/** Without a restart policy, the swarm would repeat a failed migration forever, also after its deploy has given up. */
+/** A failed migration is tried again only if its files have a restart policy. */
 function asMigration(job: Recorded): Recorded {
   const policy = ["TaskTemplate", "RestartPolicy"];
   const spec = valueAt(job.spec, ...policy) ? job.spec : withValue(job.spec, policy, { Condition: "none" });

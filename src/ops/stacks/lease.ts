@@ -1,0 +1,119 @@
+/** A command that gives the cluster's lock up while it waits for tasks keeps its stack with a lease, which is a config of the stack. */
+import { z } from "zod";
+import type { LiveCluster } from "../../core/context.ts";
+import type { Held } from "../../core/run/under-lock.ts";
+import type { Session } from "../../core/sessions.ts";
+import { hasEnded, LockHeld } from "../../state/lock/folder-lock.ts";
+import type { Holder } from "../../state/store.ts";
+import type { SwarmConfig } from "../../swarm/engine.ts";
+import { swarmLockExpiryMs } from "../../swarm/swarm-lock.ts";
+import { withDeadline } from "../../util/async/deadline.ts";
+import { randomHex } from "../../util/random.ts";
+import { parseJson } from "../../util/text/json.ts";
+import type { LiveStack } from "./live.ts";
+import type { Managers } from "./manager.ts";
+import { stackLabel } from "./spec.ts";
+
+const leaseLabel = "belt.lease-of-stack";
+const renewEveryMs = 20_000;
+const releaseMs = 3000;
+
+const leaseSchema = z.object({
+  command: z.string(),
+  user: z.string(),
+  host: z.string(),
+  pid: z.number(),
+  startTime: z.string(),
+  boot: z.string(),
+  since: z.string(),
+  /** The last renewal, by a manager's clock: those of the operators may be far apart. */
+  beatMs: z.number(),
+});
+
+type Lease = z.infer<typeof leaseSchema>;
+type Context = Pick<LiveCluster, "deps">;
+
+/** Removes the leases that killed commands have left. @throws LockHeld if another command is at work on the stack. */
+export async function requireUnleased(
+  context: Context,
+  { managers, live }: { readonly managers: Managers; readonly live: LiveStack },
+  signal: AbortSignal,
+): Promise<void> {
+  for (const config of live.objects.filter(({ labels }) => leaseLabel in labels)) {
+    const holder = await managers.call(signal, (manager) => holderOf(context, manager, config, signal));
+    const isReleased = (inner: AbortSignal): Promise<boolean> =>
+      managers.call(inner, async (manager) => {
+        const now = await findLease(manager, config.name, inner);
+        return !(now && (await holderOf(context, manager, now, inner)));
+      });
+    if (holder) throw new LockHeld(holder, { name: `the stack ${live.name}`, isReleased });
+    await managers.call(signal, ({ engine }) => engine.configs.remove(config.id, signal));
+  }
+}
+
+/** A command's `aside`, with which it keeps its stack until it ends. A command that never waits for long writes no lease. */
+export function keepingStack(
+  context: Context,
+  { managers, stack, aside }: Pick<Held, "aside"> & { readonly managers: Managers; readonly stack: string },
+  outer: AbortSignal,
+): Pick<Held, "aside"> & AsyncDisposable {
+  const { clock } = context.deps;
+  const name = `belt-${stack.slice(0, 40)}-lease-${randomHex(3)}`;
+  const ended = new AbortController();
+  const signal = AbortSignal.any([outer, ended.signal]);
+  let renewing: Promise<void> | undefined;
+  const renew = (holder: Holder): Promise<void> =>
+    managers.call(signal, async (manager) => {
+      const { configs } = manager.engine;
+      const [own, beatMs] = await Promise.all([findLease(manager, name, signal), timeOf(context, manager, signal)]);
+      const labels = { [stackLabel]: stack, [leaseLabel]: JSON.stringify(leaseSchema.parse({ ...holder, beatMs })) };
+      if (own) await configs.setLabels(own, labels, signal);
+      else await configs.create({ name, labels, data: Buffer.from(stack) }, signal);
+    });
+  const keepRenewing = async (holder: Holder): Promise<void> => {
+    for (;;) {
+      await clock.sleep(renewEveryMs, signal);
+      await renew(holder).catch(() => {}); // the wait for the tasks reports managers that do not answer
+    }
+  };
+  const take = async (holder: Holder): Promise<void> => {
+    if (renewing) return;
+    await renew(holder);
+    renewing = keepRenewing(holder).catch(() => {}); // it ends with the command
+  };
+  const release = (inner: AbortSignal): Promise<void> =>
+    managers.call(inner, async (manager) => {
+      const own = await findLease(manager, name, inner);
+      if (own) await manager.engine.configs.remove(own.id, inner);
+    });
+  return {
+    aside: (waiting) => aside(waiting, take),
+    [Symbol.asyncDispose]: async () => {
+      ended.abort();
+      if (!renewing) return;
+      await renewing;
+      const deadline = { ms: releaseMs, what: `the lease of ${stack} was not released` };
+      await withDeadline(deadline, clock, new AbortController().signal, release).catch(() => {}); // it expires
+    },
+  };
+}
+
+async function findLease({ engine }: Session, name: string, signal: AbortSignal): Promise<SwarmConfig | undefined> {
+  return (await engine.configs.list(leaseLabel, signal)).find((one) => one.name === name);
+}
+
+/** Who has a lease; `undefined` if it has expired, or its process has ended. */
+async function holderOf(
+  context: Context,
+  manager: Session,
+  { labels }: Pick<SwarmConfig, "labels">,
+  signal: AbortSignal,
+): Promise<Lease | undefined> {
+  const lease = leaseSchema.safeParse(parseJson(labels[leaseLabel])).data;
+  if (!lease || (await hasEnded(lease, context.deps))) return undefined;
+  return Math.abs((await timeOf(context, manager, signal)) - lease.beatMs) <= swarmLockExpiryMs ? lease : undefined;
+}
+
+async function timeOf({ deps }: Context, { engine }: Session, signal: AbortSignal): Promise<number> {
+  return (await engine.info(signal)).nowMs ?? deps.clock.now();
+}
