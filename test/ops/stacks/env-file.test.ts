@@ -22,28 +22,32 @@ describe("an env file", () => {
     ["A=a\nA\n", "a"],
     ["A=", ""],
     ["A", undefined],
-    // Compose refuses these.
-    ["A='C:\\data\\'\nB='b'", "C:\\data\\"],
-    ["A= # as in ${...}", ""],
+    ['B="b" A="a"', "a"],
+    ["A='one\\'\ntwo'", "one'\ntwo"],
+    ["A=${NOT_SET:-a\t#b}", "a\t#b"],
+    ['A="${NOT_SET:-\\"a\\"}"', '"a"'],
+    ["export = a\nA=$export", "a"],
   ])("reads %j", (text, value) => {
     const { variables, warnings } = read(text);
-    expect([variables.get("A")?.value, warnings]).toEqual([value, []]);
+    expect([variables.get("A")?.value, variables.get("A")?.loss, warnings]).toEqual([value, undefined, []]);
   });
 
   it.each([
-    ["A=${NOT_SET}/$ALSO_NOT", "/", /NOT_SET is not set.*ALSO_NOT is not set/],
-    ["A=hush$hush", "hush", /in A, a \$ begins/],
-    ["A= # hush", "# hush", /comment/],
-    ["A=a\t# hush", "a\t# hush", /comment/],
-    ['A="hush\\bin\\0101"', "hush\binA", /backslash/],
-    ['A="hush\r\nhush"\r', "hush\r\nhush", /carriage returns/],
-    ["A='hush' hush", "hush", /second quote/],
-    ["A='hush\\'\n# it'", "hush'\n# it", /escaped quote/],
-  ])("reads %j as Compose does, and warns by its line, without the value", (line, value, warning) => {
+    ["A= # hush", "", /comment/],
+    ["A= # as in ${...}", "", /comment/],
+    ["A=a\t# hush $NOT_SET", "a", /comment/],
+    ['A="C:\\bin\\apps\\files\\var\\0101"', "C:\\bin\\apps\\files\\var\\0101", /backslash/],
+    ['A="${NOT_SET:-C:\\temp}"', "C:\\temp", /backslash/],
+    ['A="$\\$hush"', "$$hush", /backslash/],
+    ['A="hush\r\nhush"\r', "hush\nhush", /carriage returns/],
+    ["A='hush\r\nhush'\r", "hush\nhush", /carriage returns/],
+    ["A='hush\\'\n# it's", "hush\\", /closing quote/],
+    ["A='C:\\data\\'\nB='b'", "C:\\data\\", /closing quote/],
+  ])("reads %j as its author meant, and warns by its line, without the value", (line, value, warning) => {
     const { variables, warnings } = read(`B="b\nb"\n${line}\n`);
     expect(variables.get("A")?.value).toBe(value);
     expect(warnings.join()).toMatch(warning);
-    expect(warnings.join()).toMatch(/^f:3: (?!.*hush)/);
+    expect(warnings.join()).toMatch(/^f:3: Docker Compose reads A differently(?!.*hush)/);
   });
 
   it.each(['A="hush', "A='hush' hush!", "hush hush", "A=hush${", "A=${NOT_SET:?hush}", "A=hush\0"])(

@@ -68,6 +68,62 @@ describe("the variables of a stack file", () => {
   });
 });
 
+describe("a value of an --env-file that would lose a part", () => {
+  const deploy = (e: string, { line = 'environment: ["V=${PASS}"]', later = "", env = {} } = {}) =>
+    convert({ "a.yml": web(line), e, later, "own.env": "PASS\n" }, { envFiles: ["e", "later"] }, env);
+
+  it.each([
+    ["PASS=${NOT_SET}", "${NOT_SET:-}", "PASS=${NOT_SET:-}", ""],
+    ["PASS=hush$hush", "single quotes", "PASS='hush$hush'", "hush$hush"],
+    ['PASS="hush"hush', "one pair of quotes", `PASS='"hush"hush'`, '"hush"hush'],
+    ["PASS hush", "comment", "# PASS hush", ""],
+  ])("is refused in %s, with a fix that works", async (text, hint, fixed, value) => {
+    await expect(deploy(text)).rejects.toMatchObject({
+      code: "usage.invalid",
+      message: expect.stringMatching(/^e:1: (?!.*hush)/),
+      hint: expect.stringContaining(hint),
+    });
+    expect(envOf(await deploy(fixed))).toEqual([`V=${value}`]);
+  });
+
+  it.each([
+    { line: "environment: [PASS]" },
+    { line: "env_file: own.env" },
+    { line: "command: $URL", later: "URL=db://${PASS:-x}" },
+  ])("is refused if the stack gets it by %j", async (way) => {
+    await expect(deploy("PASS=${NOT_SET}", way)).rejects.toThrow("e:1: the value of PASS needs NOT_SET");
+  });
+
+  it("stops no deploy that does not use it", async () => {
+    const unused = await deploy("OTHER=${NOT_SET}\nPASS=x");
+    expect([envOf(unused), unused.warnings]).toEqual([["V=x"], [expect.stringMatching(/^e:1: .*NOT_SET/)]]);
+    for (const overridden of [{ later: "PASS=x" }, { env: { PASS: "x" } }])
+      expect(envOf(await deploy("PASS=${NOT_SET}", overridden))).toEqual(["V=x"]);
+  });
+});
+
+describe("DOCKER_CONFIG in an --env-file", () => {
+  const config = (password: string, more = {}) =>
+    JSON.stringify({ auths: { "localhost:1": { auth: btoa(`me:${password}`) } }, ...more });
+
+  it.each([
+    ["gives its logins", config("of-file"), "of-file"],
+    ["may be the folder of an application", "{}", "of-home"],
+    ["names no helper by its path", config("of-file", { credsStore: "x/../helper" }), "of-home"],
+  ])("%s", async (_, text, password) => {
+    await using home = await temporaryFolder();
+    await mkdir(path.join(home.path, ".docker"));
+    await writeFile(path.join(home.path, ".docker/config.json"), config("of-home"));
+    const { objects } = await convert(
+      { "a.yml": web(""), e: "DOCKER_CONFIG=ci", "ci/config.json": text },
+      { envFiles: ["e"], withRegistryAuth: true },
+      { DOCKER_CONFIG: undefined, HOME: home.path },
+    );
+    const login = objects.find(({ kind }) => kind === "service")?.login?.reveal() ?? "";
+    expect(Buffer.from(login, "base64url").toString()).toContain(password);
+  });
+});
+
 describe("a service's env_file", () => {
   const files = (text: string) => ({ "app/a.yml": web("env_file: [a.env]"), "app/a.env": text });
 

@@ -1,12 +1,14 @@
 import path from "node:path";
+import { z } from "zod";
 import type { Dependencies } from "../../../state/dependencies.ts";
 import { withDeadline } from "../../../util/async/deadline.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { fileIdentity, writeFileAtomic } from "../../../util/fs/files.ts";
 import { findProgram, programFolders } from "../../../util/fs/host-files.ts";
+import { parseJson } from "../../../util/text/json.ts";
 import type { StackFiles } from "../types.ts";
 import { openRecorder, type Recorded } from "./recorder.ts";
-import type { Sources } from "./sources.ts";
+import { peek, type Sources } from "./sources.ts";
 
 /** What running the client takes of this host. */
 export type Host = Pick<Dependencies, "clock" | "cwd" | "env" | "run">;
@@ -61,18 +63,20 @@ export async function askClient(
   signal: AbortSignal,
 ): Promise<Answer> {
   const isWithheld = (name: string): boolean =>
-    connectionSettings.test(name) || (host.env[name] === undefined && processSettings.test(name));
+    connectionSettings.test(name) ||
+    (host.env[name] === undefined && processSettings.test(name) && name !== "DOCKER_AUTH_CONFIG");
   const withheld = new Map([...sources.variables].filter(([name]) => isWithheld(name)));
   const undisguised = (text: string): string => text.replaceAll(disguise, "");
   await using recorder = await openRecorder(undisguised, withheld);
   const env = Object.fromEntries(
     [...sources.variables].map(([name, value]) => [isWithheld(name) ? disguise + name : name, value]),
   );
+  const folder = path.dirname(recorder.path);
   const needsCopies = sources.files.some(
     ({ text = "", isEdited }) => isEdited || disguised(text, (name) => withheld.has(name)) !== text,
   );
   const { files, ...options } = needsCopies
-    ? await withCopies(host, sources, { env, withheld, folder: path.dirname(recorder.path) })
+    ? await withCopies(host, sources, { env, withheld, folder })
     : {
         files: sources.files.map(({ argument }) => argument),
         stdin: sources.files.find(({ argument }) => argument === "-")?.text ?? "",
@@ -82,6 +86,9 @@ export async function askClient(
   // It reads the value of -c as a line of CSV.
   const named = files.map((file) => `--compose-file="${file.replaceAll('"', '""')}"`);
   const login = stack.withRegistryAuth ? ["--with-registry-auth"] : [];
+  const logins = stack.withRegistryAuth ? await loginsIn(host, withheld.get("DOCKER_CONFIG")) : undefined;
+  if (logins) await writeFileAtomic(path.join(folder, "config.json"), JSON.stringify(logins), 0o600);
+  const client = [host.docker, `--host=unix://${recorder.path}`, ...(logins ? [`--config=${folder}`] : [])];
   const deploy = (...flags: readonly string[]) =>
     withDeadline(
       { ms: 60_000, what: "the docker client did not finish reading the Compose files" },
@@ -89,12 +96,24 @@ export async function askClient(
       signal,
       (inner) => {
         const words = ["stack", "deploy", ...flags, "--resolve-image=never", ...login, ...named, stack.name];
-        return host.run([host.docker, `--host=unix://${recorder.path}`, ...words], { ...options, signal: inner });
+        return host.run([...client, ...words], { ...options, signal: inner });
       },
     );
   const first = await deploy("--detach");
   const { code, stderr } = first.stderr.includes("unknown flag: --detach") ? await deploy() : first; // before 26
   return { isAccepted: code === 0, stderr: undisguised(stderr), recorded: recorder.recorded };
+}
+
+const helperName = z.string().regex(/^[\w.-]*$/);
+const loginsSchema = z
+  .object({ auths: z.unknown(), credsStore: helperName, credHelpers: z.record(z.string(), helperName) })
+  .partial()
+  .refine((logins) => Object.keys(logins).length > 0);
+
+/** The logins of the DOCKER_CONFIG that an env file names. The rest of it could make the client run any program. */
+async function loginsIn({ cwd }: Host, folder: string | undefined): Promise<object | undefined> {
+  if (!folder) return undefined;
+  return loginsSchema.safeParse(parseJson(await peek(path.resolve(cwd, folder, "config.json")))).data;
 }
 
 interface Call {

@@ -5,7 +5,7 @@ import { BeltError, isBeltError } from "../../../util/errors.ts";
 import { readTextIfThere, sizeOf } from "../../../util/fs/files.ts";
 import { decodeText } from "../../../util/text/decode.ts";
 import type { StackFiles } from "../types.ts";
-import { mostEnvFileBytes, readEnvFile } from "./env-file.ts";
+import { type EnvVariable, mostEnvFileBytes, readEnvFile } from "./env-file.ts";
 
 /** One Compose file. */
 export interface Source {
@@ -36,12 +36,12 @@ export async function readSources(
   stack: StackFiles,
 ): Promise<Sources> {
   const shell = new Map(Object.entries(env).flatMap(([name, value]) => (value === undefined ? [] : [[name, value]])));
-  const values = new Map<string, string>();
-  const around = { above: (name: string) => shell.get(name), below: (name: string) => values.get(name) };
+  const values = new Map<string, EnvVariable>();
+  const around = { above: (name: string) => shell.get(name), below: values };
   let warnings: readonly string[] = [];
   for (const file of stack.envFiles ?? []) {
     const own = readEnvFile(file, await readNamed(cwd, file, mostEnvFileBytes), around);
-    for (const [name, { value }] of own.variables) values.set(name, value);
+    for (const [name, variable] of own.variables) values.set(name, variable);
     warnings = [...warnings, ...own.warnings];
   }
   // The client cannot open a pipe that the shell gave to this process.
@@ -54,7 +54,29 @@ export async function readSources(
         : { name, argument: name, text: await peek(path.resolve(cwd, name)) },
     ),
   );
-  return { files, folder: path.dirname(files[0]?.argument ?? ""), variables: new Map([...values, ...shell]), warnings };
+  const variables = new Map(shell);
+  const mayUse = usedBy(files);
+  const unused: string[] = [];
+  for (const [name, { value, loss }] of values) {
+    if (shell.has(name)) continue;
+    if (!loss) variables.set(name, value);
+    else if (mayUse(name)) throw loss;
+    else unused.push(`${loss.message}. The stack does not use it.`);
+  }
+  return {
+    files,
+    folder: path.dirname(files[0]?.argument ?? ""),
+    variables,
+    warnings: [...warnings, ...new Set(unused)],
+  };
+}
+
+/** Whether a variable may reach the stack. A service also takes one by its bare name, under `environment` or in an `env_file`. */
+function usedBy(files: readonly Source[]): (name: string) => boolean {
+  const words = new Set(files.flatMap(({ text = "" }) => text.split(/\W+/)));
+  const isUnknown = words.has("env_file") || files.some(({ text }) => text === undefined);
+  return (name) =>
+    isUnknown || name.startsWith("DOCKER_") || (name.match(/\w+/g) ?? []).every((word) => words.has(word));
 }
 
 /** The text of a file that is the client's to read, if there is one. A pipe has no size, and so stays unopened. */

@@ -1,7 +1,7 @@
 import path from "node:path";
 import type { PlacedText } from "../../../config/placed-yaml.ts";
 import { isBeltError } from "../../../util/errors.ts";
-import { type EnvFile, mostEnvFileBytes, readEnvFile } from "./env-file.ts";
+import { type EnvFile, mostEnvFileBytes, readAsCompose } from "./env-file.ts";
 import { entriesOf, peek, placesIn, type Source, type Sources } from "./sources.ts";
 import { type LookUp, shownName, substitute, unsetText } from "./substitute.ts";
 
@@ -136,11 +136,11 @@ async function asComposeReads(
   cwd: string,
   file: string,
   above: LookUp,
-): Promise<{ text: string; read: EnvFile | string } | undefined> {
+): Promise<{ text: string; read: Pick<EnvFile, "variables"> | string } | undefined> {
   const text = await peek(path.resolve(cwd, file), mostEnvFileBytes);
   if (text === undefined) return undefined;
   try {
-    return { text, read: readEnvFile(file, text, { above }) };
+    return { text, read: readAsCompose(file, text, { above }) };
   } catch (error) {
     if (isBeltError(error, "usage.invalid")) return { text, read: error.message };
     throw error;
