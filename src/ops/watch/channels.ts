@@ -35,16 +35,18 @@ export async function send(
     code: "watch.alert",
     isExact: true,
   } as const;
+  // A receiver that tracks conditions may fail on the end of one that never began. That must not hold up the other alerts.
+  const Failure = alert.state === "ends" && alert.event ? RefusedBody : BeltError;
   await withDeadline(late, deps.clock, signal, async (inner) => {
     if (channel === "webhook" && webhook) {
       const body = alertBody(alert, webhook.reveal());
       const headers = { "content-type": "application/json" };
-      return await call("the webhook", webhook, { method: "POST", headers, body, signal: inner });
+      return await call("the webhook", webhook, { method: "POST", headers, body, signal: inner }, Failure);
     }
     const stdin = `${alertBody(alert)}\n`;
     const { code } = await deps.run(["sh", "-c", command], { stdin, env: deps.env, signal: inner });
     if (code !== 0)
-      throw new BeltError("watch.alert", `the alert command (watch.notify.command) exited with code ${code}`);
+      throw new Failure("watch.alert", `the alert command (watch.notify.command) exited with code ${code}`);
   });
 }
 
@@ -55,10 +57,11 @@ export async function beat({ spec, deps }: Sending, signal: AbortSignal): Promis
   if (url) await withDeadline(late, deps.clock, signal, (inner) => call("the heartbeat URL", url, { signal: inner }));
 }
 
-async function call(title: string, url: Secret, request: RequestInit): Promise<void> {
+async function call(title: string, url: Secret, request: RequestInit, Failure = BeltError): Promise<void> {
   const response = await fetch(url.reveal(), request).catch(() => undefined);
   await response?.body?.cancel();
   if (!response) throw new BeltError("watch.alert", `${title} cannot be reached`);
-  const Refusal = [400, 413, 422].includes(response.status) ? RefusedBody : BeltError;
+  const Other = [404, 409, 500].includes(response.status) ? Failure : BeltError;
+  const Refusal = [400, 413, 422].includes(response.status) ? RefusedBody : Other;
   if (!response.ok) throw new Refusal("watch.alert", `${title} answered HTTP ${response.status}`);
 }

@@ -1,3 +1,4 @@
+import { z } from "zod";
 import type { ClusterContext } from "../../core/context.ts";
 import { type Ledger, ledgerSchema, type Queued, type SharedRecord, updateRecord } from "../../core/shared/record.ts";
 import type { Engine } from "../../swarm/engine.ts";
@@ -17,6 +18,10 @@ export interface Shared {
   readonly record: SharedRecord;
 }
 
+/** The format of the queue in the watcher's folder. A file without a version has the first. */
+const version = 1;
+const ofNewerBelt = z.object({ version: z.number().gt(version) });
+
 /** The pause after a channel has failed, in milliseconds: it doubles each time. */
 const backOffMs = { first: 10_000, most: 300_000 };
 
@@ -31,6 +36,7 @@ export class Outbox {
   readonly #id: string;
   readonly #reporter: Reporter;
   #own: Ledger | undefined;
+  #isFileNewer = false;
   /** Channels finish together: unless they take turns, one's older queue replaces the other's, and an alert is sent again. */
   readonly #changing = new Mutex();
   /** By channel, or by channel and alert if only that was refused. */
@@ -163,13 +169,21 @@ export class Outbox {
   async #read({ folder }: Telling): Promise<Ledger> {
     if (this.#own) return this.#own;
     const stored = parseJson(await readTextIfThere(folder.alerts).catch(() => undefined));
-    this.#own ??= ledgerSchema.safeParse(stored).data ?? ledgerSchema.parse({});
+    const newer = ofNewerBelt.safeParse(stored).data;
+    this.#isFileNewer = newer !== undefined;
+    if (newer)
+      this.#reporter.event(
+        "error",
+        `a newer version of beltkit wrote ${folder.alerts} (format ${newer.version}); to deliver the alerts in that file, upgrade beltkit`,
+      );
+    this.#own ??= ledgerSchema.safeParse(newer ? {} : stored).data ?? ledgerSchema.parse({});
     return this.#own;
   }
 
-  /** With a full disk, the queue lasts as long as the process. */
+  /** With a full disk or a newer file, the queue lasts as long as the process. */
   async #keep({ folder }: Telling, ledger: Ledger): Promise<void> {
     this.#own = ledger;
-    await writeFileAtomic(folder.alerts, JSON.stringify(ledger), 0o600).catch(() => {});
+    if (this.#isFileNewer) return;
+    await writeFileAtomic(folder.alerts, JSON.stringify({ version, ...ledger }), 0o600).catch(() => {});
   }
 }
