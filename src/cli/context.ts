@@ -21,6 +21,8 @@ export interface Io {
   isInputPiped(): boolean;
   /** Whether another process group has the terminal, as under `timeout`. Setting its mode would then stop this process. */
   isInBackground(): boolean;
+  /** Whether the command was typed at a shell's prompt, and not started by a script. */
+  isTyped(): boolean;
   /** Standard error and standard output as drawable streams; absent unless standard error is a terminal. */
   readonly screen: { readonly drawn: NodeJS.WriteStream; readonly other: NodeJS.WriteStream } | undefined;
   /** The characters of a line of standard output; `undefined` unless it is a terminal. */

@@ -46,6 +46,7 @@ export interface Run {
 
 /** What a test says about the surroundings of a command. */
 export interface Setting {
+  readonly isTyped?: boolean;
   readonly library?: Partial<Library>;
   readonly host?: Partial<Host>;
   readonly env?: Readonly<Record<string, string>>;
@@ -82,6 +83,7 @@ export function fakeIo(stdout: Captured, stderr: Captured, setting: Setting): Io
     stderr,
     terminal: { stdin: hasTerminal, stdout: hasTerminal, stderr: hasTerminal },
     isInBackground: () => false,
+    isTyped: () => setting.isTyped ?? false,
     isInputPiped: () => setting.stdin !== undefined,
     screen: setting.screen,
     columns: setting.columns,

@@ -70,8 +70,15 @@ describe("belt logs", () => {
 
 describe("belt run", () => {
   it.each([
-    ["run web", terminal, [true, true], false],
-    ["run web -T", terminal, [false, false], false],
+    ["run web", { ...terminal, isTyped: true }, [true, true], false],
+    ["run web", terminal, [false, false], false],
+    ["run web -- cat", terminal, [false, false], false],
+    ["run web -- sh -c cat", terminal, [false, false], false],
+    ["run web -- /bin/bash -l", terminal, [true, true], false],
+    ["run web --entrypoint sh", terminal, [true, true], false],
+    ["run web -i -- cat", terminal, [true, true], false],
+    ["run web sh", {}, [false, false], false],
+    ["run web -T sh", terminal, [false, false], false],
     ["run web -t", {}, [true, true], false],
     ["run web -i", { stdin: "x" }, [true, false], false],
     ["run web", { stdin: "x" }, [false, false], true],
@@ -84,7 +91,7 @@ describe("belt run", () => {
   });
 
   it.each([
-    ["run web", 7, "runs without a terminal"],
+    ["run web python3", 7, "runs without a terminal"],
     ["run web -t", 1, "no shell"],
     ["run web -i", 1, "no shell"],
   ])("%s at a terminal exits with %i if the image has no shell", async (line, code, message) => {
@@ -127,7 +134,7 @@ describe("belt ps", () => {
     ];
     expect((await run("ps", { list: async () => [task(1)] })).stdout).not.toContain("PORTS");
     expect((await run("ps", { list: async () => [task(1, { ports }), failed] })).stdout).toMatch(
-      /IMAGE +PORTS +WHY\n.* app:1 +\*:80-81->90-91\/tcp, \*:82->92\/udp, node1:82->92\/tcp\n/,
+      /IMAGE +WHY +PORTS\n.* app:1 +\*:80-81->90-91\/tcp, \*:82->92\/udp, node1:82->92\/tcp\n/,
     );
   });
 

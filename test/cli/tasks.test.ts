@@ -55,7 +55,7 @@ it("belt logs aligns its lines, shows control characters, and exits with 3 witho
   expect(JSON.parse(first)).toEqual({ version: 1, event: "log", ...lines[0] });
 });
 
-it("belt logs marks the lines of ended tasks beside those of running ones", async () => {
+it("belt logs marks the lines of ended tasks beside those of running ones, but not in a pipe", async () => {
   const lines = ["old", "new"].map((text) => ({ taskId: text, task: "web.1", node: "node1", text }));
   const logsOf = (all) =>
     async function* (_, { onStart, running }) {
@@ -63,7 +63,10 @@ it("belt logs marks the lines of ended tasks beside those of running ones", asyn
       onStart(shown.map((line) => ({ ...line, hasEnded: line.text === "old" })));
       yield shown;
     };
-  const printed = async (line, all = lines) => (await run(line, { logs: logsOf(all) })).stdout;
+  const printed = async (line, all = lines) =>
+    (await belt(line.split(" "), { library: libraryOf(fakeCluster({ tasks: { logs: logsOf(all) } })), answers: [] }))
+      .stdout;
+  expect((await run("logs web", { logs: logsOf(lines) })).stdout).toBe("web.1@node1: old\nweb.1@node1: new\n");
   expect(await printed("logs web")).toBe("web.1@node1 (ended): old\nweb.1@node1: new\n");
   expect(await printed("logs web", [lines[0]])).toBe("web.1@node1: old\n");
   expect(await printed("logs web --running")).toBe("web.1@node1: new\n");

@@ -49,6 +49,11 @@ const create = (name, script, ...options) =>
 const tasks = async (name) => JSON.parse((await rig.belt("ps", "--json", name)).stdout).tasks;
 const belt = (...words) => quoteCommand([...program, ...words]);
 const onTerminal = (line) => start(["script", "-qec", line, "/dev/null"]);
+const atPrompt = (line) => {
+  const run = onTerminal("HISTFILE=/dev/null bash --norc -i");
+  run.type(`${line}; exit\r`);
+  return run;
+};
 
 /** A program whose input stays open, and whose output is looked at while it runs. */
 function start([command, ...words]) {
@@ -138,8 +143,22 @@ describe("belt run", () => {
     expect((await shell("cmp before after")).code).toBe(0);
   });
 
+  it("in a script at a terminal, has no input, keeps standard error apart, and is process 1", async () => {
+    const line = belt("run", "app", "--", "sh", "-c", "cat; echo pid=$$; echo oops >&2");
+    using run = onTerminal(`${line} 2> errors; ${line}; exec ${line}`);
+    await run.shows(/(pid=1\r.*){3}/s);
+    expect([await run.code, (await shell("cat errors")).output]).toEqual([0, expect.stringContaining("oops\n")]);
+  });
+
+  it("has a terminal if it is typed at a prompt, unless standard error goes to a file", async () => {
+    const line = belt("run", "app", "--", "sh", "-c", "test -t 0; echo code=$?");
+    using run = atPrompt(`${line}; ${line} 2> errors`);
+    await run.shows(/code=0.*code=1/s);
+    await run.code;
+  });
+
   it("goes on without a terminal if the image has no shell", async () => {
-    using run = onTerminal(belt("run", "bare", "/bin/busybox", "echo", "done"));
+    using run = atPrompt(belt("run", "bare", "/bin/busybox", "echo", "done"));
     expect([await run.code, run.seen.output]).toEqual([0, expect.stringMatching(/has no \/bin\/sh.*done/s)]);
   });
 

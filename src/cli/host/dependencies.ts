@@ -46,6 +46,7 @@ export function realIo(umask = process.umask()): Io {
       return input.isFIFO() || (input.isFile() && input.size > 0);
     },
     isInBackground,
+    isTyped,
     // Some programs create terminals without a width, which cannot be drawn on.
     screen:
       terminal.stderr && stderr.columns > 0 && env["TERM"] !== "dumb" ? { drawn: stderr, other: stdout } : undefined,
@@ -83,12 +84,26 @@ export function realIo(umask = process.umask()): Io {
   };
 }
 
-/** Source: proc(5), fields 5 and 8 of /proc/PID/stat. Without /proc, as on macOS, the answer is no. */
-function isInBackground(): boolean {
+/** The fields of /proc/PID/stat from the third on, as in proc(5); none without /proc, as on macOS. */
+function ownStat(): readonly string[] {
   const fs = process.getBuiltinModule("node:fs");
   const stat = fs.existsSync("/proc/self/stat") ? fs.readFileSync("/proc/self/stat", "utf8") : "";
-  const [, , group, , , foreground] = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+  return stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+}
+
+function isInBackground(): boolean {
+  const [, , group, , , foreground] = ownStat();
   return Number(foreground) > 0 && foreground !== group;
+}
+
+/** An interactive shell gives each command its own process group, and a script does not. The leader of a session has no shell above it. */
+function isTyped(): boolean {
+  const [, , , session] = ownStat();
+  try {
+    return Number(session) !== process.pid && process.kill(-process.pid, 0);
+  } catch {
+    return false; // there is no such group
+  }
 }
 
 function listenForSignals(): Interrupts {

@@ -5,6 +5,8 @@ import { table } from "./table.ts";
 
 /** The table of `belt ps`. It has the columns PORTS and WHY only if a task fills them. */
 export function taskTable(tasks: readonly Task[], nowMs: number, width: number | undefined): string {
+  const ofPorts = tasks.some(({ ports }) => ports?.length) && { PORTS: portsText };
+  const ofReasons = tasks.some(({ reason }) => reason !== null) && { WHY: ({ reason }: Task) => reason ?? "" };
   const columns = Object.entries({
     TASK: ({ name }) => name,
     ID: ({ id }) => id.slice(0, 12),
@@ -12,8 +14,8 @@ export function taskTable(tasks: readonly Task[], nowMs: number, width: number |
     STATE: stateText,
     FOR: ({ updatedAt }) => ageText(nowMs - Date.parse(updatedAt)),
     IMAGE: imageText,
-    ...(tasks.some(({ ports }) => ports?.length) && { PORTS: portsText }),
-    ...(tasks.some(({ reason }) => reason !== null) && { WHY: ({ reason }: Task) => reason ?? "" }),
+    // A terminal wraps the last column; scripts expect WHY right after IMAGE.
+    ...(width === undefined ? { ...ofReasons, ...ofPorts } : { ...ofPorts, ...ofReasons }),
   } satisfies Record<string, (task: Task) => string>);
   const headings = columns.map(([heading]) => heading);
   const rows = tasks.map((task) => columns.map(([, cell]) => cell(task)));

@@ -67,7 +67,7 @@ export const exec: CliCommand = {
 export const run: CliCommand = {
   usage: "<service> [-- CMD...]",
   details:
-    "Starts one task with the service's image, environment, secrets, configs, mounts, constraints and networks, and without its ports, network aliases, health check and labels. The command replaces the service's, after the entrypoint. It has a terminal if input and output are one, as with belt exec. Without a terminal, it reads standard input only with -i. Both need /bin/sh in the image. The task is removed afterwards, also if belt is interrupted. The exit code is the command's.",
+    "Starts one task with the service's image, environment, secrets, configs, mounts, constraints and networks, and without its ports, network aliases, health check and labels. The command replaces the service's, after the entrypoint. At a terminal, it gets one if you type it at a prompt or it is a shell; in a script, other commands need -t. Without a terminal, it reads standard input only with -i. Both need /bin/sh in the image. The task is removed afterwards, also if belt is interrupted. The exit code is the command's.",
   options: [
     dryRun,
     ...commandOptions,
@@ -96,7 +96,7 @@ export const run: CliCommand = {
       cluster.tasks.list([firstArgument(call)], {}, context.signal),
     );
     context.endHeartbeat?.(); // the wait for the task reports by itself
-    const terminal = terminalOf(call, context);
+    const terminal = isInteractive(call, context, options) ? terminalOf(call, context) : undefined;
     // Unasked, belt would take the lines of a `while read` loop, or let a command wait for input that never ends.
     const stdin = terminal || call.flag("--interactive") ? context.io.stdin : undefined;
     if (!stdin && context.io.isInputPiped())
@@ -114,6 +114,16 @@ export const run: CliCommand = {
     });
   },
 };
+
+/** Shells and consoles without a command of their own, which do nothing without input. */
+const prompts =
+  /^(?:\S*\/)?(?:busybox )?(?:(?:a|ba|da|fi|k|z)?sh(?: -[il]+| --login)*|python[\d.]*|node|irb|psql|mysql|redis-cli)$/;
+
+/** A script has its user's terminal too, but there a TTY would make `cat` wait, and mix standard error into the output. */
+function isInteractive(call: Call, { io }: CliContext, { argv }: TaskCommand): boolean {
+  const line = [call.text("--entrypoint"), ...argv].join(" ").trim();
+  return call.flag("--tty") || call.flag("--interactive") || prompts.test(line) || (io.terminal.stderr && io.isTyped());
+}
 
 /** The user's terminal, if the command is to have one. */
 function terminalOf(call: Call, { io }: CliContext): TaskExecOptions["terminal"] {

@@ -15,7 +15,7 @@ import { writeAll } from "../../render/machine-output.ts";
 export const logs: CliCommand = {
   usage: "<name...>",
   details:
-    'A name is a service, a stack or a task, as for belt ps. The lines of all tasks, including ended ones, are merged by time, and each starts with its task and node. If running tasks are shown too, the ended ones are marked with (ended). On a terminal, the lines keep their colors; other control characters are escaped. --grep searches the lines that --tail and --since select, so it may print fewer than --tail. If a node does not answer, belt names it on standard error and exits with 3. With --json, each line is an object with "event": "log", time, taskId, task, node, stream and text.',
+    'A name is a service, a stack or a task, as for belt ps. The lines of all tasks, including ended ones, are merged by time, and each starts with its task and node. On a terminal, ended tasks beside running ones are marked with (ended), and the lines keep their colors; other control characters are escaped. --grep searches the lines that --tail and --since select, so it may print fewer than --tail. If a node does not answer, belt names it on standard error and exits with 3. With --json, each line is an object with "event": "log", time, taskId, task, node, stream and text.',
   options: [
     { flags: "-f, --follow", summary: "Keep printing new lines, also of new tasks, until Ctrl-C" },
     { flags: "-n, --tail <lines>", summary: "Show only this many of the last lines of each task" },
@@ -74,7 +74,8 @@ export const logs: CliCommand = {
         outer.endHeartbeat?.();
         for (const task of tasks) sourceOf(task);
         const ended = tasks.filter(({ hasEnded }) => hasEnded);
-        if (ended.length < tasks.length) for (const { taskId } of ended) marked.add(taskId);
+        // Scripts select lines by their prefix.
+        if (io.terminal.stdout && ended.length < tasks.length) for (const { taskId } of ended) marked.add(taskId);
       },
       onFailure: ({ node, message }) => {
         code = exitCodes.partial;
