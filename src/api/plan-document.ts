@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { changeActions, countActions } from "../core/plan/plan.ts";
 import type { Plan } from "../core/plan/planned.ts";
+import { valuesIn } from "../core/plan/wordings.ts";
 import { digest } from "../util/digest.ts";
 import { BeltError } from "../util/errors.ts";
 import { type Agreement, agreementTo } from "./approvals.ts";
@@ -12,7 +13,14 @@ const schema = z.object({
   cluster: z.string(),
   /** `null` if nothing of the cluster was created yet. */
   clusterId: z.string().nullable(),
-  changes: z.array(z.object({ action: z.string(), machine: z.string(), reason: z.string() })),
+  changes: z.array(
+    z.object({
+      action: z.string(),
+      machine: z.string(),
+      reason: z.string(),
+      values: z.array(z.string()).readonly().optional(),
+    }),
+  ),
   agreement: z.object({
     actions: z.array(
       z.object({
@@ -51,6 +59,7 @@ export function writePlan(cluster: Cluster, plan: Plan): string {
   const document = {
     version: 1,
     ...planJson(cluster.name, plan),
+    changes: plan.changes.map((change) => ({ ...change, values: valuesOf(change) })),
     clusterId: idOf(cluster),
     guard: plan.disturbs.guard,
     agreement: agreementTo(plan),
@@ -81,11 +90,14 @@ export function readPlan({ file, text }: WrittenPlan, cluster: Cluster, now: Pla
         hint: `Name that cluster: belt up --cluster ${planned.cluster} --plan ${file}`,
       },
     );
-  const keyOf = ({ action, machine, reason }: (typeof planned.changes)[number]): string =>
-    JSON.stringify([action, machine, reason]);
-  const known = new Set(planned.changes.map(keyOf));
+  const saved = planned.changes.map(keyOf);
+  // Until a cluster exists, each command draws another id for it, and that is part of the names of its resources.
+  const drawn = (key: string) => (planned.clusterId === null && key.match(/\b[\da-f]{32}\b/g)) || [];
+  const known = new Set(saved.flatMap((key) => [key, ...drawn(key).map((id) => key.replaceAll(id, cluster.id))]));
+  const isKnown = (change: SavedChange): boolean =>
+    known.has(keyOf(change)) || known.has(JSON.stringify([change.action, change.machine, change.reason]));
   // Targets and records follow the machines, whose own changes are compared.
-  const more = now.changes.filter((change) => !change.resource?.follows && !known.has(keyOf(change)));
+  const more = now.changes.filter((change) => !change.resource?.follows && !isKnown(change));
   const [first] = more;
   if (!first) return planned.agreement;
   const others = more.length === 1 ? "" : `, and ${more.length - 1} more`;
@@ -94,6 +106,17 @@ export function readPlan({ file, text }: WrittenPlan, cluster: Cluster, now: Pla
     `the plan has changed since ${file} was written: ${first.action} ${first.machine} (${first.reason})${others}; nothing was done`,
     { hint: `Write a new plan: ${again(file)}` },
   );
+}
+
+type SavedChange = z.infer<typeof schema>["changes"][number];
+
+function valuesOf({ values, reason }: SavedChange): readonly string[] | undefined {
+  return values ?? valuesIn(reason);
+}
+
+/** A description that belt cannot take apart is one value. */
+function keyOf(change: SavedChange): string {
+  return JSON.stringify([change.action, change.machine, valuesOf(change) ?? change.reason]);
 }
 
 function parse(file: string, text: string): z.infer<typeof schema> {

@@ -15,6 +15,8 @@ const parts: Readonly<Record<string, (checkout: string, folder: string, release:
   examples: (_, folder, release) => extract(`${release}:examples`, folder),
   surface: recordSurface,
   stored: async (checkout, folder) => (await import("./stored/record.ts")).recordStored(checkout, folder),
+  plans: async (checkout, folder, release) =>
+    (await import("./stored/plans.ts")).recordPlans(checkout, folder, release),
   scripts: async (checkout, _, release) => (await import("./scripts/record.ts")).recordScripts(checkout, release),
 };
 

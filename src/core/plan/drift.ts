@@ -16,6 +16,11 @@ export function driftOf(machine: Machine, desired: WantedMake): readonly string[
   return differing(machine, desired).map((key) => `${key} is ${machine[key]}, should be ${desired[key]}`);
 }
 
+/** {@link driftOf} without words: each key, its value, and the one that it should have. */
+export function driftValues(machine: Machine, desired: WantedMake): readonly string[] {
+  return differing(machine, desired).flatMap((key) => [key, machine[key], desired[key]]);
+}
+
 /** What a machine is where it differs from the cluster file: `image debian-12 and size 1gb`. */
 export function formerMake(machine: Machine, desired: WantedMake): string {
   return differing(machine, desired)

@@ -5,11 +5,11 @@ import { machineOf } from "../../swarm/identity.ts";
 import { isMember } from "../../swarm/members.ts";
 import { isBeltError } from "../../util/errors.ts";
 import type { MachineView, Observed, SettingsPart, SharedChange } from "../observe/observed.ts";
-import { driftOf } from "./drift.ts";
+import { driftOf, driftValues } from "./drift.ts";
 import { nodeName, staleNodesIn, whyStale } from "./findings.ts";
 import { availabilityToSet, keysToDrop, wasCordoned } from "./owned-labels.ts";
 import type { Change, ChangeAction, Risk } from "./planned.ts";
-import { describeChange, settingsToChange } from "./swarm-settings.ts";
+import { settingChanges, settingsToChange } from "./swarm-settings.ts";
 
 /** Every action in the order in which `up` runs it: additions before removals. */
 export const changeActions: readonly ChangeAction[] = [
@@ -41,7 +41,7 @@ export function plan(spec: ClusterSpec, observed: Observed): readonly Change[] {
   const named = new Set([...spec.machines, ...(spec.extras ?? [])].map(({ name }) => name));
   const changes = [
     ...(observed.shared ?? []).map(configuring),
-    ...swarmText(spec, observed).map((what) => configuring({ provider: "swarm", what })),
+    ...swarmChanges(spec, observed),
     ...spec.machines.flatMap((desired) => changesFor(desired, views.get(desired.name), observed)),
     ...staleNodesIn(spec, observed).flatMap((node) => staleNodeRemoval(node, observed)),
     ...observed.machines.filter(({ name, machine }) => machine && !named.has(name)).flatMap((view) => removal(view)),
@@ -102,8 +102,9 @@ function rankOf(change: Change): number {
   return stage === "with" ? changeActions.length * 2 : changeActions.indexOf(change.action) * 2 + roleOrder(change);
 }
 
-function swarmText({ swarm: desired }: ClusterSpec, { swarm }: Observed): readonly string[] {
-  return swarm ? describeChange(swarm, settingsToChange(desired, swarm)) : [];
+function swarmChanges({ swarm: desired }: ClusterSpec, { swarm }: Observed): readonly Change[] {
+  const all = swarm ? settingChanges(swarm, settingsToChange(desired, swarm)) : [];
+  return all.map((one) => ({ ...configuring({ provider: "swarm", what: one.reason }), ...one }));
 }
 
 /** Managers join before workers, and leave after them. */
@@ -112,45 +113,57 @@ function roleOrder({ action, role }: Change): number {
   return role === undefined || role === early ? 0 : 1;
 }
 
-type MakeChange = (action: ChangeAction, reason: string, risk?: Risk) => Change;
+/** One reason for a change: its words, and then its values. */
+type Reason = readonly [text: string, ...values: string[]];
+
+function joined(reasons: readonly Reason[]): Reason {
+  return [reasons.map(([text]) => text).join("; "), ...reasons.flatMap(([, ...values]) => values)];
+}
+
+type MakeChange = (action: ChangeAction, reason: Reason, risk?: Risk) => Change;
 
 function changesFor(desired: MachineSpec, view: MachineView | undefined, observed: Observed): readonly Change[] {
   const { name, group } = desired;
   const role = isNodeSpec(desired) ? desired.role : undefined;
-  const change: MakeChange = (action, reason, risk = "none") => ({
+  const change: MakeChange = (action, [reason, ...values], risk = "none") => ({
     action,
     machine: name,
     group,
     role,
     reason,
+    values,
     risk,
     ...(action === "create" && desired.host ? { adopts: true } : {}),
   });
   const enter = [
-    ...(desired.role === "bare" ? [] : [change("bootstrap", "engine and certificates")]),
-    ...(role === undefined ? [] : [change("join", `as a ${role} of the swarm`)]),
+    ...(desired.role === "bare" ? [] : [change("bootstrap", ["engine and certificates"])]),
+    ...(role === undefined ? [] : [change("join", [`as a ${role} of the swarm`, "role", role])]),
   ];
   const machine = view?.machine;
   if (!machine) {
-    if (desired.host) return [change("create", `existing host, in group ${group}`), ...enter];
-    const make = makeText(desired, observed);
-    return [change("create", `in group ${group}, but does not exist yet${make}`), ...enter];
+    if (desired.host) return [change("create", [`existing host, in group ${group}`, "existing", group]), ...enter];
+    return [change("create", creationReason(desired, observed)), ...enter];
   }
   const make = observed.wanted?.get(name);
   const drift = make ? driftOf(machine, make) : [];
-  const replace = () => change("replace", drift.join("; "), view?.node?.role === "manager" ? "quorum" : "data-loss");
+  const driftedValues = make ? driftValues(machine, make) : [];
+  const replace = () =>
+    change("replace", [drift.join("; "), ...driftedValues], view?.node?.role === "manager" ? "quorum" : "data-loss");
   const isOutside = isOutsideSwarm(view, observed);
   switch (machine.state.kind) {
     case "creating":
-      return [change("create", "its creation was not finished"), ...(isOutside ? enter : [])];
+      return [change("create", ["its creation was not finished", "creating"]), ...(isOutside ? enter : [])];
     case "failed":
       if (machine.given) return readmission(machine.state, change);
-      return [change("create", `its creation failed: ${machine.state.reason}`), ...(isOutside ? enter : [])];
+      return [
+        change("create", [`its creation failed: ${machine.state.reason}`, "failed"]),
+        ...(isOutside ? enter : []),
+      ];
     case "removing":
-      return [change("create", "its removal was not finished, but it is in the cluster file"), ...enter];
+      return [change("create", ["its removal was not finished, but it is in the cluster file", "removing"]), ...enter];
     case "stopped":
       return [
-        change("start", "it is stopped"),
+        change("start", ["it is stopped"]),
         ...settingsChanges(view, drift.length > 0 ? withoutVersion(observed) : observed, change),
         ...(view?.node || observed.nodes === undefined ? [] : enter),
         ...(view?.node && isNodeSpec(desired) ? updates(desired, { node: view.node, machine }, change) : []),
@@ -208,36 +221,43 @@ function settingsChanges(
   const parts = settings?.get(view?.name ?? "") ?? [];
   const moved = parts.includes("address");
   const reasons = [
-    ...(moved ? [movedText(view, nodes)] : []),
-    ...parts.flatMap((part) => (moved && ofAddresses.has(part) ? [] : (restartReasons[part] ?? []))),
+    ...(moved ? [movedReason(view, nodes)] : []),
+    ...parts.flatMap((part): Reason[] => {
+      const text = restartReasons[part];
+      return text === undefined || (moved && ofAddresses.has(part)) ? [] : [[text, part]];
+    }),
   ];
   return [
-    ...(parts.includes("firewall") ? [change("firewall", "the firewall of the file changed")] : []),
-    ...(parts.includes("host") ? [change("tune", "the host's settings or packages in the file changed")] : []),
-    ...(parts.includes("registries") ? [change("bootstrap", "its logins to registries change")] : []),
-    ...(reasons.length > 0 ? [change("restart-engine", reasons.join("; "), riskOf(view?.node))] : []),
+    ...(parts.includes("firewall") ? [change("firewall", ["the firewall of the file changed"])] : []),
+    ...(parts.includes("host") ? [change("tune", ["the host's settings or packages in the file changed"])] : []),
+    ...(parts.includes("registries") ? [change("bootstrap", ["its logins to registries change", "registries"])] : []),
+    ...(reasons.length > 0 ? [change("restart-engine", joined(reasons), riskOf(view?.node))] : []),
   ];
 }
 
 /** Overlay networks do not reach a node that the swarm knows at an address that its host no longer has. */
-function movedText(view: MachineView | undefined, nodes: readonly SwarmNode[]): string {
+function movedReason(view: MachineView | undefined, nodes: readonly SwarmNode[]): Reason {
   const { given, privateAddress } = view?.machine ?? {};
   const isDemoted = view?.node && isMember(view.node) && nodes.filter(isMember).length > 1;
-  const again = isDemoted ? "; it is demoted before that, and promoted again" : "";
-  return `the swarm knows it at ${given?.formerAddress}, but it is at ${privateAddress} now${again}`;
+  const [from, to] = [String(given?.formerAddress), String(privateAddress)];
+  const moved: Reason = [`the swarm knows it at ${from}, but it is at ${to} now`, "address", from, to];
+  return isDemoted ? joined([moved, ["it is demoted before that, and promoted again", "demoted"]]) : moved;
 }
 
-/** Text on a new machine's image, and on the provider's name for its size if the cluster file uses another. */
-function makeText({ name, size }: MachineSpec, { wanted: desired }: Observed): string {
+/** Names a new machine's image, and the provider's name for its size if the cluster file uses another. */
+function creationReason({ name, group, size }: MachineSpec, { wanted: desired }: Observed): Reason {
   const { image = "", size: called } = desired?.get(name) ?? {};
   const isSame = size === undefined || called === undefined || called === size;
-  return `${image === "" ? "" : `; with ${image}`}${isSame ? "" : `; the size ${size} is ${called}`}`;
+  const reasons: Reason[] = [[`in group ${group}, but does not exist yet`, "new", group]];
+  if (image !== "") reasons.push([`with ${image}`, "image", image]);
+  if (!isSame) reasons.push([`the size ${size} is ${called}`, "size", size, called]);
+  return joined(reasons);
 }
 
 /** Nothing is planned for an existing host that cannot be seen, except the key that lets belt see it again. */
 function readmission({ error }: { readonly error?: unknown }, change: MakeChange): readonly Change[] {
   return isBeltError(error, "ssh.auth-refused")
-    ? [change("create", "it refuses the cluster's key, which is added again")]
+    ? [change("create", ["it refuses the cluster's key, which is added again", "failed"])]
     : [];
 }
 
@@ -248,17 +268,27 @@ function updates(
 ): readonly Change[] {
   const differing = Object.entries(desired.labels).filter(([key, value]) => node.labels[key] !== value);
   const reasons = [
-    ...differing.map(([key, value]) => `label ${key} should be "${value}"`),
-    ...keysToDrop(desired, node).map((key) => `label ${key} is no longer in the cluster file`),
-    ...([undefined, machine.id].includes(machineOf(node)) ? [] : ["it is linked to another machine"]),
+    ...differing.map(([key, value]): Reason => [`label ${key} should be "${value}"`, "label", key, value]),
+    ...keysToDrop(desired, node).map(
+      (key): Reason => [`label ${key} is no longer in the cluster file`, "unlabel", key],
+    ),
+    ...([undefined, machine.id].includes(machineOf(node))
+      ? []
+      : [["it is linked to another machine", "link"] as const]),
   ];
   const moves = availabilityToSet(desired, node);
   const since = wasCordoned(node) ? `an unfinished command set it to ${node.availability}, ` : "";
   return [
-    ...(reasons.length > 0 ? [change("label", reasons.join("; "))] : []),
+    ...(reasons.length > 0 ? [change("label", joined(reasons))] : []),
     ...(moves === undefined || moves === node.availability
       ? []
-      : [change("availability", `${since}should be ${moves}`, moves === "drain" ? "moves-work" : "none")]),
+      : [
+          change(
+            "availability",
+            [`${since}should be ${moves}`, "availability", moves],
+            moves === "drain" ? "moves-work" : "none",
+          ),
+        ]),
     ...roleChange(desired, node, change),
   ];
 }
@@ -266,18 +296,18 @@ function updates(
 function roleChange(desired: NodeSpec, node: SwarmNode, change: MakeChange): readonly Change[] {
   // After a swarm was re-formed, the managers that it cut off keep their role but have no vote.
   if (desired.role === "manager" && node.role === "manager" && !isMember(node))
-    return [change("promote", "role is manager, but it has no vote")];
+    return [change("promote", ["role is manager, but it has no vote", "vote"])];
   if (desired.role === "worker" && node.role === "worker" && isMember(node))
-    return [change("demote", "role is worker, but it still has a vote", "quorum")];
+    return [change("demote", ["role is worker, but it still has a vote", "vote"], "quorum")];
   if (node.role === desired.role) return [];
-  const reason = `role is ${node.role}, should be ${desired.role}`;
+  const reason: Reason = [`role is ${node.role}, should be ${desired.role}`, "role", node.role, desired.role];
   return [desired.role === "manager" ? change("promote", reason) : change("demote", reason, "quorum")];
 }
 
 /** Removes a node without a machine for good; a Raft member is demoted first. */
 function staleNodeRemoval(node: SwarmNode, observed: Observed): readonly Change[] {
   const reason = whyStale(node, observed);
-  const common = { machine: nodeName(node, observed), group: "", role: node.role, reason };
+  const common = { machine: nodeName(node, observed), group: "", role: node.role, reason, values: ["stale"] };
   const demoted = { ...common, action: "demote", risk: "quorum" } as const;
   const removed = { ...common, action: "remove", risk: "none" } as const;
   return isMember(node) ? [demoted, removed] : [removed];
@@ -293,6 +323,7 @@ function removal({ name, group, node, machine }: MachineView): readonly Change[]
     role,
     risk,
     reason: "not in the cluster file",
+    values: [],
   });
   const way = node
     ? [

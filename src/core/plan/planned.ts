@@ -130,8 +130,10 @@ export interface Change {
   readonly group: string;
   /** Its current or planned role in the swarm. */
   readonly role: Role | undefined;
-  /** Why it is needed. Saved plans are compared by this text, so rewording it makes those of earlier releases invalid. */
+  /** Why it is needed, for people. The wording may change. */
   readonly reason: string;
+  /** What saved plans are compared by, such as `["taskHistory", "5", "10"]`. Absent if a provider has described the change. */
+  readonly values?: readonly string[];
   readonly risk: Risk;
   /** Whether `create` takes in a host that exists already; absent for everything else. */
   readonly adopts?: true;

@@ -1,6 +1,6 @@
 import type { SwarmSpec } from "../../config/types.ts";
 import type { LiveChange, LiveSettings, SwarmSettings } from "../../swarm/engine.ts";
-import type { Finding } from "./planned.ts";
+import type { Change, Finding } from "./planned.ts";
 
 /** The settings that the file can change in a running swarm, each with a value as text. */
 const live = {
@@ -21,9 +21,19 @@ export function settingsToChange(spec: SwarmSpec, actual: SwarmSettings): LiveCh
 
 /** {@link settingsToChange} as text, one sentence each. */
 export function describeChange(actual: SwarmSettings, change: LiveChange): readonly string[] {
+  return settingChanges(actual, change).map(({ reason }) => reason);
+}
+
+/** {@link settingsToChange} for a plan. */
+export function settingChanges(
+  actual: SwarmSettings,
+  change: LiveChange,
+): readonly Pick<Change, "reason" | "values">[] {
   return keys.flatMap((key) => {
     const desired = change[key];
-    return desired === undefined ? [] : [`${live[key](asText(key, actual[key]))}, should be ${asText(key, desired)}`];
+    if (desired === undefined) return [];
+    const [from, to] = [asText(key, actual[key]), asText(key, desired)];
+    return { reason: `${live[key](from)}, should be ${to}`, values: [key, from, to] };
   });
 }
 
