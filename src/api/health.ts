@@ -70,9 +70,10 @@ async function ofWatcher(
     { kind, name: "watcher", what, fix } as const,
   ];
   const installed = context.spec.watch.machines ?? [];
-  const [{ livingWatchers, readRecord }, { swarmHolder }] = await Promise.all([
+  const [{ livingWatchers, readRecord }, { swarmHolder }, { stalledWatchers }] = await Promise.all([
     import("../core/shared/record.ts"),
     import("../core/run/lock-state.ts"),
+    import("../core/shared/older-watchers.ts"),
   ]);
   const ask = async (inner: AbortSignal): Promise<readonly Condition[]> => {
     const { engine } = await reach(context, manager, inner);
@@ -82,6 +83,9 @@ async function ofWatcher(
     ]);
     if (record.pausedBy)
       return condition("warning", `the watchers are paused by ${record.pausedBy}`, "belt watch resume");
+    const stalls = await stalledWatchers(context, { manager: engine, record }, "now", inner);
+    const stalled = livingWatchers(record, nowMs).flatMap((id) => stalls.get(id) ?? []);
+    if (stalled.length > 0) return stalled.flatMap(({ what, fix }) => condition("warning", what, fix));
     const living = livingWatchers(record, nowMs).map((id) => record.watchers[id]?.who);
     const silent = installed.filter((name) => !living.includes(installedAs(name)));
     if (living.length > 0 && silent.length === 0) return [];

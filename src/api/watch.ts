@@ -3,6 +3,7 @@ import type { ClusterContext } from "../core/context.ts";
 import { importedCopy } from "../core/load-spec.ts";
 import { fromInside } from "../core/machine-address.ts";
 import { observeSwarm } from "../core/observe/observe.ts";
+import { stalledWatchers } from "../core/shared/older-watchers.ts";
 import { livingWatchers, readRecord, type SharedRecord, updateRecord } from "../core/shared/record.ts";
 import { type OtherRevision, otherRevision, specOf } from "../core/shared/revision.ts";
 import { lastAlerts } from "../ops/watch/alerts.ts";
@@ -20,7 +21,13 @@ export interface WatchStatus {
   readonly revision: { readonly by: string; readonly at: string };
   readonly pausedBy: string | undefined;
   /** Those of the last day, with the age of their heartbeat in milliseconds. */
-  readonly watchers: readonly { readonly who: string; readonly ageMs: number; readonly isAlive: boolean }[];
+  readonly watchers: readonly {
+    readonly who: string;
+    readonly ageMs: number;
+    readonly isAlive: boolean;
+    /** Set if it is known to heal nothing, whatever its heartbeat says: why, and the command that renews it. */
+    readonly stalled?: { readonly what: string; readonly fix: string } | undefined;
+  }[];
   /** The repairs that were begun on machines that are not well again. */
   readonly tries: readonly { readonly machine: string; readonly restarts: number; readonly creates: number }[];
   /** The conditions that were alerted and have not ended. */
@@ -115,6 +122,7 @@ export function watchOn(context: ClusterContext, openAs: OpenAs): Watch {
         readRecord(engine, signal),
         engine.info(signal),
       ]);
+      const stalls = await stalledWatchers(context, { manager: engine, record }, "now", signal);
       const living = livingWatchers(record, nowMs);
       return {
         revision: { by: revision.by, at: revision.at },
@@ -123,6 +131,7 @@ export function watchOn(context: ClusterContext, openAs: OpenAs): Watch {
           who,
           ageMs: Math.max(0, Math.round(nowMs - atMs)),
           isAlive: living.includes(id),
+          stalled: stalls.get(id),
         })),
         tries: Object.entries(record.tries).map(([machine, { restarts, creates }]) => ({ machine, restarts, creates })),
         alerts: [...lastAlerts(record.alerts).values()],

@@ -4,7 +4,7 @@ import { BeltError } from "../util/errors.ts";
  * The version of what belt keeps in the swarm; without the label it is 1. On one of belt's configs, it is the version of that
  * config's labels and content. On the swarm itself, it is that of all other `belt.*` labels, wherever they are.
  */
-const formatLabel = "belt.format";
+export const formatLabel = "belt.format";
 
 const newest = 1;
 

@@ -66,6 +66,15 @@ export function nameIn(input: Omit<SpecInput, "providers">): string | undefined 
   return textOf(lookUp(fillIn(input).tree, ["name"]));
 }
 
+/** Those of these keys that a file sets, whatever else is wrong with it. `*` stands for each group. */
+export function keysIn(input: Omit<SpecInput, "providers">, keys: readonly string[]): readonly string[] {
+  const { tree } = fillIn(input);
+  const groups = tree ? groupNames(tree) : [];
+  return keys
+    .flatMap((key) => (key.includes("*") ? groups.map((group) => key.replace("*", group)) : key))
+    .filter((key) => lookUp(tree, key.split(".")));
+}
+
 /**
  * Gives problems that were found with a valid file, such as at a provider, their places in it: that of the key, or else of its
  * nearest parent. A record may be named as in `DnsSpec`, whichever way the file spells it.

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import { despiteConflicts } from "../../swarm/conflict.ts";
 import type { Engine } from "../../swarm/engine.ts";
-import { currentFormat, requireKnownFormat } from "../../swarm/format.ts";
+import { currentFormat, formatLabel, requireKnownFormat } from "../../swarm/format.ts";
 import { BeltError } from "../../util/errors.ts";
 import { parseJson } from "../../util/text/json.ts";
 
@@ -60,6 +60,22 @@ const attemptSchema = z.object({
 /** The last thing that a watcher did to a machine, until that works or is gone. */
 export type Attempt = Readonly<z.infer<typeof attemptSchema>>;
 
+const abilitySchema = z.object({
+  /** The heartbeat for which it holds: an older belt may take the watcher's place. */
+  atMs: z.number(),
+  /** How many lists of `addedKeys` it knows, and its format of the journal. */
+  keys: count,
+  journal: count,
+  /** Why it cannot open the applied cluster file. */
+  failure: z.string().optional(),
+});
+
+/** What a watcher can read. */
+export type Ability = Readonly<Omit<z.infer<typeof abilitySchema>, "atMs">>;
+
+/** The releases whose watchers do not say that. */
+const abilityOfRelease = { "0.2.0": { keys: 0, journal: 6 }, "0.3.0": { keys: 1, journal: 7 } } as const;
+
 // Earlier versions keep unknown keys only at the top.
 const schema = z.looseObject({
   /** The cluster file that watchers follow. */
@@ -72,6 +88,7 @@ const schema = z.looseObject({
   pausedBy: z.string().optional(),
   /** The last heartbeat of each watcher, by a manager's clock. */
   watchers: z.record(z.string(), z.object({ who: z.string(), atMs: z.number() })).default({}),
+  abilities: z.record(z.string(), abilitySchema).default({}),
   /** The repairs that were begun since a machine was last well, by its name. `restarted` is a machine's id. */
   tries: z
     .record(z.string(), z.object({ restarts: count, creates: count, restarted: z.string().optional() }))
@@ -97,10 +114,30 @@ async function read({ configs }: Manager, signal: AbortSignal) {
   const [config] = await configs.list(recordLabel, signal);
   if (config) requireKnownFormat(config, "the watchers' state");
   const parsed = schema.safeParse(config ? parseJson(config.labels[recordLabel] ?? "") : {});
-  if (parsed.success) return { config, record: parsed.data };
+  if (parsed.success)
+    return { config, record: config?.labels[formatLabel] ? parsed.data : withOldestWatchers(parsed.data) };
   throw new BeltError("state.damaged", `the swarm's config ${config?.name} cannot be read`, {
     hint: `Remove the config, then run belt up. To remove it: belt docker config rm ${config?.name}`,
   });
+}
+
+/** Only 0.2.0 writes the record without a format. If a watcher is newer than that, its next heartbeat ends the mistake. */
+function withOldestWatchers(record: SharedRecord): SharedRecord {
+  const all = Object.entries(record.watchers).map(([id, { atMs }]) => [
+    id,
+    { ...abilityOf(record, id, "0.2.0"), atMs },
+  ]);
+  return { ...record, abilities: Object.fromEntries(all) };
+}
+
+/** What a watcher could read at its last heartbeat. */
+export function abilityOf(
+  { abilities, watchers }: SharedRecord,
+  id: string,
+  otherwise: keyof typeof abilityOfRelease = "0.3.0",
+): Ability {
+  const stated = abilities[id];
+  return stated && stated.atMs === watchers[id]?.atMs ? stated : abilityOfRelease[otherwise];
 }
 
 /** The record; an empty one if the swarm has none. @throws BeltError `state.damaged`, `state.newer` */

@@ -215,7 +215,7 @@ async function unreserved(
   return [{ kind: "advice", name: "watch", what, fix: "belt docker service update --reserve-memory 256m SERVICE" }];
 }
 
-/** Warns if the watchers follow a file of somebody else, which this one is not based on; or an earlier one than this. */
+/** Warns if the watchers follow a file of somebody else, which this one is not based on; or an earlier one; or cannot read this one. */
 async function supersedes(
   context: ClusterContext,
   observed: Observed,
@@ -224,14 +224,17 @@ async function supersedes(
   const manager = machinesIn(observed).get(observed.by ?? "");
   if (!context.spec.watch || !manager) return [];
   const { isUnpublished, otherRevision, whyWithheld } = await import("../../core/shared/revision.ts");
+  const { outdatedWatchers } = await import("../../core/shared/older-watchers.ts");
   const { engine } = await reach(context, manager, signal);
-  const [other, withheld, isNew] = await Promise.all([
+  const [other, withheld, isNew, outdated] = await Promise.all([
     otherRevision(context, signal),
     whyWithheld(engine, signal),
     isUnpublished(context, engine, signal),
+    outdatedWatchers(context, engine, signal),
   ]);
   if (isNew && !other && !withheld)
     return [
+      ...outdated,
       {
         kind: "advice",
         name: "watch",
@@ -242,9 +245,10 @@ async function supersedes(
   const ofOther =
     other &&
     `${other.by} applied a different cluster file at ${other.at}, and your cluster file is not based on that version`;
-  return [withheld, ofOther].flatMap((what) =>
+  const behind = [withheld, ofOther].flatMap((what): Finding[] =>
     what ? [{ kind: "warning", name: "watch", what, fix: "belt up" }] : [],
   );
+  return [...outdated, ...behind];
 }
 
 /** Warns of services that wait for their data, and could start without it on the machines that a plan creates. */

@@ -1,4 +1,5 @@
 import { stoppedLabel } from "../../core/plan/owned-labels.ts";
+import { ownAbility } from "../../core/shared/older-watchers.ts";
 import { heartbeatMs, type SharedRecord } from "../../core/shared/record.ts";
 import type { SwarmNode } from "../../swarm/engine.ts";
 import { swarmLockExpiryMs } from "../../swarm/swarm-lock.ts";
@@ -10,12 +11,26 @@ const rememberedMs = 86_400_000;
 
 /** The heartbeats with this watcher's, if that is due. `nowMs` is a manager's time. Pure. */
 export function withHeartbeat(
-  { watchers }: SharedRecord,
+  { watchers, abilities }: SharedRecord,
   { id, who, nowMs }: { readonly id: string; readonly who: string; readonly nowMs: number },
-): Pick<SharedRecord, "watchers"> {
-  if (Math.abs(nowMs - (watchers[id]?.atMs ?? 0)) < heartbeatMs.every) return { watchers };
-  const recent = Object.entries(watchers).filter(([, { atMs }]) => nowMs - atMs < rememberedMs);
-  return { watchers: { ...Object.fromEntries(recent), [id]: { who, atMs: nowMs } } };
+): Pick<SharedRecord, "abilities" | "watchers"> {
+  const lastMs = watchers[id]?.atMs ?? 0;
+  const own = (atMs: number) => ({ [id]: { ...ownAbility, atMs } });
+  if (Math.abs(nowMs - lastMs) < heartbeatMs.every) return { watchers, abilities: { ...abilities, ...own(lastMs) } };
+  const recent = <T extends { atMs: number }>(all: Record<string, T>) =>
+    Object.fromEntries(Object.entries(all).filter(([, { atMs }]) => nowMs - atMs < rememberedMs));
+  return {
+    watchers: { ...recent(watchers), [id]: { who, atMs: nowMs } },
+    abilities: { ...recent(abilities), ...own(nowMs) },
+  };
+}
+
+/** Notes that a watcher cannot follow the applied file: its last heartbeat would vouch for it for minutes. Pure. */
+export function withFailure({ watchers, abilities }: SharedRecord, id: string, code: string): Partial<SharedRecord> {
+  // The error's message may quote the file, which the swarm holds only encrypted.
+  const failure = `it cannot open the applied cluster file (${code}); its log has the details`;
+  const last = watchers[id];
+  return last ? { abilities: { ...abilities, [id]: { ...ownAbility, atMs: last.atMs, failure } } } : {};
 }
 
 /** Whether a machine runs, and its node is ready. */

@@ -7,21 +7,21 @@ import { stoppedLabel } from "../../core/plan/owned-labels.ts";
 import type { Finding } from "../../core/plan/planned.ts";
 import { healthLine, swarmHealth } from "../../core/plan/swarm-health.ts";
 import { learnHostKeys } from "../../core/shared/host-keys.ts";
-import { heartbeatMs, livingWatchers, readRecord, type SharedRecord } from "../../core/shared/record.ts";
+import { watcherIdOf } from "../../core/shared/older-watchers.ts";
+import { heartbeatMs, livingWatchers, readRecord, type SharedRecord, updateRecord } from "../../core/shared/record.ts";
 import { type Revision, readRevision } from "../../core/shared/revision.ts";
 import type { Engine, SwarmNode } from "../../swarm/engine.ts";
 import { requireKnownLabels } from "../../swarm/format.ts";
 import { lockIn, swarmLockExpiryMs } from "../../swarm/swarm-lock.ts";
 import { noLongerNeeded } from "../../util/async/clock.ts";
-import { digest } from "../../util/digest.ts";
-import { messageOf } from "../../util/errors.ts";
+import { isBeltError, messageOf } from "../../util/errors.ts";
 import type { BackupPlace } from "../backup/store.ts";
 import type { Condition } from "../doctor/condition.ts";
 import { diagnose } from "../doctor/ladder/diagnose.ts";
 import { findingLine } from "../doctor/ladder/fault.ts";
 import { newsOf, type Wrong, withFindings } from "./alerts.ts";
 import { conclusionsOf, isCreation } from "./attempts.ts";
-import { settled, startedAgain, withHeartbeat } from "./bookkeeping.ts";
+import { settled, startedAgain, withFailure, withHeartbeat } from "./bookkeeping.ts";
 import { beat } from "./channels.ts";
 import { type Decision, decide, namesOf, type Repair } from "./decide.ts";
 import { Flapping } from "./flapping.ts";
@@ -115,7 +115,7 @@ export class Watcher implements AsyncDisposable {
     this.#own = context;
     this.#context = context;
     this.#options = options;
-    this.#id = digest([context.deps.hostname, context.folder.path]);
+    this.#id = watcherIdOf(context);
     this.#survey = new Survey(options.health);
     this.#reporter = new Reporter(context.deps.clock, (report) => {
       if (report.kind === "repairs" && !options.dryRun) this.metrics.repairs += 1;
@@ -257,7 +257,7 @@ export class Watcher implements AsyncDisposable {
       ]);
     // Also reopen periodically: Node.js 20 holds some memory for each call until its connection closes.
     if (record.revision.digest !== this.#digest || beganMs - this.#openedMs >= everyMs.reopen) {
-      const opened = await this.#options.open(await readRevision(this.#own, manager, record.revision.digest, signal));
+      const opened = await this.#open(manager, record.revision.digest, signal);
       await this[Symbol.asyncDispose]();
       [this.#context, this.#digest, this.#openedMs] = [opened, record.revision.digest, beganMs];
       list.expire();
@@ -293,6 +293,16 @@ export class Watcher implements AsyncDisposable {
       ? `\`${holder.command}\`, run by ${holder.user} on ${holder.host}, is changing the cluster`
       : "";
     return { manager, observed, record, nowMs, busy };
+  }
+
+  async #open(manager: Engine, digest: string, signal: AbortSignal): Promise<ClusterContext> {
+    try {
+      return await this.#options.open(await readRevision(this.#own, manager, digest, signal));
+    } catch (error) {
+      if (isBeltError(error) && !error.retryable && !this.#options.dryRun)
+        await updateRecord(manager, (record) => withFailure(record, this.#id, error.code), signal).catch(() => {});
+      throw error;
+    }
   }
 
   /** Asks the manager that answered last, and the others only if it fails. Before a repair, all are asked again. */

@@ -53,6 +53,8 @@ export interface Journal {
   readonly records: readonly JournalRecord[];
   /** The state of the rollouts before the command that writes now. */
   readonly earlierRollouts: Rollouts;
+  /** Whether the stored lines have an older format, which the next write migrates. */
+  readonly isOldFormat: boolean;
   /** Reads the lines again: another command may have written since it was opened. */
   reload(): Promise<void>;
   /** Sets the command that writes from now on, while it holds the lock. Its name is recorded before its first change. */
@@ -111,7 +113,7 @@ class StoredJournal implements Journal {
   #seq = 0;
   /** The numbers of the writer's intents. */
   #own = new Set<number>();
-  #isOldFormat = false;
+  isOldFormat = false;
   #writer: Writer | undefined;
   /** Whether the writer's `command` record is stored. */
   #isWriterNamed = false;
@@ -134,7 +136,7 @@ class StoredJournal implements Journal {
     this.records = records.filter((one) => one.kind !== "rollouts");
     this.#fold = new JournalFold([...records, ...this.#assumed]);
     this.#seq = records.reduce((highest, record) => ("seq" in record ? Math.max(highest, record.seq) : highest), 0);
-    this.#isOldFormat = migrated;
+    this.isOldFormat = migrated;
     this.#isJustRead = true;
   }
 
@@ -246,8 +248,8 @@ class StoredJournal implements Journal {
     const records = batch.filter((one) => one !== "rollouts");
     const first = records.find(({ kind }) => kind !== "cluster");
     const writer = first && !this.#isWriterNamed ? this.#writer : undefined;
-    if (this.#isOldFormat) await this.#lines.replace(this.#stored.map(lineOf), this.#assertHeld);
-    this.#isOldFormat = false;
+    if (this.isOldFormat) await this.#lines.replace(this.#stored.map(lineOf), this.#assertHeld);
+    this.isOldFormat = false;
     // Only here is the value that of exactly the stored lines.
     const value = writer || records.length < batch.length ? this.#fold.unstoredRollouts : undefined;
     if (value)

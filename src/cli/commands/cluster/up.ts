@@ -128,7 +128,9 @@ async function followPlan(
   const file = call.text("--plan");
   const overrides = liftedBy(call);
   if (!(await approveName(context, call, cluster.name, plan))) return exitCodes.declined;
-  for (const { kind, name, what } of plan.findings) if (kind === "warning") say(context, `${name}: ${what}`);
+  for (const { kind, name, what, fix } of plan.findings)
+    if (kind === "warning")
+      say(context, `${name}: ${what}${name === "watcher" ? `\nafterwards, renew it: ${fix}` : ""}`);
   // What this command is about to repair needs no advice.
   const faults = plan.findings.flatMap(({ fix, ...one }) =>
     one.rung === "provider" ? [] : one.byUp || !fix ? one : { ...one, fix },

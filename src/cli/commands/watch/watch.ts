@@ -62,7 +62,7 @@ export const watch: CliCommand = {
 /** Shows the watchers. */
 export const watchStatus: CliCommand = {
   usage: "",
-  details: "Exits with 6 if no watcher has been heard from for three minutes.",
+  details: "Exits with 6 if no watcher has been heard from for three minutes, or all that were have stopped healing.",
   examples: [["belt watch status", "The watchers, the repairs that they tried, and the open alerts"]],
   json: "document",
   run: async (_call, context) => {
@@ -76,6 +76,9 @@ export const watchStatus: CliCommand = {
         ({ who, ageMs, isAlive }) =>
           `watcher: ${who}, ${isAlive ? "last heard" : "silent since"} ${durationText(ageMs)} ago`,
       ),
+      ...watchers.flatMap(({ stalled }) =>
+        stalled ? [`problem: ${stalled.what}`, `to renew it: ${stalled.fix}`] : [],
+      ),
       ...(pausedBy === undefined ? [] : [`paused by ${pausedBy}; to resume: belt watch resume`]),
       ...tries.map(
         ({ machine, restarts, creates }) => `repairs tried on ${machine}: ${restarts} restarts, ${creates} creations`,
@@ -85,7 +88,7 @@ export const watchStatus: CliCommand = {
     ];
     if (context.globals.json) printJson(context, { cluster: cluster.name, ...status, pausedBy: pausedBy ?? null });
     else printText(context, lines.map((line) => `${visibleLine(line)}\n`).join(""));
-    return watchers.some(({ isAlive }) => isAlive) ? exitCodes.done : exitCodes.unhealthy;
+    return watchers.some(({ isAlive, stalled }) => isAlive && !stalled) ? exitCodes.done : exitCodes.unhealthy;
   },
 };
 

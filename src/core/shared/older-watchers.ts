@@ -1,0 +1,108 @@
+import { keysIn } from "../../config/read/parse-spec.ts";
+import { journalVersion } from "../../state/journal/records.ts";
+import type { Engine } from "../../swarm/engine.ts";
+import { digest } from "../../util/digest.ts";
+import { isBeltError } from "../../util/errors.ts";
+import { quoteCommand } from "../../util/process/shell.ts";
+import type { ClusterContext } from "../context.ts";
+import { installedAs } from "../hosts/watcher-files.ts";
+import { readSpecText } from "../load-spec.ts";
+import type { Finding } from "../plan/planned.ts";
+import { abilityOf, livingWatchers, readRecord, type SharedRecord } from "./record.ts";
+import { readRevision } from "./revision.ts";
+
+/** The keys that the cluster file has gained since there are watchers. Append a list for new ones: a watcher says how many lists it knows. */
+export const addedKeys: readonly (readonly string[])[] = [
+  [
+    "backup.volumes",
+    "balancer",
+    "dns",
+    "docker",
+    "groups.*.disks",
+    "hooks",
+    "openstack",
+    "watch.notify.heartbeat",
+    "watch.prune",
+  ],
+];
+
+/** What a watcher of this program can read. The version number would not tell: builds between two releases share one. */
+export const ownAbility = { keys: addedKeys.length, journal: journalVersion } as const;
+
+/** The id of a watcher that runs in this folder. */
+export function watcherIdOf({ deps, folder }: Pick<ClusterContext, "deps" | "folder">): string {
+  return digest([deps.hostname, folder.path]);
+}
+
+/** Why a watcher heals nothing, and the command that renews it. */
+export interface Stall {
+  readonly what: string;
+  readonly fix: string;
+}
+
+/**
+ * The watchers that cannot heal, by their ids.
+ *
+ * @param when `after-up` judges by the file here and a migrated journal, `now` by what is stored.
+ */
+export async function stalledWatchers(
+  context: ClusterContext,
+  { manager, record }: { readonly manager: Pick<Engine, "configs">; readonly record: SharedRecord },
+  when: "now" | "after-up",
+  signal: AbortSignal,
+): Promise<ReadonlyMap<string, Stall>> {
+  const stalls = new Map<string, Stall>();
+  const isMigrated = when === "after-up" || !context.journal.isOldFormat;
+  const keysOfFile = async (keys: readonly string[]): Promise<readonly string[]> => {
+    if (keys.length === 0) return [];
+    // An operator without the cluster's key has only the file here to go by.
+    const applied =
+      when === "now" && record.revision
+        ? await readRevision(context, manager, record.revision.digest, signal).catch(() => void signal.throwIfAborted())
+        : undefined;
+    const { text } = applied ?? (await readSpecText(context.source, context.deps));
+    return keysIn({ file: "", text, env: {}, sets: (applied ?? context).given.sets }, keys);
+  };
+  for (const [id, { who }] of Object.entries(record.watchers)) {
+    const { keys, journal, failure } = abilityOf(record, id);
+    const unknown = await keysOfFile(addedKeys.slice(keys).flat());
+    const unreadable = [
+      unknown.length > 0 && `${unknown.join(", ")} in the cluster file`,
+      isMigrated &&
+        journal < journalVersion &&
+        id === watcherIdOf(context) &&
+        "the new format of this folder's journal",
+    ].filter(Boolean);
+    const why =
+      unreadable.length > 0
+        ? `it is an older belt, which cannot read ${unreadable.join(", or ")}`
+        : when === "now" && failure;
+    if (!why) continue;
+    const machine = context.spec.watch?.machines?.find((name) => installedAs(name) === who);
+    const what = `the watcher run by ${who} ${when === "now" ? "has stopped healing" : "will heal nothing after belt up"}: ${why}`;
+    stalls.set(
+      id,
+      machine === undefined
+        ? { what: `${what}. Stop it, and start it again there with this version of belt`, fix: "belt watch" }
+        : { what, fix: quoteCommand(["belt", "watch", "install", machine]) },
+    );
+  }
+  return stalls;
+}
+
+/** Warns of each living watcher that `up` would leave behind. */
+export async function outdatedWatchers(
+  context: ClusterContext,
+  manager: Engine,
+  signal: AbortSignal,
+): Promise<readonly Finding[]> {
+  const record = await readRecord(manager, signal).catch((error: unknown): undefined => {
+    if (!isBeltError(error, "state.newer")) throw error;
+  });
+  const stalls = record && (await stalledWatchers(context, { manager, record }, "after-up", signal));
+  if (!record || !stalls?.size) return [];
+  const { nowMs = context.deps.clock.now() } = await manager.info(signal);
+  return livingWatchers(record, nowMs)
+    .flatMap((id) => stalls.get(id) ?? [])
+    .map((stall) => ({ kind: "warning", name: "watcher", ...stall }));
+}
