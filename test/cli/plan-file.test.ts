@@ -50,6 +50,28 @@ function setting(files: Map<string, string>, changes: readonly Change[] = [remov
 }
 
 describe("a plan in a file", () => {
+  const [oneId, otherId] = ["a".repeat(32), "b".repeat(32)];
+  const history = (to: string) => ({ reason: "in any words", values: ["taskHistory", "5", to] });
+  const group = (id: string, place: string) => ({ reason: `create the resource group belt-shop-${id} in ${place}` });
+
+  test.each([
+    [{ reason: "5 ended tasks are kept for each slot, should be 9" }, history("9"), 0],
+    [history("9"), history("8"), 4],
+    [group(oneId, "centralus"), group(otherId, "centralus"), 0],
+    [group(oneId, "centralus"), group(otherId, "westus"), 4],
+    [{ reason: `a plug-in's pool-${oneId}` }, { reason: `a plug-in's pool-${otherId}` }, 0],
+    [{ reason: `a plug-in's pool-${oneId}` }, { reason: `a plug-in's pool-${"c".repeat(32)}` }, 4],
+  ])("with %j, for a new cluster that needs %j, exits with %i", async (saved, needed, code) => {
+    const files = new Map<string, string>();
+    const [first, later] = [
+      setting(files, [{ ...removal, ...saved }], oneId),
+      setting(files, [{ ...removal, ...needed }], otherId),
+    ];
+    for (const { cluster } of [first, later]) cluster.state.journal = () => [];
+    await belt(["plan", "--out", "plan.json"], first);
+    expect((await belt(["up", "--plan", "plan.json"], later)).code).toBe(code);
+  });
+
   test("is carried out by up, with nothing asked, as exactly what was written", async () => {
     const files = new Map<string, string>();
     expect((await belt(["plan", "--out", "plan.json"], setting(files))).code).toBe(0);

@@ -24,6 +24,7 @@ it.each([
 ])("a watcher of %s in another folder is named only if it cannot read watch: { %s }", async (release, keys, named) => {
   await using cluster = await openWatched(groups);
   const { ann, bob } = cluster;
+  const withOldFile = await cluster.another("cara");
   await bob.watch({ once: true }).ended;
   cluster.change(heartbeatsOf(release));
   await ann.describe(`watch: { ${keys} }\n${groups}`);
@@ -31,7 +32,7 @@ it.each([
   expect(findings.flatMap(({ name, what }) => (name === "watcher" ? what : []))).toEqual(named);
   expect(await stallsSeenBy(ann)).toEqual([]);
   await ann.up();
-  expect([await stallsSeenBy(ann), await stallsSeenBy(bob)]).toEqual([named, named]);
+  expect([await stallsSeenBy(ann), await stallsSeenBy(withOldFile)]).toEqual([named, named]);
   await bob.watch({ once: true }).ended;
   expect(await stallsSeenBy(ann)).toEqual([]);
 });
@@ -63,13 +64,13 @@ it("a watcher that cannot open the applied file says so in its next round", asyn
   const { ann, bob } = cluster;
   await using _ = bob.watch();
   await cluster.minutes(0.5);
-  const { world } = bob.deps.providers;
-  delete bob.deps.providers.world;
-  await ann.describe(`watch: {}\n${groups}`);
+  ann.deps.env = { ...ann.deps.env, ALERT_URL: "https://localhost:1/hook" };
+  await ann.describe(`watch: { notify: { webhook: "\${ALERT_URL}" } }\n${groups}`);
   await ann.up();
   await cluster.minutes(0.3);
   expect(await stallsSeenBy(ann)).toEqual([expect.stringContaining("cannot open the applied cluster file")]);
-  bob.deps.providers.world = world;
+  await ann.describe(`watch: {}\n${groups}`);
+  await ann.up();
   await cluster.minutes(0.3);
   expect(await stallsSeenBy(ann)).toEqual([]);
 });

@@ -14,6 +14,7 @@ import { anOutcome, belt, fakeCluster, libraryOf } from "../cli/fakes.ts";
 import { testDependencies } from "../support/dependencies.ts";
 import { accepting } from "../support/in-world.ts";
 import { JumpingClock } from "../support/jumping-clock.ts";
+import { heartbeatsOf } from "../support/older-watcher.ts";
 import { temporaryFolder } from "../support/temporary.ts";
 import { worldConnect } from "../support/world/host.ts";
 import { worldProvider } from "../support/world/provider.ts";
@@ -144,6 +145,23 @@ async function openShop() {
 }
 
 describe("installed watchers", () => {
+  it("of an older belt are renewed by the command that the plan names", async () => {
+    await using shop = await openShop();
+    await shop.install("mg1");
+    await shop.stop("mg1");
+    changeWorld(path.dirname(shop.cwd), heartbeatsOf("0.2.0"));
+    await writeFile(shop.file, (await readFile(shop.file, "utf8")).replace("watch:\n", "watch:\n  prune: 80%\n"));
+    const warning = expect.objectContaining({
+      what: expect.stringContaining("watch.prune"),
+      fix: "belt watch install mg1",
+    });
+    expect((await shop.with((cluster) => cluster.plan({}, signal))).findings).toContainEqual(warning);
+    await shop.with((cluster) => cluster.up(accepting, signal));
+    expect(await shop.health()).toEqual([warning]);
+    await shop.install("mg1");
+    expect(await shop.health()).toEqual([]);
+  });
+
   it("get SSH and their secrets, keep tasks off their machines, are missed, and leave nothing", async () => {
     await using shop = await openShop();
     const plan = await shop.with(({ watch }) => watch.planInstall(["mg1"], { program: "belt" }, signal));

@@ -83,7 +83,10 @@ export async function stalledWatchers(
     stalls.set(
       id,
       machine === undefined
-        ? { what: `${what}. Stop it, and start it again there with this version of belt`, fix: "belt watch" }
+        ? {
+            what: `${what}. It needs a restart in its folder, with ${unreadable.length > 0 ? "this version of belt" : "that corrected"}`,
+            fix: "belt watch",
+          }
         : { what, fix: quoteCommand(["belt", "watch", "install", machine]) },
     );
   }

@@ -32,10 +32,10 @@ describe.each(releases.filter((release) => release !== "f00ad0a"))("a plan that 
     ["settings", "taskHistory: 9", "taskHistory: 8"],
     ["settings", "a; b", "a; c"],
     ["settings", "drain", "pause"],
-    ["settings", "port: 80", "port: 81"],
-    ["replacement", "16gb", "8gb"],
-    ["new cluster", "size: 4gb", "size: 8gb"],
-    ["new cluster", "groups:", "azure: { region: northeurope }\ngroups:", "azure"],
+    ["settings", "[81]", "[82]"],
+    ["replacement", "8gb", "4gb"],
+    ["new cluster", "role: worker", "role: worker, size: 8gb"],
+    ["new cluster", "groups:", "azure: { ipRange: 10.77.0.0/16 }\ngroups:", "azure"],
   ])("for %s is refused once %j is %j", async (title, from, to, provider?: string) => {
     const saved = find(title, provider);
     await using rig = await open({ ...saved, file: saved.file.replace(from, to) });

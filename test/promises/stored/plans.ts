@@ -16,7 +16,7 @@ export interface SavedPlan {
 }
 
 const workers = (more: string): string => `  workers: { role: worker, machines: "node[1:2]", ${more} }\n`;
-const firewall = "firewall: { operators: [203.0.113.9/32], publish: [{ port: 80 }] }\n";
+const firewall = "firewall: { operators: [203.0.113.9/32], publish: [{ ports: [81], from: any }] }\n";
 const settings = `swarm: { taskHistory: 9, snapshotInterval: 5000, certExpiry: 48h, autolock: true }
 engine: { daemon: { debug: true } }
 host: { sysctl: { vm.swappiness: 10 } }
@@ -24,12 +24,12 @@ host: { sysctl: { vm.swappiness: 10 } }
 
 /** What follows the managers' group in the file. */
 const edits: readonly { title: string; text: string; isNew?: true; only?: string; from?: string }[] = [
-  { title: "a new cluster", isNew: true, text: workers("size: 4gb") },
+  { title: "a new cluster", isNew: true, text: workers("") },
   {
     title: "settings, labels and ports",
     text: workers('labels: { tier: "a; b", rack: r1 }, availability: drain') + settings,
   },
-  { title: "a replacement", only: "hetzner", text: workers("size: 16gb, image: debian-12") },
+  { title: "a replacement", only: "hetzner", text: workers("size: 8gb") },
   { title: "a promotion", only: "hetzner", text: workers("").replace("role: worker", "role: manager") },
   { title: "a removal", only: "hetzner", text: "" },
   { title: "a start", only: "hetzner", from: "swarm", text: `${workers("")}watch: {}\n` },
@@ -37,7 +37,7 @@ const edits: readonly { title: string; text: string; isNew?: true; only?: string
     title: "a balancer and disks",
     only: "hetzner",
     isNew: true,
-    text: `${workers("disks: { data: { size: 20, mount: /srv/data } }")}balancer: { ports: [80] }\n`,
+    text: `${workers("disks: { data: { size: 20, mount: /srv/data } }")}balancer: { ports: [80], groups: [workers] }\n`,
   },
 ];
 
@@ -64,7 +64,8 @@ export async function recordPlans(checkout: string, outFolder: string, release: 
   for (const provider of Object.keys(fakeClouds).filter((name) => name in program.providers))
     for (const { title, text, isNew, only = provider, from = provider } of edits) {
       if (only !== provider || !existsSync(storedFile(release, from))) continue;
-      const file = `version: 1\nname: shop\nprovider: ${provider}\n${firewall}groups:\n  managers: { role: manager, machines: mg1 }\n${text}`;
+      const options = provider === "openstack" ? "openstack: { image: debian-13 }\n" : "";
+      const file = `version: 1\nname: shop\nprovider: ${provider}\n${options}${firewall}groups:\n  managers: { role: manager, machines: mg1 }\n${text}`;
       const situation = { title, provider, from: isNew ? undefined : from, file };
       await using rig = await openPlanned(program, release, situation);
       try {
