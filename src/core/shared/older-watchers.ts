@@ -4,12 +4,11 @@ import type { Engine } from "../../swarm/engine.ts";
 import { digest } from "../../util/digest.ts";
 import { isBeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
-import type { ClusterContext } from "../context.ts";
 import { installedAs } from "../hosts/watcher-files.ts";
 import { readSpecText } from "../load-spec.ts";
 import type { Finding } from "../plan/planned.ts";
 import { abilityOf, livingWatchers, readRecord, type SharedRecord } from "./record.ts";
-import { readRevision } from "./revision.ts";
+import { readRevision, type Sharing } from "./revision.ts";
 
 /** The keys that the cluster file has gained since there are watchers. Append a list for new ones: a watcher says how many lists it knows. */
 export const addedKeys: readonly (readonly string[])[] = [
@@ -30,7 +29,7 @@ export const addedKeys: readonly (readonly string[])[] = [
 export const ownAbility = { keys: addedKeys.length, journal: journalVersion } as const;
 
 /** The id of a watcher that runs in this folder. */
-export function watcherIdOf({ deps, folder }: Pick<ClusterContext, "deps" | "folder">): string {
+export function watcherIdOf({ deps, folder }: Pick<Sharing, "deps" | "folder">): string {
   return digest([deps.hostname, folder.path]);
 }
 
@@ -46,7 +45,7 @@ export interface Stall {
  * @param when `after-up` judges by the file here and a migrated journal, `now` by what is stored.
  */
 export async function stalledWatchers(
-  context: ClusterContext,
+  context: Sharing,
   { manager, record }: { readonly manager: Pick<Engine, "configs">; readonly record: SharedRecord },
   when: "now" | "after-up",
   signal: AbortSignal,
@@ -95,7 +94,7 @@ export async function stalledWatchers(
 
 /** Warns of each living watcher that `up` would leave behind. */
 export async function outdatedWatchers(
-  context: ClusterContext,
+  context: Sharing,
   manager: Engine,
   signal: AbortSignal,
 ): Promise<readonly Finding[]> {

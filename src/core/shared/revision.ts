@@ -21,7 +21,8 @@ import { querySwarm } from "../observe/query-swarm.ts";
 import { paramsOf } from "../variables.ts";
 import { readRecord, revisionLabel, type SharedRecord, updateRecord, withdrawShared } from "./record.ts";
 
-type Sharing = LiveCluster & Pick<ClusterContext, "folder" | "given" | "operatorsKeys" | "source" | "vault">;
+/** What reading and publishing a revision takes of a cluster. */
+export type Sharing = LiveCluster & Pick<ClusterContext, "folder" | "given" | "operatorsKeys" | "source" | "vault">;
 
 const schema = z.object({
   /** The cluster file, with its variables as written. */
