@@ -19,6 +19,8 @@ export interface PublishedPort {
   readonly port: number;
   readonly protocol: "tcp" | "udp";
   readonly at: Endpoint;
+  /** Why it may not answer there, as a clause. */
+  readonly caveat?: string;
 }
 
 /** An SSH key pair in OpenSSH's formats. */

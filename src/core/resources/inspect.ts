@@ -6,7 +6,7 @@ import type { Holding } from "./holdings.ts";
 import { noStanding, type Standing } from "./scope.ts";
 
 /** How resources differ from the cluster file. */
-export type ResourceDrift = Required<Pick<Observed, "resourceProblems" | "shared" | "unseenResources">>;
+export type ResourceDrift = Required<Pick<Observed, "resourceProblems" | "shared" | "unseenResources">> & { readonly resourceWarnings?: readonly string[] };
 
 /**
  * Compares resources with the file, all at once. Only those that the file no longer asks for may fail: their credentials may be gone
@@ -21,19 +21,20 @@ export async function inspectResources(
   const inspect = async (holding: Holding) => {
     const { resources, scope, stage, place, isFormer } = holding;
     const inspecting = resources.inspect(scope(stage === "before" ? noStanding : standing), signal);
-    const { changes, problems = [] } = await inspecting.catch((error: unknown): ResourceReport => {
+    const { changes, problems = [], warnings = [] } = await inspecting.catch((error: unknown): ResourceReport => {
       if (signal.aborted || !isFormer || !place) throw error;
       unseenResources.push(
         `cannot remove ${placeName(place)}, which the cluster file no longer has: ${messageOf(error)}`,
       );
       return { changes: [] };
     });
-    return { problems, changes: changes.map((change) => asValue(holding, change)) };
+    return { problems, warnings, changes: changes.map((change) => asValue(holding, change)) };
   };
   const reports = await Promise.all(holdings.map(inspect));
   return {
     shared: reports.flatMap(({ changes }) => changes),
     resourceProblems: reports.flatMap(({ problems }) => problems),
+    resourceWarnings: reports.flatMap(({ warnings }) => warnings),
     unseenResources,
   };
 }

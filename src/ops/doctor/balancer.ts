@@ -64,11 +64,13 @@ export async function balancerStatus(context: Context, listed: Listed, signal: A
   // Typing a passphrase must not count against HAProxy's time to answer.
   if (on !== undefined && (await vault.isLocked())) await vault.identity();
   const hosts = [...(listed?.values() ?? [])].filter(({ group }) => group === on);
-  const late = { ms: answerMs, what: "no answer", patienceMs: () => sessions.patienceMs(hosts) };
+  let targetsMs = 0;
+  const late = { ms: answerMs, what: "no answer", patienceMs: () => Math.max(targetsMs, sessions.patienceMs(hosts)) };
   const ask = async (inner: AbortSignal): Promise<BalancerStatus> => {
     const at = await find(context, listed, inner);
     if (!at) return { kind: "missing" };
     const { balancer, scope, driver } = at;
+    targetsMs = driver.targetsMs ?? 0;
     const names = new Map(scope.machines.map(({ id, name }) => [id, name]));
     const known = await driver.targets(at, inner);
     const ids = new Set(known.map(({ id }) => id));

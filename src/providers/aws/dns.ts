@@ -28,6 +28,7 @@ export const dns: DnsPlugin = {
   title: "Amazon Route 53",
   options,
   aliases: true,
+  mostAddresses: 400, // Source: Route 53's developer guide, quotas.
   policy: dnsPolicy,
   account: accountWith("ROUTE_53"),
   zone: async (context, wish, signal) => {

@@ -6,7 +6,7 @@ import { oldestRelease } from "../cloud/catalog.ts";
 import { didYouMean } from "../cloud/check.ts";
 import type { Machine } from "../provider.ts";
 import type { Client } from "./api/client.ts";
-import { type ImageReference, ltsImage, parseImage, releaseOfOffer, ubuntuOffer } from "./images.ts";
+import { debianRelease, type ImageReference, ltsImage, parseImage, releaseOfOffer, ubuntuOffer } from "./images.ts";
 
 const skuSchema = z.object({
   resourceType: z.string().nullish(),
@@ -73,9 +73,9 @@ export class Catalog {
     return await this.#sizes.get(location, () => this.#readSizes(location, signal));
   }
 
-  /** The names of Canonical's offers; each is one release of Ubuntu. */
-  async offers(location: string, signal: AbortSignal): Promise<readonly string[]> {
-    return await this.#offers.get(location, () => this.#readOffers(location, signal));
+  /** The names of a publisher's offers; each is one release. */
+  async offers(location: string, publisher: string, signal: AbortSignal): Promise<readonly string[]> {
+    return await this.#offers.get(`${location} ${publisher}`, () => this.#readOffers(location, publisher, signal));
   }
 
   /** Notes the release that `ubuntu-lts` has meant for the cluster's machines. */
@@ -86,13 +86,13 @@ export class Catalog {
   /** The release that `ubuntu-lts` means: the cluster's own, or else the newest long-term one. Empty if there is none. */
   async ltsRelease(location: string, signal: AbortSignal): Promise<string> {
     if (this.#release !== undefined) return this.#release;
-    const releases = (await this.offers(location, signal)).flatMap((offer) => releaseOfOffer(offer) ?? []);
+    const releases = (await this.offers(location, "Canonical", signal)).flatMap((offer) => releaseOfOffer(offer) ?? []);
     return releases.sort().at(-1) ?? "";
   }
 
-  /** The newest version of one of Canonical's images; undefined if the role may not read it. */
+  /** The newest version of a platform image; undefined if the role may not read it. */
   async newestBuild(
-    image: { readonly location: string; readonly offer: string; readonly sku: string },
+    image: PlatformImage,
     signal: AbortSignal,
   ): Promise<string | undefined> {
     return await this.#builds.get(JSON.stringify(image), () => this.#readBuild(image, signal));
@@ -136,7 +136,7 @@ export class Catalog {
   }
 
   async #readBuild(
-    { location, offer, sku }: { readonly location: string; readonly offer: string; readonly sku: string },
+    { location, publisher, offer, sku }: PlatformImage,
     signal: AbortSignal,
   ): Promise<string | undefined> {
     const about = {
@@ -148,7 +148,7 @@ export class Catalog {
       .read(
         z.array(z.object({ name: z.string() })),
         ({ compute }, options) =>
-          compute.virtualMachineImages.list(location, "Canonical", offer, sku, { ...options, ...newestFirst }),
+          compute.virtualMachineImages.list(location, publisher, offer, sku, { ...options, ...newestFirst }),
         about,
         signal,
       )
@@ -156,15 +156,15 @@ export class Catalog {
     return versions?.[0]?.name;
   }
 
-  async #readOffers(location: string, signal: AbortSignal): Promise<readonly string[]> {
+  async #readOffers(location: string, publisher: string, signal: AbortSignal): Promise<readonly string[]> {
     const about = {
-      doing: "list Ubuntu's images",
+      doing: `list ${publisher}'s images`,
       action: "Microsoft.Compute/locations/publishers/artifacttypes/offers/read",
     };
     const offers = await this.#client
       .read(
         z.array(z.object({ name: z.string() })),
-        ({ compute }, options) => compute.virtualMachineImages.listOffers(location, "Canonical", options),
+        ({ compute }, options) => compute.virtualMachineImages.listOffers(location, publisher, options),
         about,
         signal,
       )
@@ -172,6 +172,8 @@ export class Catalog {
     return (offers ?? []).map(({ name }) => name);
   }
 }
+
+type PlatformImage = Readonly<Record<"location" | "publisher" | "offer" | "sku", string>>;
 
 /** A size by its name, whose case does not matter. */
 export function sizeNamed(sizes: readonly Size[], name: string): Size | undefined {
@@ -223,11 +225,13 @@ export async function imageFor(
 ): Promise<ImageReference> {
   const named = parseImage(image);
   if (named) return named;
-  const offer = ubuntuOffer(image === ltsImage ? await catalog.ltsRelease(location, signal) : image);
-  if (offer === undefined || !(await catalog.offers(location, signal)).includes(offer)) throw noImage(image, location);
-  const sku = skuFor(size);
-  const version = (await catalog.newestBuild({ location, offer, sku }, signal)) ?? "latest";
-  return { publisher: "Canonical", offer, sku, version };
+  const debian = debianRelease(image);
+  const publisher = debian ? "Debian" : "Canonical";
+  const offer = debian ? image : ubuntuOffer(image === ltsImage ? await catalog.ltsRelease(location, signal) : image);
+  if (offer === undefined || !(await catalog.offers(location, publisher, signal)).includes(offer)) throw noImage(image, location);
+  const sku = skuFor(size, debian);
+  const version = (await catalog.newestBuild({ location, publisher, offer, sku }, signal)) ?? "latest";
+  return { publisher, offer, sku, version };
 }
 
 /** The exact build of an image: the version of a platform image. */
@@ -235,14 +239,15 @@ export function buildOf(image: ImageReference): string | undefined {
   return "version" in image && image.version !== "latest" ? image.version : undefined;
 }
 
-/** Canonical has one image for each architecture and generation. */
-function skuFor({ isArm, isSecondGeneration }: Size): string {
-  if (isArm) return "server-arm64";
+/** Both publishers have one image for each architecture and generation. */
+function skuFor({ isArm, isSecondGeneration }: Size, debian: string | undefined): string {
+  if (isArm) return `${debian ?? "server"}-arm64`;
+  if (debian) return isSecondGeneration ? `${debian}-gen2` : debian;
   return isSecondGeneration ? "server" : "server-gen1";
 }
 
 function noImage(image: string, location: string): BeltError {
   return new BeltError("provider.refused", `there is no image "${image}" in ${location}`, {
-    hint: "Set azure.image to another release, such as ubuntu-24.04, or to publisher:offer:sku:version.",
+    hint: "Set azure.image to another release, such as ubuntu-24.04 or debian-13, or to publisher:offer:sku:version.",
   });
 }

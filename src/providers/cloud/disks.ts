@@ -16,7 +16,7 @@ export const hoursPerMonth = 730;
 export type DiskOrder = Parameters<DiskDriver["create"]>[0];
 
 /** A block device as a cloud shows it, whoever made it. */
-export interface CloudDisk extends Pick<Disk, "id" | "sizeGiB" | "region" | "zone" | "attachedTo"> {
+export interface CloudDisk extends Pick<Disk, "id" | "sizeGiB" | "region" | "zone" | "attachedTo" | "readsAsNoise" | "fault"> {
   /** All its labels or tags, among them those of {@link diskLabels} if beltkit made it. */
   readonly labels: Labels;
   /** Whether the cloud shows that it is still working on the disk. */
@@ -30,6 +30,8 @@ export interface DiskApi extends Pick<DiskDriver, "price" | "placeBeside"> {
   /** The cloud's name in messages. */
   readonly name: string;
   readonly sizes: { readonly leastGiB: number; readonly mostGiB: number };
+  /** Whether a disk is busy as soon as `grow` resolves. One that is then idle at its old size has failed to grow. */
+  readonly showsGrowthAtOnce?: true;
   /** How many disks a machine takes. */
   slots(planned: PlannedMachine, signal: AbortSignal): Promise<number>;
   /** May also return disks of others. */
@@ -121,7 +123,7 @@ export function cloudDisks(waiter: Waiter, api: DiskApi): DiskDriver {
       await change(disk, signal, {
         doing: `detach ${titleOf(disk)}`,
         isReached: ({ attachedTo }) => attachedTo === undefined || attachedTo !== disk.attachedTo,
-        call: api.detach,
+        call: (now, doing, inner) => api.detach(mustBeSound(now, doing), doing, inner),
       });
     },
     markUsed: async (disk, signal) => {
@@ -136,7 +138,15 @@ export function cloudDisks(waiter: Waiter, api: DiskApi): DiskDriver {
       await change(disk, signal, {
         doing: `grow ${titleOf(disk)} to ${sizeGiB} GiB`,
         isReached: (now) => now.sizeGiB >= sizeGiB,
-        call: (now, doing, inner) => api.grow(now, sizeGiB, doing, inner),
+        call: (now, doing, inner) => api.grow(mustBeSound(now, doing), sizeGiB, doing, inner),
+        checkAccepted: (now, doing) => {
+          mustBeSound(now, doing);
+          if (api.showsGrowthAtOnce)
+            throw refusal(
+              `cannot ${doing}: ${api.name} accepted the request, but then left the disk at ${now.sizeGiB} GiB`,
+              `Ask the cloud's operator why, or set the disk's size back to ${now.sizeGiB} in the cluster file.`,
+            );
+        },
       });
     },
     remove: async (disk, signal) => {
@@ -163,6 +173,8 @@ interface Goal<T> {
   readonly doing: string;
   isReached(now: T): boolean;
   call(now: T, doing: string, signal: AbortSignal): Promise<unknown>;
+  /** Gets an idle disk that is not in the state although the call was accepted, and throws if waiting is pointless. */
+  checkAccepted?(now: T, doing: string): void;
 }
 
 /** How long one change may take, and how often it is looked at. */
@@ -174,7 +186,7 @@ const retryMs = 90_000;
 async function reach<T extends CloudDisk | undefined>(
   waiter: Waiter,
   { name }: DiskApi,
-  { doing, isReached, call }: Goal<T>,
+  { doing, isReached, call, checkAccepted }: Goal<T>,
   signal: AbortSignal,
   look: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
@@ -185,7 +197,10 @@ async function reach<T extends CloudDisk | undefined>(
     const now = await look(inner);
     if (now?.isBusy) return false;
     if (isReached(now)) return { now };
-    if (outcome === "accepted") return false;
+    if (outcome === "accepted") {
+      checkAccepted?.(now, doing);
+      return false;
+    }
     if (outcome && (!outcome.retryable || clock.elapsed() > lastRetryMs)) throw outcome;
     try {
       await call(now, doing, inner);
@@ -217,11 +232,17 @@ function mustBeFree(disk: CloudDisk, doing: string): CloudDisk {
   );
 }
 
-function diskOf({ labels, id, sizeGiB, region, zone, attachedTo }: CloudDisk): Disk | undefined {
+function mustBeSound(disk: CloudDisk, doing: string): CloudDisk {
+  if (disk.fault) throw refusal(`cannot ${doing}: ${disk.fault.message}`, disk.fault.hint);
+  return disk;
+}
+
+function diskOf({ labels, id, sizeGiB, region, zone, attachedTo, readsAsNoise, fault }: CloudDisk): Disk | undefined {
   const { data } = identitySchema.safeParse(
     Object.fromEntries(identityFields.map((field) => [field, labels[diskKeys[field]]])),
   );
-  return data && { ...data, id, sizeGiB, region, zone, attachedTo, isNew: labels[diskKeys.isNew] === "true" };
+  const traits = { ...(readsAsNoise !== undefined && { readsAsNoise }), ...(fault && { fault }) };
+  return data && { ...data, ...traits, id, sizeGiB, region, zone, attachedTo, isNew: labels[diskKeys.isNew] === "true" };
 }
 
 async function findProblems(

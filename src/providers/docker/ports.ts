@@ -135,9 +135,19 @@ export async function publishedPorts(
 ): Promise<readonly PublishedPort[]> {
   const relay = await relayOf(engine, clusterId, signal);
   const ports = relay?.State === "running" ? recordIn(relay, recordSchema)?.ports : undefined;
+  const hasUdp = Object.keys(ports ?? {}).some((key) => key.endsWith("udp"));
+  // The engine does not tell which of its forwarders Colima uses.
+  const caveat = hasUdp && (await isColima(engine, signal)) && "Colima forwards UDP only if it was started with --port-forwarder grpc";
   return Object.entries(ports ?? {}).map(([key, port]) => ({
     port: Number.parseInt(key, 10),
     protocol: key.endsWith("udp") ? "udp" : "tcp",
     at: { address: loopback, port },
+    ...(caveat && key.endsWith("udp") && { caveat }),
   }));
+}
+
+/** Its virtual machine may have another name, and its socket may be reached through a link. */
+async function isColima(engine: OuterEngine, signal: AbortSignal): Promise<boolean> {
+  if (/\/\.?colima\//.test(await engine.address())) return true;
+  return /^colima(-|$)/.test((await engine.get("/info", z.object({ Name: z.string().default("") }), signal)).Name);
 }

@@ -30,6 +30,7 @@ export const dns: DnsPlugin = {
   title: "Hetzner DNS",
   options: z.strictObject({}),
   leastTtl: 60,
+  mostAddresses: 50,
   policy,
   account,
   zone: async (context, { zone: name }, signal) => {

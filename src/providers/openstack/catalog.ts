@@ -22,6 +22,7 @@ const imageSchema = z.object({
     .nullable()
     .transform((name) => name ?? ""),
   status: z.string(),
+  visibility: z.string().nullish(),
   os_distro: z.string().nullish(),
   os_version: z.string().nullish(),
   min_disk: z.int().nullish(),
@@ -141,7 +142,9 @@ export class Catalog {
     );
     if (found.length > 0) return theOne(found, name, wanted);
     const all = await list({});
-    return theOne(matching(all, name).length > 0 ? all : usable(all), name, wanted);
+    if (matching(all, name).length > 0) return theOne(all, name, wanted);
+    const [only, ...others] = all.filter((one) => plainDebian(one) === name);
+    return only && others.length === 0 ? only : theOne(usable(all), name, wanted);
   }
 
   /** Lists lack the images that are hidden, or that another project offers to the community. */
@@ -178,4 +181,10 @@ function smallestWith(all: readonly Flavor[], size: string): Flavor | undefined 
   return all
     .filter(({ ram }) => ram >= leastMiB)
     .sort((a, b) => a.ram - b.ram || a.vcpus - b.vcpus || diskOf(a) - diskOf(b) || naturalCompare(a.name, b.name))[0];
+}
+
+/** `debian-13` for the cloud's own image of that release, however it is spelled. `os_distro` cannot tell: snapshots inherit it. */
+function plainDebian({ name, visibility }: Image): string | undefined {
+  const [, release] = /^debian[\W_]*(\d\d)(?:[\W_]+(?:bookworm|trixie|generic|genericcloud|amd64|x86_64|x64))*\)?$/i.exec(name) ?? [];
+  return release && visibility === "public" ? `debian-${release}` : undefined;
 }

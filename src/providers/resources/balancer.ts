@@ -45,14 +45,16 @@ export interface AtBalancer {
 export interface BalancerDriver {
   /** Whether its balancers have a `hostname` in place of addresses. */
   readonly isNamed?: true;
+  /** How long `targets` may take, in milliseconds, if that is more than 10 s. */
+  readonly targetsMs?: number;
   /** The nearest settings that it can have, if it cannot have all: one check for all ports, say. */
   fit?(spec: BalancerSpec): BalancerSettings;
-  /** Why it cannot serve the file with this many targets, and its price. Changes nothing. */
+  /** Why it cannot serve the file with this many targets, what will not work although it can, and its price. Changes nothing. */
   check(
     scope: ResourceScope,
     wish: { readonly spec: BalancerSpec; readonly targets: number },
     signal: AbortSignal,
-  ): Promise<{ readonly problems: readonly ResourceProblem[]; readonly price?: ResourcePrice }>;
+  ): Promise<{ readonly problems: readonly ResourceProblem[]; readonly warnings?: readonly string[]; readonly price?: ResourcePrice }>;
   /** The cluster's balancer, even if it is only partly made. `scope.balancer` is absent if the file no longer has one. */
   find(scope: ResourceScope, signal: AbortSignal): Promise<Balancer | undefined>;
   /** Creates the balancer or corrects `found` in place, and keeps its targets. Resolves when it has its address. */

@@ -25,6 +25,10 @@ export interface Disk extends DiskOwner {
   readonly uuid: string;
   /** Whether it still bears the mark "new". No other disk is ever formatted. */
   readonly isNew: boolean;
+  /** Whether its unwritten blocks read as noise instead of zeros, as those of an encrypted volume do. */
+  readonly readsAsNoise?: boolean;
+  /** Why it can neither grow nor leave its machine until somebody repairs it, if that is so. */
+  readonly fault?: { readonly message: string; readonly hint: string };
 }
 
 /** A disk that the cluster file asks for. */

@@ -38,6 +38,8 @@ export interface ResourceReport {
   readonly changes: readonly ResourceChange[];
   /** If there are any, `up` refuses before its first change. */
   readonly problems?: readonly ResourceProblem[];
+  /** What will not work as users may expect. `plan` and `up` say it, and go on. */
+  readonly warnings?: readonly string[];
 }
 
 /** What billed resources cost an hour; empty if the provider does not tell. */

@@ -1,6 +1,6 @@
 import type { Machine, RemoveOutcome } from "../../../providers/provider.ts";
 import { mapBounded } from "../../../util/async/concurrency.ts";
-import { messageOf } from "../../../util/errors.ts";
+import { BeltError, messageOf } from "../../../util/errors.ts";
 import { answerDeadlineMs, emit, type LiveCluster } from "../../context.ts";
 import { mustRunScript } from "../../hosts/steps/script.ts";
 import { disksAt } from "./find.ts";
@@ -21,6 +21,9 @@ export async function fenceDisks(
   if (!at) return [];
   const results = await mapBounded(machines, 8, async (machine) => {
     const disks = at.listed.filter(({ attachedTo }) => attachedTo === machine.id);
+    // Before the engine stops: the machine stays, and must go on working.
+    for (const { name, fault } of machine.state.kind === "running" ? disks : [])
+      if (fault) throw new BeltError("provider.refused", `cannot detach the disk ${name} of ${machine.name}: ${fault.message}`, { hint: fault.hint });
     const names = disks.map(({ name }) => name);
     if (disks.length === 0 || !(await stopWrites(context, machine, names, signal))) return;
     emit(context, { event: "note", machine: machine.name, message: `detaching the disk ${names.join(", ")}` });

@@ -103,7 +103,7 @@ async function untilFree(context: LiveCluster, machine: Machine, wish: DiskSpec,
   });
 }
 
-/** What keeps machines from their disks and no provider can tell: another region, and mount points that are taken. Changes nothing. */
+/** What keeps machines from their disks: a fault, another region, and mount points that are taken. Changes nothing. */
 export async function diskProblems(
   context: LiveCluster,
   { changes, machines, observed }: Proposal,
@@ -117,7 +117,7 @@ export async function diskProblems(
     const key = ["groups", desired.group, "disks", wish.name];
     const machine = existing.get(desired.name);
     const away = coming.has(desired.name) && (await whyAway(context, { desired, machine }, wish, signal));
-    if (away) return [{ key, message: away, hint: "Add a machine of another name there, and copy the data to it." }];
+    if (away) return [{ key, ...away }];
     if (machine?.state.kind !== "running" || !context.journal.state.met.has(machine.name)) return [];
     // A machine that does not answer now is checked by its pipeline.
     const obstacle = await context.sessions
@@ -137,11 +137,14 @@ async function whyAway(
   { desired, machine }: { readonly desired: MachineSpec; readonly machine: Machine | undefined },
   wish: DiskSpec,
   signal: AbortSignal,
-): Promise<string | undefined> {
+): Promise<Omit<ResourceProblem, "key"> | undefined> {
   const { listed = [] } = (await disksAt(context, desired.provider, signal)) ?? {};
+  const disk = diskOf(context, listed, desired.name, wish);
+  const stays = `the disk ${diskName({ machine: desired.name, name: wish.name })} cannot follow its machine`;
+  if (disk?.fault) return { ...disk.fault, message: `${stays}: ${disk.fault.message}` };
   // A machine that is about to be replaced gets its disk first.
-  const now = diskOf(context, listed, desired.name, wish)?.region ?? machine?.region;
+  const now = disk?.region ?? machine?.region;
   const { region } = (await context.fleet.open(desired.provider)).plugin.describe(optionsOf(context, desired));
   if (!now || !region || now === region) return undefined;
-  return `the disk ${diskName({ machine: desired.name, name: wish.name })} cannot follow its machine from ${now} to ${region}`;
+  return { message: `${stays} from ${now} to ${region}`, hint: "Add a machine of another name there, and copy the data to it." };
 }

@@ -33,12 +33,12 @@ command -v mkfs.ext4 >/dev/null || say lacks e2fsprogs`;
  * found" also stands for a device that cannot be read, and mkfs.ext4 asks no question in a script.
  */
 export function formatScript(
-  { name, uuid, isNew }: Pick<Disk, "isNew" | "name" | "uuid">,
+  { name, uuid, isNew, readsAsNoise }: Pick<Disk, "isNew" | "name" | "readsAsNoise" | "uuid">,
   paths: readonly string[],
   waitSeconds = 60,
 ): Script {
-  // The unwritten blocks of an encrypted EBS volume read as noise.
-  const blank = paths.some((path) => path.includes("Amazon_Elastic_Block_Store")) ? "noise" : "zeros";
+  // A plug-in for EBS may be older than the trait.
+  const blank = (readsAsNoise ?? paths.some((path) => path.includes("Amazon_Elastic_Block_Store"))) ? "noise" : "zeros";
   const text = `${functions}
 uuid=$1 mark=$2 blank=$3 left=${waitSeconds}
 shift 3

@@ -28,7 +28,7 @@ export function balancerDriver(cloud: Cloud): BalancerDriver {
   return {
     isNamed: true,
     // It is billed, but no API that belt calls has prices.
-    check: async (scope, { spec, targets }) => ({ problems: problemsOf(scope, spec, targets), price: {} }),
+    check: async (scope, { spec, targets }) => ({ problems: problemsOf(scope, spec, targets), ...(schemeFor(scope) === "internal" && !spec.proxyProtocol && { warnings: [selfCallWarning(spec)] }), price: {} }),
     find: (scope, signal) => find(cloud, scope, signal),
     ensure: (scope, { spec }, signal) => ensure(cloud, scope, spec, signal),
     ...openTargets(cloud),
@@ -41,6 +41,11 @@ const most = { ports: 50, registrations: 500 } as const;
 /** Without this attribute, a zone whose targets are all out of service drops the connections that clients still make to it. */
 const crossZone = "load_balancing.cross_zone.enabled";
 const activeWithinMs = 10 * 60_000;
+
+/** A target drops a packet that arrives with its own address as the source. */
+function selfCallWarning({ groups }: BalancerSpec): string {
+  return `connections from ${groups.join(", ")} to the internal balancer time out whenever AWS sends them back to the same machine; from there, call services by their names in the swarm, or use balancer.proxyProtocol`;
+}
 
 function problemsOf(
   { planned, machines }: ResourceScope,

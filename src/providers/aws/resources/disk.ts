@@ -105,6 +105,7 @@ async function findVolumes(
       attachedTo: attachment?.InstanceId,
       labels: Object.fromEntries(Tags.map(({ Key, Value }) => [Key, Value])),
       isBusy: attachment ? attachment.State !== "attached" : State === "creating" || State === "in-use",
+      readsAsNoise: true,
       devices: onXen === undefined ? [onNitro] : [onNitro, onXen],
     };
   });

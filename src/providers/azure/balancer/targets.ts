@@ -34,7 +34,7 @@ const takesEffectMs = 60_000;
  */
 export function openTargets(
   cloud: Cloud,
-): Required<Pick<BalancerDriver, "add" | "drain" | "drop" | "states" | "targets">> {
+): Required<Pick<BalancerDriver, "add" | "drain" | "drop" | "states" | "targets" | "targetsMs">> {
   const { clock } = cloud;
   const writing = new Mutex();
   /** Azure does not count connections, so a target is `draining` for as long as the file lets them last. By machine id. */
@@ -48,6 +48,7 @@ export function openTargets(
     return { id, state: isDraining ? "draining" : "out" };
   };
   return {
+    targetsMs: 60_000, // health is a long-running operation, with pauses of up to 15 s between its polls
     states: async (at, signal) => ((await findPool(cloud, at, signal))?.entries ?? []).map((one) => stateOf(at, one)),
     targets: async (at, signal) => {
       const found = await findPool(cloud, at, signal);

@@ -15,6 +15,8 @@ export interface CloudEntry {
   readonly source: string;
   /** Its keys and those under `auth`, with underscores. */
   readonly values: Readonly<Record<string, string>>;
+  /** What the files point to without giving it, which may be why a key is missing. */
+  readonly gaps: Readonly<Record<"profile" | "secure", string | undefined>>;
 }
 
 interface CloudsFile {
@@ -26,11 +28,12 @@ const mostBytes = 2 ** 20;
 
 /**
  * A cloud of `clouds.yaml`, with its secrets from `secure.yaml` and its profile from `clouds-public.yaml`. Without a name, the only
- * cloud, or `undefined` if there is none.
+ * cloud, or `undefined` if there is none. The `values` of its region go before all other keys.
  *
+ * @param wantedRegion by default the cloud's `region_name`, or else the first of its `regions`.
  * @throws BeltError `provider.requirements`
  */
-export async function readCloudEntry(env: Env, name: string | undefined): Promise<CloudEntry | undefined> {
+export async function readCloudEntry(env: Env, name: string | undefined, wantedRegion: string | undefined): Promise<CloudEntry | undefined> {
   const main = await findFile(env, "clouds", "clouds", "OS_CLIENT_CONFIG_FILE");
   const names = Object.keys(main?.clouds ?? {});
   if (!main || names.length === 0) {
@@ -49,9 +52,19 @@ export async function readCloudEntry(env: Env, name: string | undefined): Promis
   const own = { ...valuesOf(main.clouds[chosen], env), ...valuesOf(secure?.clouds[chosen], env) };
   const profile = own["profile"] ?? own["cloud"];
   const vendors = profile === undefined ? undefined : await findFile(env, "clouds-public", "public-clouds");
+  const vendor = vendors?.clouds[profile ?? ""];
+  const common = { ...valuesOf(vendor, env), ...own };
+  const regions = [secure?.clouds[chosen], main.clouds[chosen], vendor].map((one) => entriesOf(one)["regions"]).find(Array.isArray);
+  const region = regions?.map(entriesOf).find((one) => one["name"] === (wantedRegion ?? common["region_name"]));
+  const { region_name: _, ...ofRegion } = valuesOf(region?.["values"], env);
+  const others = Object.keys(secure?.clouds ?? {});
   return {
     source: `the cloud ${chosen} in ${main.file}`,
-    values: { ...valuesOf(vendors?.clouds[profile ?? ""], env), ...own },
+    values: { ...common, ...ofRegion },
+    gaps: {
+      profile: profile && !vendor ? `its profile ${profile} is in no clouds-public.yaml, and belt has no built-in profiles` : undefined,
+      secure: secure && !others.includes(chosen) ? `${secure.file} has no cloud ${chosen}${others.length > 0 ? `, only ${others.join(", ")}` : ""}` : undefined,
+    },
   };
 }
 

@@ -6,7 +6,7 @@ import { decodeText } from "../../../util/text/decode.ts";
 import type { HandedLogin } from "../../account.ts";
 import type { ProviderContext } from "../../provider.ts";
 import { optionsOf } from "../options.ts";
-import { readCloudEntry, unusable } from "./clouds-file.ts";
+import { type CloudEntry, readCloudEntry, unusable } from "./clouds-file.ts";
 
 type Env = ProviderContext["env"];
 
@@ -34,7 +34,7 @@ const keys = [
   ...["auth_url", "auth_type", "region_name", "interface", "endpoint_type", "cacert", "cert", "key", "insecure"],
   ...["username", "user_id", "password", "token", "user_domain_name", "user_domain_id", "default_domain"],
   ...["project_name", "project_id", "project_domain_name", "project_domain_id", "tenant_name", "tenant_id"],
-  ...["domain_name", "domain_id", "trust_id"],
+  ...["domain_name", "domain_id", "default_domain_name", "default_domain_id", "trust_id"],
   ...["application_credential_id", "application_credential_name", "application_credential_secret"],
   ...["compute", "network", "image", "block_storage"].map((type) => `${type}_endpoint_override`),
 ];
@@ -47,7 +47,7 @@ const handedVariable = "BELT_OPENSTACK_CREDENTIALS";
 
 /** The keys of a login, with PEM text in place of the names of files. */
 const gatheredSchema = z.object({ source: z.string(), values: z.record(z.string(), z.string()) });
-type Gathered = z.infer<typeof gatheredSchema>;
+type Gathered = z.infer<typeof gatheredSchema> & { readonly gaps?: CloudEntry["gaps"] | undefined };
 
 /** Finds the login as the `openstack` client does: variables go before `clouds.yaml`. @throws BeltError `provider.requirements` */
 export async function findLogin(env: Env, options: unknown): Promise<Login> {
@@ -56,13 +56,13 @@ export async function findLogin(env: Env, options: unknown): Promise<Login> {
 
 /** The login for a watcher on another host. @throws BeltError `provider.requirements` */
 export async function handOver(env: Env, options: unknown): Promise<HandedLogin> {
-  const { source, values } = await gather(env, options);
-  const { proof } = loginOf({ source, values });
-  if (methodOf({ source, values }) === "token")
+  const gathered = await gather(env, options);
+  const { proof } = loginOf(gathered);
+  if (methodOf(gathered) === "token")
     throw unusable("a watcher cannot use an OpenStack token, because that expires", credentialHint);
   return {
     what: `${proof}, for OpenStack`,
-    variables: { [handedVariable]: JSON.stringify({ source: "the watcher's credentials", values }) },
+    variables: { [handedVariable]: JSON.stringify({ source: "the watcher's credentials", values: gathered.values }) },
   };
 }
 
@@ -71,8 +71,8 @@ const credentialHint = "Use an application credential: belt policy openstack";
 async function gather(env: Env, options: unknown): Promise<Gathered> {
   const handed = env[handedVariable];
   if (handed) return parseHanded(handed);
-  const name = optionsOf(options).cloud ?? (env["OS_CLOUD"] || undefined);
-  const entry = name === undefined && env["OS_AUTH_URL"] ? undefined : await readCloudEntry(env, name);
+  const { cloud: name = env["OS_CLOUD"] || undefined, region = variableIn(env, "region_name") } = optionsOf(options);
+  const entry = name === undefined && env["OS_AUTH_URL"] ? undefined : await readCloudEntry(env, name, region);
   if (!entry && !env["OS_AUTH_URL"])
     throw unusable(
       "no OpenStack credentials were found: OS_AUTH_URL is not set, and no clouds.yaml has a cloud",
@@ -82,8 +82,7 @@ async function gather(env: Env, options: unknown): Promise<Gathered> {
   const values = Object.fromEntries(Object.entries(entry?.values ?? {}).filter(isKnown));
   const overriding: string[] = [];
   for (const key of keys) {
-    // An openrc file that was saved on Windows leaves a carriage return in each value.
-    const value = env[variableOf(key)]?.replace(/\r$/, "");
+    const value = variableIn(env, key);
     if (!value || value === values[key]) continue;
     values[key] = value;
     overriding.push(variableOf(key));
@@ -91,7 +90,18 @@ async function gather(env: Env, options: unknown): Promise<Gathered> {
   const changed = overriding.length === 0 ? "" : `, with ${overriding.join(", ")} from the environment`;
   const source = entry ? `${entry.source}${changed}` : "the OS_* variables";
   for (const key of ["cacert", "cert", "key"]) if (values[key]) values[key] = await readPem(key, values[key], source);
-  return { source, values };
+  for (const [key, url] of Object.entries(values).filter(([key]) => /^auth_url$|_endpoint_override$/.test(key)))
+    values[key] = url.replaceAll("{region_name}", () => {
+      const chosen = region ?? values["region_name"];
+      if (chosen) return chosen;
+      throw unusable(`${key} in ${source} has {region_name}, but no region is chosen`, "Set OS_REGION_NAME, or openstack.region in the cluster file.");
+    });
+  return { source, values, gaps: entry?.gaps };
+}
+
+/** An openrc file that was saved on Windows leaves a carriage return in each value. */
+function variableIn(env: Env, key: string): string | undefined {
+  return env[variableOf(key)]?.replace(/\r$/, "") || undefined;
 }
 
 function parseHanded(text: string): Gathered {
@@ -181,18 +191,19 @@ function scopeOf(gathered: Gathered): object | undefined {
 }
 
 function domainOf({ values }: Gathered, of: "project" | "user"): object {
-  for (const prefix of [`${of}_`, "", "user_"]) {
+  for (const prefix of [`${of}_`, "", "default_", "user_"]) {
     const [id, name] = [values[`${prefix}domain_id`], values[`${prefix}domain_name`]];
     if (id || name) return id ? { id } : { name };
   }
   return { id: values["default_domain"] ?? "default" };
 }
 
-function needed({ source, values }: Gathered, key: string): string {
+function needed({ source, values, gaps }: Gathered, key: string): string {
   const value = values[key];
   if (value) return value;
+  const gap = (key === "auth_url" && gaps?.profile) || gaps?.secure;
   throw unusable(
-    `OpenStack's ${key} is missing from ${source}`,
+    `OpenStack's ${key} is missing from ${source}${gap ? `; ${gap}` : ""}`,
     `Set ${variableOf(key)}, or ${key} under auth in clouds.yaml.`,
   );
 }

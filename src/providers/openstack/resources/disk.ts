@@ -28,6 +28,7 @@ const volumeSchema = z.object({
   id: z.string(),
   size: z.number(),
   status: z.string(),
+  encrypted: z.boolean().nullish(),
   metadata: z.record(z.string(), z.string()),
   attachments: z.array(z.object({ server_id: z.string().nullish() })),
 });
@@ -40,6 +41,7 @@ export function diskDriver(cloud: Cloud): DiskDriver {
   const driver = cloudDisks(cloud, {
     name: "OpenStack",
     sizes: { leastGiB: 1, mostGiB: 65_536 },
+    showsGrowthAtOnce: true,
     slots: async () => 24, // virtio has 26 devices, two of which the server may use itself
     price: async () => ({}), // a cloud may bill it, and none tells
     placeBeside: ({ zone }, options) => ({ ...Object(options), ...(zone !== undefined && { zones: [zone] }) }),
@@ -170,10 +172,16 @@ async function findVolume(client: Client, id: string, signal: AbortSignal): Prom
 }
 
 /** The device that Nova reports is only a wish. The serial number is the volume's id, which virtio cuts to 20 characters. */
-function volumeOf({ id, size, status, metadata, attachments }: z.infer<typeof volumeSchema>, region: string): Volume {
+function volumeOf({ id, size, status, encrypted, metadata, attachments }: z.infer<typeof volumeSchema>, region: string): Volume {
   const short = id.slice(0, 20);
   const names = [`virtio-${short}`, `scsi-0QEMU_QEMU_HARDDISK_${id}`, `scsi-0QEMU_QEMU_HARDDISK_${short}`];
+  const fault = {
+    message: `its volume ${id} has the status ${status}, in which it can neither grow nor be detached`,
+    hint: "Ask the cloud's operator to check the volume and reset its status, then run the same command again.",
+  };
   return {
+    ...(status.startsWith("error") && attachments.length > 0 && { fault }),
+    readsAsNoise: encrypted === true,
     id,
     status,
     sizeGiB: size,

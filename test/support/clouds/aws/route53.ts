@@ -127,6 +127,7 @@ function changed({ name: apex, sets }: HostedZone, action: string | undefined, s
   if (set.alias && (set.alias.zone !== balancerZone || !set.alias.name.endsWith(".amazonaws.com.")))
     throw refusal("points outside its target's zone");
   const isText = (value: string): boolean => /^("([^"\\]|\\[0-3][0-7]{2}|\\\D){0,255}"( |$))+$/.test(value);
+  if (set.values.length > 400) throw refusal("has more than 400 values");
   if (set.type === "TXT" && !set.values.every(isText))
     throw refusal("has a text without quotes, or one that is too long");
   return [...others, set];

@@ -30,13 +30,16 @@ export const sizes: readonly Size[] = [
 ];
 
 /** What Canonical offers, the newest long-term release among them. */
-export const offers: readonly string[] = [
+const ubuntuOffers: readonly string[] = [
   ...["0001-com-ubuntu-server-jammy", "ubuntu-22_04-lts", "ubuntu-24_04-lts", "ubuntu-25_10", "ubuntu-26_04-lts"],
   ...["ubuntu-26_04-lts-daily", "ubuntu-24_04-lts-minimal"],
 ];
 
-/** The SKUs of each offer. */
-export const imageSkus: readonly string[] = ["server", "server-gen1", "server-arm64", "minimal"];
+/** The SKUs of each offer, by publisher. */
+export const offers: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
+  Canonical: Object.fromEntries(ubuntuOffers.map((name) => [name, ["server", "server-gen1", "server-arm64", "minimal"]])),
+  Debian: { "debian-13": ["13", "13-gen2", "13-arm64"] },
+};
 
 /** The newest version of each. */
 export const imageBuild = "24.04.202512100";

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import type { Call, Reply } from "../call.ts";
-import { imageSkus, offers, ownImage, type Size } from "./catalog.ts";
+import { offers, ownImage, type Size } from "./catalog.ts";
 import { mustFindGroup } from "./groups.ts";
 import { coresUsed } from "./lists.ts";
 import { findNetworkPart, subnetRange } from "./networks.ts";
@@ -143,18 +143,18 @@ function requireImage(
 ): void {
   if (image.id !== undefined) return;
   const isThere =
-    image.publisher === "Canonical" && offers.includes(image.offer ?? "") && imageSkus.includes(image.sku ?? "");
+    offers[image.publisher ?? ""]?.[image.offer ?? ""]?.includes(image.sku ?? "");
   if (!isThere) {
     const message = `The platform image '${image.publisher}:${image.offer}:${image.sku}:${image.version}' is not available. Verify that all fields in the storage profile are correct.`;
     throw new Refusal(404, "PlatformImageNotFound", message);
   }
-  if (isArm !== (image.sku === "server-arm64"))
+  if (isArm !== image.sku?.endsWith("-arm64"))
     throw new Refusal(
       400,
       "BadRequest",
       "Cannot create a VM of this size with the specified image: the CPU architectures differ.",
     );
-  if (!generations.includes(image.sku === "server-gen1" ? "V1" : "V2"))
+  if (!generations.includes(/^(server-gen1|\d+)$/.test(image.sku ?? "") ? "V1" : "V2"))
     throw new Refusal(400, "BadRequest", "The selected VM size cannot boot Hypervisor Generation of the image.");
 }
 

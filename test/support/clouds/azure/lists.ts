@@ -32,9 +32,7 @@ export const listRoutes: readonly Route[] = [
     action: "Microsoft.Compute/locations/publishers/artifacttypes/offers/read",
     answer: (_, call) =>
       ok(
-        parameter(call, "publisher") === "Canonical"
-          ? offers.map((name) => ({ name, location: parameter(call, "location"), id: `${call.path}/${name}` }))
-          : [],
+        Object.keys(offers[parameter(call, "publisher")] ?? {}).map((name) => ({ name, location: parameter(call, "location"), id: `${call.path}/${name}` })),
       ),
   },
   {

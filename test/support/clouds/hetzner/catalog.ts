@@ -25,6 +25,8 @@ export const images = [
   { id: 102, name: "ubuntu-24.04", type: "system", architecture: "arm", disk_size: 5, status: "available" },
   { id: 103, name: "docker-ce", type: "app", architecture: "x86", disk_size: 20, status: "available" },
   { id: 104, name: null, type: "snapshot", architecture: "x86", disk_size: 60, status: "available" },
+  { id: 105, name: "debian-13", type: "system", architecture: "x86", disk_size: 5, status: "available" },
+  { id: 106, name: "debian-13", type: "system", architecture: "arm", disk_size: 5, status: "available" },
 ];
 
 /** Types of load balancers. */

@@ -113,7 +113,8 @@ function extendVolume(project: Project, call: Call): Reply {
   if (status !== "available" && !(status === "in-use" && microversion(project, call, "volume") >= 42))
     throw fault(400, `Invalid volume: Volume ${volume.id} must be available to extend, currently ${status}.`);
   checkQuota(project, 0, size - volume.size);
-  passThrough(project, volume, "extending", { status, size });
+  const outcomes = { none: { status, size }, scheduler: { status }, driver: { status: "error_extending" } };
+  passThrough(project, volume, "extending", outcomes[project.growthFailsIn ?? "none"]);
   return { status: 202 };
 }
 

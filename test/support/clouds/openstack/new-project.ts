@@ -81,7 +81,7 @@ export function newProject(options: ProjectOptions): Project {
     zones: [...zones],
     volumeZones: [...zones],
     attachesAcrossZones: false,
-    volumeTypes: ["__DEFAULT__", "fast"],
+    volumeTypes: ["__DEFAULT__", "fast", "luks"],
     hostsPerZone,
     hasRoom: (flavor) => flavor !== "too-large",
     fateOf: () => "well",

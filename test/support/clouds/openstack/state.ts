@@ -226,6 +226,8 @@ export interface Project {
   attachesAcrossZones: boolean;
   /** The first is the default. */
   volumeTypes: string[];
+  /** Who fails a growth after it was accepted: the scheduler puts the status back, the driver leaves `error_extending`. */
+  growthFailsIn?: "scheduler" | "driver" | undefined;
   hostsPerZone: number;
   /** Whether a zone has room for one more server of a flavor, by their names. */
   hasRoom: (flavor: string, zone: string) => boolean;

@@ -74,6 +74,7 @@ export function renderVolume(project: Project, volume: Volume): object {
     created_at: `${timeAt(project, volume.createdMs)}.000000`,
     metadata: { ...volume.metadata },
     bootable: String(volume.isBootable),
+    encrypted: volume.type === "luks",
     multiattach: false,
     attachments: isShown ? [{ id, volume_id: id, server_id: holder.serverId, device: holder.device }] : [],
   };
