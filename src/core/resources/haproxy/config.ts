@@ -1,6 +1,8 @@
 /** HAProxy's configuration, which is also belt's only record of the balancer. Pure. Source: HAProxy's configuration manual, 2.4 on. */
 import { z } from "zod";
 import type { BalancerPort, BalancerSettings } from "../../../providers/resources/balancer.ts";
+import { newerFormat } from "../../../swarm/format.ts";
+import { parseJson } from "../../../util/text/json.ts";
 import { sha256 } from "../../hosts/steps/file-scripts.ts";
 import { dropInText, socketFile, stateFile, stateScriptText } from "./files.ts";
 
@@ -29,6 +31,22 @@ export interface Config {
 
 const [setupMark, serverMark] = ["# beltkit setup ", "# beltkit server "];
 
+/** The version of both kinds of record; without the key `format` in the setup it is 1. */
+const format = 1;
+
+/** @throws BeltError `state.newer` if this belt may misread the records in a machine's configuration. */
+export function requireKnownRecords(text: string, machine: string): void {
+  const line = text.split("\n").find((one) => one.startsWith(setupMark));
+  const found: unknown = Object(parseJson(line?.slice(setupMark.length))).format;
+  const newer = newerFormat(JSON.stringify(found), format, `HAProxy's configuration on ${machine}`);
+  if (newer) throw newer;
+}
+
+/** A configuration with its version spelled out, so that the lack of that alone is no reason to write it again. */
+export function withFormat(text: string): string {
+  return text.replace(`${setupMark}{"revision"`, `${setupMark}{"format":1,"revision"`);
+}
+
 /** The configuration of one machine. */
 export function renderConfig(setup: Setup, { hasIpv6 }: { readonly hasIpv6: boolean }): Config {
   const { revision, proxyProtocol, ports, servers } = setup;
@@ -38,7 +56,7 @@ export function renderConfig(setup: Setup, { hasIpv6 }: { readonly hasIpv6: bool
   const digest = sha256([dropInText, stateScriptText, ...common(""), ...undrained].join("\n")).slice(0, 16);
   const lines = [
     "# Written by beltkit from the balancer of the cluster file; the next `belt up` puts back what is changed here.",
-    `${setupMark}${JSON.stringify(setupSchema.parse({ revision, proxyProtocol, ports }))}`,
+    `${setupMark}${JSON.stringify({ format, ...setupSchema.parse({ revision, proxyProtocol, ports }) })}`,
     ...servers.map((server) => `${serverMark}${JSON.stringify(serverSchema.parse(server))}`),
     ...common(digest),
     ...sections(servers),

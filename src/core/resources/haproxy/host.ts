@@ -4,7 +4,7 @@ import type { Connection } from "../../../ssh/connection.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { base64, stageFunctions, writeLines } from "../../hosts/steps/file-scripts.ts";
 import { field, mustRunScript, runScript, secondsFor } from "../../hosts/steps/script.ts";
-import { renderConfig, type Setup, sectionName, serverName, weightOf } from "./config.ts";
+import { renderConfig, type Setup, sectionName, serverName, weightOf, withFormat } from "./config.ts";
 import {
   configFile,
   dropInFile,
@@ -27,7 +27,7 @@ export interface ProxyHost {
 /** Whether a machine runs this setup, and will after a reboot. */
 export function isInStep(reading: Reading, setup: Setup): boolean {
   const { text, digest } = renderConfig(setup, reading);
-  const isSaved = reading.text === text && reading.startsAtBoot;
+  const isSaved = withFormat(reading.text ?? "") === text && reading.startsAtBoot;
   return isSaved && reading.running === digest && commandsFor(reading, setup).length === 0;
 }
 

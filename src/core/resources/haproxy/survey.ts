@@ -6,7 +6,7 @@ import type { BalancerSettings, Target } from "../../../providers/resources/bala
 import type { ResourceProblem } from "../../../providers/resources/resource.ts";
 import { mapBounded } from "../../../util/async/concurrency.ts";
 import type { ClusterContext } from "../../context.ts";
-import { type Server, type Setup, sectionName, serverName } from "./config.ts";
+import { requireKnownRecords, type Server, type Setup, sectionName, serverName } from "./config.ts";
 import type { ProxyHost } from "./host.ts";
 import { readHaproxy } from "./reading.ts";
 
@@ -23,7 +23,7 @@ export const concurrency = 16;
 /** How long to wait for a machine's login, in milliseconds: less than `belt status` waits for the whole balancer. */
 export const loginMs = 7000;
 
-/** Asks all machines at once, each in one round trip. */
+/** Asks all machines at once, each in one round trip. @throws BeltError `state.newer` */
 export async function survey(
   { sessions }: Pick<ClusterContext, "sessions">,
   machines: readonly Machine[],
@@ -38,8 +38,10 @@ export async function survey(
     return { machine, connection, reading: await readHaproxy(connection, signal) };
   });
   signal.throwIfAborted();
+  const hosts = results.flatMap((result) => (result.status === "fulfilled" && result.value) || []);
+  for (const { machine, reading } of hosts) requireKnownRecords(reading.text ?? "", machine.name);
   return {
-    hosts: results.flatMap((result) => (result.status === "fulfilled" && result.value) || []),
+    hosts,
     silent: sorted.flatMap((machine, index) => {
       const result = results[index];
       if (result?.status === "rejected") return [{ machine, error: result.reason }];

@@ -10,15 +10,13 @@ import { nearestName } from "../../../util/text/nearest.ts";
 import { forAll } from "../../stacks/manager.ts";
 import { incomingName, lackOfRoom, type Shelf } from "../shelf.ts";
 import { type Survey, shelfOf, survey } from "../survey.ts";
-import { Restic, type VolumeBackup } from "./restic.ts";
+import { isTooOld, type Listing, Restic, type VolumeBackup } from "./restic.ts";
 import { type Store, storeOf } from "./store.ts";
 
 /** The cluster, and the backups in its store. */
-export interface Catalog {
+export interface Catalog extends Pick<Listing, "backups" | "newer"> {
   readonly seen: Survey;
   readonly store: Store;
-  /** The newest first. */
-  readonly backups: readonly VolumeBackup[];
   /** The machine that has listed them. */
   readonly reader: Shelf;
 }
@@ -29,8 +27,18 @@ export async function readCatalog(context: ClusterContext, signal: AbortSignal):
   const seen = await survey(context, signal);
   const likely = seen.shelves.toSorted((a, b) => b.volumes.length - a.volumes.length).slice(0, 8);
   const lacking = await forAll(likely, (shelf) => shelf.lacks("restic", signal).catch(() => true));
-  const reader = likely[lacking.indexOf(false)] ?? shelfOf(seen, seen.managers.observed.leader.name);
-  return { seen, store, reader, backups: (await new Restic(context, store, reader).list(signal)).backups };
+  const readThrough = async (shelves: readonly Shelf[]): Promise<Catalog> => {
+    const [reader = shelfOf(seen, seen.managers.observed.leader.name), ...others] = shelves;
+    try {
+      const { backups, newer } = await new Restic(context, store, reader).list(signal);
+      if (newer) emit(context, { event: "note", message: `${newer.message}; such backups are left out` });
+      return { seen, store, reader, backups, newer };
+    } catch (error) {
+      if (!isTooOld(error) || others.length === 0) throw error;
+      return await readThrough(others);
+    }
+  };
+  return await readThrough(likely.filter((_, index) => !lacking[index]));
 }
 
 /** Which backups are meant. */
@@ -44,16 +52,17 @@ export interface BackupChoice {
 /**
  * The backups that are meant; several of a volume that had twins. Those of the cluster itself come before those of its copies. Pure.
  *
- * @throws BeltError `usage.invalid` if there is none.
+ * @throws BeltError `usage.invalid` if there is none, `state.newer` if a backup in a newer format may be meant.
  */
 export function choose(
-  { backups, store }: Pick<Catalog, "backups" | "store">,
+  { backups, newer, store }: Pick<Catalog, "backups" | "newer" | "store">,
   cluster: string,
   { volumes = [], backup }: BackupChoice,
 ): readonly VolumeBackup[] {
   const none = (what: string, hint = "List the backups: belt volume backups"): BeltError =>
     new BeltError("usage.invalid", `${store.name} has no backup${what}`, { hint });
   const named = backups.find(({ id }) => backup?.startsWith(id));
+  if (newer && !named) throw newer;
   if (backup !== undefined && !named) throw none(` ${backup}`);
   if (backups.length === 0)
     throw none("", "Check backup.volumes.to in the cluster file, or make one: belt volume backup");

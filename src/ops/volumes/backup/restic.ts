@@ -1,10 +1,12 @@
 import { z } from "zod";
 import { emit, type LiveCluster } from "../../../core/context.ts";
 import { proxyExports } from "../../../core/hosts/steps/proxy.ts";
-import type { Fields } from "../../../core/hosts/steps/script.ts";
+import { type Fields, field, mustRunScript } from "../../../core/hosts/steps/script.ts";
+import { newerFormat } from "../../../swarm/format.ts";
 import { BeltError, isBeltError } from "../../../util/errors.ts";
 import { quoteArgument } from "../../../util/process/shell.ts";
 import { parseJson } from "../../../util/text/json.ts";
+import { forAll } from "../../stacks/manager.ts";
 import { type Job, runJob, withBridge } from "../job.ts";
 import { incomingName, type Shelf } from "../shelf.ts";
 import type { Store } from "./store.ts";
@@ -30,6 +32,9 @@ export interface VolumeBackup {
 export const draftTag = "belt-draft";
 export const wholeTag = "belt";
 
+/** The version of a snapshot's tags and layout; without the tag `format` it is 1. */
+const format = 1;
+
 const snapshotsSchema = z
   .array(
     z.object({
@@ -50,8 +55,28 @@ const tagsSchema = z.object({
 
 /** The flags that describe a draft. */
 export function draftFlags({ node, ...tags }: Omit<VolumeBackup, "id">): string {
-  const all = [draftTag, ...Object.entries(tags).map(([key, value]) => `${key}=${value}`)];
+  const all = [draftTag, ...Object.entries({ ...tags, format }).map(([key, value]) => `${key}=${value}`)];
   return `--host ${quoteArgument(node)} --tag ${quoteArgument(all.join())}`;
+}
+
+/** belt's snapshots in a store, the newest first. */
+export interface Listing extends Readonly<Record<"backups" | "drafts", readonly VolumeBackup[]>> {
+  /** Set if a backup is in a newer format. Neither list has such snapshots. */
+  readonly newer: BeltError | undefined;
+}
+
+/** Reads the tags of snapshots. Pure. */
+export function listingOf(snapshots: z.infer<typeof snapshotsSchema>, store: string): Listing {
+  const all = (snapshots ?? []).map(({ id: long, hostname: node, tags }) => {
+    const [id, values] = [long.slice(0, 8), Object.fromEntries((tags ?? []).map((one) => one.split(/=(.*)/, 2)))];
+    const newer = newerFormat(values["format"], format, `the backup ${id} in ${store}`);
+    const { data } = tagsSchema.safeParse(values);
+    return { tags, newer, backup: data && !newer && { id, node, ...data } };
+  });
+  const having = (tag: string): readonly VolumeBackup[] =>
+    all.flatMap(({ tags, backup }) => (tags?.includes(tag) && backup) || []).sort((a, b) => Date.parse(b.at) - Date.parse(a.at));
+  const { newer } = all.find((one) => one.newer && one.tags?.includes(wholeTag)) ?? {};
+  return { backups: having(wholeTag), drafts: having(draftTag), newer };
 }
 
 /** restic on one machine, with the cluster's repository. */
@@ -88,6 +113,11 @@ ${text}`;
       const { serveFolder } = await import("./folder-server.ts");
       return await withBridge(connection, (stream, inner) => serveFolder(folder, stream, inner), run, signal);
     } catch (cause) {
+      if (isBeltError(cause) && cause.message.includes("unsupported repository version"))
+        throw new BeltError("volume.failed", `${this.shelf.name}: ${tooOld} in ${this.#store.name}`, {
+          hint: `Install a current restic on ${this.shelf.name} as /usr/local/bin/restic, then run the same command again.`,
+          cause,
+        });
       if (!isBeltError(cause) || !cause.message.includes("wrong password")) throw cause;
       throw new BeltError("volume.failed", `this cluster's key does not open the repository in ${this.#store.name}`, {
         hint: "If it is another cluster's, set BELT_VOLUME_KEY to what belt volume key prints there, or name another place in backup.volumes.to.",
@@ -96,19 +126,33 @@ ${text}`;
     }
   }
 
-  /** Makes the repository if there is none, and removes the locks that killed commands have left on this machine. */
-  async prepare(signal: AbortSignal): Promise<void> {
+  /** Makes a repository that all `writers` can open if there is none, and removes the locks that killed commands have left on this machine. */
+  async prepare(writers: readonly Restic[], signal: AbortSignal): Promise<void> {
     const { name } = this.#store;
     await this.shelf.install("restic", signal);
     try {
       await this.run({ title: `open ${name}`, text: "limit=60; restic unlock" }, signal);
     } catch (error) {
       if (!isAbsent(error)) throw error;
-      await this.run({ title: `create a repository in ${name}`, text: "limit=60; restic init" }, signal);
+      const areOld = writers.length > 1 ? await forAll(writers, (one) => one.#lacksFormat2(signal)) : [];
+      const option = areOld.includes(true) && !areOld[writers.indexOf(this)] ? "--repository-version 1" : "";
+      await this.run({ title: `create a repository in ${name}`, text: `limit=60; restic init ${option}` }, signal);
       emit(this.#context, {
         event: "note",
         message: `created a restic repository in ${name}. Its key goes with the cluster's folder, so keep a backup of the cluster too: belt backup`,
       });
+    }
+  }
+
+  /** Before 0.14, restic knows only the format without compression. A machine that cannot tell fails in its own turn. */
+  async #lacksFormat2(signal: AbortSignal): Promise<boolean> {
+    const script = { title: "read restic's version", text: 'say version "$(restic version)"' };
+    try {
+      await this.shelf.install("restic", signal);
+      return /^restic 0\.(\d|1[0-3])\./.test(field(await mustRunScript(this.shelf.session.connection, script, signal), "version"));
+    } catch (error) {
+      if (signal.aborted || !isBeltError(error)) throw error;
+      return false;
     }
   }
 
@@ -126,8 +170,8 @@ say damaged yes`;
     await this.run({ title: `repair the index of ${this.#store.name}`, text }, signal);
   }
 
-  /** belt's snapshots, the newest first. */
-  async list(signal: AbortSignal): Promise<Readonly<Record<"backups" | "drafts", readonly VolumeBackup[]>>> {
+  /** belt's snapshots. */
+  async list(signal: AbortSignal): Promise<Listing> {
     await this.shelf.install("restic", signal);
     const title = `list the backups in ${this.#store.name}`;
     // Without their statistics, twice as many fit into what a command may print. No heartbeat can break a short line.
@@ -144,14 +188,7 @@ say damaged yes`;
         "volume.failed",
         `${this.shelf.name}: cannot ${title}: restic's reply is no list of snapshots`,
       );
-    const having = (tag: string): readonly VolumeBackup[] =>
-      (data ?? [])
-        .flatMap(({ id, hostname: node, tags }) => {
-          const described = tagsSchema.safeParse(Object.fromEntries((tags ?? []).map((one) => one.split(/=(.*)/, 2))));
-          return tags?.includes(tag) && described.success ? { id: id.slice(0, 8), node, ...described.data } : [];
-        })
-        .sort((a, b) => Date.parse(b.at) - Date.parse(a.at));
-    return { backups: having(wholeTag), drafts: having(draftTag) };
+    return listingOf(data, this.#store.name);
   }
 
   /** Restores a backup into the incoming volume of a name, and compares each file with its checksums. A dump becomes the file `dump`. */
@@ -178,6 +215,13 @@ sync -f .`;
       throw error;
     }
   }
+}
+
+const tooOld = "its restic is too old for the format of the repository";
+
+/** Whether a machine's restic cannot open the repository, which that of another machine may. */
+export function isTooOld(error: unknown): boolean {
+  return isBeltError(error, "volume.failed") && error.message.includes(tooOld);
 }
 
 /** Whether the store has answered that it has no repository, and not merely failed. */

@@ -84,10 +84,9 @@ export async function backUpVolumes(
   for (const { from, volumes } of names.length === 0 ? seen.record.moves : [])
     await attempt(from, async () => refuseMoving(seen, volumes));
   const restics: Restic[] = [];
-  for (const shelf of new Set(units.map((unit) => unit.shelf))) {
-    const restic = new Restic(context, store, shelf);
-    await attempt(shelf.name, () => aside(restic.prepare(signal)).then(() => restics.push(restic)));
-  }
+  const writers = [...new Set(units.map((unit) => unit.shelf))].map((shelf) => new Restic(context, store, shelf));
+  for (const restic of writers)
+    await attempt(restic.shelf.name, () => aside(restic.prepare(writers, signal)).then(() => restics.push(restic)));
   let readsAll = false;
   for (const restic of restics.slice(0, 1))
     await attempt(restic.shelf.name, async () => {
@@ -112,6 +111,7 @@ export async function backUpVolumes(
       const all = await aside(last.list(signal));
       const own = all.backups.filter(({ cluster }) => cluster === context.spec.name);
       backups = own.filter((one) => one.at === at);
+      if (all.newer) throw all.newer;
       const newest = seriesIn(own).flatMap((series) => series.slice(0, 1));
       const recorded = newest
         .slice(0, mostRecorded)
@@ -206,27 +206,41 @@ async function writeDraft(
     node: shelf.name,
     machineId: shelf.session.machine.id,
   });
-  const backup = `restic backup --quiet --json ${readsAll ? "--force" : ""} ${flags}`;
+  const backup = `restic backup ${readsAll ? "--force" : ""} ${flags}`;
   // Without pipefail, a dump that is piped through gzip would always succeed.
   const command = `if (set -o pipefail) 2>/dev/null; then set -o pipefail; fi\n${dump?.command}`;
   const ofDump = `{ ${quoteCommand(["docker", "exec", dump?.container ?? "", "sh", "-c", command])} 2>"$job/errors"; echo $? >"$job/code"; } |
-  ${backup} --stdin --stdin-filename dump >"$job/out" 2>"$job/restic"
+  ${backup} --quiet --json --stdin --stdin-filename dump >"$job/out" 2>"$job/restic"
 code=$?
 case $(cat "$job/code") in 0|141) ;; *) echo "the dump command exited with code $(cat "$job/code")"; tail -n 2 "$job/errors"; code=1 ;; esac
 [ $code$(cat "$job/code") = 00 ] || { grep -v '^{' "$job/restic" | tail -n 1; exit 1; }
-! grep -q '"total_bytes_processed":0,' "$job/out" || { echo "the dump command printed nothing"; exit 1; }`;
-  // restic ends with 3 if a file could not be read, also if that has only vanished.
-  const ofFiles = `folder=$(readlink -e ${quoteArgument(shelf.pathOf(volume))}) && cd "$folder/.." && sync -f "$folder" || { echo "its folder is missing"; exit 1; }
-inode=$(stat -c %i "$folder")
-${backup} -- "\${folder##*/}" >"$job/out" 2>"$job/errors"
-code=$?
-${isLive ? `[ $code != 3 ] || grep -qviE 'no such file|"Err":2\\b|could not be read' "$job/errors" || code=0` : ""}
-[ $code = 0 ] || { tail -n 4 "$job/errors"; exit 1; }
-[ "$inode" = "$(stat -c %i "$folder")" ] || { echo "it was moved or replaced meanwhile"; exit 1; }`;
-  const text = `${dump ? ofDump : ofFiles}\nid=$(grep -o '"snapshot_id":"[0-9a-f]*' "$job/out") && say id "\${id##*\\"}"`;
+! grep -q '"total_bytes_processed":0,' "$job/out" || { echo "the dump command printed nothing"; exit 1; }
+id=$(grep -o '"snapshot_id":"[0-9a-f]*' "$job/out") && say id "\${id##*\\"}"`;
+  const text = dump ? ofDump : filesScript(backup, shelf.pathOf(volume), isLive);
   const id = field(await restic.run({ title: `back up ${volume}`, text }, signal), "id");
   if (/^[0-9a-f]{8,}$/.test(id)) return id;
   throw new BeltError("volume.failed", `${shelf.name}: restic has made no snapshot of ${volume}`);
+}
+
+/**
+ * Runs the command `backup` on a folder, and reports the snapshot's `id`. restic ends with 3 if a file could not be read, also if that has
+ * only vanished. Only its plain text tells which: from 0.16.3 to 0.17.0, its JSON leaves out the cause.
+ */
+export function filesScript(backup: string, folder: string, isLive: boolean): string {
+  // The cause ends the line, so that no file's name can pass for it.
+  const vanished = "^error: .*: no such file or directory$";
+  const harmless = "^Warning: (at least one source file could not be read|failed to read all source data during backup)$|^can not obtain extended attribute .*:$";
+  const forgive = `if [ $code = 3 ] && grep -q '${vanished}' "$job/errors"; then
+  sed -i -E '/^error: .*tree [0-9a-f]+ could not be loaded/b; /${vanished}|${harmless}/d' "$job/errors" && [ ! -s "$job/errors" ] && code=0
+fi`;
+  return `folder=$(readlink -e ${quoteArgument(folder)}) && cd "$folder/.." && sync -f "$folder" || { echo "its folder is missing"; exit 1; }
+inode=$(stat -c %i "$folder")
+${backup} -- "\${folder##*/}" >"$job/out" 2>"$job/errors"
+code=$?
+${isLive ? forgive : ""}
+[ $code = 0 ] || { tail -n 4 "$job/errors"; exit 1; }
+[ "$inode" = "$(stat -c %i "$folder")" ] || { echo "it was moved or replaced meanwhile"; exit 1; }
+say id "$(sed -n 's/^snapshot \\([0-9a-f]*\\) saved$/\\1/p' "$job/out")"`;
 }
 
 /** Starts services again that a backup has stopped, on the node with their data. */
