@@ -14,6 +14,7 @@ provider: aws
 
 aws:
   region: us-east-1
+  image: debian-13
   size: t3.small # or an amount of memory, such as 2gb
   otherSizes:
     - t3a.small # used if no zone has capacity for the size above

@@ -16,6 +16,7 @@ provider: azure
 
 azure:
   location: centralus
+  image: debian-13
   size: Standard_B2s_v2
   otherSizes:
     - Standard_D2s_v5 # used if the size above has no capacity or no quota

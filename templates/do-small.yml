@@ -13,6 +13,7 @@ provider: digitalocean
 
 digitalocean:
   region: nyc3
+  image: debian-13
   size: s-1vcpu-1gb # or an amount of memory, such as 2gb
   otherSizes:
     - s-1vcpu-1gb-amd # used if the size above is sold out

@@ -13,6 +13,7 @@ provider: hetzner
 
 hetzner:
   region: eu-central
+  image: debian-13
   size: cx23 # or an ARM type such as cax11: the image follows
   otherSizes:
     - cpx22 # used if no location has capacity for the size above

@@ -13,6 +13,7 @@ provider: digitalocean
 
 digitalocean:
   region: nyc3
+  image: debian-13
 
 host:
   sysctl: large-swarm # neighbor tables, connections and watches for thousands of peers

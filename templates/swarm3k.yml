@@ -13,6 +13,7 @@ provider: digitalocean
 
 digitalocean:
   region: nyc3 # belt finds a free /16 for the VPC: DigitalOcean's usual /20 is too small
+  image: debian-13
 
 host:
   sysctl: large-swarm # neighbor tables, connections and watches for thousands of peers

@@ -1,4 +1,5 @@
 import path from "node:path";
+import { changedSince } from "../config/templates.ts";
 import type { ClusterSpec } from "../config/types.ts";
 import { hostsOf } from "../core/desired.ts";
 import { Fleet } from "../core/fleet.ts";
@@ -48,7 +49,15 @@ export async function findLostId(
   await using _lock = await deps.store.lock(folder.lock, deps).take({ command: "belt refresh", after: 0 });
   const journal = await openJournal(lines, deps.clock);
   await journal.record({ kind: "cluster", version: journalVersion, id: only, name: spec.name });
-  await journal.record(storedDescription(home, spec, source)); // a template is nowhere else
+  const known =
+    source.kind === "template" && changedSince(source.name, {}).includes("image") ? withoutImage(spec) : spec;
+  await journal.record(storedDescription(home, known, source)); // a template is nowhere else
+}
+
+/** The cluster may be older than its template's image, so its machines must tell which it has. */
+function withoutImage(spec: ClusterSpec): ClusterSpec {
+  const { image: _, ...options } = Object(spec.providerOptions[spec.provider]);
+  return { ...spec, providerOptions: { ...spec.providerOptions, [spec.provider]: options } };
 }
 
 async function idsOf(

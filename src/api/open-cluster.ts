@@ -1,4 +1,5 @@
 import path from "node:path";
+import { changedSince, templateText } from "../config/templates.ts";
 import type { ClusterSpec } from "../config/types.ts";
 import type { ClusterContext } from "../core/context.ts";
 import { hostsOf } from "../core/desired.ts";
@@ -7,7 +8,7 @@ import { blockOf } from "../core/kept-defaults.ts";
 import { loadSpec, nameOf } from "../core/load-spec.ts";
 import { placeOf, registryFor } from "../core/plugins/registry-for.ts";
 import { operatorLogin, reachWith, reportWaiting, Sessions } from "../core/sessions.ts";
-import { noVariables, readVariables, type VariableOptions } from "../core/variables.ts";
+import { keyOf, noVariables, readVariables, type VariableOptions } from "../core/variables.ts";
 import { hostAnswerMs } from "../providers/hosts.ts";
 import { readPublicKeys } from "../ssh/keys.ts";
 import { openKnownHosts } from "../ssh/known-hosts.ts";
@@ -202,8 +203,31 @@ export async function recallNamed(
   const { source = { kind: "file", path: path.resolve(folder.ownFile) } } = journal.state;
   return {
     journal,
-    source: source.kind === "file" ? { kind: "file", path: path.resolve(home.path, source.path) } : source,
+    source:
+      source.kind === "file"
+        ? { kind: "file", path: path.resolve(home.path, source.path) }
+        : templateFor(source.name, journal.state),
   };
+}
+
+/** A template as an existing cluster reads it: a newer beltkit must not replace its machines. */
+function templateFor(name: string, { spec: stored, given }: JournalState): Extract<SpecSource, { kind: "template" }> {
+  const spec = fromStored(stored);
+  const applied = Object.entries(spec?.providerOptions[spec.provider] ?? {}).filter(
+    ([key]) => !given?.sets.some((set) => keyOf(set) === `${spec?.provider}.${key}`),
+  );
+  const keeps = changedSince(name, Object.fromEntries(applied));
+  return { kind: "template", name, ...(keeps.length > 0 && { keeps }) };
+}
+
+/** The text of a template as the cluster of that name reads it, whose file it may become. */
+export async function templateTextIn(home: Home, name: string, deps: Dependencies): Promise<string> {
+  try {
+    return templateText(templateFor(name, (await recallNamed(home, name, deps)).journal.state));
+  } catch (error) {
+    if (!isBeltError(error)) throw error;
+    return templateText({ name, keeps: changedSince(name, {}) });
+  }
 }
 
 async function contextFor(home: Home, described: Described, outside: Dependencies): Promise<ClusterContext> {

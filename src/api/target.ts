@@ -5,7 +5,7 @@ import { nearest, nearestName } from "../util/text/nearest.ts";
 /** What a command can act on. */
 export type Target =
   | { readonly kind: "file"; readonly path: string /** Found by belt, not named by the user. */; readonly found?: true }
-  | { readonly kind: "template"; readonly name: string }
+  | { readonly kind: "template"; readonly name: string; readonly keeps?: readonly string[] }
   | { readonly kind: "cluster"; readonly name: string };
 
 /** The arguments of a command that select its cluster. */

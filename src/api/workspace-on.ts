@@ -96,7 +96,15 @@ export function workspaceOn(
     templates: async () =>
       (await templates()).listTemplates().map(({ name, description }) => ({ name, summary: description })),
     firstTemplate,
-    templateText: async (name) => (await templates()).readTemplate(name).text,
+    templateText: async (name) => {
+      const { text } = (await templates()).readTemplate(name);
+      const { findHome, clusterNames } = await homes();
+      // The home need not be trusted, or even usable: its journal only chooses between built-in lines.
+      const here = await findHome(cwd, env, uid)
+        .then(async (one) => (await clusterNames(one)).includes(name) && one)
+        .catch(() => undefined);
+      return here ? (await opening()).templateTextIn(here, name, await deps()) : text;
+    },
     stackTemplates: async () =>
       (await templates()).listTemplates("stack").map(({ name, description }) => ({ name, summary: description })),
     stackTemplateText: async (name) => (await templates()).readTemplate(name, "stack").text,

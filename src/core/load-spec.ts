@@ -3,7 +3,7 @@ import { nameIn, parseSpec, type ValidSpec } from "../config/read/parse-spec.ts"
 import { argumentsInvalid, specInvalid } from "../config/read/problems.ts";
 import { convertBeltConfig } from "../config/read-belt-config.ts";
 import { clusterFileJsonSchema, type JsonSchema } from "../config/schema/json-schema.ts";
-import { readTemplate } from "../config/templates.ts";
+import { templateText } from "../config/templates.ts";
 import type { ClusterSpec } from "../config/types.ts";
 import type { Dependencies, ProviderRegistry, SpecSource } from "../state/dependencies.ts";
 import { earlierConfig } from "../state/home/earlier-belt.ts";
@@ -101,7 +101,7 @@ export async function readSpecText(
   source: SpecSource,
   { cwd, env, store }: Pick<Dependencies, "cwd" | "env" | "store">,
 ): Promise<SpecText> {
-  if (source.kind === "template") return { file: `template ${source.name}`, text: readTemplate(source.name).text };
+  if (source.kind === "template") return { file: `template ${source.name}`, text: templateText(source) };
   const text = await store.specs.read(source.path);
   const folder = path.dirname(source.path);
   if (text !== undefined) return { file: path.relative(cwd, source.path), text, folder };

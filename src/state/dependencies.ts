@@ -42,4 +42,9 @@ export interface Dependencies extends Surroundings {
 /** Where a cluster's description came from; the path of a file is absolute here. */
 export type SpecSource =
   | { readonly kind: "file"; readonly path: string }
-  | { readonly kind: "template"; readonly name: string };
+  | {
+      readonly kind: "template";
+      readonly name: string;
+      /** The provider's options that stay as an earlier release's template had them, so that the cluster keeps its machines. */
+      readonly keeps?: readonly string[];
+    };

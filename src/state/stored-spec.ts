@@ -131,7 +131,10 @@ const schema = z.object({
 
 /** The journal's record of a cluster file or template. The path is relative to the home: a folder can be moved with its `.belt`. */
 export function storedDescription(home: Home, spec: ClusterSpec, from: SpecSource) {
-  const source = from.kind === "file" ? { ...from, path: path.relative(home.path, from.path) } : from;
+  const source =
+    from.kind === "file"
+      ? { ...from, path: path.relative(home.path, from.path) }
+      : { kind: from.kind, name: from.name };
   return { kind: "spec", source, spec: toStored(spec) } as const;
 }
 

@@ -21,9 +21,14 @@ export function requireKnownFormat(
   { labels }: { readonly labels: Readonly<Record<string, string>> },
   what: string,
 ): void {
-  const format = labels[formatLabel] ?? "1";
-  if (/^\d+$/.test(format) && Number(format) <= newest) return;
-  throw new BeltError("state.newer", `a newer version of beltkit wrote ${what} (format ${format.slice(0, 20)})`, {
+  const newer = newerFormat(labels[formatLabel], newest, what);
+  if (newer) throw newer;
+}
+
+/** The error `state.newer`, unless a stored version is at most `known`. Data without a version has version 1. */
+export function newerFormat(format: string | undefined, known: number, what: string): BeltError | undefined {
+  if (format === undefined || (/^\d+$/.test(format) && Number(format) <= known)) return undefined;
+  return new BeltError("state.newer", `a newer version of beltkit wrote ${what} (format ${format.slice(0, 20)})`, {
     hint: "Upgrade beltkit to that version or a newer one, also on the watchers. This version does not modify data in that format.",
   });
 }

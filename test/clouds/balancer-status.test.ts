@@ -1,3 +1,4 @@
+import { appendFile, readFile, writeFile } from "node:fs/promises";
 import { expect, test } from "vitest";
 import type { Call } from "../support/clouds/call.ts";
 import { openResourceRig, usual } from "../support/clouds/resource-rig.ts";
@@ -24,6 +25,32 @@ test("whole commands show a cloud's balancer, and go on if it does not answer", 
   expect(text).toMatch(/active +2 +node\[1:2\]\n\nbalancer: unknown\n/);
   expect(text).toContain("the state of the balancer is unknown: no answer");
   expect((await rig.belt("status", "--check")).code).toBe(6);
+});
+
+test("status waits for Azure's report of health, which comes after a pause", { timeout: 120_000 }, async () => {
+  await using rig = await openResourceRig("azure", { ports: "80", machines: "node1" });
+  await rig.must("up --yes");
+  const { clock } = rig.network;
+  await clock.runUntil(clock.sleep(60_000, new AbortController().signal));
+  expect(JSON.parse((await rig.belt("status", "--json")).stdout).balancer).toMatchObject({
+    targets: [{ health: [{ status: "healthy" }] }],
+  });
+  await rig.must("status --check");
+});
+
+test("plan and up warn while targets on AWS cannot call their own balancer", { timeout: 120_000 }, async () => {
+  await using rig = await openResourceRig("aws", { ports: "80", machines: "node1" });
+  const [file, warning] = [`${rig.folder}/cluster.yml`, "connections from hosts to the internal balancer"];
+  const preserves = () =>
+    [...rig.cloud.account.targetGroups.values()].map(({ attributes }) => attributes.get("preserve_client_ip.enabled"));
+  expect(await rig.must("plan")).not.toContain(warning);
+  for (const { routes } of rig.cloud.account.routeTables.values())
+    routes.splice(1, 1, { destination: "0.0.0.0/0", gatewayId: "nat-1" });
+  await appendFile(file, "aws: { vpc: default, publicAddress: false }\n");
+  expect(await rig.must("up --yes")).toContain(warning);
+  expect([await rig.must("plan"), preserves()]).toEqual([expect.stringContaining(warning), ["true"]]);
+  await writeFile(file, (await readFile(file, "utf8")).replace("drain:", "proxyProtocol: true, drain:"));
+  expect([await rig.must("up --yes"), preserves()]).toEqual([expect.not.stringContaining(warning), ["false"]]);
 });
 
 test("a machine that a record points at is not removed from the file", async () => {

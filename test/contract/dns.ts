@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { answersFor } from "../../src/core/resources/dns/answers.ts";
 import type { DnsContext, DnsPlugin, RecordChange, RecordSet, Zone } from "../../src/providers/dns/dns.ts";
 import { isBeltError } from "../../src/util/errors.ts";
 
@@ -23,6 +24,8 @@ export interface DnsRig extends AsyncDisposable {
 export interface DnsTraits {
   /** How many record sets fill more than one page; 120 by default. */
   readonly manySets?: number;
+  /** Set if the service refuses a set of 401 addresses. */
+  readonly limitsSets?: boolean;
   /** Set if the service can tell that a set is no longer as it was listed. */
   readonly detectsChanges?: boolean;
 }
@@ -63,6 +66,18 @@ export function describeDnsService(plugin: DnsPlugin, open: () => Promise<DnsRig
       await create(zone, ...sets);
       expect(await contentOf(zone)).toEqual(plain(sets));
     });
+
+    if (traits.limitsSets)
+      it("gives a large group as many addresses as a set takes", async (zone) => {
+        const machines = Array.from({ length: 401 }, (_, index) => ({
+          group: "all",
+          state: { kind: "running" },
+          publicAddress: `198.18.${index >> 8}.${index % 256}`,
+        }));
+        const [{ values }] = answersFor({ kind: "group", name: "all" }, [], { machines, service: new Map() }, plugin);
+        await create(zone, set("full", "A", ...values));
+        await expect(create(zone, set("more", "A", ...values, "192.0.2.1"))).rejects.toThrow();
+      });
 
     it("keeps a text with quotes, backslashes or more than 255 characters as one value", async (zone) => {
       const sets = [set("odd", "TXT", 'say "hi"; a\\b', "second value"), set("long", "TXT", "0123456789".repeat(40))];

@@ -11,13 +11,17 @@ const damaged = `${own}; dd if=/dev/zero of=image bs=4k count=1 conv=notrunc`;
 const noise = "dd if=/dev/urandom of=image bs=1M seek=1 count=1 conv=notrunc";
 
 /** Runs the script on a loop device whose file these commands have filled. */
-async function prepare(fill: string, isNew: boolean, link = "device", given = link) {
+async function prepare(fill: string, isNew: boolean, link = "device", given = link, readsAsNoise?: boolean) {
   await using folder = await temporaryFolder();
   const sh = (text: string) => String(execFileSync("sh", ["-ec", text], { cwd: folder.path, stdio: "pipe" })).trim();
   const loop = sh(`truncate -s 32M image; ${fill}; losetup --find --show image`);
   try {
     const before = sh(`ln -s ${loop} ${link}; cksum ${loop}`);
-    const script = formatScript({ name: "data", uuid, isNew }, [`${folder.path}/none`, `${folder.path}/${given}`], 1);
+    const script = formatScript(
+      { name: "data", uuid, isNew, readsAsNoise },
+      [`${folder.path}/none`, `${folder.path}/${given}`],
+      1,
+    );
     const { status, stderr } = spawnSync("sh", ["-s", "--", ...script.args], { input: scriptSource(script) });
     const found = sh(`blkid -p -o value -s UUID ${loop} || :`);
     return { status, said: String(stderr), found, isUntouched: sh(`cksum ${loop}`) === before };
@@ -30,11 +34,13 @@ it("a new, blank disk gets the file system that was chosen for it", async () => 
   expect(await prepare(":", true)).toMatchObject({ status: 0, found: uuid, isUntouched: false });
 });
 
-it("a new EBS volume may read as noise, but must have no signature", async () => {
-  const link = "nvme-Amazon_Elastic_Block_Store_vol1";
-  expect(await prepare(noise, true, link)).toMatchObject({ status: 0, found: uuid });
-  expect(await prepare("mkfs.ext4 -q image", true, link)).toMatchObject({ status: 1, isUntouched: true });
-  expect(await prepare(noise, false, link)).toMatchObject({ status: 1, isUntouched: true });
+it.each([
+  ["virtio-1", true],
+  ["nvme-Amazon_Elastic_Block_Store_vol1", undefined],
+])("a new encrypted volume may read as noise, but must have no signature: %s", async (link, trait) => {
+  expect(await prepare(noise, true, link, link, trait)).toMatchObject({ status: 0, found: uuid });
+  expect(await prepare("mkfs.ext4 -q image", true, link, link, trait)).toMatchObject({ status: 1, isUntouched: true });
+  expect(await prepare(noise, false, link, link, trait)).toMatchObject({ status: 1, isUntouched: true });
 });
 
 it.each([true, false])("a disk with its own file system is used as it is (marked new: %s)", async (isNew) => {

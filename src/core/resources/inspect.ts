@@ -6,7 +6,9 @@ import type { Holding } from "./holdings.ts";
 import { noStanding, type Standing } from "./scope.ts";
 
 /** How resources differ from the cluster file. */
-export type ResourceDrift = Required<Pick<Observed, "resourceProblems" | "shared" | "unseenResources">> & { readonly resourceWarnings?: readonly string[] };
+export type ResourceDrift = Required<Pick<Observed, "resourceProblems" | "shared" | "unseenResources">> & {
+  readonly resourceWarnings: readonly string[];
+};
 
 /**
  * Compares resources with the file, all at once. Only those that the file no longer asks for may fail: their credentials may be gone
@@ -21,7 +23,11 @@ export async function inspectResources(
   const inspect = async (holding: Holding) => {
     const { resources, scope, stage, place, isFormer } = holding;
     const inspecting = resources.inspect(scope(stage === "before" ? noStanding : standing), signal);
-    const { changes, problems = [], warnings = [] } = await inspecting.catch((error: unknown): ResourceReport => {
+    const {
+      changes,
+      problems = [],
+      warnings = [],
+    } = await inspecting.catch((error: unknown): ResourceReport => {
       if (signal.aborted || !isFormer || !place) throw error;
       unseenResources.push(
         `cannot remove ${placeName(place)}, which the cluster file no longer has: ${messageOf(error)}`,

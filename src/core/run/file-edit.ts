@@ -23,8 +23,8 @@ import { paramsOf } from "../variables.ts";
 export const templateHeader = "# Made from the built-in template";
 
 /** A template as a cluster's own file, without its description: that is not true for long. */
-export function copyOfTemplate(name: string): string {
-  const { text, description } = readTemplate(name);
+export function copyOfTemplate(name: string, text: string): string {
+  const { description } = readTemplate(name);
   return `${templateHeader} ${name}.\n${text.replace(`# ${description}\n#\n`, "")}`;
 }
 
@@ -83,7 +83,7 @@ export async function editFile(context: FileReading, edit: FileEdit): Promise<Ed
   const file = source.kind === "file" ? source.path : folder.ownFile;
   const { text, file: name } = await readSpecText(source, deps);
   const isNew = source.kind === "template" || (await deps.store.specs.read(file)) === undefined;
-  const written = source.kind === "template" ? copyOfTemplate(source.name) : text;
+  const written = source.kind === "template" ? copyOfTemplate(source.name, text) : text;
   const after = await apply(edit, written, context);
   if (after === written) return { change: { path: file, before: isNew ? "" : text, after: isNew ? "" : text }, spec };
   const label = source.kind === "file" ? name : path.relative(deps.cwd, file);

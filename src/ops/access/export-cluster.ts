@@ -133,7 +133,7 @@ async function bundleWith(context: Exporting, credentials: Credentials): Promise
     name: spec.name,
     id: clusterId,
     ...(swarmId === undefined ? {} : { swarmId }),
-    clusterFile: source.kind === "template" ? copyOfTemplate(source.name) : text,
+    clusterFile: source.kind === "template" ? copyOfTemplate(source.name, text) : text,
     keys: Object.fromEntries(Object.entries(keys).filter(([, content]) => content !== undefined)),
     ...(client === undefined ? {} : { client }),
     ...(operators === undefined ? {} : { operators }),

@@ -93,7 +93,9 @@ export async function planFor(
       ...engines.problems,
       ...(hosts?.findings ?? []),
       ...alike,
-      ...resources.unseenResources.map((what): Finding => ({ kind: "warning", name: "resources", what })),
+      ...[...resources.unseenResources, ...resources.resourceWarnings].map(
+        (what): Finding => ({ kind: "warning", name: "resources", what }),
+      ),
       ...(await unpriced(context, proposal, signal)),
       ...(await unpublished(context, seen, signal)),
       ...evenManagers(context, seen),

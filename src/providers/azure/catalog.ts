@@ -91,10 +91,7 @@ export class Catalog {
   }
 
   /** The newest version of a platform image; undefined if the role may not read it. */
-  async newestBuild(
-    image: PlatformImage,
-    signal: AbortSignal,
-  ): Promise<string | undefined> {
+  async newestBuild(image: PlatformImage, signal: AbortSignal): Promise<string | undefined> {
     return await this.#builds.get(JSON.stringify(image), () => this.#readBuild(image, signal));
   }
 
@@ -228,7 +225,8 @@ export async function imageFor(
   const debian = debianRelease(image);
   const publisher = debian ? "Debian" : "Canonical";
   const offer = debian ? image : ubuntuOffer(image === ltsImage ? await catalog.ltsRelease(location, signal) : image);
-  if (offer === undefined || !(await catalog.offers(location, publisher, signal)).includes(offer)) throw noImage(image, location);
+  if (offer === undefined || !(await catalog.offers(location, publisher, signal)).includes(offer))
+    throw noImage(image, location);
   const sku = skuFor(size, debian);
   const version = (await catalog.newestBuild({ location, publisher, offer, sku }, signal)) ?? "latest";
   return { publisher, offer, sku, version };

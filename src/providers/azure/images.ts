@@ -11,7 +11,12 @@ export type ImageReference =
 
 /** Whether a text names an image. */
 export function readsAsImage(text: string): boolean {
-  return text === ltsImage || debianRelease(text) !== undefined || ubuntuOffer(text) !== undefined || parseImage(text) !== undefined;
+  return (
+    text === ltsImage ||
+    debianRelease(text) !== undefined ||
+    ubuntuOffer(text) !== undefined ||
+    parseImage(text) !== undefined
+  );
 }
 
 /** The number in a name like `debian-13`, which is also that of Debian's offer; `undefined` for any other text. */

@@ -51,7 +51,9 @@ export const azureOptions = z
       ),
     image: z
       .string()
-      .refine(readsAsImage, { error: "must be ubuntu-24.04, debian-13, publisher:offer:sku:version, or the id of an image" })
+      .refine(readsAsImage, {
+        error: "must be ubuntu-24.04, debian-13, publisher:offer:sku:version, or the id of an image",
+      })
       .default(defaultImage)
       .describe(
         "The image that machines are created from: ubuntu-24.04, debian-13 or another long-term release, publisher:offer:sku:version, or an image's id.",

@@ -16,7 +16,8 @@ export const hoursPerMonth = 730;
 export type DiskOrder = Parameters<DiskDriver["create"]>[0];
 
 /** A block device as a cloud shows it, whoever made it. */
-export interface CloudDisk extends Pick<Disk, "id" | "sizeGiB" | "region" | "zone" | "attachedTo" | "readsAsNoise" | "fault"> {
+export interface CloudDisk
+  extends Pick<Disk, "id" | "sizeGiB" | "region" | "zone" | "attachedTo" | "readsAsNoise" | "fault"> {
   /** All its labels or tags, among them those of {@link diskLabels} if beltkit made it. */
   readonly labels: Labels;
   /** Whether the cloud shows that it is still working on the disk. */
@@ -242,7 +243,9 @@ function diskOf({ labels, id, sizeGiB, region, zone, attachedTo, readsAsNoise, f
     Object.fromEntries(identityFields.map((field) => [field, labels[diskKeys[field]]])),
   );
   const traits = { ...(readsAsNoise !== undefined && { readsAsNoise }), ...(fault && { fault }) };
-  return data && { ...data, ...traits, id, sizeGiB, region, zone, attachedTo, isNew: labels[diskKeys.isNew] === "true" };
+  return (
+    data && { ...data, ...traits, id, sizeGiB, region, zone, attachedTo, isNew: labels[diskKeys.isNew] === "true" }
+  );
 }
 
 async function findProblems(

@@ -32,7 +32,9 @@ export const digitaloceanOptions = z
     otherSizes: otherSizesOption(slug, defaultFallbacks),
     image: slug
       .default(defaultImage)
-      .describe("The slug or id of the machines' image, or debian-13; docker is the marketplace image with Docker Engine installed."),
+      .describe(
+        "The slug or id of the machines' image, or debian-13; docker is the marketplace image with Docker Engine installed.",
+      ),
     vpc: z
       .string()
       .regex(/^[A-Za-z0-9.-]+$/, { error: "must be the name or the id of a VPC" })

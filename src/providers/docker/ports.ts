@@ -137,7 +137,10 @@ export async function publishedPorts(
   const ports = relay?.State === "running" ? recordIn(relay, recordSchema)?.ports : undefined;
   const hasUdp = Object.keys(ports ?? {}).some((key) => key.endsWith("udp"));
   // The engine does not tell which of its forwarders Colima uses.
-  const caveat = hasUdp && (await isColima(engine, signal)) && "Colima forwards UDP only if it was started with --port-forwarder grpc";
+  const caveat =
+    hasUdp &&
+    (await isColima(engine, signal)) &&
+    "Colima forwards UDP only if it was started with --port-forwarder grpc";
   return Object.entries(ports ?? {}).map(([key, port]) => ({
     port: Number.parseInt(key, 10),
     protocol: key.endsWith("udp") ? "udp" : "tcp",

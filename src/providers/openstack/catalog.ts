@@ -185,6 +185,7 @@ function smallestWith(all: readonly Flavor[], size: string): Flavor | undefined 
 
 /** `debian-13` for the cloud's own image of that release, however it is spelled. `os_distro` cannot tell: snapshots inherit it. */
 function plainDebian({ name, visibility }: Image): string | undefined {
-  const [, release] = /^debian[\W_]*(\d\d)(?:[\W_]+(?:bookworm|trixie|generic|genericcloud|amd64|x86_64|x64))*\)?$/i.exec(name) ?? [];
+  const [, release] =
+    /^debian[\W_]*(\d\d)(?:[\W_]+(?:bookworm|trixie|generic|genericcloud|amd64|x86_64|x64))*\)?$/i.exec(name) ?? [];
   return release && visibility === "public" ? `debian-${release}` : undefined;
 }

@@ -40,7 +40,11 @@ export function balancerKind(driver: BalancerDriver): BalancerKind {
         driver.find(scope, signal),
         spec && driver.check(scope, { spec, targets: countTargets(scope, spec) }, signal),
       ]);
-      const report = (...changes: readonly ResourceChange[]) => ({ problems: checked?.problems ?? [], ...(checked?.warnings && { warnings: checked.warnings }), changes });
+      const report = (...changes: readonly ResourceChange[]) => ({
+        problems: checked?.problems ?? [],
+        ...(checked?.warnings && { warnings: checked.warnings }),
+        changes,
+      });
       if (!balancer) return spec ? report({ verb: "create", what: creationOf(spec), risk: "none" }) : report();
       const gone = deletion(scope, balancer);
       if (!spec) return report({ verb: "remove", what: `remove the balancer ${balancer.name}`, ...gone });

@@ -54,7 +54,11 @@ export interface BalancerDriver {
     scope: ResourceScope,
     wish: { readonly spec: BalancerSpec; readonly targets: number },
     signal: AbortSignal,
-  ): Promise<{ readonly problems: readonly ResourceProblem[]; readonly warnings?: readonly string[]; readonly price?: ResourcePrice }>;
+  ): Promise<{
+    readonly problems: readonly ResourceProblem[];
+    readonly warnings?: readonly string[];
+    readonly price?: ResourcePrice;
+  }>;
   /** The cluster's balancer, even if it is only partly made. `scope.balancer` is absent if the file no longer has one. */
   find(scope: ResourceScope, signal: AbortSignal): Promise<Balancer | undefined>;
   /** Creates the balancer or corrects `found` in place, and keeps its targets. Resolves when it has its address. */

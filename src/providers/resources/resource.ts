@@ -13,7 +13,7 @@ export type ResourceRisk = "none" | "cuts-traffic" | "address-loss" | "data-loss
 /** One difference between the cluster file and a resource. */
 export interface ResourceChange {
   readonly verb: "create" | "update" | "replace" | "remove";
-  /** The change for the user: "open 80/tcp to any on workers". Saved plans are compared by this text, so never reword it. */
+  /** The change for the user: "open 80/tcp to any on workers". Saved plans take their values from this text, so a plug-in must keep its wording. */
   readonly what: string;
   readonly risk: ResourceRisk;
   /** Set if it only follows from a change of machines, as a balancer's targets do. A saved plan need not name it. */

@@ -215,6 +215,17 @@ describe("HAProxy on a group", () => {
     expect([drained(lb1), drained(lb2)]).toEqual([[], ["node1"]]);
   });
 
+  it("changes no machine while one has records in a newer format", async () => {
+    const { lb1, lb2, kind, at, ensure, inspect } = openBalancer();
+    await ensure();
+    const found = await at();
+    lb2.config = lb2.config?.replace('"format":1,"revision"', '"format":2,"generation"');
+    const before = [lb1.config, lb2.config];
+    for (const work of [ensure, inspect, () => kind.driver.drain(found, [node1], signal)])
+      await expect(work()).rejects.toMatchObject({ code: "state.newer", message: expect.stringContaining("lb2") });
+    expect([lb1.config, lb2.config]).toEqual(before);
+  });
+
   it("loses neither of two drains at once", async () => {
     const { lb1, kind, at, ensure } = openBalancer();
     await ensure();

@@ -39,7 +39,7 @@ async function open(options: Partial<AwsFakeOptions> = {}) {
   return { ...rig, fake, hosted, find, found };
 }
 
-describeDnsService(dns, open, { detectsChanges: true });
+describeDnsService(dns, open, { detectsChanges: true, limitsSets: true });
 
 const www: RecordSet = { name: "www", type: "A", ttl: 60, values: ["192.0.2.1"] };
 

@@ -21,22 +21,26 @@ async function open(token = goodToken) {
   return { fake, hosted, context, find, [Symbol.asyncDispose]: fake[Symbol.asyncDispose] };
 }
 
-describeDnsService(dns, async () => {
-  const rig = await open();
-  const { fake, hosted } = rig;
-  return {
-    ...rig,
-    zone: hosted.name,
-    plant: (record) => plant(hosted, record),
-    loseNextReply: () => fake.faults.add({ on: ({ method }) => method !== "GET", effect: { kind: "lose-reply" } }),
-    breakListing: () =>
-      fake.faults.add({
-        on: ({ query }) => Number(query.get("page")) > 1,
-        times: Number.POSITIVE_INFINITY,
-        effect: { kind: "cut" },
-      }),
-  };
-});
+describeDnsService(
+  dns,
+  async () => {
+    const rig = await open();
+    const { fake, hosted } = rig;
+    return {
+      ...rig,
+      zone: hosted.name,
+      plant: (record) => plant(hosted, record),
+      loseNextReply: () => fake.faults.add({ on: ({ method }) => method !== "GET", effect: { kind: "lose-reply" } }),
+      breakListing: () =>
+        fake.faults.add({
+          on: ({ query }) => Number(query.get("page")) > 1,
+          times: Number.POSITIVE_INFINITY,
+          effect: { kind: "cut" },
+        }),
+    };
+  },
+  { limitsSets: true },
+);
 
 test("a secondary zone is refused with a way out", async () => {
   await using rig = await open();

@@ -2,6 +2,7 @@ import { mkdir, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { expect, test } from "vitest";
 import { createAuthority } from "../../../src/pki/create-authority.ts";
+import { findLogin } from "../../../src/providers/openstack/api/login.ts";
 import { openstack } from "../../../src/providers/openstack/index.ts";
 import { systemClock } from "../../../src/util/async/clock.ts";
 import { aCloudRequest, signal, specOf } from "../../support/cloud-requests.ts";
@@ -70,6 +71,50 @@ test("joins clouds.yaml with secure.yaml and a profile, and lets variables go fi
   expect(await home.list({ OS_PASSWORD: "of-another-cloud" })).toMatch(
     /^OpenStack rejected the password of the user operator from the cloud a in .*, with OS_PASSWORD from the environment/,
   );
+});
+
+test("takes the values of the chosen region, and fills its name into URLs", async () => {
+  await using home = await openHome();
+  await home.write(
+    "clouds.yaml",
+    `clouds:
+  a:
+    auth: { auth_url: "http://localhost:1/{region_name}", username: me, password: secret, project_id: common }
+    regions: [{ name: north, values: { interface: internal } }, { name: south, values: { auth: { project_id: own } } }, west]`,
+  );
+  const login = async (env = {}, block = {}) => {
+    const found = await findLogin({ ...home.env, ...env }, block);
+    return `${path.basename(found.authUrl)} ${found.interface} ${found.request.reveal().auth.scope.project.id}`;
+  };
+  expect(await login()).toBe("north internal common");
+  expect(await login({ OS_REGION_NAME: "south" })).toBe("south public own");
+  expect(await login({ OS_REGION_NAME: "south" }, { region: "west" })).toBe("west public common");
+  expect(await login({ OS_PROJECT_ID: "given" }, { region: "south" })).toBe("south public given");
+  await home.write("clouds.yaml", `clouds: { a: ${entry("http://localhost:1/{region_name}")} }`);
+  expect(await home.list()).toContain("has {region_name}, but no region is chosen");
+});
+
+test.each([
+  ["default_domain_name: lab", { name: "lab" }, { name: "lab" }],
+  ["default_domain_id: d1, user_domain_name: staff", { name: "staff" }, { id: "d1" }],
+])("finds the domains of user and project in %s", async (keys, ofUser, ofProject) => {
+  await using home = await openHome();
+  await home.write("clouds.yaml", `clouds: { a: ${entry(home.url, `password: secret, ${keys}`)} }`);
+  const { identity, scope } = (await findLogin(home.env, {})).request.reveal().auth;
+  expect([identity.password.user.domain, scope.project.domain]).toEqual([ofUser, ofProject]);
+});
+
+test("names an unknown profile, or a secure.yaml for other clouds, beside the key that is missing", async () => {
+  await using home = await openHome();
+  await home.write(
+    "clouds.yaml",
+    `clouds: { a: { profile: vendor, auth: { username: ${user.name}, project_id: ${project.id} } } }`,
+  );
+  await home.write("secure.yaml", "clouds: { b: { auth: { password: other } } }");
+  expect(await home.list()).toMatch(/auth_url is missing .*; its profile vendor is in no clouds-public.yaml/);
+  const env = { OS_CLOUD: "a", OS_AUTH_URL: home.url };
+  expect(await home.list(env)).toMatch(/password is missing .*secure.yaml has no cloud a, only b/);
+  expect(await home.list({ ...env, OS_PASSWORD: user.password })).toBe("ok");
 });
 
 test("sends a password as it is spelled, and quotes none from a file that is not YAML", async () => {

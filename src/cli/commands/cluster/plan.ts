@@ -1,12 +1,14 @@
 import path from "node:path";
 import type { Agreement } from "../../../api/approvals.ts";
 import { planJson, readPlan, writePlan } from "../../../api/plan-document.ts";
+import type { Target } from "../../../api/target.ts";
 import type { Cluster } from "../../../api/types.ts";
 import type { Plan } from "../../../core/plan/planned.ts";
 import type { SpecSource } from "../../../state/dependencies.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
 import { decodeText } from "../../../util/text/decode.ts";
+import { parseJson } from "../../../util/text/json.ts";
 import { setValue } from "../../arguments/options.ts";
 import { count } from "../../arguments/units.ts";
 import type { CliCommand } from "../../command.ts";
@@ -80,6 +82,14 @@ export async function readPlanFile({ io }: CliContext, file: string, cluster: Cl
   const text = await io.host.readText(path.resolve(io.cwd, file), decodeText);
   if (text !== undefined) return readPlan({ file, text }, cluster, now);
   throw new BeltError("usage.invalid", `there is no file ${file}`, { hint: `belt plan --out ${file}` });
+}
+
+/** A template with the image that a plan file was written for, which may be that of an earlier release. */
+export async function asPlanned({ io }: CliContext, target: Target, file: string | undefined): Promise<Target> {
+  if (target.kind !== "template" || file === undefined) return target;
+  const { images } = Object(parseJson(await io.host.readText(path.resolve(io.cwd, file), decodeText)));
+  const isDefault = Array.isArray(images) && images.some((one) => /^ubuntu-24[.-]04/.test(one?.image));
+  return isDefault ? { ...target, keeps: ["image"] } : target;
 }
 
 /** The line that describes a command's cluster: its name, why it was chosen, provider, machines and file. */

@@ -34,7 +34,7 @@ import {
   approveRevision,
   refuseBlocked,
 } from "./approve.ts";
-import { describeCluster, readPlanFile } from "./plan.ts";
+import { asPlanned, describeCluster, readPlanFile } from "./plan.ts";
 
 /** The one command: from a cluster file, or from nothing, to a verified swarm. */
 export const up: CliCommand = {
@@ -81,7 +81,11 @@ export const up: CliCommand = {
   completes: "templates",
   run: async (call, context) => {
     const { target, why } = await resolveTargetAt(context, call.args[0], true);
-    const description = { target, sets: call.list("--set"), unset: call.list("--unset") };
+    const description = {
+      target: await asPlanned(context, target, call.text("--plan")),
+      sets: call.list("--set"),
+      unset: call.list("--unset"),
+    };
     if (call.flag("--dry-run")) {
       await using cluster = await context.library.openDescribed(description, notesTo(context));
       return await dryRun(context, cluster, call, why);
@@ -173,8 +177,10 @@ async function followPlan(
 async function portLines({ signal }: CliContext, cluster: Cluster): Promise<readonly string[]> {
   if (!cluster.spec.firewall?.publish.length) return [];
   const ports = (await (await cluster.provider()).published?.(cluster.id, signal)) ?? [];
-  return ports.map(
-    ({ port, protocol, at }) => `Published port ${port}/${protocol} answers at ${at.address}:${at.port}.`,
+  return ports.map(({ port, protocol, at, caveat }) =>
+    caveat
+      ? `Published port ${port}/${protocol} is mapped to ${at.address}:${at.port}, but ${caveat}.`
+      : `Published port ${port}/${protocol} answers at ${at.address}:${at.port}.`,
   );
 }
 

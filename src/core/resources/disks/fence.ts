@@ -23,7 +23,10 @@ export async function fenceDisks(
     const disks = at.listed.filter(({ attachedTo }) => attachedTo === machine.id);
     // Before the engine stops: the machine stays, and must go on working.
     for (const { name, fault } of machine.state.kind === "running" ? disks : [])
-      if (fault) throw new BeltError("provider.refused", `cannot detach the disk ${name} of ${machine.name}: ${fault.message}`, { hint: fault.hint });
+      if (fault)
+        throw new BeltError("provider.refused", `cannot detach the disk ${name} of ${machine.name}: ${fault.message}`, {
+          hint: fault.hint,
+        });
     const names = disks.map(({ name }) => name);
     if (disks.length === 0 || !(await stopWrites(context, machine, names, signal))) return;
     emit(context, { event: "note", machine: machine.name, message: `detaching the disk ${names.join(", ")}` });

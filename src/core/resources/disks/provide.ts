@@ -146,5 +146,8 @@ async function whyAway(
   const now = disk?.region ?? machine?.region;
   const { region } = (await context.fleet.open(desired.provider)).plugin.describe(optionsOf(context, desired));
   if (!now || !region || now === region) return undefined;
-  return { message: `${stays} from ${now} to ${region}`, hint: "Add a machine of another name there, and copy the data to it." };
+  return {
+    message: `${stays} from ${now} to ${region}`,
+    hint: "Add a machine of another name there, and copy the data to it.",
+  };
 }

@@ -74,7 +74,9 @@ export function listingOf(snapshots: z.infer<typeof snapshotsSchema>, store: str
     return { tags, newer, backup: data && !newer && { id, node, ...data } };
   });
   const having = (tag: string): readonly VolumeBackup[] =>
-    all.flatMap(({ tags, backup }) => (tags?.includes(tag) && backup) || []).sort((a, b) => Date.parse(b.at) - Date.parse(a.at));
+    all
+      .flatMap(({ tags, backup }) => (tags?.includes(tag) && backup) || [])
+      .sort((a, b) => Date.parse(b.at) - Date.parse(a.at));
   const { newer } = all.find((one) => one.newer && one.tags?.includes(wholeTag)) ?? {};
   return { backups: having(wholeTag), drafts: having(draftTag), newer };
 }
@@ -149,7 +151,9 @@ ${text}`;
     const script = { title: "read restic's version", text: 'say version "$(restic version)"' };
     try {
       await this.shelf.install("restic", signal);
-      return /^restic 0\.(\d|1[0-3])\./.test(field(await mustRunScript(this.shelf.session.connection, script, signal), "version"));
+      return /^restic 0\.(\d|1[0-3])\./.test(
+        field(await mustRunScript(this.shelf.session.connection, script, signal), "version"),
+      );
     } catch (error) {
       if (signal.aborted || !isBeltError(error)) throw error;
       return false;

@@ -229,7 +229,8 @@ id=$(grep -o '"snapshot_id":"[0-9a-f]*' "$job/out") && say id "\${id##*\\"}"`;
 export function filesScript(backup: string, folder: string, isLive: boolean): string {
   // The cause ends the line, so that no file's name can pass for it.
   const vanished = "^error: .*: no such file or directory$";
-  const harmless = "^Warning: (at least one source file could not be read|failed to read all source data during backup)$|^can not obtain extended attribute .*:$";
+  const harmless =
+    "^Warning: (at least one source file could not be read|failed to read all source data during backup)$|^can not obtain extended attribute .*:$";
   const forgive = `if [ $code = 3 ] && grep -q '${vanished}' "$job/errors"; then
   sed -i -E '/^error: .*tree [0-9a-f]+ could not be loaded/b; /${vanished}|${harmless}/d' "$job/errors" && [ ! -s "$job/errors" ] && code=0
 fi`;

@@ -28,7 +28,11 @@ export function balancerDriver(cloud: Cloud): BalancerDriver {
   return {
     isNamed: true,
     // It is billed, but no API that belt calls has prices.
-    check: async (scope, { spec, targets }) => ({ problems: problemsOf(scope, spec, targets), ...(schemeFor(scope) === "internal" && !spec.proxyProtocol && { warnings: [selfCallWarning(spec)] }), price: {} }),
+    check: async (scope, { spec, targets }) => ({
+      problems: problemsOf(scope, spec, targets),
+      ...(schemeFor(scope) === "internal" && !spec.proxyProtocol && { warnings: [selfCallWarning(spec)] }),
+      price: {},
+    }),
     find: (scope, signal) => find(cloud, scope, signal),
     ensure: (scope, { spec }, signal) => ensure(cloud, scope, spec, signal),
     ...openTargets(cloud),

@@ -33,7 +33,11 @@ const mostBytes = 2 ** 20;
  * @param wantedRegion by default the cloud's `region_name`, or else the first of its `regions`.
  * @throws BeltError `provider.requirements`
  */
-export async function readCloudEntry(env: Env, name: string | undefined, wantedRegion: string | undefined): Promise<CloudEntry | undefined> {
+export async function readCloudEntry(
+  env: Env,
+  name: string | undefined,
+  wantedRegion: string | undefined,
+): Promise<CloudEntry | undefined> {
   const main = await findFile(env, "clouds", "clouds", "OS_CLIENT_CONFIG_FILE");
   const names = Object.keys(main?.clouds ?? {});
   if (!main || names.length === 0) {
@@ -54,7 +58,9 @@ export async function readCloudEntry(env: Env, name: string | undefined, wantedR
   const vendors = profile === undefined ? undefined : await findFile(env, "clouds-public", "public-clouds");
   const vendor = vendors?.clouds[profile ?? ""];
   const common = { ...valuesOf(vendor, env), ...own };
-  const regions = [secure?.clouds[chosen], main.clouds[chosen], vendor].map((one) => entriesOf(one)["regions"]).find(Array.isArray);
+  const regions = [secure?.clouds[chosen], main.clouds[chosen], vendor]
+    .map((one) => entriesOf(one)["regions"])
+    .find(Array.isArray);
   const region = regions?.map(entriesOf).find((one) => one["name"] === (wantedRegion ?? common["region_name"]));
   const { region_name: _, ...ofRegion } = valuesOf(region?.["values"], env);
   const others = Object.keys(secure?.clouds ?? {});
@@ -62,8 +68,14 @@ export async function readCloudEntry(env: Env, name: string | undefined, wantedR
     source: `the cloud ${chosen} in ${main.file}`,
     values: { ...common, ...ofRegion },
     gaps: {
-      profile: profile && !vendor ? `its profile ${profile} is in no clouds-public.yaml, and belt has no built-in profiles` : undefined,
-      secure: secure && !others.includes(chosen) ? `${secure.file} has no cloud ${chosen}${others.length > 0 ? `, only ${others.join(", ")}` : ""}` : undefined,
+      profile:
+        profile && !vendor
+          ? `its profile ${profile} is in no clouds-public.yaml, and belt has no built-in profiles`
+          : undefined,
+      secure:
+        secure && !others.includes(chosen)
+          ? `${secure.file} has no cloud ${chosen}${others.length > 0 ? `, only ${others.join(", ")}` : ""}`
+          : undefined,
     },
   };
 }

@@ -94,7 +94,10 @@ async function gather(env: Env, options: unknown): Promise<Gathered> {
     values[key] = url.replaceAll("{region_name}", () => {
       const chosen = region ?? values["region_name"];
       if (chosen) return chosen;
-      throw unusable(`${key} in ${source} has {region_name}, but no region is chosen`, "Set OS_REGION_NAME, or openstack.region in the cluster file.");
+      throw unusable(
+        `${key} in ${source} has {region_name}, but no region is chosen`,
+        "Set OS_REGION_NAME, or openstack.region in the cluster file.",
+      );
     });
   return { source, values, gaps: entry?.gaps };
 }

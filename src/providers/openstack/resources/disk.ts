@@ -172,7 +172,10 @@ async function findVolume(client: Client, id: string, signal: AbortSignal): Prom
 }
 
 /** The device that Nova reports is only a wish. The serial number is the volume's id, which virtio cuts to 20 characters. */
-function volumeOf({ id, size, status, encrypted, metadata, attachments }: z.infer<typeof volumeSchema>, region: string): Volume {
+function volumeOf(
+  { id, size, status, encrypted, metadata, attachments }: z.infer<typeof volumeSchema>,
+  region: string,
+): Volume {
   const short = id.slice(0, 20);
   const names = [`virtio-${short}`, `scsi-0QEMU_QEMU_HARDDISK_${id}`, `scsi-0QEMU_QEMU_HARDDISK_${short}`];
   const fault = {

@@ -41,5 +41,7 @@ export async function openProgramRig({
 /** The id of the instance that has a public address now. */
 function instanceAt({ account }: FakeAws, address: string): string | undefined {
   const addressOf = (id: string) => elasticOf(account, id)?.publicIp ?? account.hosts.addresses(id)?.publicAddress;
-  return account.instances.keys().find((id) => addressOf(id) === address);
+  return account.instances
+    .keys()
+    .find((id) => [addressOf(id), account.hosts.addresses(id)?.privateAddress].includes(address));
 }

@@ -248,7 +248,10 @@ function askHealth(subscription: Subscription, call: Call): Reply {
   const up = all.filter(({ state }) => state === "Up").length;
   operation.result = { up, down: all.length - up, loadBalancerBackendAddresses: all };
   const path = `/subscriptions/${subscription.id}/providers/Microsoft.Network/locations/eastus/operationResults/${operation.id}`;
-  return { status: 202, headers: { location: `https://${call.headers["host"]}${path}?${call.query}`, "retry-after": "10" } };
+  return {
+    status: 202,
+    headers: { location: `https://${call.headers["host"]}${path}?${call.query}`, "retry-after": "10" },
+  };
 }
 
 function vmAt({ vms, hosts }: Subscription, address: string): Vm | undefined {

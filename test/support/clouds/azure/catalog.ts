@@ -37,7 +37,9 @@ const ubuntuOffers: readonly string[] = [
 
 /** The SKUs of each offer, by publisher. */
 export const offers: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
-  Canonical: Object.fromEntries(ubuntuOffers.map((name) => [name, ["server", "server-gen1", "server-arm64", "minimal"]])),
+  Canonical: Object.fromEntries(
+    ubuntuOffers.map((name) => [name, ["server", "server-gen1", "server-arm64", "minimal"]]),
+  ),
   Debian: { "debian-13": ["13", "13-gen2", "13-arm64"] },
 };
 

@@ -142,8 +142,7 @@ function requireImage(
   image: Body["properties"]["storageProfile"]["imageReference"],
 ): void {
   if (image.id !== undefined) return;
-  const isThere =
-    offers[image.publisher ?? ""]?.[image.offer ?? ""]?.includes(image.sku ?? "");
+  const isThere = offers[image.publisher ?? ""]?.[image.offer ?? ""]?.includes(image.sku ?? "");
   if (!isThere) {
     const message = `The platform image '${image.publisher}:${image.offer}:${image.sku}:${image.version}' is not available. Verify that all fields in the storage profile are correct.`;
     throw new Refusal(404, "PlatformImageNotFound", message);

@@ -32,7 +32,11 @@ export const listRoutes: readonly Route[] = [
     action: "Microsoft.Compute/locations/publishers/artifacttypes/offers/read",
     answer: (_, call) =>
       ok(
-        Object.keys(offers[parameter(call, "publisher")] ?? {}).map((name) => ({ name, location: parameter(call, "location"), id: `${call.path}/${name}` })),
+        Object.keys(offers[parameter(call, "publisher")] ?? {}).map((name) => ({
+          name,
+          location: parameter(call, "location"),
+          id: `${call.path}/${name}`,
+        })),
       ),
   },
   {
