@@ -117,12 +117,12 @@ it.each(clusterFiles)("$page: its cluster file is valid", async ({ page, text })
   expect(spec.machines.length).toBeGreaterThan(1);
 });
 
-it("the tutorial's file for a cloud differs from its first one only in the two lines that it marks", () => {
+it("the tutorial's file for a cloud differs from its first one only in the three lines that it marks", () => {
   const [laptop = [], cloud = []] = (
     textOf("docs/tutorial.md").match(/^version: 1\n[\s\S]*?(?=\n(?:END|```)$)/gm) ?? []
   ).map((text) => text.split("\n"));
   const isMarked = (line: string): boolean => /# (?:changed|new)\b/.test(line);
-  expect(cloud.filter(isMarked)).toHaveLength(2);
+  expect(cloud.filter(isMarked)).toHaveLength(3);
   expect(cloud.filter((line) => !isMarked(line))).toEqual(laptop.filter((line) => line !== "provider: docker"));
 });
 

@@ -19,7 +19,7 @@ describe("options", () => {
     [{ ipRange: "8.8.8.0/24" }, "must be a private network such as 10.10.0.0/20, from /16 to /26"],
     [{ tags: { "belt-x": "1" } }, "must not begin with belt-"],
     [{ tags: { "a/b": "1" } }, "must be a tag name without < > % & \\ ? and /"],
-    [{ image: "ubuntu 26" }, "must be ubuntu-24.04, publisher:offer:sku:version, or the id of an image"],
+    [{ image: "ubuntu 26" }, "must be ubuntu-24.04, debian-13, publisher:offer:sku:version, or the id of an image"],
     [{ user: "root" }, "is not allowed by Azure"],
     [{ location: "West Europe" }, "must be a location such as westeurope, in lowercase"],
     [{ zones: ["a"] }, "must be a zone: a digit in quotes"],

@@ -1,29 +1,28 @@
-import { expect, test, vi } from "vitest";
-import { fenceScript, formatScript } from "../../../src/core/resources/disks/scripts.ts";
+import { expect, test } from "vitest";
 import { openShop } from "../../support/clouds/openstack/shop.ts";
-
-vi.mock("../../../src/core/resources/disks/scripts.ts", { spy: true });
 
 const groups = "hosts: { role: bare, machines: node1, disks: { data: { size: 10, mount: /srv/data } } }";
 
 test.each([
   ["luks", "noise"],
   ["fast", "zeros"],
-])("a new volume of the type %s must read as %s to be formatted", async (type, blank) => {
-  await using shop = await openShop(`volumeType: ${type}`, { groups });
+])("a new volume of the type %s may read as %s to be formatted", async (type, blank) => {
+  const scripts: string[] = [];
+  await using shop = await openShop(`volumeType: ${type}`, { groups, onScript: (line) => scripts.push(line) });
   await shop.must("up --yes");
-  expect(vi.mocked(formatScript).mock.results.at(-1)?.value.args).toContain(blank);
+  expect(scripts.find((line) => line.includes("prepare the disk"))).toContain(` new ${blank} `);
 });
 
 async function failGrowth(where: "scheduler" | "driver") {
-  const shop = await openShop("", { groups });
+  const scripts: string[] = [];
+  const shop = await openShop("", { groups, onScript: (line) => scripts.push(line) });
   await shop.must("up --yes");
   shop.project.growthFailsIn = where;
   await shop.edit("size: 10", "size: 20");
   const startMs = shop.network.clock.now();
   const said = await shop.must("up --yes", 5);
   expect(shop.network.clock.now() - startMs).toBeLessThan(120_000);
-  return { ...shop, said };
+  return { ...shop, said, scripts };
 }
 
 test("a growth that Cinder accepts and then drops fails at once, and the former size works", async () => {
@@ -41,7 +40,7 @@ test("a volume in error_extending is named, and its machine keeps running until 
   const replace = "up --yes --allow-remove --allow-data-loss";
   expect(await shop.must(replace, 2)).toMatch(/cannot follow its machine: .*error_extending/);
   expect(await shop.must("down shop --yes", 3)).toMatch(/cannot detach .*error_extending/);
-  expect(fenceScript).not.toHaveBeenCalled();
+  expect(shop.scripts.join()).not.toContain("stop the engine");
   expect(shop.server("node1").id).toBe(id);
   shop.project.growthFailsIn = undefined;
   for (const volume of shop.project.volumes.values()) volume.status = "in-use";

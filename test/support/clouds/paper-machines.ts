@@ -19,7 +19,11 @@ type IdAt = (address: string) => string | undefined;
  * when they are told to, and the scripts for disks succeed on them without effect; nothing else can be done over them.
  * `idAt` is for clouds whose machines change their addresses.
  */
-export function paperMachines(bootstrapKeyOf: BootstrapKeyOf, idAt: IdAt = (address) => address): Connect {
+export function paperMachines(
+  bootstrapKeyOf: BootstrapKeyOf,
+  idAt: IdAt = (address) => address,
+  onScript?: (line: string) => void,
+): Connect {
   const machines = new Map<string, PaperMachine>();
   return async ({ name, address, hostKeys }) => {
     const id = idAt(address);
@@ -32,7 +36,10 @@ export function paperMachines(bootstrapKeyOf: BootstrapKeyOf, idAt: IdAt = (addr
       ...connectionTo(name),
       address,
       hostKey: machine.shown,
-      exec: async (_, { stdin }) => answer(machine, stdin),
+      exec: async (argv, { stdin }) => {
+        onScript?.([String(stdin).split("\n")[0], ...argv].join(" "));
+        return answer(machine, stdin);
+      },
     };
   };
 }

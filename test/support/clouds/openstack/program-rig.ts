@@ -10,16 +10,19 @@ export type ProgramRig = ProgramBeside<FakeOpenStack>;
 export interface ProgramRigOptions extends Omit<OpenStackFakeOptions, "clock" | "hosts"> {
   /** Gets a block with an image unless it has one. */
   readonly text: string;
+  /** Is told the title and arguments of each script that a machine gets. */
+  readonly onScript?: (line: string) => void;
 }
 
 /** Opens the rig with a cluster `shop`. */
-export async function openProgramRig({ text, ...project }: ProgramRigOptions): Promise<ProgramRig> {
+export async function openProgramRig({ text, onScript, ...project }: ProgramRigOptions): Promise<ProgramRig> {
   const block = /^openstack:/m.test(text) ? "" : "openstack: { image: debian-13 }\n";
   return await openProgramBeside(async (clock) => {
     const cloud = await startOpenStack({ clock, ...project });
     const connect = paperMachines(
       keyIn(() => cloud.project.userData),
       (address) => serverAt(cloud.project, address),
+      onScript,
     );
     return { cloud, provider: "openstack", text: `${block}${text}`, env: cloud.env, connect };
   });
