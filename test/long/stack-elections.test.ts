@@ -1,5 +1,6 @@
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
+import { setTimeout } from "node:timers/promises";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import type { Outside } from "../support/outside.ts";
 import { openRig, type Rig, runShell } from "../support/rig.ts";
@@ -13,7 +14,7 @@ const job = `
       - -ec
       - echo \${TAG} >>/log/started; \${STEP:-true}; while [ -e /log/hold ]; do sleep 0.2; done; echo \${TAG} | tee -a /log/ended
     volumes: ["/srv:/log"]
-    stop_grace_period: 0s
+    stop_grace_period: 2s
     deploy: { mode: replicated-job, restart_policy: { condition: "\${RETRY:-none}", delay: 1s } }
 networks: { default: { external: true, name: host } }
 `;
@@ -71,16 +72,21 @@ async function leader(): Promise<string> {
   return /(\w+) Ready Leader/.exec(listed)[1];
 }
 
-/** Stalls the leader until there is another, and gives its name. */
-async function changeLeader(): Promise<string> {
-  const old = await leader();
-  const other = names.find((name) => name !== old);
-  await machines[old].script('kill -STOP "$(cat /run/docker.pid)"');
+/** Freezes a manager's engine until the others list the nodes in this way. */
+async function stall(name: string, listed: string, meanwhile?: () => Promise<unknown>): Promise<void> {
+  await machines[name].script('kill -STOP "$(cat /run/docker.pid)"');
   try {
-    await expect.poll(() => nodes(other), slowly).toMatch(new RegExp(`^(?!${old}).* Leader`, "m"));
+    await expect.poll(() => nodes(names.find((other) => other !== name)), slowly).toMatch(new RegExp(listed, "m"));
+    await meanwhile?.();
   } finally {
-    await machines[old].script('kill -CONT "$(cat /run/docker.pid)"');
+    await machines[name].script('kill -CONT "$(cat /run/docker.pid)"');
   }
+}
+
+/** Stalls the leader until there is another, and gives the name of the old one. */
+async function changeLeader(known?: string): Promise<string> {
+  const old = known ?? (await leader());
+  await stall(old, `^(?!${old}).* Leader`);
   return old;
 }
 
@@ -109,6 +115,38 @@ it("runs it once if the leader changes during each", { timeout: 3_600_000 }, asy
     await Promise.all([deploy(tag), disturb()]);
     expect(await runsOf(tag), tag).toEqual([1, 1]);
   }
+});
+
+it("runs it once if the leader stalls while belt starts it", async () => {
+  for (const [index, tag] of tags("early").slice(0, 6).entries()) {
+    const old = await leader();
+    await writeFile(path.join(folder, "tag.env"), `TAG=${tag}\n`);
+    const running = rig.start("stack", "deploy", "-c", "shop.yml", "--env-file", "tag.env", "--json", "shop");
+    await running.event(({ work }) => work === "Run shop_migrate");
+    await setTimeout(index * 120);
+    await changeLeader(old);
+    const { code, stderr } = await running.ended;
+    expect([code, await runsOf(tag)], stderr).toEqual([0, [1, 1]]);
+  }
+});
+
+it.each([
+  ["completed", "true", 0, [1, 1]],
+  ["failed", "trap 'exit 3' EXIT", 1, [1, 1]],
+  ["was stopped", "trap 'exit 0' TERM; sleep 1d & wait", 1, [1, 0]],
+])("sees that a migration %s while its node was declared down", async (what, step, code, runs) => {
+  const tag = what.replace(" ", "-");
+  await leader();
+  await onAll("touch /srv/hold");
+  const disturb = async () => {
+    await expect.poll(() => count("started", tag), slowly).toBe(1);
+    const [, node] = /^shop_migrate\.(\w+)/m.exec(await sh(0, "belt ps shop_migrate"));
+    await stall(node, `${node} Down`, () => onAll("rm /srv/hold; sleep 2"));
+  };
+  const line = `TAG=${tag} STEP="${step}" belt stack deploy -c shop.yml shop`;
+  await Promise.all([sh(code, line), disturb()]);
+  if (code === 0) expect(await sh(0, line)).toContain("Nothing changed");
+  expect(await runsOf(tag)).toEqual(runs);
 });
 
 it("retries a migration until it completes, and repeats none after later elections", async () => {

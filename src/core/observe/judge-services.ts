@@ -2,7 +2,7 @@ import type { Machine } from "../../providers/provider.ts";
 import type { Engine } from "../../swarm/engine.ts";
 import { type Ending, notedEndings } from "../../swarm/tasks/endings.ts";
 import type { TaskDetails } from "../../swarm/tasks/evidence.ts";
-import { type Judgeable, type Judged, judgeAll, type Workload } from "../../swarm/tasks/judge.ts";
+import { inDoubt, type Judgeable, type Judged, judgeAll, type Workload } from "../../swarm/tasks/judge.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { type EngineContext, reach } from "../context.ts";
@@ -44,7 +44,7 @@ export async function judgeServices<Service extends Judgeable>(
   const { found = new Map<string, Ending>() } = work;
   const verdicts = judgeAll(work);
   const noted = notedEndings(work.nodes);
-  const open = verdicts.flatMap(({ unclear }) => unclear).filter(({ id }) => !noted.has(id) && !found.has(id));
+  const open = verdicts.flatMap(inDoubt).filter(({ id }) => !noted.has(id) && !found.has(id));
   if (open.length === 0) return verdicts;
   const { machines } = await work.machines();
   await mapBounded([...Map.groupBy(open, ({ nodeId }) => nodeId)], maxAtOnce, async ([nodeId, tasks]) => {
@@ -66,7 +66,7 @@ export async function judgeServices<Service extends Judgeable>(
 const script = `cd "$1/containers" || exit 1
 shift
 for id; do
-  say "$id" "$(grep -soE '"(StartedAt|FinishedAt)":"[0-9][^"]*"|"HasBeenManuallyStopped":(true|false)' "$id/config.v2.json" | tr '\\n' ' ')"
+  say "$id" "$(grep -soE '"(StartedAt|FinishedAt)":"[0-9][^"]*"|"HasBeenManuallyStopped":(true|false)|"ExitCode":0,"Error"' "$id/config.v2.json" | tr '\\n' ' ')"
 done`;
 
 async function readEndings(
@@ -79,12 +79,15 @@ async function readEndings(
   const { rootFolder = "/var/lib/docker" } = await engine.info(signal);
   const args = [rootFolder, ...tasks.map(({ containerId }) => containerId).filter((id) => /^[\w-]+$/.test(id))];
   const fields = await mustRunScript(connection, { title: "read how containers ended", text: script, args }, signal);
-  return tasks.map(({ id, containerId }) => [id, endingIn(field(fields, containerId))]);
+  return tasks.map(({ id, containerId, state }) => [id, endingIn(field(fields, containerId), state)]);
 }
 
-function endingIn(record: string): Ending {
+function endingIn(record: string, state: string): Ending {
   if (record.includes('"HasBeenManuallyStopped":true')) return "stopped";
   const timeOf = (key: string): number => Date.parse(new RegExp(`"${key}":"(.*?)"`).exec(record)?.[1] ?? "");
   const isBrief = timeOf("FinishedAt") - timeOf("StartedAt") <= longestOneShotMs;
-  return isBrief && record.includes('"HasBeenManuallyStopped":false') ? "finished" : "unknown";
+  const hasSucceeded = timeOf("FinishedAt") > 0 && record.includes('"ExitCode":0,');
+  return (state === "complete" ? isBrief : hasSucceeded) && record.includes('"HasBeenManuallyStopped":false')
+    ? "finished"
+    : "unknown";
 }

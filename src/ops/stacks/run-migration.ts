@@ -64,7 +64,7 @@ export function retryOf(service: LiveService, tasks: readonly TaskDetails[]): Re
   if (!slotsOf(service)) return undefined;
   const { Condition, Delay, MaxAttempts, Window } = Object(valueAt(service.spec, "TaskTemplate", "RestartPolicy"));
   const replicas = replicasOf(service.spec) ?? 1;
-  const failed = tasks.filter(({ state }) => ["failed", "rejected", "shutdown"].includes(state));
+  const failed = tasks.filter(({ state }) => state === "failed" || state === "rejected");
   const sinceMs = Window ? (failed.at(-1)?.updatedMs ?? 0) - Window / nanosecondsPerMillisecond : 0;
   const attempts = tasks.slice(replicas).filter(({ atMs }) => atMs >= sinceMs).length;
   const slots = replicas + failed.length;

@@ -158,9 +158,10 @@ export const whyOverrun =
 
 function outcome(
   { state }: TaskDetails,
-  { kind, hasPorts }: ServiceGoal,
+  { kind, hasPorts, isMigration }: ServiceGoal,
   ending: Ending | undefined,
 ): "good" | "down" | "unclear" {
+  if (isMigration && state === "shutdown" && ending === "finished") return "good";
   if (state !== "complete" || kind === "server") return "down";
   if (ending === "stopped" || ending === "interrupted") return "down";
   if (kind !== "unstated" || ending === "finished") return "good";
@@ -184,6 +185,11 @@ export const whyUnclear =
 /** What to say of a service with {@link Verdict.unclear} tasks. */
 export function unclearText(name: string): string {
   return `service ${name}: ${whyUnclear}; give it the label belt.kind=one-shot or belt.kind=server`;
+}
+
+/** The tasks of which only their node can tell more. A node that was declared down reports even a finished migration as shut down. */
+export function inDoubt({ service, unclear, down }: Judged<Judgeable>): readonly TaskDetails[] {
+  return service.goal.isMigration ? down.filter(({ state }) => state === "shutdown") : unclear;
 }
 
 /** Whether a service is known to lack tasks. A job is not meant to run. */
