@@ -284,7 +284,7 @@ describe("belt logs", () => {
     expectComplete(all, 3);
     expect(all.map(({ time }) => time)).toEqual(all.map(({ time }) => time).sort());
     expect((await rig.belt("logs", "count", "-n", "1")).stdout).toMatch(
-      /^count\.1@node1 \(ended\): \w+ \d+\ncount\.1@node2: \w+ \d+$/,
+      /^count\.1@node1: \w+ \d+\ncount\.1@node2: \w+ \d+$/,
     );
     expect((await rig.belt("logs", "count.node1", "--since", "1ms")).stdout).toBe("");
     await manager.script("docker service rm count beside");
