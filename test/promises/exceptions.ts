@@ -40,10 +40,41 @@ export const exceptions: readonly Exception[] = [
   },
 ];
 
-/** Steps of a release's scripts, after their exit codes, that all later releases end otherwise. */
+/** Checks in the scripts of one release that fail today, because another release promises the opposite. */
+const overruledChecks: readonly string[] = [
+  // 0.2.0 undid only the scaling. Autoscalers change counts all the time, and must not keep a bad release in place.
+  'is "after scaling by hand: $(value hand_web V)" "after scaling by hand: 4"',
+  // 0.2.0 reported success for edits that Docker ignores. --keep-existing gets past the refusal.
+  `top networks 'default: { internal: true }' && ok deploy && is "$(docker network inspect -f '{{.Internal}}' net_default)" false`,
+  `top volumes 'data: { driver_opts: { type: none, o: bind, device: /srv } }' && ok deploy && is "$(docker volume inspect -f '{{len .Options}}' vol_data)" 0`,
+  // 0.2.0 waited for a node; 0.3.0 promises a refusal before any task is stopped. --grace waits.
+  "eventually 'tasks early_web || ! signal first 0' && docker node update --label-add late=yes mg1 && ok finish first",
+  // 0.2.0 escaped color codes in a pipe, which hid words from filters; 0.3.0 promises to remove them.
+  `inside shop_web sh -c 'printf "\\033[31mred\\n" >/proc/1/fd/1' && ok belt logs shop_web && has out '\\\\u001b\\[31mred'`,
+  // 0.3.0 deployed a value with a part missing, which 0.2.0 refused.
+  `ok with_env 'A=x\${NOT_SET}' && says 'vars.env:1.*NOT_SET' && is "$(values)" 'x|||'`,
+  `ok with_env "A='one' two" && says vars.env:1 && is "$(values)" 'one|||'`,
+  // 0.3.0 put comments, backspaces and carriage returns into values; 0.2.0 read them as they were meant.
+  `is "$(values)" $'# note|b\\t# note||'`,
+  `is "$(values)" $'C:\\bin|||'`,
+  `is "$(values)" $'one\\r\\ntwo|||'`,
+  // 0.3.0 went back one release further than 0.2.0, which undid only the update by hand.
+  'is "after an update by hand: $(value hand_web V)" "after an update by hand: 3"',
+  // 0.3.0 failed a one-shot with a port, and refused a missing external volume. They deploy as in 0.2.0, with a warning.
+  `stack port && service app "command: ['true'], ports: [{ target: 80, published: 8080, mode: host }], $once" && exits 1 deploy`,
+  `service db "volumes: ['vol_plain:/data'], $(at node1)" && refuses 2 vol_plain`,
+  `stack every && docker volume create half && top volumes 'half: { external: true }' && service db 'volumes: ["half:/data"], deploy: { mode: global }' && refuses 2 half`,
+  // 0.3.0 marked ended tasks in a pipe too, so filters written for 0.2.0 lost their lines.
+  "ok belt logs web --grep started && has out '^web.1@mg1 \\(ended\\): +started'",
+  // 0.3.0 gave a TTY to a script's one-off task, so scripts of 0.2.0 hung or lost stderr.
+  "printf 'belt run web -- test -t 1\\nexit $?\\n' >typed.sh && ok at_terminal 'bash typed.sh'",
+];
+
+/** Steps of a release's scripts, after their exit codes, that end otherwise today. */
 export const laterEndings: Readonly<Record<string, string>> = {
   // The first release refused this as an invalid cluster file; since the second, a guard refuses it.
   "2 belt rm mg1 --yes": "4 belt rm mg1 --yes",
+  ...Object.fromEntries(overruledChecks.map((check) => [`0 ${check}`, `1 ${check}`])),
 };
 
 /**
@@ -67,6 +98,7 @@ export const contradictions: Readonly<Record<string, Readonly<Record<string, str
   },
   "2787315c": {
     "`stack rollback` after a failed one": "Trying it again, as 0.3.0 does, ends at the release that was asked for.",
+    "`stack rollback` after scaling": "As in 0.3.0, an autoscaler must not keep a bad release in place.",
     "ports or settings that Docker rejects":
       "The deploy fails in both releases, with 1 or 2. Only that of 0.3.0 leaves the stack whole.",
     "a service that gets no node or image":

@@ -56,6 +56,7 @@ export const projects = [
       "test/long/{compose-reference,data-matrix,faulty-engines,template-pairs}.test.ts",
       "test/long/{large-swarm,thousands,watch-month}.test.ts",
       "test/long/openstack-api.test.ts",
+      "test/promises/stored/plans.test.ts",
     ],
   },
   // More than four machines at once.

@@ -1,5 +1,5 @@
 import { execFile } from "node:child_process";
-import { readdirSync } from "node:fs";
+import { readdirSync, realpathSync } from "node:fs";
 import { cp, mkdir, readFile, symlink, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { promisify } from "node:util";
@@ -18,7 +18,8 @@ export interface Result {
 /** A script that has ended, with its cluster still there. */
 export interface Played extends AsyncDisposable {
   readonly steps: Result["steps"];
-  readonly output: string;
+  /** Each step, followed by what it printed. */
+  readonly outputs: readonly string[];
   endState(): Promise<Result["end"]>;
   /** The name of each volume, once for each machine that has it. */
   volumes(): Promise<readonly string[]>;
@@ -32,6 +33,16 @@ export function scriptsOf(release: string): readonly string[] {
   return readdirSync(scriptsFolder(release)).flatMap((file) => /^(.*)\.sh$/.exec(file)?.[1] ?? []);
 }
 
+/** The file of a release's script. A release that promises the same as an earlier one links to that one's script. */
+export function scriptFile(release: string, script: string): string {
+  return realpathSync(path.join(scriptsFolder(release), `${script}.sh`));
+}
+
+/** The file with the {@link Result} that a script had with its release. */
+export function resultFile(release: string, script: string): string {
+  return path.join(scriptsFolder(release), `${script}.json`);
+}
+
 const clusterFile = `version: 1
 name: shop
 provider: local
@@ -39,6 +50,8 @@ groups:
   managers: { role: manager, machines: mg1 }
   workers: { role: worker, machines: "node[1:2]" }
 `;
+
+const stepMark = "-- next step";
 
 const serviceFormat = ["Spec.Name", "Spec.TaskTemplate.ContainerSpec.Env", "Spec.TaskTemplate.Placement.Constraints"]
   .map((field) => `{{.${field}}}`)
@@ -62,7 +75,7 @@ export async function play(checkout: string, release: string, script: string): P
   const machines = made.use(await openLocalRoot());
   const project = path.join(home, "shop");
   await install(checkout, home);
-  await cp(scriptsFolder(release), project, { recursive: true });
+  await cp(path.dirname(scriptFile(release, script)), project, { recursive: true });
   await mkdir(path.join(project, ".belt"));
   await writeFile(path.join(project, "cluster.yml"), clusterFile);
   const env = {
@@ -72,19 +85,21 @@ export async function play(checkout: string, release: string, script: string): P
     BELT_PASSPHRASE: "a throwaway passphrase",
   };
   const bash = async (text: string, cwd: string): Promise<string> =>
-    (await promisify(execFile)("bash", ["-c", `exec </dev/null\n${text}`], { cwd, env })).stdout;
+    (await promisify(execFile)("bash", ["-c", `exec </dev/null\n${text}`], { cwd, env, maxBuffer: 2 ** 26 })).stdout;
 
   const lines = linesOf(await readFile(path.join(project, `${script}.sh`), "utf8")).filter((line) => line[0] !== "#");
-  const numbered = lines.map((line, index) => `echo '-- step ${index + 1}'\n${line}\necho $? >>~/codes`);
+  const numbered = lines.map((line) => `echo '${stepMark}'\n${line}\necho $? >>~/codes`);
   const output = await bash(["exec 2>&1", ...numbered, "pwd >~/cwd"].join("\n"), project);
   const [codes = [], [cwd = ""] = []] = await Promise.all(
     ["codes", "cwd"].map(async (file) => linesOf(await readFile(path.join(home, file), "utf8"))),
   );
   const listed = async () => JSON.parse(await bash("belt ls --json", cwd)).machines;
+  const steps = lines.map((line, index) => `${codes[index]} ${line}`);
+  const [, ...printed] = output.split(stepMark);
   const opened = made.move();
   return {
-    steps: lines.map((line, index) => `${codes[index]} ${line}`),
-    output,
+    steps,
+    outputs: steps.map((step, index) => `${step}${printed[index]}`),
     endState: async () => [
       ...(await listed()).map(({ name, group, size, state }) => `machine ${name} ${group} ${size} ${state}`),
       ...linesOf(await bash(swarmState, cwd)),
@@ -102,6 +117,7 @@ async function install(checkout: string, home: string): Promise<void> {
   await Promise.all(["bin", "node_modules"].map((folder) => mkdir(path.join(home, folder))));
   await symlink(checkout, path.join(home, "node_modules/beltkit"));
   await symlink(process.execPath, path.join(home, "bin/node"));
+  await symlink(path.join(import.meta.dirname, "checks.sh"), path.join(home, "checks.sh"));
   const belt = `#!/bin/sh\nexec node ~/node_modules/beltkit/dist/bin.js "$@"\n`;
   await writeFile(path.join(home, "bin/belt"), belt, { mode: 0o755 });
 }

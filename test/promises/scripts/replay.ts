@@ -1,19 +1,24 @@
 import { readFile } from "node:fs/promises";
-import path from "node:path";
 import { expect, test } from "vitest";
 import { laterEndings } from "../exceptions.ts";
 import { releases, root } from "../releases.ts";
-import { play, type Result, scriptsFolder } from "./play.ts";
+import { play, type Result, resultFile, scriptFile } from "./play.ts";
 
-/** Declares a test for each release, which runs that release's script of this name with today's belt. */
-export function replay(script: string): void {
-  test.each(releases)(`the ${script} script of %s ends as it did with that release`, async (release) => {
-    const recorded: Result = JSON.parse(await readFile(path.join(scriptsFolder(release), `${script}.json`), "utf8"));
-    await using played = await play(root, release, script);
-    expect(played.steps, played.output).toEqual(recorded.steps.map((step) => laterEndings[step] ?? step));
-    await expect.poll(played.endState, { interval: 1000, message: played.output }).toEqual(recorded.end);
-    // Not recorded: in some releases, it was chance whether a service came back on its data or on a new, empty volume.
-    const volumes = await played.volumes();
-    expect(volumes, played.output).toEqual([...new Set(volumes)]);
-  });
+/** Declares tests that run the releases' scripts of this name with today's belt. A script that releases share runs once. */
+export function replay(script: string, among: readonly string[] = releases): void {
+  for (const sharing of Map.groupBy(among, (release) => scriptFile(release, script)).values())
+    test(`the ${script} script of ${sharing.join(", ")} ends as it did then`, async () => {
+      await using played = await play(root, sharing[0], script);
+      const output = played.outputs.join("\n");
+      for (const release of sharing) {
+        const recorded: Result = JSON.parse(await readFile(resultFile(release, script), "utf8"));
+        const expected = recorded.steps.map((step) => laterEndings[step] ?? step);
+        const differing = played.outputs.filter((_, index) => played.steps[index] !== expected[index]);
+        expect(played.steps, [release, ...differing].join("\n")).toEqual(expected);
+        await expect.poll(played.endState, { interval: 1000, message: output }).toEqual(recorded.end);
+      }
+      // Not recorded: in some releases, it was chance whether a service came back on its data or on a new, empty volume.
+      const volumes = await played.volumes();
+      expect(volumes, output).toEqual([...new Set(volumes)]);
+    });
 }

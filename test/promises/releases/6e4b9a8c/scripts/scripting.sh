@@ -1,0 +1,1 @@
+../../f00ad0a/scripts/scripting.sh

@@ -1,0 +1,1 @@
+../../6e4b9a8c/scripts/output.sh

@@ -1,0 +1,1 @@
+../../2787315c/scripts/tasks.sh
