@@ -177,12 +177,15 @@ describe("a volume on a node", () => {
     expect(await deploy(services(), rows({}))).toContain("driver_opts.type is nfs, not unset");
   });
 
-  it("that is external and missing is a warning", async () => {
+  it("that is external and missing is a warning, unless only other nodes have it", async () => {
     expect(await deploy(services(), rows({ external: true }))).toMatch(
       /^the external volume rows is missing on node1, where shop_db would start with an empty volume.*belt ssh --sudo node1 -- docker volume create rows$/,
     );
     world.change(() => ({ swarms: fresh.swarms }));
     changeMachine("node1", { volumes: [{ Name: "rows", Driver: "local" }] });
+    expect((await refusal(services(on("node2")), rows({ external: true }))).message).toMatch(
+      /on node2.*exists on node1$/,
+    );
     expect(await diff(services({}), rows({ external: true }))).toContainEqual(
       expect.stringMatching(/on mg1.node2, .* may/),
     );

@@ -62,7 +62,6 @@ const overruledChecks: readonly string[] = [
   'is "after an update by hand: $(value hand_web V)" "after an update by hand: 3"',
   // 0.3.0 failed a one-shot with a port, and refused a missing external volume. They deploy as in 0.2.0, with a warning.
   `stack port && service app "command: ['true'], ports: [{ target: 80, published: 8080, mode: host }], $once" && exits 1 deploy`,
-  `service db "volumes: ['vol_plain:/data'], $(at node1)" && refuses 2 vol_plain`,
   `stack every && docker volume create half && top volumes 'half: { external: true }' && service db 'volumes: ["half:/data"], deploy: { mode: global }' && refuses 2 half`,
   // 0.3.0 marked ended tasks in a pipe too, so filters written for 0.2.0 lost their lines.
   "ok belt logs web --grep started && has out '^web.1@mg1 \\(ended\\): +started'",

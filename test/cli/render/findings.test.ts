@@ -1,6 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { fileChangeLines } from "../../../src/cli/render/file-change.ts";
 import { table } from "../../../src/cli/render/table.ts";
+import { readTemplate } from "../../../src/config/templates.ts";
 import type { Finding } from "../../../src/core/plan/planned.ts";
 import { copyOfTemplate, templateHeader } from "../../../src/core/run/file-edit.ts";
 import { aMachineSpec, aSpec } from "../../support/world.ts";
@@ -58,7 +59,7 @@ it("a table wraps its widest cells, and never within a word", () => {
 });
 
 it("a new file is shown by what differs from its template, and does not keep the template's description", () => {
-  const copied = copyOfTemplate("quickstart");
+  const copied = copyOfTemplate("quickstart", readTemplate("quickstart").text);
   expect(copied.split("\n").slice(0, 3)).toEqual([
     `${templateHeader} quickstart.`,
     "# yaml-language-server: $schema=./cluster.schema.json",

@@ -42,7 +42,7 @@ export async function compareStack(
   const subjects = subjectsOf(plan, nodes, before);
   const mayMove = comparing.moveLocalVolumes === true || context.spec.drain.localVolumes === "move";
   const [volumes, left, ports, misfits, images] = await Promise.all([
-    compareVolumes(subjects, disks),
+    compareVolumes(subjects, nodes, disks),
     dataLeftBehind({ plan, subjects, nodes, disks, mayMove }),
     takenHostPorts(
       {

@@ -12,10 +12,16 @@ import { type Finding, nextName, nodeNames, unequalSettings } from "./finding.ts
 import type { Subject } from "./subject.ts";
 
 /** Compares what services mount with the nodes. An engine takes any volume of the right name, and makes an empty one if it has none. */
-export async function compareVolumes(subjects: readonly Subject[], disks: Disks): Promise<readonly Finding[]> {
+export async function compareVolumes(
+  subjects: readonly Subject[],
+  nodes: readonly SwarmNode[],
+  disks: Disks,
+): Promise<readonly Finding[]> {
   const found = await Promise.all(
     subjects.flatMap((subject) => [
-      ...subject.mounts.filter(({ kind }) => kind === "volume").map((mount) => compareVolume(subject, mount, disks)),
+      ...subject.mounts
+        .filter(({ kind }) => kind === "volume")
+        .map((mount) => compareVolume(subject, mount, nodes, disks)),
       missingPaths(subject, subjects, disks),
     ]),
   );
@@ -45,7 +51,12 @@ function isExternal({ kind, labels }: SpecMount): boolean {
   return kind === "volume" && !(stackLabel in labels);
 }
 
-async function compareVolume(subject: Subject, mount: SpecMount, disks: Disks): Promise<readonly Finding[]> {
+async function compareVolume(
+  subject: Subject,
+  mount: SpecMount,
+  all: readonly SwarmNode[],
+  disks: Disks,
+): Promise<readonly Finding[]> {
   const answers = await askEach(nodesToAsk(subject, mount), (node) => disks.volumes(node));
   const copies = answers.flatMap(({ node, answer = [] }) =>
     answer.filter(({ name }) => isSourceOf(mount, name)).map((volume) => ({ node, volume })),
@@ -64,10 +75,13 @@ async function compareVolume(subject: Subject, mount: SpecMount, disks: Disks): 
   }
   if (isExternal(mount)) {
     const lacking = answers.filter(({ node, answer }) => answer && !copies.some((one) => one.node === node));
+    const isNowhereInReach = lacking.length > 0 && lacking.length === subject.mayRunOn.length;
+    const elsewhere = await askEach(isNowhereInReach && !mount.mayBeLost ? all : [], (node) => disks.volumes(node));
     return missingVolume(
       subject,
       mount,
       lacking.map(({ node }) => node),
+      elsewhere.flatMap(({ node, answer }) => (answer?.some(({ name }) => name === mount.source) ? node : [])),
     );
   }
   const hadSettings = subject.mountsBefore.some((one) => one.source === mount.source && hasSettings(one));
@@ -117,13 +131,20 @@ function cannotAvoid({ spec, mayRunOn }: Subject, nodes: readonly SwarmNode[]): 
   return modeOf(spec).startsWith("Global") ? nodes.some(isOpen) : nodes.length === mayRunOn.length;
 }
 
-function missingVolume(subject: Subject, { source }: SpecMount, lacking: readonly SwarmNode[]): readonly Finding[] {
+/** @param homes the nodes that have the volume, if the service can run on none of them. Only then is data left behind. */
+function missingVolume(
+  subject: Subject,
+  { source }: SpecMount,
+  lacking: readonly SwarmNode[],
+  homes: readonly SwarmNode[],
+): readonly Finding[] {
   if (lacking.length === 0 || source.includes("{{")) return [];
   const isCertain = cannotAvoid(subject, lacking);
   return [
     {
-      found: `the external volume ${source} is missing on ${nodeNames(lacking)}, where ${subject.name} ${isCertain ? "would" : "may"} start with an empty volume`,
+      found: `the external volume ${source} is missing on ${nodeNames(lacking)}, where ${subject.name} ${isCertain ? "would" : "may"} start with an empty volume${homes.length > 0 ? `; it exists on ${nodeNames(homes)}` : ""}`,
       fix: `Constrain the service to nodes that have the volume, or create it: ${onNodes(lacking, `docker volume create ${source}`)}`,
+      refusal: homes.length > 0 ? "usage.invalid" : undefined,
     },
   ];
 }
