@@ -1,4 +1,5 @@
 import type { Reporter, TestCase, TestModule, Vitest } from "vitest/node";
+import { isSkipWithoutSpecs } from "./clouds/specs.ts";
 import { type LeftOut, sayLeftOut } from "./needs.ts";
 
 /** How the note of a skipped test begins that only another kernel could run, as in `skip("the kernel has no ip_vs")`. */
@@ -28,12 +29,18 @@ export class Summary implements Reporter {
   onTestRunEnd(modules: readonly TestModule[]): void {
     const skipped = modules.flatMap(skippedIn);
     const lines = [...slowest(modules), ...this.#leftOut.map(sayLeftOut), ...skipped.map(({ line }) => line)];
-    if (this.#isStrict && (this.#leftOut.length > 0 || skipped.some(({ note }) => !note.startsWith(kernelsFault)))) {
-      lines.push("failed: BELT_TEST_STRICT allows no test to be left out or skipped, unless the kernel cannot run it");
+    if (this.#isStrict && (this.#leftOut.length > 0 || skipped.some(({ note }) => !isExcused(note)))) {
+      lines.push(
+        "failed: BELT_TEST_STRICT allows no test to be left out or skipped, unless the kernel cannot run it, or it needs BELT_API_SPECS and that is not set",
+      );
       process.exitCode = 1;
     }
     process.stdout.write(lines.map((line) => `${line}\n`).join(""));
   }
+}
+
+function isExcused(note: string): boolean {
+  return note.startsWith(kernelsFault) || isSkipWithoutSpecs(note);
 }
 
 function slowest(modules: readonly TestModule[]): readonly string[] {
