@@ -18,7 +18,7 @@ jobs:
       - run: echo "$PWD/node_modules/.bin" >>"$GITHUB_PATH"
       - run: test "$GITHUB_REF_NAME" = "v$(node -p 'require("./package.json").version')"
       - run: npm run check
-      - run: npm audit # with devDependencies: the bundled libraries are among them
+      - run: npm audit --include=dev # the bundled libraries are devDependencies
       - run: npm run --silent sbom >sbom.cdx.json
       - run: npm pkg set repository.type=git "repository.url=git+$GITHUB_SERVER_URL/$GITHUB_REPOSITORY.git" # for the provenance
       - run: npm pkg set "homepage=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY#readme" "bugs.url=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/issues"
