@@ -6,6 +6,7 @@ import { hostsOf } from "../core/desired.ts";
 import { type ClusterFor, Fleet } from "../core/fleet.ts";
 import { blockOf } from "../core/kept-defaults.ts";
 import { loadSpec, nameOf } from "../core/load-spec.ts";
+import { NodeNames } from "../core/node-names.ts";
 import { placeOf, registryFor } from "../core/plugins/registry-for.ts";
 import { operatorLogin, reachWith, reportWaiting, Sessions } from "../core/sessions.ts";
 import { keyOf, noVariables, readVariables, type VariableOptions } from "../core/variables.ts";
@@ -247,6 +248,7 @@ async function contextFor(home: Home, described: Described, outside: Dependencie
     readPublicKeys(spec.ssh.authorizedKeys, { homeFolder: deps.homeFolder, folder: keysFolder }),
   );
   const knownHosts = openKnownHosts(folder.knownHosts, deps.clock);
+  const nodeNames = new NodeNames();
   const sessions = new Sessions({
     reach: reachWith(deps),
     privateKey: async () => (await sshKey()).privateKey,
@@ -256,6 +258,7 @@ async function contextFor(home: Home, described: Described, outside: Dependencie
     isNew: ({ name, given }) => !given && !journal.state.met.has(name),
     asOperator: operatorLogin(deps),
     ssh: spec.ssh,
+    nameNode: nodeNames.named,
   });
   const clusterFor: ClusterFor = (provider) => ({
     name: spec.name,
@@ -285,7 +288,7 @@ async function contextFor(home: Home, described: Described, outside: Dependencie
     authorizedKeys: async () => [(await sshKey()).publicKey, ...(await ofOperators())],
     operatorsKeys: ofOperators,
     knownHosts,
-    fleet: new Fleet({ ...deps, onWaiting: reportWaiting(deps) }, clusterFor),
+    fleet: new Fleet({ ...deps, onWaiting: reportWaiting(deps) }, clusterFor, nodeNames),
     lock: new HeldLock(deps.store.lock(folder.lock, deps)),
     sessions,
   };

@@ -25,7 +25,7 @@ const meant: Readonly<Record<string, Meant>> = {
   run: { machine: "belt ssh ARGS" },
   cp: { machine: "belt scp ARGS" },
   logs: { machine: "belt ssh NAME --sudo -- journalctl -u docker" },
-  ps: { machine: "belt docker node ps NAME" },
+  ps: { machine: "belt --host NAME docker ps" },
   stats: { machine: "belt --host NAME docker stats --no-stream" },
   rebalance: { machine: "belt evacuate NAME", stack: "belt ps NAME" },
   rollback: { machine: "belt rollout undo", stack: "belt stack rollback NAME" },

@@ -50,7 +50,7 @@ export interface ClusterContext {
   readonly sessions: Sessions;
   readonly lock: HeldLock;
   /** Called right before a machine joins the swarm; throws to prevent the join. */
-  readonly beforeJoin?: (machine: NodeSpec, signal: AbortSignal) => Promise<void>;
+  readonly beforeJoin?: (machine: NodeSpec, session: Session, signal: AbortSignal) => Promise<void>;
 }
 
 /** The context for querying machines and their engines. */

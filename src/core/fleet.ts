@@ -3,6 +3,7 @@ import type { ProviderRegistry } from "../state/dependencies.ts";
 import type { Emit } from "../state/events.ts";
 import { Gathering } from "../util/async/concurrency.ts";
 import { BeltError } from "../util/errors.ts";
+import { NodeNames } from "./node-names.ts";
 
 /** An open provider, and its plugin. */
 export interface OpenProvider {
@@ -28,6 +29,7 @@ interface Lookup {
 
 /** The providers of one cluster, each opened once, at first use. */
 export class Fleet implements AsyncDisposable {
+  readonly nodeNames: NodeNames;
   readonly #context: FleetContext;
   readonly #clusterFor: ClusterFor | undefined;
   #open = new Map<string, Promise<OpenProvider>>();
@@ -35,14 +37,16 @@ export class Fleet implements AsyncDisposable {
   readonly #lookups = new Map<string, Gathering<Lookup>>();
 
   /** Without `clusterFor`, the providers are opened without a cluster. */
-  constructor(context: FleetContext, clusterFor?: ClusterFor) {
+  constructor(context: FleetContext, clusterFor?: ClusterFor, nodeNames: NodeNames = new NodeNames()) {
+    this.nodeNames = nodeNames;
     this.#context = context;
     this.#clusterFor = clusterFor;
   }
 
   /** The same open providers, with a list that was made before in place of theirs. Only for reading, and never disposed. */
   withList(machines: readonly Machine[]): Fleet {
-    const fleet = new Fleet(this.#context, this.#clusterFor);
+    const fleet = new Fleet(this.#context, this.#clusterFor, this.nodeNames);
+    this.nodeNames.noteMachines(machines);
     fleet.#open = this.#open;
     fleet.#listed = machines;
     return fleet;
@@ -70,6 +74,7 @@ export class Fleet implements AsyncDisposable {
     );
     const machines = lists.flat();
     const other = machines.find((machine) => machine.clusterId !== clusterId);
+    this.nodeNames.noteMachines(machines);
     if (!other) return machines;
     throw new BeltError(
       "provider.refused",

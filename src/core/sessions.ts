@@ -9,6 +9,7 @@ import type { Dependencies } from "../state/dependencies.ts";
 import type { Keyring } from "../state/keys/keyring.ts";
 import type { EngineCalls } from "../swarm/api/calls.ts";
 import { overSsh } from "../swarm/api/dial.ts";
+import type { NameNode } from "../swarm/api/nodes.ts";
 import type { Engine } from "../swarm/engine.ts";
 import type { Clock } from "../util/async/clock.ts";
 import { BeltError } from "../util/errors.ts";
@@ -85,6 +86,7 @@ interface SessionsOptions {
   readonly asOperator: (machine: Machine, way: OwnHost, signal: AbortSignal) => Promise<Connection>;
   /** Which address machines are reached at, and the jump hosts on the way to private ones. */
   readonly ssh: Pick<ClusterSpec["ssh"], "isInside" | "jump" | "reach">;
+  readonly nameNode?: NameNode;
 }
 
 /** The keys that are offered to a machine. */
@@ -169,7 +171,8 @@ export class Sessions implements AsyncDisposable {
         openSocket: (path, inner) => this.#successor(machine, connection).openSocket(path, inner),
       });
       const parallel = connection.user === "root" ? mostStreams.root : mostStreams.others;
-      return { machine, connection, ...openCalls({ name: machine.name, dial, parallel, clock: this.#options.clock }) };
+      const { clock, nameNode } = this.#options;
+      return { machine, connection, ...openCalls({ name: machine.name, dial, parallel, clock }, nameNode) };
     });
     return await line.session;
   }

@@ -59,6 +59,8 @@ export interface SwarmNode {
   /** The name in the node's spec, which an update must send back; rarely set, and not the hostname. */
   readonly specName?: string;
   readonly hostname: string;
+  /** The name of the cluster's machine that it runs or ran on. May be absent if that is the host name. */
+  readonly machineName?: string;
   readonly role: "manager" | "worker";
   readonly availability: "active" | "pause" | "drain";
   readonly labels: Readonly<Record<string, string>>;
@@ -154,6 +156,8 @@ export interface SwarmService {
   readonly note: "none" | "current" | "previous";
   /** The host names of the nodes with its data, while it is tied to them because they were stopped. */
   readonly waitsFor?: readonly string[] | undefined;
+  /** The machines of those nodes, if they have other names. */
+  readonly waitsForMachines?: readonly string[] | undefined;
   /** What the spec mounts in each of its tasks. */
   readonly mounts?: readonly Mount[];
   /** The values of its labels `belt.data`, `belt.data.disposable` and `belt.move`, as written. */

@@ -4,6 +4,9 @@ import { isMember } from "./members.ts";
 /** The node label that links a node to its machine; it contains the provider's machine id. */
 export const machineLabel = "belt.machine";
 
+/** The node label with its machine's name, if that is not the host name. Nothing else tells the name once the machine is gone. */
+export const nameLabel = "belt.name";
+
 /** The label of the swarm's cluster object with the cluster's id, set in the same call that creates the swarm. */
 export const clusterLabel = "belt.cluster-id";
 

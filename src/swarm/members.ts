@@ -1,4 +1,5 @@
 import type { SwarmNode } from "./engine.ts";
+import { machineNameOf } from "./machine-name.ts";
 import type { ManagerState } from "./quorum.ts";
 
 /** The one definition of a voting manager, for the guards, the plan and every view. */
@@ -24,7 +25,7 @@ export function isAlive({ manager, status }: SwarmNode): boolean {
 /** The Raft members, as input for the guard. `nameOf` returns the name that users know a node by. */
 export function membersOf(
   nodes: readonly SwarmNode[],
-  nameOf: (node: SwarmNode) => string = ({ hostname, id }) => hostname || id, // a node that never came has no host name
+  nameOf: (node: SwarmNode) => string = (node) => machineNameOf(node) || node.id, // a node that never came has no host name
 ): readonly ManagerState[] {
   return nodes.filter(isMember).map((node) => ({
     id: node.id,

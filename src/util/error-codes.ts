@@ -229,7 +229,7 @@ const explanations: Readonly<Record<ErrorCode, Omit<CodeExplanation, "code">>> =
   },
   "engine.unreachable": {
     meaning: "Docker Engine on the machine does not answer.",
-    fix: "Read its log: `belt ssh NAME -- journalctl -u docker -n 50`.",
+    fix: "Read its log: `belt ssh NAME --sudo -- journalctl -u docker -n 50`.",
   },
   "engine.too-much": {
     meaning: "A response from Docker Engine is larger than belt accepts.",

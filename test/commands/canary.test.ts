@@ -160,7 +160,7 @@ it("tasks that keep failing on a changed machine stop the rollout, even if other
     const [[id, { tasks, nodes }]] = Object.entries(swarms);
     const count = tasks.filter(({ state }) => state === "failed").length;
     if (!ledger.includes("activate node1") || count >= 3) return;
-    const nodeId = nodes.find(({ hostname }) => hostname === "node1").id;
+    const nodeId = nodes.find(({ on }) => on === "node1").id;
     const failed = {
       ...tasks[0],
       id: `failed-${count}`,

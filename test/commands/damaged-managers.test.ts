@@ -51,7 +51,7 @@ it("damaged managers join again after the swarm was rebuilt from the one that is
   expect(
     nodes
       .filter(({ manager }) => manager)
-      .map(({ hostname }) => hostname)
+      .map(({ on }) => on)
       .toSorted(),
   ).toEqual(["mg1", "mg2", "mg3"]);
 });

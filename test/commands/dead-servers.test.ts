@@ -4,13 +4,14 @@ import { ownersPrevious } from "../../src/swarm/tasks/temporary-spec.ts";
 import { accepting, groupsOf, openInWorld } from "../support/in-world.ts";
 import { engineStopped, withStopped } from "../support/swarm/endings.ts";
 import type { Swarm } from "../support/swarm/state.ts";
+import { hostnameOf } from "../support/unlike.ts";
 import { convertInRealTime } from "../support/world/convert.ts";
 import { stacksIn } from "../support/world/stacks.ts";
 
 convertInRealTime();
 
 const signal = new AbortController().signal;
-const pinned = "placement: { constraints: [node.hostname == node1] }";
+const pinned = `placement: { constraints: [node.hostname == ${hostnameOf("node1")}] }`;
 
 /** The server `db`, and the migration `migrate` on node1, which ends after so long. */
 async function openShop({ condition = "on-failure", db = pinned, runMs = 1000 } = {}) {

@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { hostnameOf } from "../support/unlike.ts";
 import "../../src/core/resources/disks/fence.ts"; // virtual time does not wait for code that is being loaded
 import "../../src/core/resources/disks/provide.ts";
 import "../../src/api/disks.ts";
@@ -13,7 +14,7 @@ groups:
   web: { role: worker, machines: "node[1:2]" }
   db: { role: worker, machines: db1, heal: replace, size: ${size}, disks: { data: { size: ${sizeGiB}, mount: /srv/data } } }
 `;
-const pinned = ["node.hostname==db1"];
+const pinned = [`node.hostname==${hostnameOf("db1")}`];
 const bind = (Source: string) => ({ Type: "bind", Source, Target: Source });
 
 /** A cluster whose service db runs on db1 with these mounts. */
@@ -131,7 +132,7 @@ describe("the watcher", () => {
     await all.minutes(1);
     fault(all);
     await all.minutes(4);
-    expect(all.nodes().filter(({ hostname }) => hostname === "db1")).toMatchObject([{ status: "ready", availability }]);
+    expect(all.nodes().filter(({ on }) => on === "db1")).toMatchObject([{ status: "ready", availability }]);
     expect(all.placesOf("db")).toEqual([place]);
   });
 });

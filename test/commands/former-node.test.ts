@@ -12,7 +12,7 @@ async function labelled(): Promise<InWorld> {
   world.change(({ swarms }) => ({
     swarms: Object.fromEntries(
       Object.entries(swarms).map(([id, swarm]) => {
-        const nodes = swarm.nodes.map((node) => ({ ...node, labels: { ...node.labels, was: node.hostname } }));
+        const nodes = swarm.nodes.map((node) => ({ ...node, labels: { ...node.labels, was: node.on } }));
         return [id, { ...swarm, nodes }];
       }),
     ),
@@ -22,7 +22,7 @@ async function labelled(): Promise<InWorld> {
 
 const labels = (world: InWorld) =>
   Object.values(world.world().swarms)
-    .flatMap(({ nodes }) => nodes.map(({ hostname, labels }) => `${hostname} ${labels["was"]}`))
+    .flatMap(({ nodes }) => nodes.map(({ on, labels }) => `${on} ${labels["was"]}`))
     .toSorted();
 const asBefore = names.map((name) => `${name} ${name}`);
 

@@ -4,6 +4,7 @@ import { expect, it } from "vitest";
 import { backupName } from "../../src/ops/backup/store.ts";
 import { belt, fakeCluster, libraryOf } from "../cli/fakes.ts";
 import { groupsOf, openInWorld } from "../support/in-world.ts";
+import { hostnameOf } from "../support/unlike.ts";
 
 const { signal } = new AbortController();
 const groups = groupsOf("mg1", "node[1:2]");
@@ -20,7 +21,7 @@ const set = (world, name, change) =>
 it("names a dead node, and the service that is pinned to it with Docker's reason", async () => {
   await using world = await openInWorld(groups);
   await world.up();
-  const db = { on: "node1", service: "db", constraints: ["node.hostname==node1"] };
+  const db = { on: "node1", service: "db", constraints: [`node.hostname==${hostnameOf("node1")}`] };
   world.change(() => ({ tasks: [db, { on: "node1", service: "web" }] }));
   expect(await health(world, { allDisks: true })).toEqual([]);
   set(world, "node1", { isEngineOff: true });

@@ -67,7 +67,7 @@ it("ends what was interrupted on nodes that stay in their swarm, and takes its o
     swarms: Object.fromEntries(
       Object.entries(swarms).map(([id, swarm]) => {
         const paused = (node: (typeof swarm.nodes)[number]) =>
-          node.hostname === "node1"
+          node.on === "node1"
             ? { ...node, availability: "pause" as const, labels: { ...node.labels, "belt.aside": "active" } }
             : node;
         return [id, { ...swarm, nodes: swarm.nodes.map(paused) }];

@@ -24,7 +24,7 @@ it.each([
   ["exec node1 -- uptime", "node1 is a machine. Did you mean: belt ssh node1 -- uptime"],
   ["cp node1:/etc/hosts .", "belt scp node1:/etc/hosts ."],
   ["logs node1", "belt ssh node1 --sudo -- journalctl -u docker"],
-  ["ps node1", "belt docker node ps node1"],
+  ["ps node1", "belt --host node1 docker ps"],
 ])("belt %s is answered with the command that was meant", async (line, meant) => {
   const { code, output } = await shop.run(line);
   expect([code, output]).toEqual([2, expect.stringContaining(`${meant}\n`)]);

@@ -38,7 +38,7 @@ const recover = (world: InWorld, ...givenUp: readonly string[]): Promise<Outcome
 /** The managers with a vote, of each swarm. */
 const votes = (world: InWorld): readonly (readonly string[])[] =>
   Object.values(world.world().swarms).map(({ nodes }) =>
-    nodes.flatMap(({ hostname, manager }) => (manager ? [hostname] : [])).toSorted(),
+    nodes.flatMap(({ on, manager }) => (manager ? [on] : [])).toSorted(),
   );
 
 it("lets tasks onto the nodes again that were drained when the swarm was stopped", async () => {
@@ -52,7 +52,7 @@ it("lets tasks onto the nodes again that were drained when the swarm was stopped
     swarms: Object.fromEntries(
       Object.entries(swarms).map(([id, swarm]) => [
         id,
-        { ...swarm, nodes: swarm.nodes.map((node) => (node.hostname === "node1" ? drained(node) : node)) },
+        { ...swarm, nodes: swarm.nodes.map((node) => (node.on === "node1" ? drained(node) : node)) },
       ]),
     ),
   }));
@@ -177,7 +177,7 @@ it("starts the engine of a manager that has just stopped, which the others still
   expect((await recover(world)).kind).toBe("unchanged");
   make(world, "mg2", { isEngineOff: true });
   const listed = Object.values(world.world().swarms).flatMap(({ nodes }) => nodes);
-  expect(listed.find(({ hostname }) => hostname === "mg2")?.manager?.reachability).toBe("reachable");
+  expect(listed.find(({ on }) => on === "mg2")?.manager?.reachability).toBe("reachable");
   expect((await recover(world)).kind).toBe("done");
   expect(world.world().machines["mg2"]?.isEngineOff).toBe(false);
   expect(votes(world)).toEqual([["mg1", "mg2", "mg3"]]);

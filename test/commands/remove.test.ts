@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { accepting, groupsOf, type InWorld, openInWorld } from "../support/in-world.ts";
+import { hostnameOf } from "../support/unlike.ts";
 
 const signal = new AbortController().signal;
 
@@ -109,7 +110,9 @@ describe("removing machines", () => {
   it("asks for the majority once more after the drain: another manager may have failed meanwhile", async () => {
     await using all = await openInWorld(groupsOf("mg[1:3]", "node1"));
     await all.up();
-    all.change(() => ({ tasks: [{ on: "mg3", service: "web", stops: false, constraints: ["node.hostname==mg3"] }] }));
+    all.change(() => ({
+      tasks: [{ on: "mg3", service: "web", stops: false, constraints: [`node.hostname==${hostnameOf("mg3")}`] }],
+    }));
     all.news();
     const removing = remove(all, "mg3");
     while (!all.world().ledger.includes("drain mg3")) await new Promise((resolve) => setImmediate(resolve));
@@ -121,7 +124,7 @@ describe("removing machines", () => {
           {
             ...swarm,
             nodes: swarm.nodes.map((node) =>
-              node.hostname === "mg2" && node.manager
+              node.on === "mg2" && node.manager
                 ? { ...node, manager: { ...node.manager, reachability: "unreachable" } }
                 : node,
             ),
@@ -167,7 +170,7 @@ describe("removing machines", () => {
     await using all = await openInWorld(groupsOf("mg1", "node[1:2]"));
     await all.up();
     all.change(() => ({
-      tasks: [{ on: "node2", service: "web", stops: false, constraints: ["node.hostname==node2"] }],
+      tasks: [{ on: "node2", service: "web", stops: false, constraints: [`node.hostname==${hostnameOf("node2")}`] }],
     }));
     all.news();
     const stop = new AbortController();

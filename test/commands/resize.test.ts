@@ -16,7 +16,7 @@ function resize(all: InWorld, size: string, ...names: readonly string[]): Promis
 const notes = (all: InWorld) => all.events.flatMap((event) => (event.event === "note" ? [event.message] : []));
 
 const availability = (all: InWorld, name: string) =>
-  Object.values(all.world().swarms)[0]?.nodes.find(({ hostname }) => hostname === name);
+  Object.values(all.world().swarms)[0]?.nodes.find(({ on }) => on === name);
 
 describe("resizing where machines go on running", () => {
   it("asks neither guard: nobody is stopped, and nothing moves", async () => {
@@ -186,7 +186,7 @@ function setLabels(all: InWorld, name: string, labels: Readonly<Record<string, s
     swarms: Object.fromEntries(
       Object.entries(swarms).map(([id, swarm]) => {
         const nodes = swarm.nodes.map((node) =>
-          node.hostname === name ? { ...node, labels: { ...node.labels, ...labels } } : node,
+          node.on === name ? { ...node, labels: { ...node.labels, ...labels } } : node,
         );
         return [id, { ...swarm, nodes }];
       }),

@@ -3,11 +3,12 @@ import type { Restarting } from "../../src/ops/rollout/restart.ts";
 import type { Outcome } from "../../src/state/result.ts";
 import { accepting, groupsOf, type InWorld, openInWorld } from "../support/in-world.ts";
 import type { Replica } from "../support/swarm/workload.ts";
+import { hostnameOf } from "../support/unlike.ts";
 
 const signal = new AbortController().signal;
 const web: Replica = { on: "node1", service: "web" };
 const data: Replica = { on: "node1", service: "db", volumes: ["data"] };
-const bound: Replica = { ...data, constraints: ["node.hostname==node1"] };
+const bound: Replica = { ...data, constraints: [`node.hostname==${hostnameOf("node1")}`] };
 
 const restart = (all: InWorld, names: readonly string[], how: Partial<Restarting> = {}): Promise<Outcome> =>
   all.with((cluster) => cluster.machines.restart(names, { ...accepting, moveLocalVolumes: false, ...how }, signal));
@@ -117,7 +118,7 @@ test("belt restart says which service stops until its machine is back", async ()
     expect.objectContaining({
       event: "note",
       machine: "node1",
-      message: "db stops on this node until the node is back: no other node satisfies node.hostname==node1",
+      message: `db stops on this node until the node is back: no other node satisfies node.hostname==${hostnameOf("node1")}`,
     }),
   );
   expect(all.world().tasks).toContainEqual(bound);
@@ -144,7 +145,7 @@ test("belt restart of a node that an interrupted one left paused and off lets ta
     swarms: Object.fromEntries(
       Object.entries(swarms).map(([id, swarm]) => {
         const nodes = swarm.nodes.map((node) =>
-          node.hostname === "node2"
+          node.on === "node2"
             ? ({ ...node, availability: "pause", labels: { ...node.labels, "belt.aside": "active" } } as const)
             : node,
         );
@@ -154,7 +155,7 @@ test("belt restart of a node that an interrupted one left paused and off lets ta
   }));
   expect(await restart(all, ["node2"])).toMatchObject({ kind: "done" });
   const nodes = Object.values(all.world().swarms).flatMap((swarm) => swarm.nodes);
-  expect(nodes.find(({ hostname }) => hostname === "node2")).toMatchObject({
+  expect(nodes.find(({ on }) => on === "node2")).toMatchObject({
     availability: "active",
     labels: expect.not.objectContaining({ "belt.aside": "active" }),
   });
@@ -167,7 +168,7 @@ test("belt restart moves no task where the provider cannot restart machines", as
   all.news();
   await expect(restart(all, ["node1"])).rejects.toMatchObject({
     code: "usage.invalid",
-    hint: "To restart only its engine: belt restart --engine node1. To reboot it: belt ssh node1 -- systemctl reboot",
+    hint: "To restart only its engine: belt restart --engine node1. To reboot it: belt ssh node1 --sudo -- systemctl reboot",
   });
   expect(all.news()).toEqual([]);
 });

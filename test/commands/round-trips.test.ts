@@ -48,7 +48,9 @@ describe.each([
   { managers: 3, workers: 5, services: 20, exec: 13 },
   // Beyond eight machines, a task's machine is dialed only once it is known.
   { managers: 3, workers: 24, services: 20, exec: 17 },
-])("$managers+$workers machines with $services services", ({ managers, workers, services, exec }) => {
+  // Any user but root sends an engine four requests at a time.
+  { managers: 3, workers: 5, services: 20, exec: 13, sudo: { deploy: 13, up: 16 } },
+])("$managers+$workers machines with $services services", ({ managers, workers, services, exec, sudo }) => {
   let folder: Awaited<ReturnType<typeof temporaryFolder>>;
   let nowMs = Date.now();
 
@@ -57,7 +59,12 @@ describe.each([
     const far = atDistance(clock, atMs);
     const link = (connect) => far(command.startsWith("exec") ? withExecs(connect) : connect);
     const env = { PATH: process.env["PATH"] };
-    const { code, output } = await runInProcess(folder.path, command.split(" "), { clock, link, env });
+    const { code, output } = await runInProcess(folder.path, command.split(" "), {
+      clock,
+      link,
+      env,
+      traits: { isUniform: !sudo },
+    });
     expect(code, output).toBe(0);
     nowMs = clock.now();
     return clock.elapsed() / roundTripMs;
@@ -108,9 +115,9 @@ describe.each([
     ["ps", 7],
     ["stack ls", 7],
     ["status", 9],
-    [deploy, 8],
+    [deploy, sudo?.deploy ?? 8],
     ["exec shop_web0 true", exec],
-    ["up --yes", 15],
+    ["up --yes", sudo?.up ?? 15],
   ])("belt %s waits for %i round trips", async (command, count) => {
     await roundTrips(command, 0); // virtual time would run on while its code is loaded
     expect(await roundTrips(command)).toBe(count);

@@ -3,6 +3,7 @@ import type { ScalePlan } from "../../src/ops/apply/scale-plan.ts";
 import type { Outcome } from "../../src/state/result.ts";
 import { parseRange } from "../../src/util/ranges/ranges.ts";
 import { accepting, groupsOf, type InWorld, openInWorld } from "../support/in-world.ts";
+import { hostnameOf } from "../support/unlike.ts";
 
 const signal = new AbortController().signal;
 
@@ -97,7 +98,7 @@ describe("a plan to scale", () => {
     await all.up();
     all.change(() => ({
       tasks: [
-        { on: "node2", service: "db", constraints: ["node.hostname==node2"] },
+        { on: "node2", service: "db", constraints: [`node.hostname==${hostnameOf("node2")}`] },
         { on: "node2", service: "web", constraints: ["node.role==worker"] },
         { on: "node1", service: "api" },
       ],
@@ -109,7 +110,7 @@ describe("a plan to scale", () => {
     expect(await told("workers=0")).toEqual(["db stuck", "web stuck", "api away"]);
     expect(await told("workers=3")).toEqual([]);
     const shortages = await all.with((cluster) => cluster.nodes.shortages(["node1"], signal));
-    expect(shortages).toMatchObject([{ service: "api", nodes: ["node1"], kind: "away" }]);
+    expect(shortages).toMatchObject([{ service: "api", nodes: [hostnameOf("node1")], kind: "away" }]);
     await all.describe(groupsOf("mg1", "node[1:2]")); // evacuated: what can start elsewhere first is not short
     expect(await told("workers=0")).toEqual(["db stuck", "web stuck"]);
   });
@@ -259,7 +260,7 @@ describe("scaling", () => {
       swarms: Object.fromEntries(
         Object.entries(swarms).map(([id, swarm]) => {
           const nodes = swarm.nodes.map((node) =>
-            node.hostname === "mg4" && node.manager
+            node.on === "mg4" && node.manager
               ? ({ ...node, status: "down", manager: { ...node.manager, reachability: "unreachable" } } as const)
               : node,
           );

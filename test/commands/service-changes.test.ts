@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { withSpec } from "../support/swarm/orchestrator.ts";
+import { hostnameOf } from "../support/unlike.ts";
 import { useOneStack } from "../support/world/one-stack.ts";
 
 const { world, stacks, deploy, behave, tasks, during } = useOneStack();
@@ -127,7 +128,10 @@ describe("a service with data", () => {
   });
 
   it("is restarted on its node, and gets no second writer", async () => {
-    await db({ placement: { constraints: ["node.hostname==node1"] }, labels: { "belt.move": "stop-first" } });
+    await db({
+      placement: { constraints: [`node.hostname==${hostnameOf("node1")}`] },
+      labels: { "belt.move": "stop-first" },
+    });
     expect(await restart(["shop_db"])).toMatchObject({ ...done, writes: ["update service shop_db"] });
     expect(await scale({ shop_db: 2 })).toMatchObject(refused("guard.data", "write to volume shop_data at once"));
   });

@@ -26,9 +26,7 @@ async function behindItsFile(): Promise<InWorld> {
     machines,
     swarms: Object.fromEntries(
       Object.entries(swarms).map(([id, swarm]) => {
-        const nodes = swarm.nodes.map((node) =>
-          node.hostname === "gone" ? { ...node, status: "down" as const } : node,
-        );
+        const nodes = swarm.nodes.map((node) => (node.on === "gone" ? { ...node, status: "down" as const } : node));
         return [id, { ...swarm, nodes }];
       }),
     ),

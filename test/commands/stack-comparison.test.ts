@@ -6,6 +6,7 @@ import { packed } from "../../src/ops/stacks/revisions.ts";
 import { groupsOf, type InWorld, openInWorld } from "../support/in-world.ts";
 import { withStopped } from "../support/swarm/endings.ts";
 import { withSpec } from "../support/swarm/orchestrator.ts";
+import { hostnameOf } from "../support/unlike.ts";
 import { convertInRealTime } from "../support/world/convert.ts";
 import { stacksIn } from "../support/world/stacks.ts";
 
@@ -24,7 +25,10 @@ beforeAll(async () => {
 beforeEach(() => world.change(() => ({ swarms: fresh.swarms, machines: fresh.machines })));
 afterAll(() => world[Symbol.asyncDispose]());
 
-const on = (node: string, rest = {}) => ({ placement: { constraints: [`node.hostname==${node}`] }, ...rest });
+const on = (node: string, rest = {}) => ({
+  placement: { constraints: [`node.hostname==${hostnameOf(node)}`] },
+  ...rest,
+});
 const app = (rest = {}) => ({ image: "localhost:1/idle:1", ...rest });
 const files = (services: object, rest = {}, name = "shop") => stacks.write(name, JSON.stringify({ services, ...rest }));
 const diff = async (...all: Parameters<typeof files>) => await stacks.warnings(await files(...all));

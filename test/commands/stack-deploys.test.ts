@@ -5,6 +5,7 @@ import * as sampling from "../../src/ops/stacks/sample.ts";
 import { withValue } from "../../src/ops/stacks/spec.ts";
 import { groupsOf, type InWorld, openInWorld } from "../support/in-world.ts";
 import { withSpec } from "../support/swarm/orchestrator.ts";
+import { hostnameOf } from "../support/unlike.ts";
 import { convertInRealTime } from "../support/world/convert.ts";
 import { stacksIn } from "../support/world/stacks.ts";
 
@@ -282,7 +283,7 @@ describe("an update to an image without a digest", () => {
 
   it("is not judged for nodes that cannot run it, for a new service, or without replicas", async () => {
     await running(lacking, {});
-    const placed = { image: typo, deploy: { placement: { constraints: ["node.hostname==node1"] } } };
+    const placed = { image: typo, deploy: { placement: { constraints: [`node.hostname==${hostnameOf("node1")}`] } } };
     expect(await deploy({ web: placed, extra: app(3) })).not.toContain("changes to the image");
     expect(await deploy({ web: app(4, { deploy: { replicas: 0 } }) })).not.toContain("changes to the image");
   });

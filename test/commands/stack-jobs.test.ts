@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, it } from "vitest";
 import { jobOf } from "../../src/swarm/tasks/migration-spec.ts";
 import { accepting } from "../support/in-world.ts";
 import { withLeader } from "../support/swarm/raft.ts";
+import { hostnameOf } from "../support/unlike.ts";
 import { useOneStack } from "../support/world/one-stack.ts";
 
 const { world, stacks, deploy, behave, tasks, during, changeSwarm } = useOneStack("mg[1:3]");
@@ -17,7 +18,7 @@ const shop = (tag: number, more = {}) => ({
 const deploying = (...all: Parameters<typeof deploy>) => during(() => deploy(...all));
 const brief = { runMs: 5000 };
 const failing = { serviceId: "id-shop_migrate", error: "task: non-zero exit (3)" };
-const onNode1 = { placement: { constraints: ["node.hostname==node1"] } };
+const onNode1 = { placement: { constraints: [`node.hostname==${hostnameOf("node1")}`] } };
 
 /** The tag of each task that the migration has ever had. */
 const seen = new Map<string, string>();
@@ -125,7 +126,7 @@ describe("under managers that have led before, a migration", () => {
   });
 
   it("fails its deploy if plain docker drains its node", async () => {
-    const drained = (node) => (node.hostname === "node1" ? { ...node, availability: "drain" } : node);
+    const drained = (node) => (node.on === "node1" ? { ...node, availability: "drain" } : node);
     onCall = () =>
       tasks("shop_migrate")[0]?.state === "running" && changeSwarm(({ nodes }) => ({ nodes: nodes.map(drained) }));
     expect((await deploying(shop(1, onNode1))).error.message).toContain("its work may be half done");

@@ -4,6 +4,7 @@ import type { Connect } from "../../src/ssh/connection.ts";
 import type { Outcome } from "../../src/state/result.ts";
 import { accepting, groupsOf, type InWorld, openInWorld } from "../support/in-world.ts";
 import { JumpingClock } from "../support/jumping-clock.ts";
+import { hostnameOf } from "../support/unlike.ts";
 import { mustHave, worldConnect } from "../support/world/host.ts";
 import { engines } from "../support/world/state.ts";
 
@@ -266,7 +267,7 @@ groups:
     const db = { on: "node1", service: "db", volumes: ["data"] };
     all.change(() => ({ tasks: [db] }));
     await expect(upgrade(all, "node1")).rejects.toMatchObject({ code: "guard.data" });
-    all.change(() => ({ tasks: [{ ...db, constraints: ["node.hostname==node1"] }] }));
+    all.change(() => ({ tasks: [{ ...db, constraints: [`node.hostname==${hostnameOf("node1")}`] }] }));
     expect(await upgrade(all, "node1")).toMatchObject({ kind: "done" });
     expect(all.world().machines["node1"]?.engine).toBe(engines[1]);
   });

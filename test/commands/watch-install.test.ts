@@ -97,8 +97,8 @@ async function openShop() {
       return "";
     },
   };
-  const connect = async (target, inner) => {
-    const connection = await worldConnect(folder.path, around)(target, inner);
+  const connectFrom = (isInside) => async (target, inner) => {
+    const connection = await worldConnect(folder.path, { ...around, isInside })(target, inner);
     const exec = async (argv, options) => {
       seen.argv.push(argv.join(" "));
       const answer = answers[/^# beltkit: (.*)/.exec(String(options.stdin))?.[1]];
@@ -111,7 +111,14 @@ async function openShop() {
   };
   const using = async (work, at = cwd, change = {}) => {
     const emit = (event) => seen.events.push(event);
-    const deps = testDependencies(at, { clock, env, connect, providers: { hetzner }, emit, ...change });
+    const deps = testDependencies(at, {
+      clock,
+      env,
+      connect: connectFrom(at !== cwd),
+      providers: { hetzner },
+      emit,
+      ...change,
+    });
     const target = { kind: "file", path: path.join(at, "cluster.yml"), found: true };
     await using cluster = await openTarget({ path: path.join(at, ".belt") }, { target, sets: [] }, deps);
     return await work(cluster);
@@ -136,7 +143,7 @@ async function openShop() {
     activate: (name) =>
       changeWorld(folder.path, ({ swarms }) => {
         const [[id, swarm]] = Object.entries(swarms);
-        const nodes = swarm.nodes.map((node) => (node.hostname === name ? { ...node, availability: "active" } : node));
+        const nodes = swarm.nodes.map((node) => (node.on === name ? { ...node, availability: "active" } : node));
         return { swarms: { [id]: { ...swarm, nodes } } };
       }),
     minutes: (count) => clock.sleep(count * 60_000, signal),

@@ -58,7 +58,7 @@ it("adds no more machines while a new one rejects the tasks", async () => {
   cluster.replicate(8);
   await cluster.minutes(2);
   expect(machineNews(cluster)).toEqual(["create node2"]);
-  const { id } = cluster.nodes().find(({ hostname }) => hostname === "node2");
+  const { id } = cluster.nodes().find(({ on }) => on === "node2");
   const error = "pull access denied";
   cluster.changeSwarm(({ tasks }) => ({
     behaviors: [{ nodeId: id, error, startMs: 1e15 }],
@@ -105,7 +105,7 @@ it.for([
   cluster.replicate(2);
   let isBack = false;
   cluster.faults.onCall = (_moment, _call, operator) => {
-    if (!isBack && cluster.nodes().some((node) => node.hostname === "node2" && node.availability === availability)) {
+    if (!isBack && cluster.nodes().some((node) => node.on === "node2" && node.availability === availability)) {
       isBack = true;
       cluster.replicate(8);
     }

@@ -3,6 +3,7 @@ import path from "node:path";
 import { afterEach, describe, expect, it, vi } from "vitest";
 import { accepting, groupsOf } from "../support/in-world.ts";
 import { outside } from "../support/swarm/state.ts";
+import { hostnameOf } from "../support/unlike.ts";
 import { openWatched } from "../support/watched-world.ts";
 import { convertInRealTime } from "../support/world/convert.ts";
 
@@ -23,7 +24,7 @@ describe("a database whose node is away", () => {
     "is deleted": (cluster) => cluster.destroy("node1"),
     "is drained": (cluster) =>
       cluster.changeSwarm(({ nodes }) => ({
-        nodes: nodes.map((one) => (one.hostname === "node1" ? { ...one, availability: "drain" } : one)),
+        nodes: nodes.map((one) => (one.on === "node1" ? { ...one, availability: "drain" } : one)),
       })),
   };
 
@@ -66,9 +67,9 @@ describe("a database whose node is away", () => {
     cluster.powerOff(home);
     await cluster.minutes(12);
     const moved = `db has moved to ${cluster.placesOf("db")[0]} without its data, which is on ${home}`;
-    const back = `To move it back: belt docker service update --constraint-add node.hostname==${home} db`;
+    const back = `To move it back: belt docker service update --constraint-add node.hostname==${hostnameOf(home)} db`;
     expect(cluster.alerts.filter((one) => one.includes(moved))).toEqual([`begins: ${moved}. ${back}`]);
-    cluster.serve("db", 1, { volume: "pgdata", constraints: [`node.hostname!=${home}`] });
+    cluster.serve("db", 1, { volume: "pgdata", constraints: [`node.hostname!=${hostnameOf(home)}`] });
     await cluster.minutes(3);
     expect(await cluster.bob.with((one) => one.watch.status(signal))).toMatchObject({ alerts: [] });
   });
@@ -433,9 +434,9 @@ describe("the lock", () => {
     const rolling = cluster.bob.with((one) => one.machines.restart(["node2"], { holdMs: 180_000 }, signal));
     await cluster.minutes(0.5);
     cluster.serve("web", 10);
-    cluster.serve("db", 1, { volume: "pgdata", constraints: ["node.hostname==node8"] });
+    cluster.serve("db", 1, { volume: "pgdata", constraints: [`node.hostname==${hostnameOf("node8")}`] });
     await cluster.minutes(1.5);
-    const seen = (name) => cluster.nodes().find(({ hostname }) => hostname === name).labels["belt.data-seen"];
+    const seen = (name) => cluster.nodes().find(({ on }) => on === name).labels["belt.data-seen"];
     expect([seen("node8"), (await cluster.ann.with(({ state }) => state.lock(signal))).swarm.command]).toEqual([
       "data",
       "belt restart",
@@ -443,6 +444,6 @@ describe("the lock", () => {
     await rolling;
     cluster.destroy("node9");
     await cluster.minutes(3);
-    expect(cluster.nodes().filter(({ hostname }) => hostname === "node9")).toMatchObject([{ availability: "active" }]);
+    expect(cluster.nodes().filter(({ on }) => on === "node9")).toMatchObject([{ availability: "active" }]);
   });
 });

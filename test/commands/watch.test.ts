@@ -5,14 +5,20 @@ import { describe, expect, it } from "vitest";
 import { openBackup } from "../../src/ops/backup/open-backup.ts";
 import { newIdentity } from "../../src/state/seal.ts";
 import { groupsOf } from "../support/in-world.ts";
+import { hostnameOf } from "../support/unlike.ts";
 import { openWatched } from "../support/watched-world.ts";
 
 const { signal } = new AbortController();
 const small = groupsOf("mg1", "node[1:3]");
 const replacing = small.replace("role: worker", "role: worker, heal: replace");
-const database = { on: "node1", service: "db", constraints: ["node.hostname==node1"], volumes: ["pgdata"] };
+const database = {
+  on: "node1",
+  service: "db",
+  constraints: [`node.hostname==${hostnameOf("node1")}`],
+  volumes: ["pgdata"],
+};
 const hang = { isEngineOff: true, isSilent: true };
-const nodeOf = (cluster, name) => cluster.nodes().filter(({ hostname }) => hostname === name);
+const nodeOf = (cluster, name) => cluster.nodes().filter(({ on }) => on === name);
 
 describe("a machine that is gone", () => {
   it("is recreated with its labels by one of two watchers, and another operator logs in", async () => {

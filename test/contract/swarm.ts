@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
 import type { Cluster } from "../../src/api/types.ts";
+import { machineNameOf } from "../../src/swarm/machine-name.ts";
 import { Secret } from "../../src/util/secret.ts";
 
 /** A swarm of the manager mg1 and the workers node1 and node2. */
@@ -21,8 +22,11 @@ const signal = new AbortController().signal;
 /** What belt relies on in a swarm. The simulated one and a real one pass the same steps, each from where the last one ended. */
 export function swarmSituations(open: () => Promise<SwarmUnderTest>): void {
   let swarm: SwarmUnderTest;
+  /** By host name: a node that joins by hand has no label that tells. */
+  let machineAt: ReadonlyMap<string, string>;
   beforeAll(async () => {
     swarm = await open();
+    machineAt = new Map((await list()).map((node) => [node.hostname, machineNameOf(node)]));
   });
   afterAll(() => swarm[Symbol.asyncDispose]());
 
@@ -42,7 +46,9 @@ export function swarmSituations(open: () => Promise<SwarmUnderTest>): void {
   const runningOn = async () => {
     const [tasks, nodes] = [await on("mg1", (engine) => engine.tasks.list(undefined, signal)), await list()];
     const running = tasks.filter(({ state, isEnding }) => state === "running" && !isEnding);
-    return { names: running.map(({ nodeId }) => nodes.find(({ id }) => id === nodeId)?.hostname).join() };
+    return {
+      names: running.map(({ nodeId }) => machineAt.get(nodes.find(({ id }) => id === nodeId)?.hostname)).join(),
+    };
   };
 
   const web = async () => (await on("mg1", ({ services }) => services.list(signal)))[0];
@@ -82,7 +88,7 @@ export function swarmSituations(open: () => Promise<SwarmUnderTest>): void {
     const [{ id }] = await on("mg1", ({ services }) => services.list(signal));
     const specs = () => on("mg1", ({ services }) => services.specs(id, signal));
     const before = await specs();
-    const Placement = { Constraints: ["node.hostname==node2"] };
+    const Placement = { Constraints: [`node.hostname==${(await nodeOf("node2")).hostname}`] };
     const spec = { ...before.spec, TaskTemplate: { ...before.spec.TaskTemplate, Placement } };
     const replace = () => on("mg1", ({ services }) => services.replaceSpec(before, spec, signal));
     await replace();
@@ -152,7 +158,7 @@ export function swarmSituations(open: () => Promise<SwarmUnderTest>): void {
 
   it("join: needs a token, makes a new node beside the old one, and works once", async () => {
     const { workerToken } = await on("mg1", (engine) => engine.swarm.inspect(signal));
-    const [leader, old] = [await nodeOf("mg1"), (await list()).find(({ hostname }) => hostname === "node2")];
+    const [leader, old] = [await nodeOf("mg1"), (await list()).find((node) => machineNameOf(node) === "node2")];
     const at = { advertiseAddress: old.address, dataPathAddress: old.address, listenAddress: `${old.address}:2377` };
     const join = (token: Secret) =>
       on("node2", (engine) => engine.swarm.join({ ...at, managers: [leader.manager.address], token }, signal));

@@ -87,7 +87,7 @@ describe("a machine that is not in the cluster's swarm", () => {
       /node2 has an incomplete swarm membership: its managers at .* no longer list node/,
     );
     expect(toldOf(ended, "node1")).not.toContain("--force"); // it has the only copy of that swarm
-    expect(toldOf(ended, "node2")).toContain("belt ssh node2 -- docker swarm leave --force");
+    expect(toldOf(ended, "node2")).toContain("belt ssh node2 --sudo -- docker swarm leave --force");
 
     expect(await nodeAndSwarm(manager)).toBe(ours);
     expect(await nodeAndSwarm(node1)).toBe(elsewhere);

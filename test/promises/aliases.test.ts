@@ -15,7 +15,7 @@ const cautious = { acceptNoSpare: false, moveLocalVolumes: false, force: false }
 
 /** A simulated cluster that is up. `run` opens it as a program does. */
 async function running(groups = groupsOf("mg1", "w[1:2]"), store?: typeof folderStore) {
-  const world = await openInWorld(groups, { hasPower: true, resizeRestarts: true }, store);
+  const world = await openInWorld(groups, { hasPower: true, resizeRestarts: true, isUniform: true }, store);
   await world.up();
   world.news();
   const run = <T>(work: (cluster: Cluster) => Promise<T>): Promise<T> =>

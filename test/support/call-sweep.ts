@@ -175,12 +175,12 @@ async function endingOf(folder: string): Promise<string> {
 
 type Node = World["swarms"][string]["nodes"][number];
 
-function nodeText({ machines }: World, { hostname, role, status, availability, manager, labels }: Node): string {
-  const link = labels["belt.machine"] === machines[hostname]?.machine.id ? "linked" : "not linked";
+function nodeText({ machines }: World, { on, role, status, availability, manager, labels }: Node): string {
+  const link = labels["belt.machine"] === machines[on]?.machine.id ? "linked" : "not linked";
   const own = Object.entries(labels).filter(([key]) => key !== "belt.machine");
   // A machine may join once more after a kill: only its first id must be kept.
   const words = own
     .map(([key, value]) => `${key}=${key === "belt.former-ids" ? value.split(",").at(-1) : value}`)
     .sort();
-  return [hostname, role, manager ? manager.reachability : "no member", status, availability, link, ...words].join(" ");
+  return [on, role, manager ? manager.reachability : "no member", status, availability, link, ...words].join(" ");
 }

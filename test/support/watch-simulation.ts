@@ -170,12 +170,11 @@ export async function simulateWatching(
   /** After enough time, no machine is off that a watcher may start. */
   const checkStarted = async () => {
     const { tries } = await cleo.with((one) => one.watch.status(signal));
-    for (const { hostname, labels, availability, role } of cluster.nodes()) {
+    for (const { on, labels, availability, role } of cluster.nodes()) {
       const isLeft = "belt.stopped" in labels || (role === "worker" && availability !== "active");
-      const isGivenUp = tries.some(({ machine, restarts }) => machine === hostname && restarts >= 3);
-      const { machine, local } = machines()[hostname] ?? {};
-      if (machine?.state.kind === "stopped" && local?.nodeId && !isLeft && !isGivenUp)
-        harm.push(`${hostname} is still off`);
+      const isGivenUp = tries.some(({ machine, restarts }) => machine === on && restarts >= 3);
+      const { machine, local } = machines()[on] ?? {};
+      if (machine?.state.kind === "stopped" && local?.nodeId && !isLeft && !isGivenUp) harm.push(`${on} is still off`);
     }
   };
 
@@ -200,13 +199,13 @@ export async function simulateWatching(
     await cluster.minutes(15);
     await operate((one) => one.watch.resume(signal));
     const isHeld = cluster.nodes().filter(({ status }) => status === "down").length > 1;
-    for (const { hostname, labels, status } of cluster.nodes())
+    for (const { on, labels, status } of cluster.nodes())
       if ("belt.stopped" in labels || (isHeld && status === "down"))
-        await operate((one) => one.machines.power([hostname], { action: "start" }, signal));
+        await operate((one) => one.machines.power([on], { action: "start" }, signal));
     await cluster.minutes(20);
-    for (const { hostname, availability, role } of cluster.nodes())
-      if (role === "worker" && availability !== "active" && floor.includes(hostname))
-        await operate((one) => one.nodes.change([hostname], { change: { kind: "activate" } }, signal));
+    for (const { on, availability, role } of cluster.nodes())
+      if (role === "worker" && availability !== "active" && floor.includes(on))
+        await operate((one) => one.nodes.change([on], { change: { kind: "activate" } }, signal));
     if (isDeployed) await deploy(0);
     isDeployed = false;
     if (needsUp) await cleo.up({ allowRemove: true });
@@ -238,7 +237,7 @@ export async function simulateWatching(
       const news = cluster.news();
       for (const entry of news) done.add(entry.replace(/\d+$/, ""));
       const told = [`seed ${seed}, period ${period}`, ...story, ...news, ...ann.reports, ...bob.reports].join("\n");
-      const nodes = cluster.nodes().map(({ hostname, status, availability }) => [hostname, status, availability]);
+      const nodes = cluster.nodes().map(({ on, status, availability }) => [on, status, availability]);
       const whole = { harm, machines: Object.keys(machines()).sort(), nodes: nodes.sort(), isLed: isLed(swarm()) };
       expect(whole, `${JSON.stringify(whole)}\n${told}`).toEqual({
         harm: [],

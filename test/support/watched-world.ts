@@ -124,17 +124,21 @@ export async function openWatched(groups: string, api = "off", watch = "notify: 
         const head = `version: 1\nname: shop\nprovider: world\nengine: { install: never, api: "${api}", ${engine} }\n`;
         await writeFile(file, `${head}${text}`);
       },
-      with: async (work) => {
+      with: async (work, own = deps) => {
         const target = { kind: "file", path: file, found: true } as const;
-        await using cluster = await openTarget({ path: path.join(cwd, ".belt") }, { target, sets: [] }, deps);
+        await using cluster = await openTarget({ path: path.join(cwd, ".belt") }, { target, sets: [] }, own);
         return await work(cluster);
       },
       up: (options = {}) => self.with((cluster) => cluster.up({ ...accepting, ...options }, signal)),
       /** Starts a watcher; the result stops it. */
       watch: (options = {}) => {
         const stop = new AbortController();
+        const connect = options.runsOn && worldConnect(folder.path, { ...around, isInside: true });
         const onReport = ({ kind, message }) => self.reports.push(`${kind}: ${message}`);
-        const running = self.with((cluster) => cluster.watch.run({ ...options, onReport }, stop.signal));
+        const running = self.with(
+          (cluster) => cluster.watch.run({ ...options, onReport }, stop.signal),
+          connect && { ...deps, connect },
+        );
         const ended = running.catch((error) => {
           if (!stop.signal.aborted) self.reports.push(`ended: ${error}`);
         });

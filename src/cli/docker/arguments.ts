@@ -62,7 +62,7 @@ export function findSwarmJoin(args: readonly string[]): TypedJoin | undefined {
   const availability = values.get("--availability");
   if (availability !== undefined && availability !== "active") {
     throw new BeltError("usage.not-yet", "--availability of swarm join is not available yet", {
-      hint: `Join, then: belt docker node update --availability ${availability} NAME`,
+      hint: `Join, then: belt docker node update --availability ${availability} HOSTNAME`,
     });
   }
   const [manager] = operands;

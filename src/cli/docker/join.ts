@@ -77,7 +77,7 @@ async function watchUntilActive(context: CliContext, engine: Engine): Promise<vo
     everyMs: watchPauseMs,
     what: `${engine.name} did not join`,
     code: "swarm.join",
-    hint: `belt ssh ${engine.name} -- journalctl -u docker`,
+    hint: `belt ssh ${engine.name} --sudo -- journalctl -u docker`,
   } as const;
   await waitFor(context.io, deadline, context.signal, async (signal) => {
     const { swarm } = await engine.info(signal);

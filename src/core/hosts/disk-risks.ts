@@ -89,7 +89,7 @@ export function requireRoom(name: string, freeMiB: number): void {
   if (freeMiB >= leastToJoinMiB) return;
   const message = `${name} has only ${freeMiB} MiB free on its disk, and a manager needs ${leastToJoinMiB} MiB for the swarm's log`;
   throw new BeltError("disk.full", message, {
-    hint: `Free some space, then run the same command again. What Docker uses: belt ssh ${name} -- docker system df`,
+    hint: `Free some space, then run the same command again. What Docker uses: belt ssh ${name} --sudo -- docker system df`,
   });
 }
 

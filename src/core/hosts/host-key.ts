@@ -106,6 +106,6 @@ say served "$served"`;
 
 function stillOld(name: string): BeltError {
   return new BeltError("ssh.host-key", `${name} still uses the temporary SSH host key that it was created with`, {
-    hint: `Nothing secret was sent to it. Check why sshd did not load the new key: belt ssh ${name} -- journalctl -u ssh`,
+    hint: `Nothing secret was sent to it. Check why sshd did not load the new key: belt ssh ${name} --sudo -- journalctl -u ssh`,
   });
 }

@@ -2,6 +2,7 @@ import type { Machine } from "../../providers/provider.ts";
 import type { FormerNode } from "../../state/journal/state.ts";
 import type { Engine, SwarmNode } from "../../swarm/engine.ts";
 import { machineOf } from "../../swarm/identity.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
 import { BeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import type { ClusterContext } from "../context.ts";
@@ -24,7 +25,7 @@ export async function rememberOrphan(context: Recording, node: SwarmNode, { mach
   const link = machineOf(node);
   const view =
     machines.find(({ machine }) => machine && (machine.id === link || machine.given?.node === node.id)) ??
-    machines.find(({ name }) => link !== undefined && name === node.hostname);
+    machines.find(({ name }) => link !== undefined && name === machineNameOf(node));
   if (view && !(view.node && machineOf(view.node) === view.machine?.id)) await rememberNode(context, view.name, node);
 }
 
@@ -45,7 +46,7 @@ export function predecessorOf(
     const isDead = other.status !== "ready" || [privateAddress, publicAddress].includes(other.address);
     if (machineOf(other) === id || other.id === given?.node) return isDead;
     // Existing hosts may share a host name.
-    return machineOf(other) !== undefined && other.hostname === name && (isDead || !given);
+    return machineOf(other) !== undefined && machineNameOf(other) === name && (isDead || !given);
   });
   const superseded = new Set(listed.flatMap(formerIdsOf));
   return listed.find((one) => !superseded.has(one.id)) ?? journal.state.formerNodes.get(name);
@@ -74,7 +75,7 @@ export async function stalePins(
       if (!node) return [];
       const change = ["--constraint-rm", constraint, "--constraint-add", `node.id${operator}${node.id}`];
       const what = `service ${name} is ${operator === "==" ? "pinned to" : "kept off"} ${id}`;
-      const error = new BeltError("swarm.unverified", `${what}, the former node id of ${node.hostname}`, {
+      const error = new BeltError("swarm.unverified", `${what}, the former node id of ${machineNameOf(node)}`, {
         hint: `Point the constraint at the new id: ${quoteCommand(["belt", "docker", "service", "update", "--detach", ...change, name])}`,
       });
       return [{ nodeId: node.id, isStuck: operator === "==" && (isGlobal || desired > 0), error }];

@@ -1,5 +1,6 @@
 import type { Machine } from "../../providers/provider.ts";
 import type { Engine, SwarmNode } from "../../swarm/engine.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
 import { mayPass } from "../../swarm/managers.ts";
 import { type LiveCluster, machinesByName, type SwarmChanger } from "../context.ts";
 import { rememberNode } from "./former-node.ts";
@@ -64,7 +65,7 @@ export async function managerAmong(
       },
       remove: async (id, force, inner) => {
         const node = firstSeen?.find((one) => one.id === id);
-        if (node) await rememberNode(context, except || node.hostname, node);
+        if (node) await rememberNode(context, except || machineNameOf(node), node);
         await query(inner, ({ nodes }) => nodes.remove(id, force, inner));
       },
     },

@@ -107,7 +107,7 @@ export async function observedFrom(
   { nodes: listed, words = new Map() }: Seen,
 ): Promise<Observed> {
   const [desired, walled] = await Promise.all([desiredMakes(context), hostFirewallProviders(context)]);
-  const nodes = listed && markStoppedAsDown(machines, listed, words);
+  const nodes = listed && withMachineFacts(context, machines, listed, words);
   const own = nodesByMachine([...machines.values()], nodes ?? [], words);
   const copies = copiesAmong(words, own);
   const taken = new Set([...own.values()].map(({ id }) => id));
@@ -118,16 +118,18 @@ export async function observedFrom(
   return { machines: views, nodes, swarmError: undefined, words, copies, wanted: desired, walled };
 }
 
-/** Marks nodes of stopped machines as down, because the swarm takes a while to notice. */
-function markStoppedAsDown(
+/** Gives nodes the names of their machines, and marks those of stopped machines as down, because the swarm takes a while to notice. */
+function withMachineFacts(
+  { fleet: { nodeNames } }: Pick<ClusterContext, "fleet">,
   machines: ReadonlyMap<string, Machine>,
   nodes: readonly SwarmNode[],
   words: NonNullable<Seen["words"]>,
 ): readonly SwarmNode[] {
   const own = nodesByMachine([...machines.values()], nodes, words);
+  nodeNames.noteMatches([...machines.values()], own);
   const stopped = [...machines.values()].filter(({ state }) => state.kind === "stopped");
   const off = new Set(stopped.map(({ id }) => own.get(id)?.id));
-  return off.size === 0 ? nodes : nodes.map((node) => (off.has(node.id) ? { ...node, status: "down" } : node));
+  return nodes.map(nodeNames.named).map((node) => (off.has(node.id) ? { ...node, status: "down" } : node));
 }
 
 /** The file's settings for every machine, in its provider's terms. */

@@ -1,4 +1,5 @@
 import type { SwarmNode } from "../../swarm/engine.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
 import { hostIn } from "../../swarm/ports.ts";
 import { BeltError } from "../../util/errors.ts";
 import { isLoopback } from "../../util/net/loopback.ts";
@@ -27,7 +28,7 @@ export function closedSwarm(
   if (!only?.manager || others.length > 0) return undefined;
   const address = hostIn(only.manager.address);
   if (!isLoopback(address) && !joining?.addresses.includes(address)) return undefined;
-  const name = nameOf?.(only) ?? only.hostname;
+  const name = nameOf?.(only) ?? machineNameOf(only);
   const why = isLoopback(address)
     ? "which no other host can reach, so no other node can join the swarm"
     : `but ${joining?.name} has that address too, so it cannot join the swarm`;

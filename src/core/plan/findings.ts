@@ -1,6 +1,7 @@
 import { type ClusterSpec, isNodeSpec, type MachineSpec, type NodeSpec } from "../../config/types.ts";
 import type { SwarmNode } from "../../swarm/engine.ts";
-import { machineOf } from "../../swarm/identity.ts";
+import { machineOf, nameLabel } from "../../swarm/identity.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
 import { isMember } from "../../swarm/members.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { naturalCompare } from "../../util/ranges/natural-compare.ts";
@@ -25,7 +26,7 @@ export function findingsOf(spec: ClusterSpec, observed: Observed): readonly Find
   const ofMachines = observed.machines
     .filter(({ name }) => !extras.has(name))
     .flatMap((view) => findingOf(view, desired.get(view.name), spec, observed) ?? []);
-  const ofNodes = looseNodes(observed).map((node) => ofNode(node, desired.has(node.hostname), observed));
+  const ofNodes = looseNodes(observed).map((node) => ofNode(node, desired.has(machineNameOf(node)), observed));
   const ofSwarm = observed.swarm ? swarmFindings(spec.swarm, observed.swarm) : [];
   const ofProviders = [...required(observed), ...advised(observed), ...badEngineFindings(spec, observed)];
   return [...ofMachines, ...ofNodes, ...exposed(spec, observed), ...ofProviders, ...ofSwarm].sort((left, right) =>
@@ -43,9 +44,9 @@ export function looseNodes({ machines, nodes = [] }: Observed): readonly SwarmNo
 export function staleNodesIn({ machines: desired }: ClusterSpec, observed: Observed): readonly SwarmNode[] {
   const named = new Set(desired.map(({ name }) => name));
   return looseNodes(observed).filter((node) => {
-    if (!isStaleNode(node, named.has(node.hostname))) return false;
+    if (!isStaleNode(node, named.has(machineNameOf(node)))) return false;
     // A node that answers may run at a provider that the file does not use: check it only if the cluster cannot work with it.
-    return node.status !== "ready" || isDead(node, observed) || named.has(node.hostname) || isMember(node);
+    return node.status !== "ready" || isDead(node, observed) || named.has(machineNameOf(node)) || isMember(node);
   });
 }
 
@@ -65,14 +66,18 @@ export function whyStale(node: SwarmNode, { machines }: Observed): string {
  * The display name of a node: its machine's name. A node without a machine gets its ID added if another node has its name, and has
  * only that if no engine ever reported as it.
  */
-export function nodeName({ id, hostname }: SwarmNode, { machines, nodes = [] }: Observed): string {
+export function nodeName(listed: SwarmNode, { machines, nodes = [] }: Observed): string {
+  const { id } = listed;
   const own = machines.find(({ node }) => node?.id === id);
   if (own) return own.name;
-  if (hostname === "") return id;
+  // By the label alone: plans that earlier versions saved call such a node by its host name.
+  const lastName = ({ labels, hostname }: SwarmNode): string => labels[nameLabel] ?? hostname;
+  const last = lastName(listed);
+  if (last === "") return id;
   const isTaken =
-    machines.some(({ name, node }) => node && name === hostname) ||
-    nodes.some((other) => other.id !== id && other.hostname === hostname);
-  return isTaken ? `${hostname} (${id})` : hostname;
+    machines.some(({ name, node }) => node && name === last) ||
+    nodes.some((other) => other.id !== id && lastName(other) === last);
+  return isTaken ? `${last} (${id})` : last;
 }
 
 /**
@@ -157,7 +162,7 @@ function findingOf(
       kind: "held",
       name,
       what: `availability was set to ${kept} by hand, should be ${desired.availability}`,
-      fix: setsAvailability[desired.availability](name),
+      fix: setsAvailability[desired.availability](name, node?.hostname ?? name),
     };
   return undefined;
 }
@@ -221,8 +226,8 @@ function ofNode(node: SwarmNode, isNamed: boolean, observed: Observed): Finding 
 }
 
 /** The command that sets a node's availability. */
-const setsAvailability: Readonly<Record<NodeSpec["availability"], (name: string) => string>> = {
+const setsAvailability: Readonly<Record<NodeSpec["availability"], (name: string, hostname: string) => string>> = {
   active: (name) => `belt swarm activate ${name}`,
   drain: (name) => `belt swarm drain ${name}`,
-  pause: (name) => `belt docker node update --availability pause ${name}`,
+  pause: (_, hostname) => quoteCommand(["belt", "docker", "node", "update", "--availability", "pause", hostname]),
 };

@@ -1,4 +1,5 @@
 import type { Engine, SwarmNode } from "../../swarm/engine.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
 import { mayPass } from "../../swarm/managers.ts";
 import { isMember } from "../../swarm/members.ts";
 import { type Wait, waitFor } from "../../util/async/wait.ts";
@@ -30,7 +31,7 @@ export async function demotionEnds(
     const now = await manager.nodes.get(node.id, inner);
     return !now || (now.role === "worker" && !isMember(now));
   };
-  const what = `${node.hostname} was demoted, but the swarm did not finish removing it from the managers`;
+  const what = `${machineNameOf(node)} was demoted, but the swarm did not finish removing it from the managers`;
   return await until(context, what, signal, isOver, { ms: halfWayDeadlineMs }).then(
     () => true,
     (error: unknown) => {

@@ -119,14 +119,14 @@ export class Targets {
       const wait = { ms: checksMs, what: `the balancer needs time to check ${names(coming)}` };
       await withProgress(deps, wait, signal, () => deps.clock.sleep(checksMs, signal));
     }
-    return new Map(late().map((one) => [one.view.name, this.#unhealthy(one.view.machine, lacking(one), ms)]));
+    return new Map(late().map((one) => [one.view.name, this.#unhealthy(one.view, lacking(one), ms)]));
   }
 
-  #unhealthy(machine: Machine, ports: readonly number[], ms: number): BeltError {
+  #unhealthy({ machine, node }: Coming["view"], ports: readonly number[], ms: number): BeltError {
     const detail = this.of(machine)?.health.find(({ port }) => port === ports[0])?.detail;
     const message = `the balancer did not see ${machine.name} as healthy on ${portsText(ports)} within ${ms / 1000} s`;
     return new BeltError("guard.unhealthy", detail ? `${message}: ${visibleLine(detail)}` : message, {
-      hint: `Check the service that publishes the port: belt docker node ps ${machine.name}. Then run the same command again.`,
+      hint: `Check the service that publishes the port: belt docker node ps ${node?.hostname ?? machine.name}. Then run the same command again.`,
     });
   }
 

@@ -17,6 +17,7 @@ import type { Blocker, Finding, Plan } from "../../core/plan/planned.ts";
 import { disruptionsIn, namesWith, type Proposal, propose, type Selection } from "../../core/plan/proposal.ts";
 import { swarmHealth } from "../../core/plan/swarm-health.ts";
 import type { Approval } from "../../core/run/approval.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
 import { isMember } from "../../swarm/members.ts";
 import { fits, isOpen } from "../../swarm/tasks/placement.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
@@ -269,18 +270,18 @@ async function strandedAhead(
   const coming = context.spec.machines
     .filter(isNodeSpec)
     .filter(({ name }) => created.has(name))
-    .map(nodeToBe);
+    .map((machine) => nodeToBe(machine, nodes));
   return strandedIn({ services, history, nodes }).flatMap((stranded): readonly Finding[] => {
     const { name, constraints } = stranded.service;
-    const getsData = ({ hostname }: { readonly hostname: string }): boolean =>
-      stranded.vacant.some((node) => node.hostname === hostname) &&
+    const getsData = (machine: string): boolean =>
+      stranded.vacant.some((node) => machineNameOf(node) === machine) &&
       keptMounts(stranded.service).every(({ source, device }) =>
-        diskMountsOf(context.spec, hostname).some((mount) => isBelow(device ?? source, mount)),
+        diskMountsOf(context.spec, machine).some((mount) => isBelow(device ?? source, mount)),
       );
     const fitting = coming.filter(
-      (node) => isOpen(node) && !getsData(node) && constraints.every((one) => fits(one, node)),
+      (node) => isOpen(node) && !getsData(machineNameOf(node)) && constraints.every((one) => fits(one, node)),
     );
-    const what = `${name} may start on ${compressNames(fitting.map(({ hostname }) => hostname))} with empty volumes: ${strandedText(stranded)}`;
+    const what = `${name} may start on ${compressNames(fitting.map(machineNameOf))} with empty volumes: ${strandedText(stranded)}`;
     const fix = quoteCommand(["belt", "docker", "service", "scale", "--detach", `${name}=${stranded.placed.length}`]);
     return fitting.length > 0 ? [{ kind: "warning", name: "data", what, fix }] : [];
   });

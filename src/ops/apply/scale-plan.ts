@@ -10,6 +10,7 @@ import { plan } from "../../core/plan/plan.ts";
 import type { ChangeAction, GuardReport } from "../../core/plan/planned.ts";
 import { actionsOn } from "../../core/run/approval.ts";
 import { type EditedFile, editFile, groupNames } from "../../core/run/file-edit.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
 import { isAlive, isMember } from "../../swarm/members.ts";
 import type { Shortage } from "../../swarm/tasks/moves.ts";
 import { BeltError } from "../../util/errors.ts";
@@ -103,12 +104,12 @@ export async function planScale(
  */
 export function leaversIn(observed: Observed, going: readonly Choice[]): readonly MachineView[] {
   const names = new Set(going.map(({ name }) => name));
-  const ghosts = looseNodes(observed).filter(({ hostname }) => names.has(hostname));
+  const ghosts = looseNodes(observed).filter((node) => names.has(machineNameOf(node)));
   return [
     ...observed.machines.filter((view) => isPresent(view) && names.has(view.name)),
-    ...ghosts.map(({ hostname: name, role }) => ({
-      name,
-      role,
+    ...ghosts.map((node) => ({
+      name: machineNameOf(node),
+      role: node.role,
       group: "",
       provider: "",
       machine: undefined,

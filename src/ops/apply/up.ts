@@ -16,6 +16,7 @@ import { stoppedInstead } from "../../core/run/stopped-instead.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { Outcome, Saving } from "../../state/result.ts";
 import { machineOf } from "../../swarm/identity.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
 import { mayPass } from "../../swarm/managers.ts";
 import { poll } from "../../util/async/wait.ts";
 import { BeltError } from "../../util/errors.ts";
@@ -97,10 +98,11 @@ async function requireNodesDown(
     changes.flatMap(({ action, adopts, machine }) => (action === "create" && !adopts ? machine : [])),
   );
   let stillReady = looseNodes(observed).filter(
-    (node) => toCreate.has(node.hostname) && machineOf(node) && node.status === "ready" && !isDead(node, observed),
+    (node) =>
+      toCreate.has(machineNameOf(node)) && machineOf(node) && node.status === "ready" && !isDead(node, observed),
   );
   if (stillReady.length === 0) return;
-  const names = () => compressNames(stillReady.map(({ hostname }) => hostname));
+  const names = () => compressNames(stillReady.map(machineNameOf));
   emit(context, {
     event: "note",
     message: `the provider does not list ${names()}; waiting for the swarm to report the same machines as down`,

@@ -7,6 +7,7 @@ import { beforeCordon } from "../../core/plan/owned-labels.ts";
 import type { Overrides } from "../../core/run/overrides.ts";
 import { sawMade } from "../../state/attach-machine.ts";
 import type { Engine, SwarmNode, SwarmService, TaskRecord } from "../../swarm/engine.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
 import { election } from "../../swarm/managers.ts";
 import { holdOf } from "../../swarm/tasks/holds.ts";
 import {
@@ -252,7 +253,7 @@ export async function guardMove(
   const risks = await risksOn(context, { work, nodes, returns, removes, measures: !isAllowed }, signal);
   if (!isAllowed) refuseDataLoss(refusalsOf(risks, work));
   else if (!returns) {
-    const ending = nodes.filter(({ hostname }) => !removes || diskMountsOf(context.spec, hostname).length === 0);
+    const ending = nodes.filter((node) => !removes || diskMountsOf(context.spec, machineNameOf(node)).length === 0);
     const services = work.services.filter(({ waitsFor }) =>
       ending.some(({ hostname }) => waitsFor?.includes(hostname)),
     );
@@ -338,7 +339,7 @@ async function risksOn(
   const nodeOf = nodesByMachine(machines, busy, new Map());
   const targets = busy.map((node) => {
     const machine = machines.find(({ id }) => nodeOf.get(id)?.id === node.id);
-    return { name: machine?.name ?? node.hostname, machine, node };
+    return { name: machine?.name ?? machineNameOf(node), machine, node };
   });
   return await risksOf(context, { ...question, targets }, signal);
 }

@@ -2,6 +2,7 @@ import { posix } from "node:path";
 import type { NodeSpec } from "../../config/types.ts";
 import { lostDataLabel } from "../../core/plan/owned-labels.ts";
 import type { SwarmNode, SwarmService, TaskRecord } from "../../swarm/engine.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
 import { tasksOnNode } from "../../swarm/tasks/on-node.ts";
 import { fits, type PlacementNode } from "../../swarm/tasks/placement.ts";
 import { digest } from "../../util/digest.ts";
@@ -163,13 +164,16 @@ export function strandedText({ vacant }: Stranded): string {
     return { active: "active, but not running the service", pause: "paused", drain: "drained" }[availability];
   };
   const places = [...Map.groupBy(vacant, stateOf)].map(
-    ([state, some]) =>
-      `${compressNames(some.map(({ hostname }) => hostname))}, which ${some.length === 1 ? "is" : "are"} ${state}`,
+    ([state, some]) => `${compressNames(some.map(machineNameOf))}, which ${some.length === 1 ? "is" : "are"} ${state}`,
   );
   return `its data is on ${places.join(", and ")}`;
 }
 
-/** The node that a machine of the file will be. Pure. */
-export function nodeToBe({ name, role, labels, availability }: NodeSpec): PlacementNode {
-  return { id: name, hostname: name, role, labels, availability, status: "ready" };
+/** The node that a machine of the file will be. Its host name is a guess: its predecessor's, or else the machine's name. Pure. */
+export function nodeToBe(
+  { name, role, labels, availability }: NodeSpec,
+  nodes: readonly SwarmNode[] = [],
+): PlacementNode {
+  const hostname = nodes.find((node) => machineNameOf(node) === name)?.hostname ?? name;
+  return { id: name, hostname, machineName: name, role, labels, availability, status: "ready" };
 }

@@ -1,6 +1,7 @@
 import { type ClusterContext, emit } from "../../core/context.ts";
 import { until } from "../../core/run/node-wait.ts";
 import type { Engine, SwarmNode, SwarmTask } from "../../swarm/engine.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
 import { election } from "../../swarm/managers.ts";
 import { retry } from "../../util/async/retry.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
@@ -34,7 +35,7 @@ export async function untilIdle(
   signal: AbortSignal,
 ): Promise<void> {
   if (node.status === "down") return;
-  const { hostname } = node;
+  const name = machineNameOf(node);
   const remaining = async (inner: AbortSignal): Promise<readonly SwarmTask[]> =>
     (await manager.tasks.list(node.id, inner)).filter(
       ({ isEnding, isJob }) => isEnding || !(keepsOthers || (isJob && skipsJobs)),
@@ -53,18 +54,18 @@ export async function untilIdle(
       if (signal.aborted || !isBeltError(error, "timeout")) throw error;
       const names = await serviceNames(manager, signal);
       const tasks = left.map((task) => `${names.get(task.serviceId) ?? task.serviceId} ${whyLeft(task)}`);
-      const hint = `Details: belt docker node ps ${hostname}.`;
+      const hint = `Details: belt docker node ps ${node.hostname}.`;
       throw new BeltError("timeout", `${error.message}: ${tasks.join("; ")}`, { hint, cause: error });
     });
   };
   const whose = keepsOthers
-    ? `new tasks run elsewhere, but the old ones on ${hostname}`
-    : `${hostname} was drained, but its tasks`;
+    ? `new tasks run elsewhere, but the old ones on ${name}`
+    : `${name} was drained, but its tasks`;
   const longestMs = Math.max(stopMs, ...left.map(({ stopGraceMs = 0 }) => stopGraceMs + reportMs));
   await wait(`${whose} did not stop`, longestMs, ({ isJob }) => !isJob);
   if (left.length === 0) return;
   await announceJobs(context, { manager, node }, left, signal);
-  await wait(`the jobs on ${hostname} did not finish`, jobMs, () => true);
+  await wait(`the jobs on ${name} did not finish`, jobMs, () => true);
 }
 
 /** Waits for the migrations on nodes that are to be drained: unlike other jobs, they would be stopped. @throws BeltError `timeout` */
@@ -83,7 +84,7 @@ export async function untilMigrated(
     await announceJobs(context, { manager, node }, own, signal);
     const isOver = async (inner: AbortSignal): Promise<boolean> =>
       (await migrationsOn([node], inner)).length === 0 || (await manager.nodes.get(node.id, inner))?.status === "down";
-    await until(context, `the migration on ${node.hostname} did not finish`, signal, isOver, { ms: jobMs });
+    await until(context, `the migration on ${machineNameOf(node)} did not finish`, signal, isOver, { ms: jobMs });
   }
 }
 
@@ -96,7 +97,7 @@ async function announceJobs(
   const names = await retry(election, context.deps, signal, () => serviceNames(manager, signal));
   for (const name of new Set(tasks.map(({ serviceId }) => names.get(serviceId) ?? serviceId))) {
     const message = `waiting up to an hour for the job ${name} to finish. To stop the job now: belt docker service rm ${name}`;
-    emit(context, { event: "note", machine: node.hostname, message });
+    emit(context, { event: "note", machine: machineNameOf(node), message });
   }
 }
 

@@ -2,6 +2,7 @@ import { emit, type LiveCluster, machinesByName, reach } from "../../core/contex
 import { nodesByMachine } from "../../core/observe/identity.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { Engine, SwarmNode, SwarmService, SwarmTask } from "../../swarm/engine.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
 import { election } from "../../swarm/managers.ts";
 import { type Hold, holdingSpec, keepingPrevious, releasedSpec } from "../../swarm/tasks/temporary-spec.ts";
 import { retry } from "../../util/async/retry.ts";
@@ -41,7 +42,7 @@ export async function holdServices(context: Recorder, { manager, holds }: Holds,
           hint: "Run the same command again.",
         },
       );
-    const message = `${service.name} keeps data on ${compressNames(hold.homes)}, and will start again only there`;
+    const message = `${service.name} keeps data on ${compressNames(hold.machines ?? hold.homes)}, and will start again only there`;
     emit(context, { event: "note", message });
   }
 }
@@ -78,9 +79,9 @@ export async function releaseReturned(context: LiveCluster, manager: Manager, si
   const machines = [...(await machinesByName(context, signal)).values()];
   let homes: readonly Home[] = [];
   const homesOf = ({ waitsFor }: SwarmService) => homes.filter(({ node }) => waitsFor?.includes(node.hostname));
-  const awaitsDisk = ({ waitsFor = [] }: SwarmService): boolean =>
-    waitsFor.some(
-      (name) => diskMountsOf(context.spec, name).length > 0 && !homes.some(({ node }) => node.hostname === name),
+  const awaitsDisk = ({ waitsFor = [], waitsForMachines = waitsFor }: SwarmService): boolean =>
+    waitsForMachines.some(
+      (name) => diskMountsOf(context.spec, name).length > 0 && !homes.some(({ node }) => machineNameOf(node) === name),
     );
   let isChanged = false;
   /** Resolves with whether nothing is left to wait for. */
@@ -139,11 +140,14 @@ async function isBack(
   return true;
 }
 
-function waitingText({ name, waitsFor = [] }: SwarmService, homes: readonly Home[]): string {
+function waitingText(
+  { name, waitsFor = [], waitsForMachines = waitsFor }: SwarmService,
+  homes: readonly Home[],
+): string {
   const off = homes.flatMap(({ machine }) => (machine?.state.kind === "stopped" ? machine.name : []));
   const next =
     off.length > 0
       ? `To bring the service back: ${quoteCommand(["belt", "start", compressNames(off)])}`
       : "Once the service runs there, belt up removes this temporary constraint";
-  return `${name} may start only on ${compressNames(waitsFor)}, where its data is. ${next}`;
+  return `${name} may start only on ${compressNames(waitsForMachines)}, where its data is. ${next}`;
 }

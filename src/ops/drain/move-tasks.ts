@@ -6,6 +6,7 @@ import { nodeNow } from "../../core/run/node-wait.ts";
 import type { Leaving } from "../../core/traffic/traffic.ts";
 import { trafficOf } from "../../core/traffic/traffic-of.ts";
 import type { Engine, NodeUpdate, SwarmNode, SwarmService, SwarmTask } from "../../swarm/engine.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
 import { election } from "../../swarm/managers.ts";
 import { judgeAll, lackingSince, lackText } from "../../swarm/tasks/judge.ts";
 import { movesOf } from "../../swarm/tasks/moves.ts";
@@ -112,7 +113,7 @@ export async function changeEach(
       const now = await nodeNow(manager, node, signal);
       const update = change(now);
       if (update)
-        await context.journal.around("update", node.hostname, () => manager.nodes.update(now, update, signal));
+        await context.journal.around("update", machineNameOf(node), () => manager.nodes.update(now, update, signal));
     });
 }
 
@@ -326,7 +327,7 @@ async function notStarted(
       ? "Some tasks have already moved; no service is missing replicas."
       : "No task was stopped.";
   const broken = services.find((one) => one.update === "paused" && one.isOwnersUpdate);
-  const names = compressNames(nodes.map(({ hostname }) => hostname));
+  const names = compressNames(nodes.map(machineNameOf));
   // Tasks that only change their place gain nothing if they stop first.
   const wayOut = broken
     ? `To undo that update: belt rollback ${broken.name}`

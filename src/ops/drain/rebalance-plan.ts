@@ -9,6 +9,9 @@ export interface Shift {
   /** The host names of the nodes. The scheduler chooses the new one, by the same rules. */
   readonly from: string;
   readonly to: string;
+  /** The machines of those nodes, if they have other names. */
+  readonly fromMachine?: string;
+  readonly toMachine?: string;
   /** The id of the node that it leaves. */
   readonly fromId: string;
 }
@@ -73,13 +76,16 @@ export function planRebalance(work: SwarmWork, only?: ReadonlySet<string>): read
     ...work.nodes.map(({ id, hostname }) => [id, hostname] as const),
     ...services.map(({ id, name }) => [id, name] as const),
   ]);
+  const machines = new Map(work.nodes.map(({ id, machineName }) => [id, machineName]));
   return [...moved].flatMap((index) => {
     const [{ serviceId: id, nodeId: fromId }, { nodeId: toId }] = [placed[index], tasks[index]] as [
       SwarmTask,
       SwarmTask,
     ];
     const [service = "", from = "", to = ""] = [id, fromId, toId].map((one) => names.get(one));
-    return fromId === toId ? [] : [{ id, service, from, to, fromId }];
+    const [fromMachine, toMachine] = [machines.get(fromId), machines.get(toId)];
+    const named = { ...(fromMachine && { fromMachine }), ...(toMachine && { toMachine }) };
+    return fromId === toId ? [] : [{ id, service, from, to, fromId, ...named }];
   });
 }
 

@@ -3,6 +3,7 @@ import { managerAmong, managerNow } from "../../core/observe/manager-client.ts";
 import { conclude } from "../../core/run/outcome.ts";
 import { RunResults } from "../../core/run/results.ts";
 import type { Outcome } from "../../state/result.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
 import { election } from "../../swarm/managers.ts";
 import { type SwarmWork, type TaskData, whyNeverTwice, withData } from "../../swarm/tasks/moving.ts";
 import { retry } from "../../util/async/retry.ts";
@@ -73,11 +74,11 @@ async function spread(
   const isOpen = ({ id, to }: Shift): boolean =>
     countOf(done, id) < countOf(planned.shifts, id) && !done.some((one) => one.id === id && one.from === to);
   while (next[0]) {
-    const [{ id, fromId, from, service }] = next;
+    const [{ id, fromId, from, fromMachine = from, service }] = next;
     const same = next.filter((shift) => shift.id === id && shift.fromId === fromId).slice(0, atOnce);
     const all = await retry(election, context.deps, signal, () => manager.nodes.list(signal));
     const nodes = all.filter(({ id }) => id === fromId);
-    await results.phase(from, "node", async () => {
+    await results.phase(fromMachine, "node", async () => {
       const only = { id, tasks: same.length };
       await evacuate(context, { manager, nodes, only, data, force: false, drain: async () => {} }, signal);
       await reopen(context, { manager, nodes }, signal);
@@ -139,10 +140,11 @@ async function planNow(
 function stayingOf(work: SwarmWork, data: TaskData, only: ReadonlySet<string> | undefined): readonly string[] {
   const services = work.services.filter(({ id, isReplicated }) => isReplicated && (only?.has(id) ?? true));
   return services.flatMap((service) => {
-    const reasons = work.nodes.flatMap(({ id, hostname }) => {
-      const own = data.get(id)?.filter(({ serviceId }) => serviceId === service.id) ?? [];
+    const reasons = work.nodes.flatMap((node) => {
+      const machine = machineNameOf(node);
+      const own = data.get(node.id)?.filter(({ serviceId }) => serviceId === service.id) ?? [];
       return own.map(({ name }) =>
-        name === "" ? `${hostname} could not be checked for local data` : `it keeps data on ${hostname}: ${name}`,
+        name === "" ? `${machine} could not be checked for local data` : `it keeps data on ${machine}: ${name}`,
       );
     });
     const why = whyNeverTwice(service) ?? (service.dataLabel === "disposable" ? "" : [...new Set(reasons)].join("; "));

@@ -1,5 +1,6 @@
 import { type ClusterContext, emit } from "../../core/context.ts";
 import type { Engine, RawObject, ServiceSpecs, SwarmNode, SwarmService } from "../../swarm/engine.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
 import { election } from "../../swarm/managers.ts";
 import { isHalfway, isOwnerUpdating } from "../../swarm/tasks/moving.ts";
 import { serviceNames } from "../../swarm/tasks/service-names.ts";
@@ -165,14 +166,14 @@ export async function restoreSpecs(
 /** {@link restoreSpecs} before a node becomes active. @throws BeltError `timeout` if the swarm would then stop tasks there. */
 export async function restoreSpecsFor(
   context: Recorder,
-  { manager, node }: { readonly manager: Manager; readonly node: Pick<SwarmNode, "id" | "hostname"> },
+  { manager, node }: { readonly manager: Manager; readonly node: Pick<SwarmNode, "id" | "hostname" | "machineName"> },
   signal: AbortSignal,
 ): Promise<void> {
   if (!(await restoreSpecs(context, { manager }, signal)).excluded.has(node.id)) return;
   if ((await retry(election, context.deps, signal, () => manager.tasks.list(node.id, signal))).length === 0) return;
   throw new BeltError(
     "timeout",
-    `${node.hostname} cannot become active: a service with an unfinished update still has a constraint that excludes this node`,
+    `${machineNameOf(node)} cannot become active: a service with an unfinished update still has a constraint that excludes this node`,
     {
       hint: "Wait for that update to finish, or undo it with belt rollback SERVICE. Then run the same command again.",
     },

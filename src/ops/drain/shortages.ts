@@ -3,8 +3,8 @@ import type { LiveCluster } from "../../core/context.ts";
 import { machinesIn } from "../../core/observe/observed.ts";
 import { querySwarm } from "../../core/observe/query-swarm.ts";
 import { type Shortage, shortagesOf } from "../../swarm/tasks/moves.ts";
-import type { PlacementNode } from "../../swarm/tasks/placement.ts";
 import { type Leaving, withDataOn } from "./data-guard.ts";
+import { nodeToBe } from "./data-homes.ts";
 
 /** Machines that are about to lose their tasks, and those that join first. */
 export interface LeavingAndComing extends Leaving {
@@ -23,15 +23,8 @@ export async function serviceShortages(
   if (answer.kind === "none") return [];
   const { engine } = answer.by;
   const [services, tasks] = await Promise.all([engine.services.list(signal), engine.tasks.list(undefined, signal)]);
-  const nodes = [...answer.nodes, ...joining.flatMap(comingNode)];
+  const nodes = [...answer.nodes, ...joining.filter(isNodeSpec).map((machine) => nodeToBe(machine, answer.nodes))];
   const work = { services, tasks, nodes };
   const known = await withDataOn(context, { work, nodes: targets.flatMap(({ node }) => node ?? []) }, signal);
   return shortagesOf(known, leaving, context.spec.drain.how);
-}
-
-/** The future node of a machine of the file. */
-function comingNode(machine: MachineSpec): readonly PlacementNode[] {
-  if (!isNodeSpec(machine)) return [];
-  const { name, role, labels, availability } = machine;
-  return [{ id: `joining ${name}`, hostname: name, role, labels, availability, status: "ready" }];
 }

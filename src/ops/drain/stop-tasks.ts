@@ -4,6 +4,7 @@ import { type ManagerClient, managerNow } from "../../core/observe/manager-clien
 import { beforeCordon, cordonLabel } from "../../core/plan/owned-labels.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { NodeUpdate, SwarmNode, SwarmTask } from "../../swarm/engine.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
 import { election } from "../../swarm/managers.ts";
 import { retry } from "../../util/async/retry.ts";
 import { withProgress } from "../../util/async/wait.ts";
@@ -75,7 +76,7 @@ export async function withTasksStopped<T>(
       const own = slow.get(node.id) ?? [];
       const periods = new Set(own.map((task) => `${names.get(task.serviceId)} (${graceSeconds(task)} s)`));
       const message = `stopping tasks with their own grace period first: ${[...periods].join(", ")}`;
-      if (own.length > 0) emit(context, { event: "note", machine: node.hostname, message });
+      if (own.length > 0) emit(context, { event: "note", machine: machineNameOf(node), message });
       const jobs = own.filter(({ isJob }) => isJob);
       return [
         untilIdle(context, { manager, node, skipsJobs: true }, signal),
@@ -86,7 +87,7 @@ export async function withTasksStopped<T>(
   };
   await stop().catch(warn(`the engine gives the remaining tasks ${engineGraceMs / 1000} s to stop`));
   const nodes = [...drained.values()];
-  const names = compressNames(nodes.map(({ hostname }) => hostname));
+  const names = compressNames(nodes.map(machineNameOf));
   const restore = ({ id, labels: { [cordonLabel]: _, ...labels } }: SwarmNode): NodeUpdate | undefined => {
     const before = drained.get(id);
     const note = before?.labels[cordonLabel];

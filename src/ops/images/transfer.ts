@@ -280,10 +280,10 @@ function jsonIn(line: string): unknown {
 function notLoaded(machine: string, image: string, why: string, shipment?: Shipment): BeltError {
   if (shipment && /no space left on device|disk quota exceeded/.test(why))
     return new BeltError("disk.full", `${machine}: not enough disk space to load ${image}`, {
-      hint: `Loading needs about twice the size of the missing layers (${bytesText(shipment.layerBytes)}). See what uses the space: belt ssh ${machine} -- docker system df`,
+      hint: `Loading needs about twice the size of the missing layers (${bytesText(shipment.layerBytes)}). See what uses the space: belt ssh ${machine} --sudo -- docker system df`,
     });
   return new BeltError("engine.refused", `${machine}: the engine did not load ${image}: ${why}`, {
-    hint: `Run the same command again. The engine's log may say more: belt ssh ${machine} -- journalctl -u docker -n 50`,
+    hint: `Run the same command again. The engine's log may say more: belt ssh ${machine} --sudo -- journalctl -u docker -n 50`,
   });
 }
 

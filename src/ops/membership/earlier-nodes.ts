@@ -1,6 +1,7 @@
 import type { Machine } from "../../providers/provider.ts";
 import type { Engine, SwarmNode } from "../../swarm/engine.ts";
 import { machineOf } from "../../swarm/identity.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
 
 /** Finds the nodes that machines have been. The swarm's list is read once for all machines: it grows with their number. */
 export class EarlierNodes {
@@ -26,7 +27,7 @@ export class EarlierNodes {
 function idsByKey(nodes: readonly SwarmNode[]): ReadonlyMap<string, readonly string[]> {
   const ids = new Map<string, string[]>();
   for (const node of nodes)
-    for (const key of [`machine ${machineOf(node)}`, `name ${node.hostname}`, `id ${node.id}`])
+    for (const key of [`machine ${machineOf(node)}`, `name ${machineNameOf(node)}`, `id ${node.id}`])
       if (!ids.get(key)?.push(node.id)) ids.set(key, [node.id]);
   return ids;
 }

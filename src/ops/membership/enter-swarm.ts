@@ -23,12 +23,13 @@ import type { PhaseResult, RunResults } from "../../core/run/results.ts";
 import type { Session } from "../../core/sessions.ts";
 import { trafficOf } from "../../core/traffic/traffic-of.ts";
 import type { LocalSwarm, ManagerAddresses } from "../../swarm/engine.ts";
-import { clusterLabel, formerNodes } from "../../swarm/identity.ts";
+import { clusterLabel, formerNodes, nameLabel } from "../../swarm/identity.ts";
 import { initSwarm } from "../../swarm/join/init.ts";
 import { type JoinResult, joinSwarm, removeFailedManager } from "../../swarm/join/join.ts";
 import { applyNodeSettings, hasNodeSettings } from "../../swarm/join/label.ts";
 import { hasExpired } from "../../swarm/join/membership.ts";
 import type { ExpectedNode } from "../../swarm/join/verify.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
 import { election, throughElection } from "../../swarm/managers.ts";
 import { hostAndPort, managementPort } from "../../swarm/ports.ts";
 import type { Mutex } from "../../util/async/concurrency.ts";
@@ -268,9 +269,9 @@ async function join(entry: Entry, leader: Leader, signal: AbortSignal, before?: 
   const nodes =
     context.spec.watch && local.state === "inactive" ? await entry.earlier.of(leader.engine, session, signal) : [];
   const isAfterLoss = nodes.some(
-    ({ hostname, labels, availability }) => hostname === node.name && lostLabel in labels && availability === "drain",
+    (one) => machineNameOf(one) === node.name && lostLabel in one.labels && one.availability === "drain",
   );
-  if (local.state !== "active") await context.beforeJoin?.(node, signal);
+  if (local.state !== "active") await context.beforeJoin?.(node, session, signal);
   const enter = () =>
     joinSwarm(
       {
@@ -340,7 +341,10 @@ async function label(
   };
   const ownedLabelKeys = present ? [...keysToDrop(node, present), cordonLabel, stoppedLabel] : [];
   const settings = { machineId, labels, ownedLabelKeys, availability, known: present };
-  const apply = () => applyNodeSettings(leader.engine, nodeId, settings, signal);
+  // The name alone is no reason for an update: the nodes of earlier versions lack it, and are up to date.
+  const needsName = present?.hostname !== node.name || nameLabel in present.labels;
+  const named = needsName ? { ...settings, labels: { ...labels, [nameLabel]: node.name } } : settings;
+  const apply = () => applyNodeSettings(leader.engine, nodeId, named, signal);
   const isUpToDate = present !== undefined && hasNodeSettings(present, settings);
   const effect = isUpToDate ? "unchanged" : await context.journal.around("update", node.name, apply);
   // The former nodes are removed last: until the new node has their labels, they hold the only copy.

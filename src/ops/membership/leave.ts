@@ -13,6 +13,7 @@ import type { PhaseResult, RunResults } from "../../core/run/results.ts";
 import { trafficOf } from "../../core/traffic/traffic-of.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { Engine, SwarmNode } from "../../swarm/engine.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
 import { election } from "../../swarm/managers.ts";
 import { isManager, isMember } from "../../swarm/members.ts";
 import { unlabelNodes, unlabelSwarm } from "../../swarm/own-labels.ts";
@@ -308,10 +309,14 @@ async function idle(
     if (signal.aborted || !isBeltError(error, "timeout")) throw error;
     if (!force)
       throw new BeltError("timeout", error.message, {
-        hint: `${error.hint ?? ""} Nothing was removed. Run the same command again to continue, or remove the machine anyway: belt rm ${node.hostname} --force`,
+        hint: `${error.hint ?? ""} Nothing was removed. Run the same command again to continue, or remove the machine anyway: belt rm ${machineNameOf(node)} --force`,
         cause: error,
       });
-    emit(context, { event: "note", machine: node.hostname, message: `${error.message}; removing the node anyway` });
+    emit(context, {
+      event: "note",
+      machine: machineNameOf(node),
+      message: `${error.message}; removing the node anyway`,
+    });
   });
   await bringBackOn(context, { manager, nodes: [node] }, signal); // its notes go with the node
 }

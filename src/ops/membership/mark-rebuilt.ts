@@ -64,7 +64,7 @@ export async function strayManagers(
       );
       if ((labels[rebuiltLabel] ?? "") >= rebuilt.mark) return [];
       const what = `${name} was declared lost, but is back and runs the old swarm, with duplicates of the services`;
-      const fix = `The old swarm may hold changes that the current swarm lacks. Save what you need, then run: belt ssh ${name} -- docker swarm leave --force`;
+      const fix = `The old swarm may hold changes that the current swarm lacks. Save what you need, then run: belt ssh ${name} --sudo -- docker swarm leave --force`;
       return [{ name, what, fix }];
     }),
   );

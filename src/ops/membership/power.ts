@@ -238,8 +238,8 @@ async function switchPower(
 function powerless({ name, provider }: PresentView["machine"], action: PowerAction): BeltError {
   const hint = {
     start: `Switch ${name} on by hand.`,
-    stop: `Log in and switch it off: belt ssh ${name} -- systemctl poweroff`,
-    restart: `To restart only its engine: belt restart --engine ${name}. To reboot it: belt ssh ${name} -- systemctl reboot`,
+    stop: `Log in and switch it off: belt ssh ${name} --sudo -- systemctl poweroff`,
+    restart: `To restart only its engine: belt restart --engine ${name}. To reboot it: belt ssh ${name} --sudo -- systemctl reboot`,
   }[action];
   return new BeltError("usage.invalid", `the provider ${provider} cannot ${action} machines`, { hint });
 }

@@ -13,6 +13,7 @@ import { type Approval, isInScope } from "../../core/run/approval.ts";
 import type { PhaseResult, RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { SwarmNode } from "../../swarm/engine.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
 import { throughElection } from "../../swarm/managers.ts";
 import { isMember } from "../../swarm/members.ts";
 import { poll } from "../../util/async/wait.ts";
@@ -109,7 +110,11 @@ async function removeDeadNodes(
   signal: AbortSignal,
 ): Promise<void> {
   for (const stale of staleNodesIn(context.spec, observed))
-    if ([stale.hostname, nodeName(stale, observed)].some((name) => isInScope(reconciling.overrides, name)))
+    if (
+      [stale.hostname, machineNameOf(stale), nodeName(stale, observed)].some((name) =>
+        isInScope(reconciling.overrides, name),
+      )
+    )
       await reconciling.results
         .phase(nodeName(stale, observed), "leave", () =>
           removeDeadNode(context, { stale, observed }, reconciling, signal),

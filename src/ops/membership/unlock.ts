@@ -26,7 +26,7 @@ export async function unlocked(context: KeyHolder, engine: Engine, signal: Abort
       if (!isBeltError(error, "swarm.locked")) throw error; // it needs the key before this one
     }
   throw new BeltError("swarm.locked", `${engine.name} is locked, and belt does not have the swarm's unlock key`, {
-    hint: `Type the key yourself: belt ssh ${engine.name} -- docker swarm unlock`,
+    hint: `Type the key yourself: belt ssh ${engine.name} --sudo -- docker swarm unlock`,
   });
 }
 

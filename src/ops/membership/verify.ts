@@ -7,6 +7,7 @@ import type { PhaseResult, RunResults } from "../../core/run/results.ts";
 import type { SwarmNode } from "../../swarm/engine.ts";
 import { machineOf } from "../../swarm/identity.ts";
 import { type ExpectedNode, faultsOf, verifySwarm } from "../../swarm/join/verify.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
 import { throughElection } from "../../swarm/managers.ts";
 import { isAlive, isManager, isMember, membersOf } from "../../swarm/members.ts";
 import { faultToleranceOf } from "../../swarm/quorum.ts";
@@ -69,7 +70,7 @@ export async function verify(
   };
   // Failures are in the results, so the command ends as partly done.
   await results.phase(leader.name, "verify", confirm).catch(() => signal.throwIfAborted());
-  for (const node of dead) await results.fail(node.hostname, "verify", deadVoter(node, nodes));
+  for (const node of dead) await results.fail(machineNameOf(node), "verify", deadVoter(node, nodes));
   for (const { nodeId, isStuck, error } of pins) {
     const machine = names.get(nodeId) ?? nodeId;
     if (isStuck) await results.fail(machine, "verify", error);
@@ -96,17 +97,21 @@ function deadVoters(
       isMember(node) &&
       !isAlive(node) &&
       !members.has(node.id) &&
-      (machineOf(node) !== undefined || named.has(node.hostname)),
+      (machineOf(node) !== undefined || named.has(machineNameOf(node))),
   );
 }
 
-function deadVoter({ hostname, id }: SwarmNode, nodes: readonly SwarmNode[]): BeltError {
+function deadVoter(node: SwarmNode, nodes: readonly SwarmNode[]): BeltError {
   const spare = faultToleranceOf(membersOf(nodes));
   const left =
     spare > 0
       ? `further manager failures that the swarm can tolerate: ${spare}`
       : "the swarm cannot lose another manager";
-  return new BeltError("swarm.unverified", `${hostname} (${id}) is still a manager and does not answer; ${left}`, {
-    hint: "Run the same command again once belt status shows that node as down.",
-  });
+  return new BeltError(
+    "swarm.unverified",
+    `${machineNameOf(node)} (${node.id}) is still a manager and does not answer; ${left}`,
+    {
+      hint: "Run the same command again once belt status shows that node as down.",
+    },
+  );
 }

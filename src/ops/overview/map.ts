@@ -2,6 +2,7 @@ import type { EngineContext } from "../../core/context.ts";
 import { judgeServices } from "../../core/observe/judge-services.ts";
 import type { MachineView, Observed } from "../../core/observe/observed.ts";
 import type { Engine, Resources, SwarmNode } from "../../swarm/engine.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
 import type { Ending } from "../../swarm/tasks/endings.ts";
 import { isShort, type Judged, whyDown } from "../../swarm/tasks/judge.ts";
 import { naturalCompare } from "../../util/ranges/natural-compare.ts";
@@ -70,10 +71,12 @@ function machinesWith({ machines, nodes = [] }: Observed, tasks: readonly NamedT
   const asNode = (node: SwarmNode) => ({ role: node.role, node: mapNode(node, byNode.get(node.id) ?? []) });
   const owned = new Set(machines.map(({ node }) => node?.id));
   const foreign = nodes.filter(({ id }) => !owned.has(id));
-  const names = Map.groupBy([...machines.map(({ name }) => name), ...foreign.map(({ hostname }) => hostname)], String);
-  // The node that a replaced machine has left behind has the host name of its successor.
-  const nameOf = ({ id, hostname }: SwarmNode): string =>
-    names.get(hostname)?.length === 1 ? hostname || id : `${hostname} (${id.slice(0, 12)})`;
+  const names = Map.groupBy([...machines.map(({ name }) => name), ...foreign.map(machineNameOf)], String);
+  // The node that a replaced machine has left behind has the name of its successor.
+  const nameOf = (node: SwarmNode): string => {
+    const name = machineNameOf(node);
+    return names.get(name)?.length === 1 ? name || node.id : `${name} (${node.id.slice(0, 12)})`;
+  };
   return [
     ...machines.map((view) => ({ ...mapMachine(view), ...(view.node && asNode(view.node)) })),
     ...foreign.map((node) => ({ name: nameOf(node), state: "foreign", address: node.address, ...asNode(node) })),

@@ -7,6 +7,7 @@ import { observe } from "../../core/observe/observe.ts";
 import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { FailedTask } from "../../swarm/engine.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
 import { mayPass } from "../../swarm/managers.ts";
 import type { Ending } from "../../swarm/tasks/endings.ts";
 import { isShort, type Judged, type Lack, lackingSince, lackText } from "../../swarm/tasks/judge.ts";
@@ -82,7 +83,7 @@ export async function admitTasks(
   const manager = await managerNow(context, signal);
   await changeEach(context, { manager, nodes: [node] }, fault ? pausedAsUnfit : unpaused, signal);
   if (fault)
-    emit(context, { event: "note", machine: node.hostname, message: "gets no new tasks until it is repaired" });
+    emit(context, { event: "note", machine: machineNameOf(node), message: "gets no new tasks until it is repaired" });
 }
 
 function faultOn(context: LiveCluster, machine: Machine, signal: AbortSignal): Promise<BeltError | undefined> {

@@ -14,6 +14,7 @@ import type { PresentView } from "../../core/plan/pick.ts";
 import { nodeNow, until, untilItLeads } from "../../core/run/node-wait.ts";
 import type { Overrides } from "../../core/run/overrides.ts";
 import type { NodeUpdate, SwarmNode } from "../../swarm/engine.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
 import { isAlive, isMember } from "../../swarm/members.ts";
 import { movesOf } from "../../swarm/tasks/moves.ts";
 import { withData } from "../../swarm/tasks/moving.ts";
@@ -46,12 +47,12 @@ export async function moveTasksOff(
   const manager = await managerNow(context, signal);
   const data = await guardMove(context, { manager, nodes, returns: true }, overrides, signal);
   const work = withData(await readWorkload(context, manager, signal), data);
-  for (const { id, hostname } of nodes)
-    for (const { service, how, why } of movesOf(work, new Set([id])))
+  for (const node of nodes)
+    for (const { service, how, why } of movesOf(work, new Set([node.id])))
       if (how !== "starts-first")
         emit(context, {
           event: "note",
-          machine: hostname,
+          machine: machineNameOf(node),
           message: `${service} stops on this node until the node is back: ${why}`,
         });
   await evacuate(context, { manager, nodes, data, reason: "restart", force: false, drain: async () => {} }, signal);

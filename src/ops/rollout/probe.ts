@@ -18,7 +18,7 @@ export async function probeContainer(connection: Connection, signal: AbortSignal
   const why = output.split("\n").find((line) => /error|cannot/i.test(line)) ?? (output || `code ${code}`);
   const message = `no container runs on ${connection.name}: ${visibleLine(why.replace(/^docker: /, ""))}`;
   throw new BeltError("engine.unfit", message, {
-    hint: `See the engine's log: belt ssh ${connection.name} -- journalctl -u docker`,
+    hint: `See the engine's log: belt ssh ${connection.name} --sudo -- journalctl -u docker`,
   });
 }
 

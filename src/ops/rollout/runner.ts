@@ -13,6 +13,7 @@ import type { Machine } from "../../providers/provider.ts";
 import type { Phase } from "../../state/events.ts";
 import type { ChangeKind, RolloutChange } from "../../state/journal/rollout-value.ts";
 import { lastRollout, recordedFlagsFor } from "../../state/journal/rollouts.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
 import { election } from "../../swarm/managers.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { retry } from "../../util/async/retry.ts";
@@ -363,11 +364,11 @@ export class Runner {
       if (signal.aborted || !isBeltError(error, "timeout")) throw error;
       const manager = await managerNow(context, signal);
       const names = changedSoFar(context).filter((name) => !namesOf(views).includes(name));
-      const changed = (await manager.nodes.list(signal)).filter(({ hostname }) => names.includes(hostname));
+      const changed = (await manager.nodes.list(signal)).filter((node) => names.includes(machineNameOf(node)));
       const ids = changed.map(({ id }) => id);
       const [task] = await failedSince(manager, baseline, ids, signal);
       const culprit = changed.find(({ id }) => id === task?.nodeId);
-      if (task && culprit) throw await recordFailing(context, culprit.hostname, task, baseline);
+      if (task && culprit) throw await recordFailing(context, machineNameOf(culprit), task, baseline);
       if (method === "cordon") throw error;
       // No changed machine is to blame, and these tasks start again where they are.
       emit(context, {

@@ -22,6 +22,7 @@ import {
 } from "../../state/journal/rollouts.ts";
 import { despiteConflicts } from "../../swarm/conflict.ts";
 import type { SwarmNode, SwarmObject } from "../../swarm/engine.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
 import { askToPause } from "../../swarm/swarm-lock.ts";
 import { BeltError } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
@@ -245,7 +246,7 @@ function argumentsFor(context: ClusterContext, { command, change, options }: Rol
 
 /** Another operator's command that has stored no rollout in the swarm: only the nodes that it has cordoned show. */
 function fromLockAlone({ command, user, host, since, pause }: Holder, nodes: readonly SwarmNode[]): RolloutStatus {
-  const underWay = nodes.filter(wasCordoned).map(({ hostname }) => hostname);
+  const underWay = nodes.filter(wasCordoned).map(machineNameOf);
   const unknown = { done: undefined, left: undefined, stop: undefined, undo: undefined, next: undefined };
   const begun = { command, flags: [], startedAt: since, user, host };
   return { ...begun, ...unknown, state: "under way", pausing: pause, underWay, failed: [] };

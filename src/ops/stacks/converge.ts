@@ -4,6 +4,7 @@ import { goalOf } from "../../swarm/api/goal.ts";
 import type { TaskDetails } from "../../swarm/api/task-details.ts";
 import { nanosecondsPerMillisecond } from "../../swarm/api/values.ts";
 import type { RawObject, SwarmNode } from "../../swarm/engine.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
 import { unclearText, type Verdict, whyOverrun } from "../../swarm/tasks/judge.ts";
 import { fits, isOpen } from "../../swarm/tasks/placement.ts";
 import { poll } from "../../util/async/wait.ts";
@@ -322,7 +323,7 @@ function stillRunning(
   return (tasks.get(service?.id ?? "") ?? []).flatMap(({ id, state, isEnding, slot, nodeId }) => {
     const node = nodes.find((one) => one.id === nodeId);
     const runs = old.includes(id) && isEnding && state === "running" && node && node.status !== "down";
-    return runs ? `${name}.${slot || node.hostname} on ${node.hostname}` : [];
+    return runs ? `${name}.${slot || machineNameOf(node)} on ${machineNameOf(node)}` : [];
   });
 }
 
@@ -356,8 +357,8 @@ function awaitsHealth({ state, containerId }: TaskDetails, spec: RawObject): boo
   return state === "starting" && containerId !== "" && Array.isArray(test) && /^CMD/.test(String(test[0]));
 }
 
-function sentenceOf({ task, node, cause }: ServiceFailure): string {
-  return `${task}${node === undefined ? "" : ` on ${node}`}: ${cause}`;
+function sentenceOf({ task, machine, cause }: ServiceFailure): string {
+  return `${task}${machine === undefined ? "" : ` on ${machine}`}: ${cause}`;
 }
 
 interface Explaining extends Awaited {
@@ -390,7 +391,8 @@ async function explain(
     }
     const facts = await postMortem(context, { task, observed: managers.observed, lines }, signal);
     const hide = hidingCredentials([...credentials, ...credentialsOf(live)]);
-    const node = nodes.find(({ id }) => id === task.nodeId)?.hostname;
+    const host = nodes.find(({ id }) => id === task.nodeId);
+    const node = host?.hostname;
     const ended =
       service.goal.kind === "server"
         ? "it ended with exit code 0, but a service is expected to keep running; for a one-off job, write deploy.mode: replicated-job"
@@ -402,7 +404,14 @@ async function explain(
       explainTask(task, { service, nodes, container: facts }) ||
       (task.state === "complete" ? ended : task.isEnding ? shutDown : waits);
     const slot = service.isGlobal || modeOf(live.spec) === "GlobalJob" ? node : task.slot;
-    return { service: name, task: `${name}.${slot}`, node, cause: hide(cause), lastLines: facts.lastLines.map(hide) };
+    return {
+      service: name,
+      task: `${name}.${slot}`,
+      node,
+      ...(host && { machine: machineNameOf(host) }),
+      cause: hide(cause),
+      lastLines: facts.lastLines.map(hide),
+    };
   });
 }
 

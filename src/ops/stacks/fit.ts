@@ -1,6 +1,7 @@
 import { type ClusterSpec, isNodeSpec } from "../../config/types.ts";
 import { roomIn, usualSize } from "../../core/plan/address-pools.ts";
 import type { RawObject, SwarmNode } from "../../swarm/engine.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
 import { fits, isOpen } from "../../swarm/tasks/placement.ts";
 import { BeltError } from "../../util/errors.ts";
 import { quoteArgument } from "../../util/process/shell.ts";
@@ -94,7 +95,7 @@ function unplaced(setting: Setting, { spec, changed }: StackPlan["writes"][numbe
   }
   const held = matching.filter(({ status }) => status === "ready");
   const watchers = setting.cluster.watch?.machines ?? [];
-  const [chosen] = [...held.filter(({ hostname }) => !watchers.includes(hostname)), ...held];
+  const [chosen] = [...held.filter((node) => !watchers.includes(machineNameOf(node))), ...held];
   const states = Map.groupBy(matching, ({ status, availability }) =>
     status !== "ready" ? "down" : availability === "drain" ? "drained" : "paused",
   );
@@ -112,7 +113,7 @@ function unplaced(setting: Setting, { spec, changed }: StackPlan["writes"][numbe
       },
     ];
   const fix = chosen
-    ? `To let ${chosen.hostname} take tasks, including tasks of other services, run "${activation([chosen])}".`
+    ? `To let ${machineNameOf(chosen)} take tasks, including tasks of other services, run "${activation([chosen])}".`
     : 'Compare its constraints with the nodes, which "belt status" lists.';
   // Tasks that stay, such as a one-shot that has completed, need no node.
   const needsNew =
@@ -137,7 +138,7 @@ export function isExpected(
 }
 
 function namesOf(nodes: readonly SwarmNode[]): readonly string[] {
-  return nodes.map(({ hostname }) => hostname);
+  return nodes.map(machineNameOf);
 }
 
 function activation(nodes: readonly SwarmNode[]): string {

@@ -42,8 +42,10 @@ export interface ServiceFailure {
   readonly service: string;
   /** Such as `shop_web.2`; the service's name if it has no task. */
   readonly task: string;
-  /** `undefined` if the task has no node. */
+  /** The host name of the task's node; `undefined` if it has none. */
   readonly node: string | undefined;
+  /** The name of that node's machine. */
+  readonly machine?: string;
   readonly cause: string;
   /** The end of the task's log, with known secrets hidden. */
   readonly lastLines: readonly string[];

@@ -2,6 +2,7 @@ import type { LiveCluster } from "../../core/context.ts";
 import type { SwarmSession } from "../../core/observe/manager-session.ts";
 import { listTasks } from "../../swarm/api/task-details.ts";
 import type { RawObject, SwarmNode, SwarmService } from "../../swarm/engine.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
 import { fits, isOpen } from "../../swarm/tasks/placement.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { BeltError } from "../../util/errors.ts";
@@ -65,19 +66,19 @@ export async function nodeForRun(
   const node = homes.find(isOpen);
   if (!node) {
     const isUp = first.status === "ready";
-    const message = `${service.name} has ${data} on ${first.hostname}, which ${isUp ? "is not accepting tasks" : "is down"}`;
+    const message = `${service.name} has ${data} on ${machineNameOf(first)}, which ${isUp ? "is not accepting tasks" : "is down"}`;
     throw new BeltError("guard.data", message, {
-      hint: isUp ? `To let it take tasks: belt swarm activate ${first.hostname}` : "To see why: belt status",
+      hint: isUp ? `To let it take tasks: belt swarm activate ${machineNameOf(first)}` : "To see why: belt status",
     });
   }
-  const others = [...new Set(homes)].filter((one) => one !== node).map(({ hostname }) => hostname);
+  const others = [...new Set(homes)].filter((one) => one !== node).map(machineNameOf);
   const more = others.length > 0 ? ` The service also has data on ${compressNames(others)}.` : "";
   const beside = isBeside ? ", shared with the running task" : "";
   const slot = Math.min(...running.filter(({ nodeId }) => nodeId === node.id).map((task) => task.slot));
   return {
     node,
     slot: running.length > 0 ? slot : 1,
-    note: `Running on ${node.hostname}, with ${data}${beside}.${more}`,
+    note: `Running on ${machineNameOf(node)}, with ${data}${beside}.${more}`,
   };
 }
 

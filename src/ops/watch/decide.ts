@@ -7,6 +7,7 @@ import type { Attempt, SharedRecord } from "../../core/shared/record.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { SwarmNode } from "../../swarm/engine.ts";
 import { machineOf } from "../../swarm/identity.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
 import { isMember } from "../../swarm/members.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { inNoSwarm } from "../doctor/ladder/fault.ts";
@@ -16,7 +17,7 @@ import type { Timers } from "./timers.ts";
 export interface Watched {
   readonly desired: NodeSpec;
   readonly machine: Machine | undefined;
-  /** Its swarm node. For a machine that is gone or has not joined, the leftover node with the same hostname. */
+  /** Its swarm node. For a machine that is gone or has not joined, the leftover node of that name. */
   readonly node: SwarmNode | undefined;
   /** `held` by an operator; `unclear` while the provider and the swarm disagree, or either does not know. */
   readonly state: "well" | "held" | "unclear" | "down" | "gone" | "unjoined";
@@ -130,7 +131,7 @@ export function decide(situation: Situation, timers: Timers): Decision {
 
 function watchedIn({ spec, observed, record }: Situation): readonly Watched[] {
   const views = new Map(observed.machines.map((view) => [view.name, view]));
-  const left = new Map(looseNodes(observed).flatMap((node) => (machineOf(node) ? [[node.hostname, node]] : [])));
+  const left = new Map(looseNodes(observed).flatMap((node) => (machineOf(node) ? [[machineNameOf(node), node]] : [])));
   const isDropped = ({ name }: NodeSpec) => record.withheld?.without.includes(name);
   return spec.machines
     .filter(isNodeSpec)

@@ -1,11 +1,20 @@
 import { type ClusterSpec, isNodeSpec, type NodeSpec } from "../../config/types.ts";
 import type { LiveCluster } from "../../core/context.ts";
 import type { Engine } from "../../swarm/engine.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
 import { holdOf } from "../../swarm/tasks/holds.ts";
 import { fits, type PlacementNode } from "../../swarm/tasks/placement.ts";
 import { BeltError } from "../../util/errors.ts";
 import { nodeToBe, strandedIn, strandedText } from "../drain/data-homes.ts";
 import { holdServices } from "../drain/held-services.ts";
+
+interface Arrival {
+  readonly manager: Engine;
+  readonly coming: NodeSpec;
+  /** The host name of a machine that is about to join. */
+  readonly hostname?: string;
+  readonly activates?: boolean;
+}
 
 /**
  * Called before a machine takes tasks: ties each service that waits for its data to the nodes with that data, if it could start on this
@@ -15,7 +24,7 @@ import { holdServices } from "../drain/held-services.ts";
  */
 export async function holdStranded(
   context: LiveCluster,
-  { manager, coming, activates }: { readonly manager: Engine; readonly coming: NodeSpec; readonly activates?: boolean },
+  { manager, coming, hostname, activates }: Arrival,
   signal: AbortSignal,
 ): Promise<void> {
   const [services, history, nodes] = await Promise.all([
@@ -23,21 +32,22 @@ export async function holdStranded(
     manager.tasks.history(signal),
     manager.nodes.list(signal),
   ]);
-  const known = nodes.find(({ hostname }) => hostname === coming.name);
-  const node = known ?? nodeToBe(coming);
+  const known = nodes.find((one) => machineNameOf(one) === coming.name);
+  const node = { ...(known ?? nodeToBe(coming)), ...(hostname && { hostname }) };
+  const all = [...nodes, ...yetToJoin(context.spec, nodes)].map((one) => (!known && one.id === node.id ? node : one));
   if (node.availability !== "active" && !activates) return;
   for (const stranded of strandedIn({ services, history, nodes })) {
     const { service, vacant, placed } = stranded;
     if ((known && vacant.includes(known)) || !service.constraints.every((one) => fits(one, node))) continue;
     const tasks = [...placed, ...vacant.map(({ id }) => ({ serviceId: service.id, nodeId: id, isEnding: false }))];
-    const hold = !service.waitsFor && holdOf({ tasks, nodes: [...nodes, ...yetToJoin(context.spec, nodes)] }, service);
+    const hold = !service.waitsFor && holdOf({ tasks, nodes: all }, service);
     if (hold) await holdServices(context, { manager, holds: new Map([[service, hold]]) }, signal);
-    else if (!service.waitsFor?.includes(coming.name))
+    else if (!service.waitsFor?.includes(node.hostname))
       throw new BeltError("guard.data", `${service.name} could start on ${coming.name}, but ${strandedText(stranded)}`);
   }
 }
 
 function yetToJoin({ machines, extras = [] }: ClusterSpec, nodes: readonly PlacementNode[]): readonly PlacementNode[] {
-  const joined = new Set(nodes.map(({ hostname }) => hostname));
+  const joined = new Set(nodes.map(machineNameOf));
   return [...machines, ...extras].filter(isNodeSpec).flatMap((one) => (joined.has(one.name) ? [] : nodeToBe(one)));
 }

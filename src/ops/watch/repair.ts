@@ -88,8 +88,10 @@ export async function makeRepair(context: ClusterContext, repairing: Repairing, 
   };
   // A node may have gone down while the machine booted.
   const holding = new Mutex();
-  const beforeJoin: ClusterContext["beforeJoin"] = (coming, inner) =>
-    holding.run(() => holdStranded(context, { manager, coming }, inner));
+  const beforeJoin: ClusterContext["beforeJoin"] = async (coming, { engine }, inner) => {
+    const { hostname } = await engine.info(inner);
+    await holding.run(() => holdStranded(context, { manager, coming, hostname }, inner));
+  };
   const sharing = { ...context, beforeJoin, knownHosts: { ...context.knownHosts, pin } };
   const only = namesOf(repair).map((one) => ({ machine: one }));
   await applyFile(sharing, { ...approval, only, save: async () => {} }, results, signal);

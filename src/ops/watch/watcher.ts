@@ -12,6 +12,7 @@ import { heartbeatMs, livingWatchers, readRecord, type SharedRecord, updateRecor
 import { type Revision, readRevision } from "../../core/shared/revision.ts";
 import type { Engine, SwarmNode } from "../../swarm/engine.ts";
 import { requireKnownLabels } from "../../swarm/format.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
 import { lockIn, swarmLockExpiryMs } from "../../swarm/swarm-lock.ts";
 import { noLongerNeeded } from "../../util/async/clock.ts";
 import { isBeltError, messageOf } from "../../util/errors.ts";
@@ -371,7 +372,7 @@ export class Watcher implements AsyncDisposable {
   #specWithExtras({ machines, nodes = [] }: Observed, { attempts }: SharedRecord, more: readonly string[] = []) {
     const requested = Object.entries(attempts).flatMap(([name, { action }]) => (isCreation(action) ? name : []));
     const there = machines.flatMap(({ name, machine }) => (machine ? name : []));
-    const names = new Set([...there, ...nodes.map(({ hostname }) => hostname), ...requested, ...more]);
+    const names = new Set([...there, ...nodes.map(machineNameOf), ...requested, ...more]);
     const extras = new Set(this.#context.spec.extras?.flatMap(({ name }) => (names.has(name) ? name : [])));
     return { spec: withExtras(this.#context.spec, extras), extras };
   }

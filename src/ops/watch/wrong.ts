@@ -1,4 +1,5 @@
 import type { Finding } from "../../core/plan/planned.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
 import { digest } from "../../util/digest.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import type { Condition } from "../doctor/condition.ts";
@@ -27,9 +28,9 @@ interface Known {
 
 /** The services that Docker has started away from their data, by their keys. */
 export function movedServices(placements: Placements): readonly (readonly [string, string])[] {
-  return movedIn(placements).map(({ service: { name, goal }, from: { hostname: home }, to }) => {
-    const back = ["belt", "docker", "service", "update", "--constraint-add", `node.hostname==${home}`, name];
-    const moved = `has moved to ${to.hostname} without its data, which is on ${home}`;
+  return movedIn(placements).map(({ service: { name, goal }, from, to }) => {
+    const back = ["belt", "docker", "service", "update", "--constraint-add", `node.hostname==${from.hostname}`, name];
+    const moved = `has moved to ${machineNameOf(to)} without its data, which is on ${machineNameOf(from)}`;
     // The constraint would put all replicas on one volume.
     const text =
       goal.replicas > 1 ? `a task of ${name} ${moved}` : `${name} ${moved}. To move it back: ${quoteCommand(back)}`;

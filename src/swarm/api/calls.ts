@@ -239,7 +239,7 @@ export class EngineCalls implements AsyncDisposable {
   }
 
   get #lookThere(): string {
-    return `Check what is listening on the Docker socket: belt ssh ${this.name} -- docker version`;
+    return `Check what is listening on the Docker socket: belt ssh ${this.name} --sudo -- docker version`;
   }
 }
 
@@ -280,7 +280,7 @@ export function negotiate(machine: string, ping: HttpReply): string {
   const offered = ping.headers["api-version"];
   if (typeof offered !== "string" || !/^\d+\.\d+$/.test(offered))
     throw new BeltError("engine.unfit", `${machine}: the server on the engine's socket is not Docker Engine`, {
-      hint: `Check its reply (status ${ping.status}): belt ssh ${machine} -- docker version`,
+      hint: `Check its reply (status ${ping.status}): belt ssh ${machine} --sudo -- docker version`,
     });
   if (compareVersions(offered, oldestApiVersion) < 0)
     throw new BeltError("engine.unfit", `${machine} runs ${engineOf(ping)} with API ${offered}, which is too old`, {

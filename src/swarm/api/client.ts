@@ -2,7 +2,7 @@ import type { Engine } from "../engine.ts";
 import { EngineCalls, type EngineOptions } from "./calls.ts";
 import { configsOf } from "./configs.ts";
 import { infoSchema, versionSchema } from "./info.ts";
-import { nodesOf } from "./nodes.ts";
+import { type NameNode, nodesOf } from "./nodes.ts";
 import { servicesOf } from "./services.ts";
 import { storageOf } from "./storage.ts";
 import { swarmOf } from "./swarm.ts";
@@ -17,14 +17,17 @@ export function openEngine(options: EngineOptions): Engine {
 }
 
 /** Like {@link openEngine}, and also returns the raw calls, for the parts of the API that only a few commands load. */
-export function openCalls(options: EngineOptions): { readonly engine: Engine; readonly calls: EngineCalls } {
+export function openCalls(
+  options: EngineOptions,
+  named?: NameNode,
+): { readonly engine: Engine; readonly calls: EngineCalls } {
   const calls = new EngineCalls(options);
   const engine: Engine = {
     name: options.name,
     version: (signal) => calls.get("/version", versionSchema, signal),
     info: (signal) => calls.get("/info", infoSchema, signal),
     swarm: swarmOf(calls),
-    nodes: nodesOf(calls),
+    nodes: nodesOf(calls, named),
     tasks: tasksOf(calls),
     services: servicesOf(calls),
     configs: configsOf(calls),

@@ -5,14 +5,19 @@ import type { EngineNodes, NodeUpdate, SwarmNode } from "../engine.ts";
 import type { EngineCalls } from "./calls.ts";
 import { labels, resources, text, tlsInfo } from "./values.ts";
 
+/** Adds the name of a node's machine, which no engine knows. */
+export type NameNode = (node: SwarmNode) => SwarmNode;
+
 /** The swarm's nodes, from a manager. */
-export function nodesOf(calls: EngineCalls): EngineNodes {
+export function nodesOf(calls: EngineCalls, named: NameNode = (node) => node): EngineNodes {
   const at = (nodeId: string) => `/nodes/${encodeURIComponent(nodeId)}`;
   return {
     // Several machines may ask at once, and the list grows with the machines.
-    list: sharedRead(async (signal) => (await calls.list("/nodes", nodeSchema, signal)).filter(hasCome)),
+    list: sharedRead(async (signal) => (await calls.list("/nodes", nodeSchema, signal)).filter(hasCome).map(named)),
     get: (nodeId, signal) =>
-      calls.get(at(nodeId), nodeSchema, signal).then((node) => (hasCome(node) ? node : undefined), unlessMissing),
+      calls
+        .get(at(nodeId), nodeSchema, signal)
+        .then((node) => (hasCome(node) ? named(node) : undefined), unlessMissing),
     update: (node, change, signal) =>
       calls.post(`${at(node.id)}/update?version=${node.version}`, updateBody(node, change), signal),
     remove: (nodeId, force, signal) => calls.delete(`${at(nodeId)}?force=${force}`, signal).catch(unlessMissing),

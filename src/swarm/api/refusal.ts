@@ -35,7 +35,8 @@ export function refusal(answer: EngineAnswer): BeltError {
     });
   return new BeltError(known?.code ?? "engine.refused", `${machine}: the engine refused ${call}: ${said}`, {
     retryable: known?.retryable ?? false,
-    hint: known?.hint(machine) ?? `The engine's log may say more: belt ssh ${machine} -- journalctl -u docker -n 50`,
+    hint:
+      known?.hint(machine) ?? `The engine's log may say more: belt ssh ${machine} --sudo -- journalctl -u docker -n 50`,
   });
 }
 
@@ -155,7 +156,7 @@ const cases: readonly Known[] = [
   {
     pattern: /address already in use/i,
     code: "engine.refused",
-    hint: (machine) => `Another program uses the swarm's port: belt ssh ${machine} -- ss -tlnp`,
+    hint: (machine) => `Another program uses the swarm's port: belt ssh ${machine} --sudo -- ss -tlnp`,
   },
 ];
 

@@ -33,14 +33,14 @@ export function halfJoined(
   // Only managers that answer can tell that a node was dropped, and they have the swarm's state.
   const hint =
     found.cause === "dropped"
-      ? `To let the machine join again: belt ssh ${machine} -- docker swarm leave --force`
+      ? `To let the machine join again: belt ssh ${machine} --sudo -- docker swarm leave --force`
       : `If it is a manager of this cluster: belt recover. Otherwise, on ${machine}, ${settingAside}`;
   return new BeltError("swarm.half-joined", `${machine} has an incomplete swarm membership: ${found.reason}`, { hint });
 }
 
 /** Without `--force`, an engine refuses to leave as a manager, whose state may be the last copy of its swarm's. */
 export function leavingHint(machine: string): string {
-  return `If the machine may leave that swarm, and is a worker there (demote a manager first): belt ssh ${machine} -- docker swarm leave`;
+  return `If the machine may leave that swarm, and is a worker there (demote a manager first): belt ssh ${machine} --sudo -- docker swarm leave`;
 }
 
 /** The way out for an engine that cannot tell whether it is a manager: leaving would delete its state. */

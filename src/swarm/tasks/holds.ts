@@ -1,4 +1,5 @@
 import type { SwarmService, SwarmTask } from "../engine.ts";
+import { machineNameOf } from "../machine-name.ts";
 import { fits, type PlacementNode } from "./placement.ts";
 import type { Hold } from "./temporary-spec.ts";
 
@@ -15,9 +16,11 @@ export function holdOf({ tasks, nodes }: Placed, service: SwarmService): Hold | 
   if (!service.isReplicated) return undefined; // an update runs a job again
   const own = tasks.filter(({ serviceId, nodeId, isEnding }) => serviceId === service.id && nodeId !== "" && !isEnding);
   const byNode = Map.groupBy(own, ({ nodeId }) => nodeId);
-  const homes = nodes.filter(({ id }) => byNode.has(id)).map(({ hostname }) => hostname);
+  const holders = nodes.filter(({ id }) => byNode.has(id));
+  const homes = holders.map(({ hostname }) => hostname);
+  const named = holders.some(({ machineName }) => machineName) && { machines: holders.map(machineNameOf) };
   if (homes.length === 0) return undefined;
-  if (homes.length === 1) return { homes, constraints: [`node.hostname==${homes[0]}`] };
+  if (homes.length === 1) return { homes, ...named, constraints: [`node.hostname==${homes[0]}`] };
   // The scheduler may give a node any of the replicas, and as many as the fullest one had.
   const perNode = Math.max(...byNode.values().map(({ length }) => length));
   const isBySlot = service.mounts?.some(({ source }) => source.includes(".Task."));
@@ -25,5 +28,5 @@ export function holdOf({ tasks, nodes }: Placed, service: SwarmService): Hold | 
   const others = nodes.filter(
     (node) => !homes.includes(node.hostname) && service.constraints.every((one) => fits(one, node)),
   );
-  return { homes, constraints: others.map(({ hostname }) => `node.hostname!=${hostname}`), perNode };
+  return { homes, ...named, constraints: others.map(({ hostname }) => `node.hostname!=${hostname}`), perNode };
 }

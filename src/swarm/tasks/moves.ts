@@ -70,7 +70,7 @@ export function shortagesOf(
 function judge(one: Moving, startsFirst: boolean): Pick<Shortage, "kind" | "says"> | undefined {
   const { desired, constraints, maxPerNode } = one.service;
   const [moving, running, fitting] = [one.moving.length, one.running.length, one.fitting.length];
-  const where = one.names.join(" and ");
+  const where = one.machines.join(" and ");
   const what = moving === 1 ? "its task" : `its ${moving} tasks`;
   if (fitting === 0) {
     const why = constraints.length > 0 ? ` satisfies ${constraints.join(", ")}` : " accepts tasks";

@@ -1,5 +1,6 @@
 import { visibleLine } from "../../util/text/visible.ts";
 import type { Mount, Resources, SwarmService, SwarmTask } from "../engine.ts";
+import { machineNameOf } from "../machine-name.ts";
 import { tasksOnNode } from "./on-node.ts";
 import { fits, isOpen, type PlacementNode } from "./placement.ts";
 
@@ -69,6 +70,8 @@ export interface Moving {
   readonly moving: readonly SwarmTask[];
   /** The host names of these nodes. */
   readonly names: readonly string[];
+  /** The names of their machines. */
+  readonly machines: readonly string[];
   /** The remaining nodes that meet its constraints. Resource limits of nodes are not considered. */
   readonly fitting: readonly PlacementNode[];
   /** Why its new tasks cannot start before the old ones stop, as the end of a sentence; `undefined` if they can. */
@@ -82,7 +85,7 @@ export function movingOf(work: SwarmWork, leaving: ReadonlySet<string>): readonl
 
 /** {@link movingOf} for one set of nodes after another, without reading all tasks for each. */
 export function movingIn(work: SwarmWork): (leaving: ReadonlySet<string>) => readonly Moving[] {
-  const nameOf = new Map(work.nodes.map(({ id, hostname }) => [id, hostname]));
+  const byId = new Map(work.nodes.map((node) => [node.id, node]));
   const placed = work.tasks.filter(({ isEnding, nodeId }) => !isEnding && nodeId !== "");
   const byService = Map.groupBy(placed, ({ serviceId }) => serviceId);
   const roomFor = roomFinder(work.services, (id) => tasksOnNode(placed, id));
@@ -97,8 +100,10 @@ export function movingIn(work: SwarmWork): (leaving: ReadonlySet<string>) => rea
       const moving = ofService.get(service.id);
       if (!moving) return [];
       const running = byService.get(service.id) ?? [];
-      const names = [...new Set(moving.map(({ nodeId }) => nameOf.get(nodeId) ?? nodeId))];
-      const one = { service, running, moving, names, fitting: fittingOf(service.constraints) };
+      const nodes = moving.map(({ nodeId }) => byId.get(nodeId) ?? { hostname: nodeId });
+      const names = [...new Set(nodes.map(({ hostname }) => hostname))];
+      const machines = [...new Set(nodes.map(machineNameOf))];
+      const one = { service, running, moving, names, machines, fitting: fittingOf(service.constraints) };
       return [{ ...one, hindrance: hindranceOf(one, roomFor) }];
     });
   };
@@ -127,7 +132,7 @@ function hindranceOf(
   if (fitting.length === 0)
     return constraints.length > 0 ? `no other node satisfies ${constraints.join(", ")}` : "no other node accepts tasks";
   if (volumes.length > 0 && service.dataLabel !== "disposable") return `it keeps data there: ${volumes.join(", ")}`;
-  if (service.waitsFor) return `it keeps data on ${service.waitsFor.join(", ")}`;
+  if (service.waitsFor) return `it keeps data on ${(service.waitsForMachines ?? service.waitsFor).join(", ")}`;
   if (whyNeverTwice(service)) return whyNeverTwice(service);
   if (service.update === "paused") return "its last update failed and is paused";
   const { nanoCpus, memoryBytes } = service.reserves;

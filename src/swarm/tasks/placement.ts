@@ -3,7 +3,7 @@ import type { SwarmNode } from "../engine.ts";
 /** The parts of a node that placement constraints refer to. */
 export type PlacementNode = Pick<
   SwarmNode,
-  "id" | "hostname" | "role" | "labels" | "availability" | "status" | "resources"
+  "id" | "hostname" | "machineName" | "role" | "labels" | "availability" | "status" | "resources"
 >;
 
 /** Whether the scheduler may place tasks on a node. */

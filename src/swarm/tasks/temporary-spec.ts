@@ -23,6 +23,8 @@ const forcedLabel = "belt.forced";
 export interface Hold {
   /** The host names of the nodes with the data. */
   readonly homes: readonly string[];
+  /** Their machines, if those have other names. A node may be removed while its machine is replaced. */
+  readonly machines?: readonly string[];
   /** What is added to its constraints. */
   readonly constraints: readonly string[];
   readonly perNode?: number | undefined;
@@ -101,9 +103,9 @@ export function releasedSpec(spec: RawObject): RawObject {
 }
 
 /** The nodes that a service with these labels waits for, if any. */
-export function homesIn(labels: RawObject): Pick<SwarmService, "waitsFor"> {
+export function homesIn(labels: RawObject): Pick<SwarmService, "waitsFor" | "waitsForMachines"> {
   const note = readHold(labels);
-  return note ? { waitsFor: note.homes } : {};
+  return note ? { waitsFor: note.homes, ...(note.machines && { waitsForMachines: note.machines }) } : {};
 }
 
 /** Which of a service's specs must be rewritten, by their labels: one that sends tasks away, or a hold that has ended. */
@@ -226,9 +228,15 @@ function undo(now: unknown, ours: unknown, before: unknown): unknown {
 function readHold({ [holdLabel]: text }: RawObject): HoldNote | undefined {
   if (typeof text !== "string") return undefined;
   try {
-    const { homes, constraints, perNode, before } = Object(parseExactly(text));
+    const { homes, machines, constraints, perNode, before } = Object(parseExactly(text));
     if (!Array.isArray(homes) || !Array.isArray(constraints)) return undefined;
-    return { homes: homes.map(String), constraints: constraints.map(String), perNode: Number(perNode) || 0, before };
+    return {
+      homes: homes.map(String),
+      ...(Array.isArray(machines) && { machines: machines.map(String) }),
+      constraints: constraints.map(String),
+      perNode: Number(perNode) || 0,
+      before,
+    };
   } catch {
     return undefined; // someone else changed the label
   }

@@ -93,7 +93,7 @@ describe("up does what was agreed to", () => {
       swarms: Object.fromEntries(
         Object.entries(swarms).map(([id, swarm]) => {
           const nodes = swarm.nodes.map((node) =>
-            node.hostname === "mg4" && node.manager
+            node.on === "mg4" && node.manager
               ? { ...node, manager: { ...node.manager, reachability: "unreachable" as const } }
               : node,
           );

@@ -13,7 +13,7 @@ const planned = (world: InWorld): Promise<readonly string[]> =>
 const labelOf = (world: InWorld, name: string): string | undefined =>
   Object.values(world.world().swarms)
     .flatMap(({ nodes }) => nodes)
-    .find(({ hostname }) => hostname === name)?.labels["belt.settings"];
+    .find(({ on }) => on === name)?.labels["belt.settings"];
 
 describe("a change of engine.daemon in the file", () => {
   it("is in the plan as restarts of exactly these engines; up restarts each once, and a second up changes nothing", async () => {
@@ -98,7 +98,7 @@ describe("a change of engine.daemon in the file", () => {
       swarms: Object.fromEntries(
         Object.entries(swarms).map(([id, swarm]) => {
           const nodes = swarm.nodes.map((node) =>
-            node.hostname === "node1" ? { ...node, ...paused, labels: { ...node.labels, ...paused.labels } } : node,
+            node.on === "node1" ? { ...node, ...paused, labels: { ...node.labels, ...paused.labels } } : node,
           );
           return [id, { ...swarm, nodes }];
         }),
@@ -146,7 +146,7 @@ describe("a change of engine.daemon in the file", () => {
           {
             ...swarm,
             nodes: swarm.nodes.map((node) =>
-              node.hostname === "mg3" && node.manager
+              node.on === "mg3" && node.manager
                 ? { ...node, manager: { ...node.manager, reachability: "unreachable" as const } }
                 : node,
             ),

@@ -7,8 +7,10 @@ import { isLed } from "./raft.ts";
 import { Refused } from "./refused.ts";
 import {
   hasEnded,
+  machineUnder,
   outside,
   type Service,
+  type SimulatedNode,
   type Simulation,
   type Swarm,
   type Task,
@@ -62,7 +64,8 @@ export function read(state: Simulation, call: Call): unknown {
   const { name, path, query, versionOf } = call;
   const version = versionOf?.(name) ?? engineVersion;
   if (path === "/version") return { Version: version, ApiVersion: "1.45", Os: "linux", Arch: "amd64" };
-  if (path === "/info") return { ID: name, Name: name, ServerVersion: version, Swarm: localBody(state, name) };
+  const Name = state.machines[name]?.hostname ?? name;
+  if (path === "/info") return { ID: name, Name, ServerVersion: version, Swarm: localBody(state, name) };
   const { id, swarm } = managed(state, name);
   const [, subject, key] = path.split("/");
   const filters = filtersIn(query);
@@ -111,13 +114,13 @@ export function write<S extends Simulation>(state: S, call: Call): Written<S> {
 export function entered<S extends Simulation>(state: S, swarmId: string, node: SwarmNode): S {
   const others = state.swarms[swarmId].nodes.filter(({ id }) => id !== node.id);
   const manager = node.manager && { ...node.manager, leader: !others.some((one) => one.manager) };
-  const { resources } = state.machines[node.hostname] ?? {};
+  const { resources } = state.machines[machineUnder(node)] ?? {};
   const nodes = [...others, { ...node, manager, ...(resources && { resources }) }];
   const isManager = node.role === "manager";
   const managers = nodes.flatMap((one) => one.manager?.address ?? []);
   const own = { state: "active", nodeId: node.id, isManager, swarmId: isManager ? swarmId : undefined } as const;
   const local = { ...outside, ...own, managers };
-  return withHost(withSwarm(state, swarmId, { nodes }), node.hostname, { local, swarmId });
+  return withHost(withSwarm(state, swarmId, { nodes }), machineUnder(node), { local, swarmId });
 }
 
 /** A node as a manager lists it once all is well. */
@@ -152,7 +155,7 @@ function init<S extends Simulation>(state: S, call: Call): Written<S> {
   const { Labels: labels = {}, ...spec } = Spec ?? {};
   const id = `swarm-of-${name}`;
   const swarm = { labels, spec, network: { DataPathPort, DefaultAddrPool, SubnetSize }, version: 10, nodes: [] };
-  const node = newNode(call, "manager");
+  const node = newNode(state, call, "manager");
   const founded = { ...state, swarms: { ...state.swarms, [id]: swarm } };
   return { state: entered(founded, id, node), event: `init ${name}`, body: node.id };
 }
@@ -168,12 +171,20 @@ function join<S extends Simulation>(state: S, call: Call): Written<S> {
   if (!id || !swarm) throw new Refused(503, "connect: connection refused");
   const role = (["manager", "worker"] as const).find((one) => tokensOf(swarm)[one] === JoinToken);
   if (!role) throw new Refused(400, "A valid join token is necessary to join this cluster");
-  return { state: entered(state, id, newNode(call, role)), event: `join ${call.name}` };
+  return { state: entered(state, id, newNode(state, call, role)), event: `join ${call.name}` };
 }
 
-function newNode({ name, body, nextId = `${name}-id` }: Call, role: SwarmNode["role"]): SwarmNode {
+function newNode(
+  { machines }: Simulation,
+  { name, body, nextId = `${name}-id` }: Call,
+  role: SwarmNode["role"],
+): SimulatedNode {
   const { ListenAddr, Availability = "active" } = Object(body);
-  return { ...readyNode(nextId, name, role, ListenAddr), availability: Availability };
+  return {
+    ...readyNode(nextId, machines[name]?.hostname ?? name, role, ListenAddr),
+    on: name,
+    availability: Availability,
+  };
 }
 
 function leave<S extends Simulation>(state: S, { name, query }: Call): Written<S> {
@@ -231,7 +242,10 @@ function updateNode<S extends Simulation>(state: S, { name, query, body }: Call,
   const after = { ...before, labels, availability, role, version: before.version + 1 };
   const nodes = swarm.nodes.map((node) => (node === before ? after : node));
   const roles = role === before.role ? {} : { roles: { ...swarm.roles, [nodeId]: { role, at: state.nowMs } } };
-  return { state: withSwarm(state, id, { nodes, ...roles }), event: `${changeOf(before, after)} ${before.hostname}` };
+  return {
+    state: withSwarm(state, id, { nodes, ...roles }),
+    event: `${changeOf(before, after)} ${machineUnder(before)}`,
+  };
 }
 
 function changeOf(before: SwarmNode, { role, availability }: SwarmNode): string {
@@ -242,13 +256,14 @@ function changeOf(before: SwarmNode, { role, availability }: SwarmNode): string 
 
 function removeNode<S extends Simulation>(state: S, { name, query }: Call, nodeId: string): Written<S> {
   const { id, swarm } = managed(state, name);
-  const { manager, status, hostname } = nodeIn(swarm, nodeId);
+  const removed = nodeIn(swarm, nodeId);
+  const { manager, status } = removed;
   const why = "is a cluster manager and is a member of the raft cluster. It must be demoted to worker before removal";
   if (manager) throw failedPrecondition(`node ${nodeId} ${why}`);
   if (status !== "down" && query.get("force") !== "true")
     throw failedPrecondition(`node ${nodeId} is not down and can't be removed`);
   const nodes = swarm.nodes.filter((node) => node.id !== nodeId);
-  return { state: withSwarm(state, id, { nodes }), event: `leave ${hostname}` };
+  return { state: withSwarm(state, id, { nodes }), event: `leave ${machineUnder(removed)}` };
 }
 
 function createService<S extends Simulation>(state: S, { name, body }: Call): Written<S> {
@@ -388,7 +403,7 @@ function nodeBody({ manager, resources, ...node }: SwarmNode, { versionOf }: Cal
       ...tlsOf(swarm, node.status === "down" ? rootOf(swarm) : comingRootOf(swarm)),
       Hostname: node.hostname,
       Platform: { OS: "linux", Architecture: "x86_64" },
-      Engine: { EngineVersion: versionOf?.(node.hostname) ?? node.engineVersion },
+      Engine: { EngineVersion: versionOf?.(machineUnder(node)) ?? node.engineVersion },
       Resources: resources && { NanoCPUs: resources.nanoCpus, MemoryBytes: resources.memoryBytes },
     },
     Status: { State: node.status, Message: node.message, Addr: node.address },

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { SwarmNode } from "../../../src/swarm/engine.ts";
 import { afterElection } from "./orchestrator.ts";
-import { type Simulation, type Swarm, type Timer, withHost, withSwarm } from "./state.ts";
+import { machineUnder, type Simulation, type Swarm, type Timer, withHost, withSwarm } from "./state.ts";
 
 /** How late a swarm's reports are, in milliseconds, as measured on real ones. */
 export const lateness = {
@@ -52,12 +52,12 @@ export function membersNow({ machines }: Simulation, id: string, swarm: Swarm, t
 }
 
 /** A swarm whose leader was stalled until another manager took over. Its engine runs on. */
-export function withLeader(swarm: Swarm, hostname: string): Swarm {
+export function withLeader(swarm: Swarm, name: string): Swarm {
   const { nodes, formerTerms = {} } = swarm;
   const { id = "" } = nodes.find(({ manager }) => manager?.leader) ?? {};
   return {
     ...afterElection(swarm),
-    nodes: nodes.map((node) => withManager(node, { leader: node.hostname === hostname })),
+    nodes: nodes.map((node) => withManager(node, { leader: machineUnder(node) === name })),
     formerTerms: { ...formerTerms, [id]: (formerTerms[id] ?? 0) + 1 },
   };
 }

@@ -4,7 +4,7 @@ import type { LocalSwarm, RawObject, Resources, SwarmNode } from "../../../src/s
 export interface Simulation {
   /** In milliseconds since the epoch, as all times here. */
   readonly nowMs: number;
-  /** By host name. */
+  /** By belt's name. */
   readonly machines: Readonly<Record<string, Host>>;
   /** By id. */
   readonly swarms: Readonly<Record<string, Swarm>>;
@@ -12,6 +12,8 @@ export interface Simulation {
 
 /** A machine, as far as its engine matters. */
 export interface Host {
+  /** Absent if it equals the machine's name. */
+  readonly hostname?: string;
   /** The engine runs while `kind` is `running`. */
   readonly machine: { readonly state: { readonly kind: string } };
   /** Whether its engine is stopped, until somebody starts it. */
@@ -21,6 +23,16 @@ export interface Host {
   readonly local: LocalSwarm | undefined;
   /** The swarm that its engine is in. */
   readonly swarmId: string | undefined;
+}
+
+export interface SimulatedNode extends SwarmNode {
+  /** The machine that it runs or ran on, which the API does not tell. The stored worlds of releases lack it. */
+  readonly on?: string;
+}
+
+/** The name of a node's machine. */
+export function machineUnder({ on, hostname }: SimulatedNode): string {
+  return on ?? hostname;
 }
 
 /** What the managers of a swarm share. Fields that the stored fixtures of releases lack must stay optional. */
@@ -36,7 +48,7 @@ export interface Swarm {
   readonly unlockKey?: string;
   /** The number of the root that signs, which follows `ForceRotate` of the spec once no node is down. */
   readonly root?: number;
-  readonly nodes: readonly SwarmNode[];
+  readonly nodes: readonly SimulatedNode[];
   /** Since when no engine runs as a node, by the node's id. */
   readonly gone?: Readonly<Record<string, number>>;
   /** The roles that were requested, and when, by the node's id. */

@@ -1,10 +1,10 @@
 import type { RawObject } from "../../../src/swarm/engine.ts";
 import { templateOf } from "./orchestrator.ts";
-import { type Behavior, type Service, type Swarm, slotOf, type Task } from "./state.ts";
+import { type Behavior, machineUnder, type Service, type Swarm, slotOf, type Task } from "./state.ts";
 
 /** One replica of a service, as a test describes it. The service's id is `id-NAME`. */
 export interface Replica {
-  /** The host name of its node; empty while it has none. */
+  /** The name of its machine; empty while it has none. */
   readonly on: string;
   readonly service: string;
   /** Whether its container ever stops. */
@@ -32,7 +32,7 @@ export function deployed(
   known: Readonly<Record<string, Service>>,
   nowMs: number,
 ): Swarm {
-  const nodes = new Map(swarm.nodes.map((node) => [node.hostname, node]));
+  const nodes = new Map(swarm.nodes.map((node) => [machineUnder(node), node]));
   const idle = Object.entries(known).filter(([, { spec }]) => Object(spec["Mode"]).Replicated?.Replicas === 0);
   const services: Record<string, Service> = Object.fromEntries(idle);
   const tasks: Task[] = [];
@@ -82,7 +82,7 @@ function specOf(replicas: readonly Replica[]): RawObject {
 /** The reverse of {@link deployed}: where each slot runs, or is to run. */
 export function replicasOf({ nodes, services = {}, tasks = [], behaviors = [] }: Swarm): readonly Replica[] {
   const live = tasks.filter(({ desired, state }) => desired !== "shutdown" && state !== "complete");
-  const names = new Map(nodes.map(({ id, hostname }) => [id, hostname]));
+  const names = new Map(nodes.map((node) => [node.id, machineUnder(node)]));
   return [...Map.groupBy(live, (task) => `${task.serviceId} ${slotOf(task)}`).values()].map((own) => {
     const { nodeId, serviceId, slot } = own.find(({ state }) => state === "running") ?? own[0];
     const { Name, Labels = {} } = Object(services[serviceId].spec);

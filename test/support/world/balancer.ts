@@ -106,7 +106,7 @@ function targetIn(world: World, id: string, { name, isIn, sinceMs }: WorldTarget
 
 function answers({ swarms }: World, name: string, port: number): boolean {
   const { nodes = [], tasks = [], services = {} } = Object.values(swarms).at(-1) ?? {};
-  const node = nodes.find(({ hostname, status }) => hostname === name && status === "ready");
+  const node = nodes.find(({ on, status }) => on === name && status === "ready");
   return tasks.some(({ serviceId, nodeId, state }) => {
     const ports = Object(services[serviceId]?.spec["EndpointSpec"]).Ports ?? [];
     const own = ports.find(({ PublishedPort }) => PublishedPort === port);

@@ -31,12 +31,16 @@ import { appliedOn, certificatesOn, receive, withCertificateRead } from "./uploa
 export function worldConnect(folder: string, around: Around = { now: Date.now }): Connect {
   return (target) =>
     handled(folder, around, `connect ${target.name}`, async (): Promise<Connection> => {
-      const host = hostAt(folder, target.address);
+      const host = hostAt(folder, target.address, around);
       if (!host || host.isSilent)
         throw new BeltError("ssh.unreachable", `${target.name} does not answer`, { retryable: true });
+      if (target.port !== host.machine.port)
+        throw new BeltError("ssh.unreachable", `${target.name} refuses port ${target.port}`, { retryable: true });
       if (!target.hostKeys.some((key) => sameKey(key, host.machine.hostKey ?? "")))
         throw new BeltError("ssh.host-key", `${target.name} shows another host key`);
-      const { name } = host.machine;
+      const { name, user } = host.machine;
+      if (user !== "root" && target.user !== user)
+        throw new BeltError("ssh.auth-refused", `${target.name} refused the key for ${target.user}`);
       const accepted = acceptedKey(host, target);
       const daemon = worldEngine(folder, name, around);
       return {
@@ -47,13 +51,16 @@ export function worldConnect(folder: string, around: Around = { now: Date.now })
         otherKey: accepted > 0 ? accepted - 1 : undefined,
         exec: async (argv, options) => {
           await options.beforeInput?.();
-          return await handled(folder, around, `exec ${name}`, () => run(folder, name, argv, options));
+          const isRoot = target.user === "root" || options.sudo || argv[0] === "sudo";
+          return await handled(folder, around, `exec ${name}`, () =>
+            isRoot ? run(folder, name, argv, options) : denied,
+          );
         },
         writeFile: (_, content) =>
           handled(folder, around, `write on ${name}`, () => void receive(folder, name, content)),
         openSocket: (socket) => {
           if (socket.includes("beltkit-proof")) return throwawayEngine(folder, name).dial();
-          if (hostAt(folder, target.address)?.isEngineOff)
+          if (hostAt(folder, target.address, around)?.isEngineOff)
             throw new BeltError("ssh.unreachable", `cannot open /var/run/docker.sock on ${name}`, { retryable: true });
           return daemon.dial();
         },
@@ -63,8 +70,12 @@ export function worldConnect(folder: string, around: Around = { now: Date.now })
     });
 }
 
-function hostAt(folder: string, address: string): WorldMachine | undefined {
-  return Object.values(readWorld(folder).machines).find(({ machine }) => machine.publicAddress === address);
+/** Every script that these hosts know needs root. */
+const denied: ExecResult = { code: 1, stdout: "", stderr: "Permission denied" };
+
+function hostAt(folder: string, address: string, { isInside }: Around): WorldMachine | undefined {
+  const reached = isInside ? "privateAddress" : "publicAddress";
+  return Object.values(readWorld(folder).machines).find(({ machine }) => machine[reached] === address);
 }
 
 function sameKey(left: string, right: string): boolean {

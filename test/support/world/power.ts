@@ -34,6 +34,6 @@ export function started(machine: Machine, { ledger }: Pick<World, "ledger">): Ma
   return {
     ...machine,
     state: { kind: "running" },
-    publicAddress: `10.9.${1 + (ledger.length >> 8)}.${ledger.length % 256}`,
+    publicAddress: `198.18.${1 + (ledger.length >> 8)}.${ledger.length % 256}`,
   };
 }

@@ -13,6 +13,7 @@ import { balancerKind } from "../../../src/providers/resources/balancer-kind.ts"
 import { diskKind } from "../../../src/providers/resources/disk-kind.ts";
 import { kindsOf } from "../../../src/providers/resources/shared.ts";
 import { BeltError } from "../../../src/util/errors.ts";
+import { hostnameOf, login } from "../unlike.ts";
 import { aMachine } from "../world.ts";
 import { worldBalancer, worldDns } from "./balancer.ts";
 import { worldDisks } from "./disks.ts";
@@ -22,6 +23,8 @@ import { type Around, changeWorld, countLook, handled, readWorld, type World } f
 
 /** What a world's provider can. */
 export interface WorldTraits {
+  /** Whether host names equal belt's names, and root logs in on port 22 at a machine's only address, as programs of releases expect. */
+  readonly isUniform?: boolean;
   /** Whether a new size means that a machine is off for a moment; without it sizes cannot be changed. */
   readonly resizeRestarts?: boolean;
   /** The machines that get no other size, for want of room. */
@@ -45,6 +48,7 @@ export interface WorldTraits {
 export function worldProvider(
   folder: string,
   {
+    isUniform = false,
     lateInterfaces = {},
     resizeRestarts,
     full = [],
@@ -69,7 +73,7 @@ export function worldProvider(
     describe: (options) => ({ image: imageIn(options), region: "", defaultSize: "1gb" }),
     open: async () => {
       const plain = {
-        ...openWorld(folder, around, lateInterfaces),
+        ...openWorld(folder, around, { isUniform, lateInterfaces }),
         ...(addresses ? { addresses } : {}),
         ...(hasPower ? { power: powerIn(folder) } : {}),
       };
@@ -87,7 +91,7 @@ function imageIn(options: unknown): string {
   return z.object({ image: z.string() }).safeParse(options).data?.image ?? "";
 }
 
-function openWorld(folder: string, around: Around, lateInterfaces: Readonly<Record<string, number>>): Provider {
+function openWorld(folder: string, around: Around, traits: WorldTraits): Provider {
   const call = <T>(title: string, effect: () => T): Promise<T> => handled(folder, around, title, effect);
   return {
     name: "world",
@@ -106,11 +110,7 @@ function openWorld(folder: string, around: Around, lateInterfaces: Readonly<Reco
       return [...new Set(all.filter(({ clusterName }) => clusterName === name).map(({ clusterId }) => clusterId))];
     },
     create: (requests) =>
-      Promise.all(
-        requests.map((request) =>
-          call(`create ${request.name}`, () => create(folder, request, lateInterfaces[request.name])),
-        ),
-      ),
+      Promise.all(requests.map((request) => call(`create ${request.name}`, () => create(folder, request, traits)))),
     remove: (machines) =>
       Promise.all(machines.map((machine) => call(`remove ${machine.name}`, () => remove(folder, machine)))),
     shared: {
@@ -168,11 +168,12 @@ function remove(folder: string, machine: Machine): RemoveOutcome {
   return { kind: "removed", machine };
 }
 
-function create(folder: string, request: MachineRequest, lateMs: number | undefined): CreateOutcome {
+function create(folder: string, request: MachineRequest, { isUniform, lateInterfaces }: WorldTraits): CreateOutcome {
   const { name, group, clusterId, clusterName, specHash, authorizedKeys } = request;
   const known = readWorld(folder).machines[name];
   if (known) return { kind: "exists", machine: known.machine };
   const number = readWorld(folder).ledger.length + 1;
+  const lateMs = lateInterfaces?.[name];
   const address = freeAddress(readWorld(folder).machines);
   const machine = aMachine(
     name,
@@ -188,7 +189,8 @@ function create(folder: string, request: MachineRequest, lateMs: number | undefi
       ...(imageIn(request.options) === "" ? {} : { imageId: `build-of-${imageIn(request.options)}` }),
       region: "",
       size: request.size ?? "1gb",
-      publicAddress: address,
+      ...(!isUniform && login),
+      publicAddress: isUniform ? address : address.replace("10.9.0.", "203.0.113."),
       privateAddress: address,
       hostKey: request.hostKey.publicKey,
     },
@@ -198,6 +200,7 @@ function create(folder: string, request: MachineRequest, lateMs: number | undefi
       ...machines,
       [name]: {
         machine,
+        ...(!isUniform && { hostname: hostnameOf(name) }),
         authorizedKeys,
         configured: false,
         local: undefined,
@@ -212,7 +215,7 @@ function create(folder: string, request: MachineRequest, lateMs: number | undefi
 
 /** The lowest address that no machine has: one comes back once its machine is gone, as it does with the clouds. */
 function freeAddress(machines: World["machines"]): string {
-  const taken = new Set(Object.values(machines).map(({ machine }) => machine.publicAddress));
+  const taken = new Set(Object.values(machines).map(({ machine }) => machine.privateAddress));
   const all = Array.from({ length: 250 }, (_, index) => `10.9.0.${index + 1}`);
   return all.find((address) => !taken.has(address)) ?? "";
 }

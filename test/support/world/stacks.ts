@@ -32,7 +32,7 @@ export function stacksIn(world: InWorld) {
         const { services = {}, tasks = [], nodes } = swarm();
         const changed = { ...machines };
         for (const { serviceId, nodeId } of tasks.filter(({ state }) => state === "running")) {
-          const name = nodes.find(({ id }) => id === nodeId)?.hostname ?? "";
+          const name = nodes.find(({ id }) => id === nodeId)?.on ?? "";
           const mounts = Object(services[serviceId].spec["TaskTemplate"]).ContainerSpec.Mounts ?? [];
           for (const { Type, Source: Name, VolumeOptions: { Labels, DriverConfig } = Object() } of mounts) {
             const { volumes = [], paths } = changed[name];
@@ -61,7 +61,7 @@ export function stacksIn(world: InWorld) {
       const on = (id: string) =>
         tasks
           .filter(({ serviceId, state }) => serviceId === id && state === "running")
-          .map(({ nodeId }) => nodes.find((node) => node.id === nodeId)?.hostname);
+          .map(({ nodeId }) => nodes.find((node) => node.id === nodeId)?.on);
       return Object.fromEntries(Object.entries(services).map(([id, { spec }]) => [spec["Name"], on(id)]));
     },
   };

@@ -196,6 +196,8 @@ export function countLook(folder: string, kind: string): void {
 
 /** What a world is surrounded by: its time, and who watches each call of belt on it. */
 export interface Around {
+  /** Whether belt runs on one of the machines. SSH then reaches only private addresses, and otherwise only public ones. */
+  readonly isInside?: boolean;
   /** Milliseconds since the epoch. */
   readonly now: () => number;
   /** Is told of each call: before it takes effect, and once it has, before it is answered. */

@@ -54,7 +54,9 @@ export function awoken({ machines, swarms }: World, name: string): Partial<World
   const { nodeId, swarmId, swarm } = own.restored.copy;
   const nodeAddress = own.machine.privateAddress ?? "";
   const local = { state: "active", nodeId, nodeAddress, isManager: true, error: "", swarmId, managers: [] } as const;
-  const nodes = swarm.nodes.map((node) => (node.id === nodeId ? { ...node, hostname: name } : node));
+  const nodes = swarm.nodes.map((node) =>
+    node.id === nodeId ? { ...node, hostname: own.hostname ?? name, on: name } : node,
+  );
   const restored = { ...swarm, nodes };
   return { machines: { ...machines, [name]: { ...own, local, swarmId } }, swarms: { ...swarms, [swarmId]: restored } };
 }

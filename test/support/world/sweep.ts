@@ -125,9 +125,9 @@ async function expectWhole(folder: string, { machines }: Sweep, story = ""): Pro
   }
   const [swarm, ...others] = Object.values(world.swarms);
   expect(others, story).toEqual([]);
-  const nodes = (swarm?.nodes ?? []).map(({ hostname, role, status, labels }) => {
-    const linked = labels["belt.machine"] === world.machines[hostname]?.machine.id;
-    return `${hostname} ${role} ${status} ${linked ? "linked" : "not linked"} ${labels["disk"] ?? ""}`.trim();
+  const nodes = (swarm?.nodes ?? []).map(({ on, role, status, labels }) => {
+    const linked = labels["belt.machine"] === world.machines[on]?.machine.id;
+    return `${on} ${role} ${status} ${linked ? "linked" : "not linked"} ${labels["disk"] ?? ""}`.trim();
   });
   const expected = machines.map(
     (name) => `${name} ${name.startsWith("mg") ? "manager ready linked" : "worker ready linked ssd"}`,

@@ -4,6 +4,7 @@ import { closingThem, type Exposure, exposuresOf } from "../../../core/plan/expo
 import { healthLine, isHealthy, swarmHealth } from "../../../core/plan/swarm-health.ts";
 import { isEnding } from "../../../core/run/interrupted.ts";
 import type { Leftovers } from "../../../ops/apply/leftovers.ts";
+import { machineNameOf } from "../../../swarm/machine-name.ts";
 import { poll } from "../../../util/async/wait.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
@@ -287,7 +288,7 @@ function countAll(observed: Observed): readonly StatusCount[] {
     "machines",
   );
   const nameOf = new Map(observed.machines.flatMap((view) => (view.node ? [[view.node.id, view.name] as const] : [])));
-  const named = (observed.nodes ?? []).map((node) => ({ node, name: nameOf.get(node.id) ?? node.hostname }));
+  const named = (observed.nodes ?? []).map((node) => ({ node, name: nameOf.get(node.id) ?? machineNameOf(node) }));
   const nodes = named.map(({ node, name }) => [node.status, name] as const);
   const held = named.flatMap(({ node, name }) => {
     const word = heldText(node);

@@ -131,7 +131,7 @@ export const consoleLog: CliCommand = {
     const { console: log } = await cluster.provider();
     if (!log || !machine) {
       throw new BeltError("usage.invalid", `provider ${cluster.spec.provider} has no console log for ${name}`, {
-        hint: `belt ssh ${name} -- journalctl -b`,
+        hint: `belt ssh ${name} --sudo -- journalctl -b`,
       });
     }
     if (!call.flag("--follow")) {

@@ -62,7 +62,10 @@ async function reportMoves(
   services: readonly string[],
 ): Promise<readonly Shift[]> {
   const shifts = await cluster.nodes.shifts(services, context.signal);
-  const lines = Map.groupBy(shifts, ({ service, from, to }) => `${service}: ${from} → ${to}`);
+  const lines = Map.groupBy(
+    shifts,
+    ({ service, from, to, fromMachine = from, toMachine = to }) => `${service}: ${fromMachine} → ${toMachine}`,
+  );
   for (const [line, same] of lines) say(context, `${line} (${count(same.length, "task")})`);
   return shifts;
 }

@@ -65,11 +65,13 @@ async function fromNeighbor(
 ): Promise<Neighbor | undefined> {
   const manager = machinesIn(observed).get(observed.by ?? "");
   const address = machine.privateAddress ?? machine.publicAddress;
-  // Behind a tunnel or a forward, the port that belt dials is not the host's own.
-  if (!manager || manager.name === name || address === undefined || machine.port !== 22) return undefined;
+  if (!manager || manager.name === name || address === undefined) return undefined;
   try {
     const connection = await sessions.connect(manager, readingDeadlineMs, signal);
     const port = await knock(connection, { address, port: machine.port }, signal);
+    // Behind a tunnel or a forward, the port that belt dials is not the host's own, and sshd may be well on the usual one.
+    const isDoubtful = machine.port !== 22 && port !== "open";
+    if (isDoubtful && (await knock(connection, { address, port: 22 }, signal)) !== port) return undefined;
     return port && { name: manager.name, port };
   } catch {
     signal.throwIfAborted();

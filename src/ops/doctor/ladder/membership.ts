@@ -3,6 +3,7 @@ import type { Observed } from "../../../core/observe/observed.ts";
 import type { LocalSwarm } from "../../../swarm/engine.ts";
 import { membershipOf } from "../../../swarm/join/membership.ts";
 import { leavingHint, settingAside } from "../../../swarm/join/trouble.ts";
+import { machineNameOf } from "../../../swarm/machine-name.ts";
 import { hostIn } from "../../../swarm/ports.ts";
 import { quoteCommand } from "../../../util/process/shell.ts";
 import { gossipPort } from "../ports.ts";
@@ -40,7 +41,7 @@ export function membershipFault(reading: MachineReading, local: LocalSwarm, expe
   const owner = nodes?.find(({ id, manager }) => id !== local.nodeId && hostIn(manager?.address ?? "") === lostAddress);
   if (lostAddress && owner)
     return found({
-      cause: `it listens on ${lostAddress}, which is the address of ${owner.hostname}`,
+      cause: `it listens on ${lostAddress}, which is the address of ${machineNameOf(owner)}`,
       ...byRejoining([name]),
     });
   if (lostAddress)

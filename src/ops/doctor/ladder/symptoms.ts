@@ -4,6 +4,7 @@ import { looseNodes, nodeName } from "../../../core/plan/findings.ts";
 import { stoppedLabel } from "../../../core/plan/owned-labels.ts";
 import { isPresent, type PresentView } from "../../../core/plan/pick.ts";
 import type { JournalState } from "../../../state/journal/state.ts";
+import { machineNameOf } from "../../../swarm/machine-name.ts";
 import { isAlive, isMember } from "../../../swarm/members.ts";
 import { compressNames, subject } from "../../../util/ranges/ranges.ts";
 import { byHand, byUp, doubt, type Explanation, type Fault, fault } from "./fault.ts";
@@ -67,7 +68,7 @@ export function unfinished(observed: Observed, history: History): readonly Fault
 }
 
 function hasRun({ name, node, machine }: MachineView, { nodes = [] }: Observed, { met }: History): boolean {
-  return met.has(name) || node !== undefined || (!machine && nodes.some(({ hostname }) => hostname === name));
+  return met.has(name) || node !== undefined || (!machine && nodes.some((one) => machineNameOf(one) === name));
 }
 
 /** The faults that the providers' lists and the swarm's own objects show. */
@@ -77,7 +78,7 @@ export function seenFaults(observed: Observed, history: History): readonly Fault
     machine?.state.kind === "running" && node?.status === "unknown" ? name : [],
   );
   const told = new Set(machines.flatMap(({ name, node }) => (node ? [] : name)));
-  const stray = looseNodes(observed).filter(({ status, hostname }) => status !== "ready" && !told.has(hostname));
+  const stray = looseNodes(observed).filter((node) => node.status !== "ready" && !told.has(machineNameOf(node)));
   const some = (names: readonly string[], found: () => Fault) => (names.length > 0 ? [found()] : []);
   return [
     ...ofProviders(machines.filter((view) => hasRun(view, observed, history))),

@@ -1,4 +1,5 @@
 import type { SwarmNode } from "../../../swarm/engine.ts";
+import { machineNameOf } from "../../../swarm/machine-name.ts";
 import { dataLabel } from "../../../swarm/tasks/moving.ts";
 import { isOpen } from "../../../swarm/tasks/placement.ts";
 import { bytesText } from "../../../util/text/bytes-text.ts";
@@ -56,7 +57,7 @@ async function dataOf(
   const answers = await askEach(mounts.length > 0 ? nodes : [], (node) => disks.data(node, only, measures));
   return answers.flatMap(({ node, answer }) => {
     const what = answer?.map(sized).join(", ") ?? `any data in ${mounts.map(({ title }) => title).join(", ")}`;
-    return what === "" ? [] : { node, text: `${what} on ${node.hostname}` };
+    return what === "" ? [] : { node, text: `${what} on ${machineNameOf(node)}` };
   });
 }
 

@@ -1,6 +1,7 @@
 import { answerDeadlineMs, type LiveCluster, reach } from "../../../core/context.ts";
 import type { Machine } from "../../../providers/provider.ts";
 import type { EngineVolume, SwarmNode, SwarmService } from "../../../swarm/engine.ts";
+import { machineNameOf } from "../../../swarm/machine-name.ts";
 import { Semaphore } from "../../../util/async/concurrency.ts";
 import { withDeadline } from "../../../util/async/deadline.ts";
 import { messageOf } from "../../../util/errors.ts";
@@ -77,8 +78,8 @@ export class Disks {
 
   async #ask<T>(node: SwarmNode, question: (machine: Machine) => Promise<T>): Promise<T | undefined> {
     const { machine } = this.#managers.observed.machines.find((one) => one.node?.id === node.id) ?? {};
-    if (node.status === "down") this.#silent.set(node, `${node.hostname} is down`);
-    else if (!machine) this.#silent.set(node, `${node.hostname} is not a machine of this cluster`);
+    if (node.status === "down") this.#silent.set(node, `${machineNameOf(node)} is down`);
+    else if (!machine) this.#silent.set(node, `${machineNameOf(node)} is not a machine of this cluster`);
     if (!machine || this.#silent.has(node)) return undefined;
     try {
       return await this.#slots.run(this.#signal, () => question(machine));

@@ -1,4 +1,5 @@
 import type { SwarmNode } from "../../../swarm/engine.ts";
+import { machineNameOf } from "../../../swarm/machine-name.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
 import { visibleLine } from "../../../util/text/visible.ts";
@@ -43,7 +44,7 @@ export function refuseFindings(findings: readonly Finding[]): void {
 
 /** Nodes in a message: `node[1:3]`. */
 export function nodeNames(nodes: readonly SwarmNode[]): string {
-  return compressNames(nodes.map(({ hostname }) => hostname));
+  return compressNames(nodes.map(machineNameOf));
 }
 
 /** The settings that differ, each as `internal is false, not true`. Pure. */

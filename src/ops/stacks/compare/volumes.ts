@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { usualRoot } from "../../../core/hosts/swarm-state.ts";
 import type { EngineVolume, SwarmNode } from "../../../swarm/engine.ts";
+import { machineNameOf } from "../../../swarm/machine-name.ts";
 import { isOpen } from "../../../swarm/tasks/placement.ts";
 import { quoteArgument } from "../../../util/process/shell.ts";
 import { movedLabel } from "../../drain/data.ts";
@@ -64,11 +65,12 @@ async function compareVolume(
   const markers = copies.filter(({ volume }) => movedLabel in volume.labels);
   const [to] = markers.map(({ volume }) => volume.labels[movedLabel]);
   if (to !== undefined) {
+    const hostname = all.find((node) => machineNameOf(node) === to)?.hostname ?? to;
     const former = markers.map(({ node }) => node);
     return [
       {
         found: `${subject.name} cannot start on ${nodeNames(former)}: the volume ${mount.source} was moved to ${to}`,
-        fix: `Give the service the constraint node.hostname==${to}`,
+        fix: `Give the service the constraint node.hostname==${hostname}`,
         refusal: cannotAvoid(subject, former) ? "guard.data" : undefined,
       },
     ];
