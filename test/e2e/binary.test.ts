@@ -4,10 +4,11 @@ import path from "node:path";
 import { promisify } from "node:util";
 import { gunzipSync } from "node:zlib";
 import { beforeAll, expect, it } from "vitest";
-import { openGivenHosts } from "../support/given-hosts.ts";
+import { loginAt, openGivenHosts } from "../support/given-hosts.ts";
 import { librariesIn } from "../support/papers.ts";
 import { endingOf, openRig } from "../support/rig.ts";
 import { temporaryFolder } from "../support/temporary.ts";
+import { hostnameOf } from "../support/unlike.ts";
 
 const execute = promisify(execFile);
 const root = path.resolve(import.meta.dirname, "../..");
@@ -41,7 +42,7 @@ it("makes a swarm from hosts on a bare Debian, installed as a package", async ()
   if (!control) throw new Error("no host to install on");
   const { env, folder } = hosts.own;
   const copy = (from: string, to: string) =>
-    execute("sh", ["-c", `ssh root@${control.privateAddress} 'umask 077; cat >${to}' <${from}`], { env });
+    execute("sh", ["-c", `ssh ssh://${loginAt(control)} 'umask 077; sudo tee ${to} >/dev/null' <${from}`], { env });
   await copy(path.join(out, await debianPackage()), "/root/beltkit.deb");
   await copy(path.join(folder, "id"), "/root/.ssh/id_ed25519");
   await copy(path.join(folder, "known_hosts"), "/root/.ssh/known_hosts");
@@ -49,10 +50,12 @@ it("makes a swarm from hosts on a bare Debian, installed as a package", async ()
     "/usr/bin/belt\n",
   );
   await hosts.run(control, "cd /usr/share/doc/beltkit/html && ls index.html docs/scaling.html >&2");
-  const addresses = targets.map(({ privateAddress }) => privateAddress).join(" ");
+  const addresses = targets.map(loginAt).join(" ");
   await hosts.run(control, `belt init ${addresses} --name shop --managers 1 >cluster.yml && belt up --yes >&2`);
   const nodes = await hosts.run(control, "belt docker node ls --format '{{.Hostname}} {{.Status}} {{.ManagerStatus}}'");
-  expect(nodes.split("\n").toSorted()).toEqual(["", "alpha Ready Leader", "beta Ready "]);
+  expect(nodes.split("\n").toSorted()).toEqual(
+    ["", `${hostnameOf("alpha")} Ready Leader`, `${hostnameOf("beta")} Ready `].sort(),
+  );
   await hosts.run(control, "belt down shop --yes >&2");
   for (const host of targets)
     expect(await hosts.run(host, "ls -d /etc/beltkit 2>&1 || true")).toContain("No such file");

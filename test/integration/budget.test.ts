@@ -3,7 +3,7 @@ import { mkdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { promisify } from "node:util";
 import { expect, it } from "vitest";
-import { openGivenHosts } from "../support/given-hosts.ts";
+import { keysOf, openGivenHosts } from "../support/given-hosts.ts";
 import type { Outside } from "../support/outside.ts";
 import { endingOf, managersAndWorkers, openRig, program, type Rig, startBelt } from "../support/rig.ts";
 import { temporaryFolder } from "../support/temporary.ts";
@@ -62,14 +62,14 @@ it("up of existing hosts sends them no more commands than it did", async () => {
   await using hosts = await openGivenHosts(["alpha", "beta"], "debian-13-docker");
   await using folder = await temporaryFolder();
   await mkdir(path.join(folder.path, ".belt"));
-  const [alpha = "", beta = ""] = hosts.machines.map(({ privateAddress }) => privateAddress);
+  const [alpha = "", beta = ""] = hosts.machines.map(keysOf);
   const text = `version: 1
 name: first
 provider: ssh
 engine: { api: "off" }
 groups:
-  managers: { role: manager, hosts: { mg1: { address: ${alpha} } } }
-  workers: { role: worker, hosts: { node1: { address: ${beta} } } }
+  managers: { role: manager, hosts: { mg1: { ${alpha} } } }
+  workers: { role: worker, hosts: { node1: { ${beta} } } }
 `;
   await writeFile(path.join(folder.path, "cluster.yml"), text);
   for (const machine of hosts.machines) {

@@ -8,7 +8,7 @@ import {
   folder as ours,
   tlsGuardFile,
 } from "../../src/core/hosts/steps/paths.ts";
-import { openGivenHosts } from "../support/given-hosts.ts";
+import { keysOf, openGivenHosts } from "../support/given-hosts.ts";
 import { endingOf, startBelt } from "../support/rig.ts";
 import { temporaryFolder } from "../support/temporary.ts";
 
@@ -20,7 +20,7 @@ it("up starts a stopped containerd, and down ends a swarm whose start is not in 
   const belt = async (...words: readonly string[]) =>
     endingOf(await startBelt(folder.path, [...words, "--yes", "--json"], { env }).ended);
   await mkdir(path.join(folder.path, ".belt"));
-  const managers = `{ role: manager, hosts: { mg1: { address: ${alpha.privateAddress} } } }`;
+  const managers = `{ role: manager, hosts: { mg1: { ${keysOf(alpha)} } } }`;
   const file = `version: 1\nname: half\nprovider: ssh\nengine: { api: "off" }\ngroups: { managers: ${managers} }\n`;
   await writeFile(path.join(folder.path, "cluster.yml"), file);
   await hosts.run(alpha, "rm -rf /etc/docker/beltkit; systemctl enable --now docker");
@@ -46,8 +46,8 @@ it("an engine does not start without TLS, and down takes out a worker whose mana
   const belt = async (...words: readonly string[]) =>
     endingOf(await startBelt(folder.path, [...words, "--yes", "--json"], { env }).ended);
   await mkdir(path.join(folder.path, ".belt"));
-  const groups = `  managers: { role: manager, hosts: { mg1: { address: ${alpha.privateAddress} } } }
-  workers: { role: worker, hosts: { node1: { address: ${beta.privateAddress} } } }`;
+  const groups = `  managers: { role: manager, hosts: { mg1: { ${keysOf(alpha)} } } }
+  workers: { role: worker, hosts: { node1: { ${keysOf(beta)} } } }`;
   await writeFile(path.join(folder.path, "cluster.yml"), `version: 1\nname: late\nprovider: ssh\ngroups:\n${groups}\n`);
   for (const host of hosts.machines) await hosts.run(host, "rm -rf /etc/docker/beltkit; systemctl enable --now docker");
   expect(await belt("up")).toBe("done");
@@ -77,7 +77,7 @@ it("up repairs certificates that others could replace, and down leaves no key", 
   const run = (...words: readonly string[]) => startBelt(folder.path, [...words, "--yes", "--json"], { env }).ended;
   const belt = async (...words: readonly string[]) => endingOf(await run(...words));
   await mkdir(path.join(folder.path, ".belt"));
-  const managers = `{ role: manager, hosts: { mg1: { address: ${alpha.privateAddress} } } }`;
+  const managers = `{ role: manager, hosts: { mg1: { ${keysOf(alpha)} } } }`;
   const file = `version: 1\nname: keys\nprovider: ssh\ngroups: { managers: ${managers} }\n`;
   await writeFile(path.join(folder.path, "cluster.yml"), file);
   await hosts.run(alpha, `rm -rf ${ours}; mkdir /srv/ours; ln -s /srv/ours ${ours}; systemctl enable --now docker`);

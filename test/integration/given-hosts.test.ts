@@ -2,9 +2,10 @@ import { mkdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { busyboxTar } from "../support/busybox-image.ts";
-import { type GivenHosts, openGivenHosts } from "../support/given-hosts.ts";
+import { type GivenHosts, keysOf, loginAt, openGivenHosts } from "../support/given-hosts.ts";
 import { type Ended, endingOf, startBelt } from "../support/rig.ts";
 import { temporaryFolder } from "../support/temporary.ts";
+import { hostnameOf } from "../support/unlike.ts";
 import { callsIn, commandsIn, engineLog, unwatchCommands, watchCommands } from "../support/watch-host.ts";
 
 let hosts: GivenHosts;
@@ -19,7 +20,7 @@ beforeAll(async () => {
     await on(name, "rm -rf /etc/docker/beltkit; systemctl enable --now docker");
     await on(name, `echo '${loaded}' >/usr/local/sbin/modprobe; chmod 755 /usr/local/sbin/modprobe`);
   }
-  await on("beta", `sed -i '1i echo Welcome to beta; printf "%s" "3 updates"' /root/.bashrc || exit 1`);
+  await on("beta", `sed -i '1i echo Welcome to beta; printf "%s" "3 updates"' ~deploy/.bashrc || exit 1`);
 });
 afterAll(async () => {
   process.env["PATH"] = before;
@@ -38,7 +39,9 @@ exec /usr/sbin/modprobe "$@"`;
 
 const called = async (name: string): Promise<readonly string[]> => callsIn(await on(name, engineLog));
 const belt = (...words: readonly string[]): Promise<Ended> => startBelt(folder.path, words).ended;
-const address = (name: string): string => hosts.machines.find((one) => one.name === name)?.privateAddress ?? "";
+const host = (name: string) => hosts.machines.find((one) => one.name === name) ?? expect.fail(`no host ${name}`);
+const address = (name: string): string => host(name).publicAddress ?? "";
+const [alpha, beta, gamma] = ["alpha", "beta", "gamma"].map(hostnameOf);
 const on = async (name: string, ...argv: readonly string[]): Promise<string> => {
   const machine = hosts.machines.find((one) => one.name === name);
   if (!machine) throw new Error(`no host ${name}`);
@@ -49,24 +52,24 @@ const describeCluster = (text: string): Promise<void> => writeFile(path.join(fol
 const state = (name: string): Promise<string> =>
   on(
     name,
-    "cat /etc/hostname /root/.ssh/authorized_keys; ls -R /etc/beltkit /etc/docker /etc/systemd/system/docker.socket.d 2>&1; cat /etc/docker/daemon.json 2>&1; docker info --format '{{.Swarm.LocalNodeState}}'; ss -ltn | grep :2376; true",
+    "cat /etc/hostname ~deploy/.ssh/authorized_keys; ls -R /etc/beltkit /etc/docker /etc/systemd/system/docker.socket.d 2>&1; cat /etc/docker/daemon.json 2>&1; docker info --format '{{.Swarm.LocalNodeState}}'; ss -ltn | grep :2376; true",
   );
 
 describe("hosts that exist already", () => {
   it("become a swarm, a second up changes nothing, and they are given back without a trace", async () => {
     const earlier = [await state("alpha"), await state("beta")];
     const watched = await changes("alpha");
-    const looked = await belt("adopt", address("alpha"), "--json");
+    const looked = await belt("adopt", loginAt(host("alpha")), "--json");
     expect(looked.code, looked.stderr).toBe(0);
     expect(JSON.parse(looked.stdout)).toMatchObject({
-      hosts: [{ hostname: "alpha", user: "root", swarm: "inactive", restart: { stops: 0 }, obstacles: [] }],
+      hosts: [{ hostname: alpha, user: "deploy", swarm: "inactive", restart: { stops: 0 }, obstacles: [] }],
     });
     expect(await changes("alpha")).toBe(watched);
-    expect((await belt("adopt", address("beta"))).stdout).toContain(
-      'the login shell of root prints "Welcome to beta" before every command',
+    expect((await belt("adopt", loginAt(host("beta")))).stdout).toContain(
+      'the login shell of deploy prints "Welcome to beta" before every command',
     );
     await describeCluster(
-      `version: 1\nname: metal\nprovider: ssh\ngroups:\n  managers: { role: manager, hosts: { mg1: { address: ${address("alpha")} } } }\n  workers: { role: worker, hosts: { node1: { address: ${address("beta")}, labels: { disk: ssd } } } }\n`,
+      `version: 1\nname: metal\nprovider: ssh\ngroups:\n  managers: { role: manager, hosts: { mg1: { ${keysOf(host("alpha"))} } } }\n  workers: { role: worker, hosts: { node1: { ${keysOf(host("beta"))}, labels: { disk: ssd } } } }\n`,
     );
     await on("alpha", "ip address add 10.0.0.5/24 dev $(ip -4 route show default | sed 's/.* dev //; s/ .*//')");
     const first = await belt("up", "--yes", "--json");
@@ -75,8 +78,8 @@ describe("hosts that exist already", () => {
     expect(await on("alpha", pools)).toBe("[10.240.0.0/12] 24\n");
     expect(first.stdout).toContain("Docker's default 10.0.0.0/8 overlaps the machines' networks");
     expect(await answersOver("chosen", { beta: "node1", alpha: "mg1" })).toMatch(/^10\.24\d\./);
-    expect(await on("alpha", "docker node ls --format '{{.Hostname}} {{.Status}} {{.ManagerStatus}}'")).toMatch(
-      /alpha.* Ready Leader/,
+    expect(await on("alpha", "docker node ls --format '{{.Hostname}} {{.Status}} {{.ManagerStatus}}'")).toContain(
+      `${alpha} Ready Leader`,
     );
     const second = await belt("up", "--yes", "--json");
     expect(endingOf(second), second.stderr).toBe("unchanged");
@@ -91,7 +94,7 @@ describe("hosts that exist already", () => {
     expect((await belt("plan")).stdout).toContain("No changes");
     const env = { BELT_PASSPHRASE: "correct horse battery" };
     expect((await startBelt(folder.path, ["access", "add", "anna"], { env }).ended).code).toBe(0);
-    expect(await on("beta", "tail -n 1 /root/.ssh/authorized_keys")).toContain("belt-access:anna");
+    expect(await on("beta", "tail -n 1 ~deploy/.ssh/authorized_keys")).toContain("belt-access:anna");
     await on("alpha", "echo docker-cli >/etc/docker/beltkit/held"); // as if belt had installed that one
     const ended = await belt("down", "metal", "--yes", "--json");
     expect(endingOf(ended), ended.stderr).toBe("done");
@@ -110,11 +113,12 @@ describe("hosts that exist already", () => {
     const token = (await on("alpha", "docker swarm join-token -q worker")).trim();
     await on("beta", `systemctl start docker; docker swarm join --token ${token} ${address("alpha")}:2377`);
     // The swarm may change the node at the same time.
-    const update = "docker node update --label-add disk=ssd --availability drain beta";
+    const update = `docker node update --label-add disk=ssd --availability drain ${beta}`;
     await on("alpha", `for i in 1 2 3 4 5; do ${update} && exit; done; exit 1`);
-    const printed = await belt("adopt", "--swarm", address("alpha"), "--name", "found");
+    const printed = await belt("adopt", "--swarm", loginAt(host("alpha")), "--name", "found");
     expect(printed.code, printed.stderr).toBe(0);
-    await describeCluster(printed.stdout);
+    const found = printed.stdout.replace(`${alpha}:`, "alpha:").replace(`${beta}:`, "beta:");
+    await describeCluster(found);
     const watched = [await changes("alpha"), await changes("beta")];
     const before = [await called("alpha"), await called("beta")];
     for (const name of ["alpha", "beta"]) await on(name, watchCommands({ typed: false }));
@@ -126,10 +130,10 @@ describe("hosts that exist already", () => {
       expect.stringMatching(/^No changes: everything matches the file\.\n/),
     ]);
     expect([await changes("alpha"), await changes("beta")]).toEqual(watched);
-    const asked = logs.flatMap(commandsIn).filter((command) => command !== "cat /var/log/commands");
+    const asked = logs.flatMap(commandsIn).filter((command) => !command.includes("cat /var/log/commands"));
     expect(asked.length).toBeGreaterThan(0);
     const onlyReads =
-      /^(true|docker .* system dial-stdio|sh -s --|sh -c .*SSH_CONNECTION.*|sh -c 'if \[ -r (\S+) \]; then cat \2; elif \[ -e \2 \] \|\| \{ \[ -d (\S+) \] && \[ ! -x \3 \]; \}; then sudo -n -- cat \2; fi')$/;
+      /^(?:sudo -n -- )?(true|docker .* system dial-stdio|sh -s --|sh -c .*SSH_CONNECTION.*|sh -c 'if \[ -r (\S+) \]; then cat \2; elif \[ -e \2 \] \|\| \{ \[ -d (\S+) \] && \[ ! -x \3 \]; \}; then sudo -n -- cat \2; fi')$/;
     expect(asked.filter((command) => !onlyReads.test(command))).toEqual([]);
     const after = [await called("alpha"), await called("beta")];
     const calls = after.flatMap((made, index) => made.slice(before[index]?.length ?? 0));
@@ -141,12 +145,15 @@ describe("hosts that exist already", () => {
     expect(await belt("up")).toMatchObject({ code: 2, stderr: expect.stringContaining("needs confirmation") });
     await on("beta", `rm -r ${left}`);
     await describeCluster(
-      `${printed.stdout.trimEnd()}\n      box9: { address: ${address("gamma")} }\n`.replace("protect: true\n", ""),
+      `${found.trimEnd()}\n      box9: { ${keysOf({ ...host("gamma"), privateAddress: address("gamma") })} }\n`.replace(
+        "protect: true\n",
+        "",
+      ),
     );
     const grown = await belt("up", "--yes", "--json");
     expect(endingOf(grown), grown.stderr).toBe("done");
     expect(await on("alpha", "docker node ls --format '{{.Hostname}} {{.Status}} {{.Availability}}' | sort")).toBe(
-      "alpha Ready Active\nbeta Ready Drain\ngamma Ready Active\n",
+      [`${alpha} Ready Active\n`, `${beta} Ready Drain\n`, `${gamma} Ready Active\n`].sort().join(""),
     );
     expect(await on("alpha", "ls /etc/beltkit /etc/docker/beltkit 2>&1 | grep -c 'No such'")).toBe("2\n");
     const again = await belt("up", "--yes", "--json");
@@ -158,7 +165,7 @@ describe("hosts that exist already", () => {
       await on("gamma", "docker info --format '{{.Swarm.LocalNodeState}}'; ls -d /etc/beltkit 2>&1; true"),
     ).toContain("inactive");
     await describeCluster(
-      `${printed.stdout.trimEnd()}\n  more: { role: manager, hosts: { box9: { address: ${address("gamma")} } } }\n`.replace(
+      `${found.trimEnd()}\n  more: { role: manager, hosts: { box9: { ${keysOf({ ...host("gamma"), privateAddress: address("gamma") })} } } }\n`.replace(
         "protect: true\n",
         "",
       ),
@@ -168,7 +175,7 @@ describe("hosts that exist already", () => {
     const ended = await belt("down", "found", "--yes", "--json");
     expect(endingOf(ended), ended.stderr).toBe("done");
     expect(await on("alpha", "docker node ls --format '{{.Hostname}} {{.Status}} {{.ManagerStatus}}' | sort")).toBe(
-      "alpha Ready Leader\nbeta Ready \n",
+      [`${alpha} Ready Leader\n`, `${beta} Ready \n`].sort().join(""),
     );
     const labels = await on("alpha", "docker node ls -q | xargs docker node inspect --format '{{json .Spec}}'");
     expect(labels).toContain('"disk":"ssd"');
@@ -222,7 +229,7 @@ it("keeps the containers of a host that is given back", async () => {
   const earlier = await state("gamma");
   const describeAs = (role: string) =>
     describeCluster(
-      `version: 1\nname: kept\nprovider: ssh\ngroups:\n  all: { role: ${role}, hosts: { box1: { address: ${address("gamma")} } } }\n`,
+      `version: 1\nname: kept\nprovider: ssh\ngroups:\n  all: { role: ${role}, hosts: { box1: { ${keysOf(host("gamma"))} } } }\n`,
     );
   await describeAs("manager");
   const own = "/etc/systemd/system/docker.service.d";
@@ -259,15 +266,15 @@ describe("hosts behind a jump host", () => {
   it("are taken over it, worked on over it, and given back", async () => {
     const earlier = await state("gamma");
     await describeCluster(
-      `version: 1\nname: behind\nprovider: ssh\nssh: { jump: root@${address("alpha")} }\ngroups:\n  all: { role: bare, hosts: { box1: { address: ${address("gamma")} } } }\n`,
+      `version: 1\nname: behind\nprovider: ssh\nssh: { jump: ${loginAt(host("alpha"))} }\ngroups:\n  all: { role: bare, hosts: { box1: { ${keysOf(host("gamma"))} } } }\n`,
     );
     const made = await belt("up", "--yes", "--json");
     expect(endingOf(made), made.stderr).toBe("done");
     const ran = await belt("ssh", "box1", "--cluster", "behind", "--", "sh", "-c", 'uname -n; echo "$SSH_CONNECTION"');
-    expect(ran.stdout.split("\n")).toEqual(["gamma", expect.stringMatching(new RegExp(`^${address("alpha")} `))]);
+    expect(ran.stdout.split("\n")).toEqual([gamma, expect.stringMatching(new RegExp(`^${address("alpha")} `))]);
     const config = await belt("ssh-config", "--cluster", "behind");
     expect(config.stdout).toContain(`HostName ${address("gamma")}\n`);
-    expect(config.stdout).toContain(`ProxyJump root@${address("alpha")}`);
+    expect(config.stdout).toContain(`ProxyJump ${loginAt(host("alpha"))}`);
     expect((await belt("ls", "--cluster", "behind")).stdout).toMatch(/box1.*active/);
     const ended = await belt("down", "behind", "--yes", "--json");
     expect(endingOf(ended), ended.stderr).toBe("done");
@@ -279,5 +286,5 @@ describe("hosts behind a jump host", () => {
 const changes = (name: string): Promise<string> =>
   on(
     name,
-    "find /etc /root /var/lib/docker/swarm/certificates -newer /etc/hostname -type f -printf '%p %T@\\n' | grep -v -e /raft/ | sort; systemctl show -p ActiveEnterTimestamp docker; docker node inspect self --format '{{.Spec}}' 2>&1 | grep -v worker",
+    "find /etc /root /home /var/lib/docker/swarm/certificates -newer /etc/hostname -type f -printf '%p %T@\\n' | grep -v -e /raft/ | sort; systemctl show -p ActiveEnterTimestamp docker; docker node inspect self --format '{{.Spec}}' 2>&1 | grep -v worker",
   );

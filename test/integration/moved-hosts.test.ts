@@ -7,6 +7,7 @@ import { type GivenHosts, openGivenHosts } from "../support/given-hosts.ts";
 import { type Ended, endingOf, startBelt } from "../support/rig.ts";
 import { until } from "../support/sshd.ts";
 import { temporaryFolder } from "../support/temporary.ts";
+import { hostnameOf } from "../support/unlike.ts";
 
 let hosts: GivenHosts;
 let folder: Awaited<ReturnType<typeof temporaryFolder>>;
@@ -33,13 +34,13 @@ const called = (name: string): Machine => {
 /** Gives a host another address, as a DHCP server does, and the file with it. Resolves with the machine at its new address. */
 async function move(name: string): Promise<Machine> {
   const machine = called(name);
-  const old = machine.privateAddress ?? "";
-  const next = old.replace(/\d+$/, (last) => String(Number(last) + 100));
+  const old = machine.publicAddress ?? "";
+  const next = old.replace(/\d+$/, (last) => String(Number(last) + 20));
   const script = `set -- $(ip -4 route show default) # default via GATEWAY dev LINK
-    ip address add ${next}/24 dev $5; ip address del ${old}/24 dev $5
-    ip address replace ${next}/24 dev $5; ip route replace default via $3`;
+    ip address add ${next}/26 dev $5; ip address del ${old}/26 dev $5
+    ip address replace ${next}/26 dev $5; ip route replace default via $3`;
   await hosts.run(machine, "systemd-run", "--quiet", "sh", "-c", `'${script}'`);
-  const moved = { ...machine, privateAddress: next };
+  const moved = { ...machine, publicAddress: next };
   await until(
     async () => (await hosts.run(moved, "ip", "address")).includes(next),
     () => `${name} is not at ${next}`,
@@ -51,11 +52,12 @@ async function move(name: string): Promise<Machine> {
 
 it("hosts with other addresses come back as the nodes that they were, with their tasks", async () => {
   const [alpha, delta] = [called("alpha"), called("delta")];
-  const entry = (name: string, host: string) => `${name}: { address: ${called(host).privateAddress} }`;
+  const entry = (name: string, host: string) =>
+    `${name}: { port: ${called(host).port}, address: ${called(host).publicAddress} }`;
   const managers = [entry("mg1", "alpha"), entry("mg2", "beta"), entry("mg3", "gamma")].join(", ");
   await writeFile(
     path.join(folder.path, "cluster.yml"),
-    `version: 1\nname: moving\nprovider: ssh\ngroups:\n  managers: { role: manager, hosts: { ${managers} } }\n  workers: { role: worker, hosts: { ${entry("node1", "delta")} } }\n`,
+    `version: 1\nname: moving\nprovider: ssh\nssh: { user: ${alpha.user} }\ngroups:\n  managers: { role: manager, hosts: { ${managers} } }\n  workers: { role: worker, hosts: { ${entry("node1", "delta")} } }\n`,
   );
   const made = await belt("up", "--yes", "--json");
   expect(endingOf(made), made.stderr).toBe("done");
@@ -64,7 +66,7 @@ it("hosts with other addresses come back as the nodes that they were, with their
   ).toBe(0);
   await hosts.run(
     alpha,
-    "docker network create -d overlay inner && docker service create --detach --no-resolve-image --name web --network inner --constraint node.hostname==delta localhost:1/box:1 /bin/busybox httpd -f",
+    `docker network create -d overlay inner && docker service create --detach --no-resolve-image --name web --network inner --constraint node.hostname==${hostnameOf("delta")} localhost:1/box:1 /bin/busybox httpd -f`,
   );
   /** Any of the managers may lead. */
   const nodes = async () =>
@@ -84,14 +86,14 @@ it("hosts with other addresses come back as the nodes that they were, with their
   for (const machine of moved) await hosts.run(machine, "systemctl restart docker");
   const planned = await belt("plan");
   expect(planned.stdout).toContain(
-    `the swarm knows it at ${delta.privateAddress}, but it is at ${moved[1]?.privateAddress} now`,
+    `the swarm knows it at ${delta.publicAddress}, but it is at ${moved[1]?.publicAddress} now`,
   );
   const again = await belt("up", "--yes", "--json");
   expect(endingOf(again), again.stderr).toBe("done");
   await untilItRuns();
   expect(await nodes()).toBe(earlier);
   for (const machine of moved)
-    expect(await hosts.run(machine, "docker info --format '{{.Swarm.NodeAddr}}'")).toBe(`${machine.privateAddress}\n`);
+    expect(await hosts.run(machine, "docker info --format '{{.Swarm.NodeAddr}}'")).toBe(`${machine.publicAddress}\n`);
   expect((await belt("plan", "--detailed-exit-code")).code).toBe(0);
   const ended = await belt("down", "moving", "--yes", "--json");
   expect(endingOf(ended), ended.stderr).toBe("done");

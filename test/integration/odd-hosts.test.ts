@@ -3,7 +3,7 @@ import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import type { Machine } from "../../src/providers/provider.ts";
 import { runProcess } from "../../src/util/process/processes.ts";
-import { type GivenHosts, openGivenHosts } from "../support/given-hosts.ts";
+import { type GivenHosts, keysOf, knownHostLine, loginAt, openGivenHosts } from "../support/given-hosts.ts";
 import { type Ended, endingOf, startBelt } from "../support/rig.ts";
 import { temporaryFolder } from "../support/temporary.ts";
 
@@ -47,7 +47,7 @@ async function copyTo(host: Machine): Promise<void> {
   const packed = await hosts.run(odd, `tar -cz ${files} 2>/dev/null | base64 -w 0`);
   await hosts.run(host, `echo ${packed.trim()} | base64 -d | tar -xz -C / && systemctl restart ssh`);
   twin = { ...host, hostKey: odd.hostKey };
-  await hosts.own.writeKnownHosts([odd, twin].map(({ privateAddress, hostKey }) => `${privateAddress} ${hostKey}`));
+  await hosts.own.writeKnownHosts([odd, twin].map(knownHostLine));
 }
 
 const describeCluster = (text: string): Promise<void> => writeFile(path.join(folder.path, "cluster.yml"), text);
@@ -57,7 +57,7 @@ const belt = (...words: readonly string[]): Promise<Ended> =>
 const usual = [
   "-i lo -j ACCEPT",
   "-m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT",
-  "-p tcp --dport 22 -j ACCEPT",
+  "-p tcp --dport 2202 -j ACCEPT",
 ];
 const byHand = (iptables: string): string =>
   [...usual.map((rule) => `${iptables} -A INPUT ${rule}`), `${iptables} -P INPUT DROP`].join("; ");
@@ -70,12 +70,12 @@ it.each([
     "nftables",
     `{ apt-get -q update; apt-get -q -y install nftables; } >/dev/null 2>&1
       printf '%s\\n' 'table inet own {' 'chain in {' 'type filter hook input priority 0' 'iif lo accept' \\
-        'ct state established,related accept' 'tcp dport 22 accept' 'counter reject' '}' '}' | nft -f -`,
+        'ct state established,related accept' 'tcp dport 2202 accept' 'counter reject' '}' '}' | nft -f -`,
     "nft delete table inet own",
   ],
 ])("rules of %s by hand that drop what they do not name are told, with what to type", async (_, wall, undo) => {
   await describeCluster(
-    `version: 1\nname: wall\nprovider: ssh\ngroups: { all: { role: manager, hosts: { box1: { address: ${odd.privateAddress} } } } }\n`,
+    `version: 1\nname: wall\nprovider: ssh\ngroups: { all: { role: manager, hosts: { box1: { ${keysOf(odd)} } } } }\n`,
   );
   await hosts.run(odd, wall);
   const adopted = await belt("adopt", "box1");
@@ -104,7 +104,7 @@ it("users of a directory get in, also from a computer whose TMPDIR is too long f
     );
   const long = path.join(folder.path, "long".repeat(30));
   await mkdir(long);
-  const words = names.map((name) => `${name}@${odd.privateAddress}`);
+  const words = names.map((name) => loginAt({ ...odd, user: name }));
   const env = { PATH: hosts.own.env["PATH"] ?? "", TMPDIR: long };
   const looked = await startBelt(folder.path, ["adopt", ...words, "--json"], { env }).ended;
   expect(JSON.parse(looked.stdout).hosts, looked.stderr).toMatchObject(names.map((user) => ({ user, obstacles: [] })));
@@ -117,7 +117,7 @@ it("an engine that listens with TLS by a drop-in is told, with the file and line
     odd,
     `mkdir -p ${path.dirname(dropIn)}; printf '%s\\n' [Service] ExecStart= '${start}' >${dropIn}; systemctl daemon-reload`,
   );
-  expect((await belt("adopt", `${odd.privateAddress}`)).stdout).toContain(
+  expect((await belt("adopt", loginAt(odd))).stdout).toContain(
     `--host (${dropIn}:3), which takes the port of beltkit's TLS endpoint`,
   );
   await hosts.run(odd, `rm ${dropIn}; systemctl daemon-reload`);
@@ -130,13 +130,13 @@ it("a host and a computer with habits of their own: each one in the way is told 
   const cwd = path.join(folder.path, "our shop");
   await mkdir(path.join(cwd, ".belt"), { recursive: true });
   await hosts.own.configure(
-    `Host odd\n  HostName ${odd.privateAddress}\n  ProxyCommand bash -c '[ %n/%r = odd/Jane.Doe ] && exec 3<>/dev/tcp/%h/%p && { cat <&3 & cat >&3; }'`,
+    `Host odd\n  HostName ${odd.publicAddress}\n  ProxyCommand bash -c '[ %n/%r = odd/Jane.Doe ] && exec 3<>/dev/tcp/%h/%p && { cat <&3 & cat >&3; }'`,
   );
   const env = { PATH: hosts.own.env["PATH"] ?? "", TMPDIR: path.join(folder.path, "none") };
   const belt = (...words: readonly string[]) => startBelt(cwd, words, { env }).ended;
 
-  const printed = await belt("init", "box1=ssh://Jane.Doe@odd:22", "--name", "odd");
-  const copy = `  others: { role: none, hosts: { box2: { address: ${twin.privateAddress}, user: root } } }`;
+  const printed = await belt("init", "box1=ssh://Jane.Doe@odd:2202", "--name", "odd");
+  const copy = `  others: { role: none, hosts: { box2: { ${keysOf(twin)} } } }`;
   const text = `${printed.stdout.trimEnd()}\n${copy}\n`;
   const file = path.join(cwd, "cluster.yml");
   await writeFile(file, text);
@@ -163,9 +163,9 @@ it("a host and a computer with habits of their own: each one in the way is told 
   expect(await on("docker info --format '{{.DockerRootDir}} {{.Swarm.LocalNodeState}}'")).toBe("/srv/docker active\n");
   expect(await on("cat /srv/docker/swarm/docker-state.json")).toContain('"DataPathAddr":"10.9.0.5"');
   const inventory = JSON.parse((await belt("inventory")).stdout);
-  const { ansible_host, ansible_ssh_common_args, ansible_ssh_private_key_file } =
+  const { ansible_host, ansible_port, ansible_ssh_common_args, ansible_ssh_private_key_file } =
     inventory.all.children.managers.hosts.box1;
-  const line = `ssh ${ansible_ssh_common_args} -i '${ansible_ssh_private_key_file}' Jane.Doe@${ansible_host} id -un`;
+  const line = `ssh -p ${ansible_port} ${ansible_ssh_common_args} -i '${ansible_ssh_private_key_file}' Jane.Doe@${ansible_host} id -un`;
   expect(
     await runProcess(["sh", "-c", line], { signal: AbortSignal.timeout(60_000), env: { ...process.env, ...env } }),
   ).toMatchObject({ stdout: expect.stringMatching(/Jane\.Doe\n$/) });
@@ -181,7 +181,7 @@ it("the settings of a swarm by others are written into its file, and there is no
     odd,
     `docker swarm init --advertise-addr ${odd.privateAddress} --autolock --cert-expiry 720h --task-history-limit 2 --external-ca ${ca}`,
   );
-  const { stdout } = await belt("adopt", "--swarm", `${odd.privateAddress}`, "--name", "theirs");
+  const { stdout } = await belt("adopt", "--swarm", loginAt(odd), "--name", "theirs");
   expect(stdout).toContain('signed by "https://ca.example/sign"');
   expect(stdout).toContain("swarm: { autolock: true, certExpiry: 720h, taskHistory: 2 }");
   await describeCluster(stdout);
@@ -199,7 +199,7 @@ it("Docker as a snap is told, with how to remove it", async () => {
     printf '%s\\n' [Service] 'ExecStart=${start}' >/etc/systemd/system/snap.docker.dockerd.service
     systemctl daemon-reload; systemctl start snap.docker.dockerd.service`,
   );
-  const looked = await belt("adopt", `${twin.privateAddress}`);
+  const looked = await belt("adopt", loginAt(twin));
   expect([looked.code, looked.stdout]).toEqual([
     1,
     expect.stringMatching(/Docker as a snap, whose engine beltkit cannot configure.*sudo snap remove docker/),

@@ -11,6 +11,7 @@ import { testProvider } from "../contract/provider.ts";
 import { type GivenHosts, openGivenHosts } from "../support/given-hosts.ts";
 import { localContext } from "../support/local.ts";
 import { anyEngine } from "../support/step-context.ts";
+import { hostnameOf, login } from "../support/unlike.ts";
 
 const names = ["a", "b", "d", "e", "other"];
 const clusterKey = generateKeyPair("cluster");
@@ -23,8 +24,8 @@ afterAll(async () => hosts[Symbol.asyncDispose]());
 
 function entry(name: string): HostEntry {
   const machine = hosts.machines.find((one) => one.name === name);
-  const address = machine?.privateAddress ?? "192.0.2.1";
-  return { name, group: "workers", address, privateAddress: undefined, user: undefined, port: undefined };
+  const address = machine?.publicAddress ?? "192.0.2.1";
+  return { name, group: "workers", address, privateAddress: machine?.privateAddress, ...login };
 }
 
 function contextFor(folder = "memory", entries: readonly HostEntry[] = names.map(entry)): ProviderContext {
@@ -114,7 +115,7 @@ describe("a host that exists already", () => {
   const everything = (): Promise<string> =>
     hosts.run(
       host(),
-      "cat /etc/hostname /root/.ssh/authorized_keys; ls -d /etc/beltkit; stat -c %a /root/.ssh/authorized_keys",
+      "cat /etc/hostname ~deploy/.ssh/authorized_keys; ls -d /etc/beltkit; stat -c %a ~deploy/.ssh/authorized_keys",
     );
   const take = async (provider: Provider, clusterId: string, change: Partial<MachineRequest> = {}) =>
     (await provider.create([request(clusterId, "e", change)], signal))[0];
@@ -173,7 +174,7 @@ describe("a host that exists already", () => {
     probeHost(
       {
         name: "e",
-        host: { address: host().privateAddress ?? "", user: undefined, port: undefined, jump: undefined },
+        host: { address: host().publicAddress ?? "", ...login, jump: undefined },
         privateAddress: undefined,
         engineSpec: anyEngine,
         hostKeys: "strict",
@@ -197,8 +198,8 @@ describe("a host that exists already", () => {
     const before = await everything();
     const report = await look();
     expect(report).toMatchObject({
-      hostname: "e",
-      user: "root",
+      hostname: hostnameOf("e"),
+      user: "deploy",
       system: "Debian 13",
       engine: undefined,
       containers: undefined,
@@ -209,7 +210,7 @@ describe("a host that exists already", () => {
     });
     expect(report.changes).toEqual([
       "write /etc/beltkit/cluster.json",
-      "add the cluster's public key to ~root/.ssh/authorized_keys",
+      "add the cluster's public key to ~deploy/.ssh/authorized_keys",
       "install Docker Engine and hold its packages",
       "write certificates and their key to /etc/docker/beltkit",
       "write /etc/systemd/system/docker.socket.d/10-beltkit.conf: the engine's TLS endpoint",

@@ -3,7 +3,7 @@ import { mkdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { busyboxTar } from "../support/busybox-image.ts";
-import { type GivenHosts, openGivenHosts } from "../support/given-hosts.ts";
+import { type GivenHosts, keysOf, loginAt, openGivenHosts } from "../support/given-hosts.ts";
 import { type Ended, endingOf, startBelt } from "../support/rig.ts";
 import { until } from "../support/sshd.ts";
 import { temporaryFolder } from "../support/temporary.ts";
@@ -43,12 +43,12 @@ afterAll(async () => {
 });
 
 it("adopt and plan say the same of a manager of another swarm", async () => {
-  const unlisted = await belt("adopt", address("alpha"));
+  const unlisted = await belt("adopt", loginAt(called("alpha")));
   expect([unlisted.code, unlisted.stdout]).toEqual([0, expect.stringContaining("note: already belongs to a swarm")]);
-  await withManager(`address: ${address("alpha")}`);
+  await withManager(`${keysOf(called("alpha"))}`);
   const problems = (await problemsOfPlan()).map(({ what, fix }) => `${what} (${fix})`);
   expect(problems).toEqual([expect.stringContaining("mg1 is in another swarm")]);
-  for (const host of ["mg1", address("alpha")]) {
+  for (const host of ["mg1", loginAt(called("alpha"))]) {
     const { code, stdout } = await belt("adopt", host, "--json");
     expect([code, JSON.parse(stdout).hosts[0].obstacles]).toEqual([1, problems]);
   }
@@ -64,7 +64,7 @@ it.for([
     `id guest || { useradd -m -p '*' guest && cp -r /root/.ssh /home/guest && chown -R guest /home/guest &&
     echo 'guest ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/guest; } && ${fault}`,
   );
-  const adopt = () => belt("adopt", `box=guest@${address("beta")}`);
+  const adopt = () => belt("adopt", `box=${loginAt({ ...called("beta"), user: "guest" })}`);
   const { stderr } = await adopt();
   expect(stderr).toContain(words);
   await on("beta", /: (sudo .*)/.exec(stderr)?.[1] ?? "false");
@@ -73,7 +73,7 @@ it.for([
 
 it("a host at the end of a tunnel is told its privateAddress, which helps", async () => {
   await hosts.own.configure(
-    `Host tunnel\n  HostName 127.0.0.1\n  ProxyJump root@${address("beta")}\n  HostKeyAlias ${address("beta")}`,
+    `Host tunnel\n  HostName 127.0.0.1\n  ProxyJump ${loginAt(called("beta"))}\n  HostKeyAlias [${called("beta").publicAddress}]:2202\n  User deploy\n  Port 2202`,
   );
   await withManager("address: tunnel");
   const [problem] = await problemsOfPlan();
@@ -85,13 +85,13 @@ it("a host at the end of a tunnel is told its privateAddress, which helps", asyn
 
 it("a swarm that advertises loopback takes no worker until the printed commands have run", async () => {
   const tar = await busyboxTar(folder.path);
-  const adopted = await belt("adopt", "--swarm", address("alpha"), "--name", "shop");
+  const adopted = await belt("adopt", "--swarm", loginAt(called("alpha")), "--name", "shop");
   const [, message = "", command = ""] =
     /^# Warning: (.*? no other node can join the swarm)\..* cluster file, then run: (.*)$/m.exec(adopted.stdout) ?? [];
   expect(message).toContain("advertises 127.0.0.1");
   await writeFile(file(), adopted.stdout);
   const bare = await readFile(file(), "utf8");
-  execFileSync("ssh", [`root@${address("alpha")}`, `docker import - ${image}`], {
+  execFileSync("ssh", [`ssh://${loginAt(called("alpha"))}`, `sudo docker import - ${image}`], {
     env: hosts.own.env,
     input: await readFile(tar),
   });
@@ -100,7 +100,7 @@ it("a swarm that advertises loopback takes no worker until the printed commands 
     `docker network create -d overlay inner &&
     docker service create --detach --no-resolve-image --init --name web --network inner --mode global ${image} /bin/busybox httpd -f`,
   );
-  const worker = `\n  workers: { role: worker, hosts: { beta: { address: ${address("beta")} } } }\n`;
+  const worker = `\n  workers: { role: worker, hosts: { beta: { ${keysOf(called("beta"))} } } }\n`;
   await writeFile(file(), `${bare}${worker}`);
   const refused = await belt("up", "--yes");
   expect(refused.code).not.toBe(0);

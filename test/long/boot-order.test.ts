@@ -3,7 +3,7 @@ import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { earlyBindFile, mountDropInFile } from "../../src/core/hosts/steps/paths.ts";
 import { busyboxTar } from "../support/busybox-image.ts";
-import { type GivenHosts, openGivenHosts } from "../support/given-hosts.ts";
+import { type GivenHosts, keysOf, openGivenHosts } from "../support/given-hosts.ts";
 import { type Ended, endingOf, startBelt } from "../support/rig.ts";
 import { until } from "../support/sshd.ts";
 import { temporaryFolder } from "../support/temporary.ts";
@@ -16,7 +16,8 @@ const image = "localhost:1/box:1";
 let hosts: GivenHosts;
 let folder: Awaited<ReturnType<typeof temporaryFolder>>;
 
-const address = (name: string): string => hosts.machines.find((one) => one.name === name)?.privateAddress ?? "";
+const called = (name: string) => hosts.machines.find((one) => one.name === name) ?? expect.fail(`no host ${name}`);
+const address = (name: string): string => called(name).privateAddress ?? "";
 const on = async (name: string, line: string): Promise<string> => {
   const machine = hosts.machines.find((one) => one.name === name);
   if (!machine) throw new Error(`no host ${name}`);
@@ -75,8 +76,8 @@ provider: ssh
 swarm: { advertise: wg0 }
 engine: { daemon: { data-root: /var/lib/docker } }
 groups:
-  managers: { role: manager, hosts: { mg1: { address: ${address("alpha")} } } }
-  workers: { role: worker, hosts: { node1: { address: ${address("beta")} } } }
+  managers: { role: manager, hosts: { mg1: { ${keysOf(called("alpha"))} } } }
+  workers: { role: worker, hosts: { node1: { ${keysOf(called("beta"))} } } }
 `,
   );
 });
@@ -92,7 +93,7 @@ it("a cluster from before gets the setting with the next up, without a restart o
   await onBoth(`rm ${earlyBindFile}; echo 0 | tee /proc/sys/net/ipv[46]/ip_nonlocal_bind`);
   await on(
     "alpha",
-    `for node in alpha beta; do
+    `for node in $(docker node ls -q); do
       label=$(docker node inspect -f '{{index .Spec.Labels "belt.settings"}}' $node)
       docker node update --label-add "belt.settings=\${label% bind:early}" $node
     done`,

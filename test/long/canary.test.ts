@@ -1,9 +1,13 @@
+import { mkdir, writeFile } from "node:fs/promises";
 import { expect, it } from "vitest";
 import { busyboxTar } from "../support/busybox-image.ts";
+import { keysOf, openGivenHosts } from "../support/given-hosts.ts";
+import { outside } from "../support/outside.ts";
 import { leastOfEach, runningReplicas } from "../support/replicas.ts";
-import { endingOf, failuresOf, managersAndWorkers, openRig } from "../support/rig.ts";
+import { endingOf, failuresOf, managersAndWorkers, openRig, startBelt } from "../support/rig.ts";
 import { until } from "../support/sshd.ts";
 import { temporaryFolder } from "../support/temporary.ts";
+import { hostnameOf } from "../support/unlike.ts";
 
 const groups = `rollout: { hold: 2s }\n${managersAndWorkers(2)}`;
 
@@ -50,6 +54,39 @@ it("a log driver with which no container starts stops at the canary, blocks the 
     expect(await machine.script("docker ps -a --no-trunc; docker images -a")).not.toMatch(/probe|<none>/);
   await rig.describe(groups);
   expect(endingOf(await rig.up())).toBe("unchanged");
+});
+
+it("on hosts with names of their own, a setting that keeps one service from starting stops at the canary", async () => {
+  await using hosts = await openGivenHosts(["mg1", "node1"], "debian-13-docker");
+  await using folder = await temporaryFolder();
+  await mkdir(`${folder.path}/.belt`);
+  const belt = (...words) => startBelt(folder.path, words, { env: { PATH: hosts.own.env["PATH"] } }).ended;
+  const [mg1, node1] = hosts.machines.map(keysOf);
+  const up = async (daemon) => {
+    const file = `version: 1\nname: canary\nprovider: ssh\nrollout: { hold: 2s }\nengine: { daemon: { ${daemon} } }\ngroups:
+  managers: { role: manager, hosts: { mg1: { ${mg1} } } }
+  workers: { role: worker, hosts: { node1: { ${node1} } } }\n`;
+    await writeFile(`${folder.path}/cluster.yml`, file);
+    return await belt("up", "--yes");
+  };
+  expect(await up("")).toMatchObject({ code: 0 });
+  const tar = await busyboxTar(folder.path);
+  expect((await belt("--host", "mg1,node1", "docker", "import", tar, "localhost:1/box:1")).code).toBe(0);
+  const machines = hosts.machines.map(outside);
+  await machines[0].script(`docker service create --quiet --no-resolve-image --name web --init \
+    --health-cmd : --health-interval 1s localhost:1/box:1 /bin/sh -c '[ $(ulimit -n) -gt 200 ] && exec /bin/busybox sleep 7777'`);
+
+  const { code, stdout, stderr } = await up("default-ulimits: { nofile: { Name: nofile, Soft: 200, Hard: 200 } }");
+  const files = await Promise.all(machines.map((machine) => machine.script("cat /etc/docker/daemon.json")));
+  expect(
+    files.map((text) => text.includes("nofile")),
+    stdout + stderr,
+  ).toEqual([false, true]);
+  expect([code === 0, await runningReplicas(machines.slice(0, 1), "web")]).toEqual([false, 1]);
+  expect(stdout + stderr).toContain("tasks of web fail on node1 since it was changed");
+  expect(stdout + stderr).not.toContain(hostnameOf("node1"));
+  expect(await belt("rollout", "undo", "--yes")).toMatchObject({ code: 0 });
+  expect(await belt("evacuate", "mg1", "--yes")).toMatchObject({ code: 0 });
 });
 
 it("a restart runs the probe on the machine, and leaves nothing of it", async () => {

@@ -106,7 +106,7 @@ for (const page of pages) await describePage(page);
 /** Two hosts, and an SSH configuration that leads the addresses in the pages to them. */
 async function existingHosts(): Promise<AsyncDisposable> {
   const names = { "203.0.113.11": "alpha", "203.0.113.12": "beta" };
-  const hosts = await openGivenHosts(Object.values(names), "debian-13-docker");
+  const hosts = await openGivenHosts(Object.values(names), "debian-13-docker", { isUniform: true }); // the page logs in as root
   const entries = Object.entries(names).map(([address, host]) => {
     const machine = hosts.machines.find(({ name }) => name === host);
     return `Host ${address}\n  HostName ${machine?.privateAddress}`;

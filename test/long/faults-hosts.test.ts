@@ -6,7 +6,7 @@ describeFaults(givenScene, [
   {
     title: "sshd is stopped",
     rung: "port",
-    cause: /^nothing on node1 accepts connections on port 22$/,
+    cause: /^nothing on node1 accepts connections on port 2202$/,
     put: ({ node1 }) => node1.script("systemctl stop ssh.socket ssh.service"),
     mend: ({ node1 }) => node1.script("systemctl start ssh.service"),
   },
@@ -14,7 +14,7 @@ describeFaults(givenScene, [
     title: "the operator's address is banned",
     rung: "port",
     cause: /^node1 accepts SSH, but not from this computer$/,
-    put: ({ node1, address }) => node1.script(`iptables -A INPUT -p tcp --dport 22 ! -s ${address.mg1} -j REJECT`),
+    put: ({ node1, address }) => node1.script(`iptables -A INPUT -p tcp --dport 2202 ! -s ${address.mg1} -j REJECT`),
     mend: ({ node1 }) => node1.script("iptables -F INPUT"),
   },
   {
@@ -29,15 +29,15 @@ describeFaults(givenScene, [
   {
     title: "the cluster's key was removed",
     rung: "login",
-    cause: /^node1 refused the key \S+ for the user root$/,
-    put: ({ node1 }) => node1.script("sed -i '3,$d' /root/.ssh/authorized_keys"),
+    cause: /^node1 refused the key \S+ for the user deploy$/,
+    put: ({ node1 }) => node1.script("sed -i '3,$d' ~deploy/.ssh/authorized_keys"),
   },
   {
-    title: "root has no shell",
+    title: "the user has no shell",
     rung: "login",
     cause: /does not run commands: it printed "This account is currently not available/,
-    put: ({ node1 }) => node1.script("sed -i '1s|/bin/bash|/usr/sbin/nologin|' /etc/passwd"),
-    mend: ({ node1 }) => node1.script("sed -i '1s|/usr/sbin/nologin|/bin/bash|' /etc/passwd"),
+    put: ({ node1 }) => node1.script("sed -i '/^deploy:/s|/bin/bash|/usr/sbin/nologin|' /etc/passwd"),
+    mend: ({ node1 }) => node1.script("sed -i '/^deploy:/s|/usr/sbin/nologin|/bin/bash|' /etc/passwd"),
   },
   {
     title: "the engine was stopped",
@@ -72,7 +72,7 @@ describeFaults(givenScene, [
     put: ({ mg1 }) => mg1.script(stopEngine),
   },
   {
-    title: "root may no longer log in, and the file names another user",
+    title: "the user may no longer log in, and the file names another user",
     rung: "login",
     editsFile: true,
     cause: /^node1 refused the key \S+ for the user ops$/,
@@ -80,8 +80,8 @@ describeFaults(givenScene, [
       await node1.script(`useradd -m -s /bin/bash -p '*' ops; install -d -o ops /home/ops/.ssh
 head -n 2 /root/.ssh/authorized_keys >/home/ops/.ssh/authorized_keys; chown ops /home/ops/.ssh/authorized_keys
 echo 'ops ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/ops
-sed -i '1i PermitRootLogin no' /etc/ssh/sshd_config; systemctl restart ssh`);
-      await describe("user: ops");
+sed -i '1i DenyUsers deploy' /etc/ssh/sshd_config; systemctl restart ssh`);
+      await describe({ user: "ops" });
     },
   },
   {
@@ -95,7 +95,7 @@ sed -i '1i PermitRootLogin no' /etc/ssh/sshd_config; systemctl restart ssh`);
     title: "packets to the SSH port are dropped",
     rung: "port",
     isUnknown: true,
-    put: ({ node1 }) => node1.script("iptables -A INPUT -p tcp --dport 22 -j DROP"),
+    put: ({ node1 }) => node1.script("iptables -A INPUT -p tcp --dport 2202 -j DROP"),
     mend: ({ node1 }) => node1.script("iptables -F INPUT"),
   },
   {

@@ -1,6 +1,7 @@
 import { expect } from "vitest";
 import { describeFaults, givenScene, type Scene } from "../support/faults.ts";
 import { startBelt } from "../support/rig.ts";
+import { hostnameOf } from "../support/unlike.ts";
 
 const stopEngine = "systemctl stop docker.socket docker";
 const startEngine = "systemctl reset-failed docker docker.socket || true; systemctl start docker.socket docker";
@@ -10,7 +11,7 @@ const volumes = "/var/lib/docker/containers";
 async function rejoin({ mg1, node1, address }: Scene, flags: string): Promise<void> {
   const token = (await mg1.run("docker", "swarm", "join-token", "-q", "worker")).trim();
   await node1.run("docker", "swarm", "leave");
-  await mg1.run("docker", "node", "rm", "--force", "node1");
+  await mg1.run("docker", "node", "rm", "--force", hostnameOf("node1"));
   await node1.script(`docker swarm join ${flags} --token ${token} ${address.mg1}:2377`);
 }
 
@@ -98,7 +99,7 @@ describeFaults(givenScene, [
     title: "a running worker was removed from the swarm",
     rung: "membership",
     cause: /^the node was removed from the swarm/,
-    put: ({ mg1 }) => mg1.run("docker", "node", "rm", "--force", "node1"),
+    put: ({ mg1 }) => mg1.run("docker", "node", "rm", "--force", hostnameOf("node1")),
   },
   {
     title: "a join meets a closed port",
@@ -106,7 +107,9 @@ describeFaults(givenScene, [
     cause: /^iptables on mg1 drops the packets/,
     put: async ({ mg1, node1, folder }) => {
       await node1.run("docker", "swarm", "leave");
-      await mg1.script("docker node rm --force node1; iptables -A INPUT ! -i lo -p tcp --dport 2377 -j REJECT");
+      await mg1.script(
+        `docker node rm --force ${hostnameOf("node1")}; iptables -A INPUT ! -i lo -p tcp --dport 2377 -j REJECT`,
+      );
       expect((await startBelt(folder, ["up", "--yes"]).ended).stderr).toContain("iptables on mg1 drops the packets");
     },
     after: "belt up",
@@ -118,12 +121,12 @@ describeFaults(givenScene, [
     cause: /^its engine is in no swarm$/,
     put: async ({ mg1, node1, folder }) => {
       await node1.run("docker", "swarm", "leave");
-      await mg1.script("docker node rm --force node1");
+      await mg1.script(`docker node rm --force ${hostnameOf("node1")}`);
       await node1.script("iptables -I INPUT -p tcp --dport 2377 -j DROP");
       const { stdout, stderr } = await startBelt(folder, ["swarm", "join", "mg1", "node1", "--manager", "--yes"]).ended;
       expect(stderr).toContain("2377");
       expect(stdout + stderr).not.toContain("managers: 2");
-      expect(await mg1.run("docker", "node", "ls", "--format", "{{.Hostname}}")).toBe("mg1\n");
+      expect(await mg1.run("docker", "node", "ls", "--format", "{{.Hostname}}")).toBe(`${hostnameOf("mg1")}\n`);
     },
     tidy: ({ node1 }) => node1.script("iptables -F INPUT"),
   },
@@ -166,7 +169,7 @@ ip link set eth1 up; ip address add 198.51.100.${index + 2}/24 dev eth1`,
     cause: /^the engine started before the machine had its IP address$/,
     put: ({ mg1 }) =>
       mg1.script(`${stopEngine}; cd /proc/sys/net/ipv4; before=$(cat ip_nonlocal_bind); echo 0 >ip_nonlocal_bind
-own=$(ip -o -4 address show eth0 | awk '{ print $4 }') routes=$(ip route show default)
+own=$(ip -o -4 address show eth0 | awk '{ print $4; exit }') routes=$(ip route show default)
 ip address del $own dev eth0; ${startEngine}; ip address add $own dev eth0; ip route replace $routes
 echo $before >ip_nonlocal_bind`),
   },

@@ -4,7 +4,7 @@ import { connect } from "node:net";
 import path from "node:path";
 import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { openGivenHosts } from "../support/given-hosts.ts";
+import { keysOf, openGivenHosts } from "../support/given-hosts.ts";
 import { makePerlImage } from "../support/requests.ts";
 import { openRig, type Rig, startBelt } from "../support/rig.ts";
 import { openStranger } from "../support/stranger.ts";
@@ -179,7 +179,7 @@ it("on existing hosts, belt leaves another's HAProxy alone, and takes its own aw
   const machine = (name: string) => hosts.machines.filter((one) => one.name === name);
   const on = async (name: string, script: string) =>
     (await Promise.all(machine(name).map((one) => hosts.run(one, script)))).join();
-  const entry = (name: string): string => `${name}: { address: ${machine(name)[0]?.privateAddress} }`;
+  const entry = (name: string): string => `${name}: { ${keysOf(machine(name)[0])} }`;
   const belt = (...words: readonly string[]) =>
     startBelt(folder.path, words, { env: { PATH: hosts.own.env["PATH"] ?? "" } }).ended;
   await mkdir(path.join(folder.path, ".belt"));

@@ -3,7 +3,7 @@ import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { Plan } from "../../src/core/plan/planned.ts";
 import { busyboxTar } from "../support/busybox-image.ts";
-import { type GivenHosts, openGivenHosts } from "../support/given-hosts.ts";
+import { type GivenHosts, keysOf, loginAt, openGivenHosts } from "../support/given-hosts.ts";
 import { type Ended, endingOf, startBelt } from "../support/rig.ts";
 import { temporaryFolder } from "../support/temporary.ts";
 
@@ -16,7 +16,8 @@ const image = "localhost:1/box:1";
 let hosts: GivenHosts;
 let folder: Awaited<ReturnType<typeof temporaryFolder>>;
 
-const address = (name: string): string => hosts.machines.find((one) => one.name === name)?.privateAddress ?? "";
+const called = (name: string) => hosts.machines.find((one) => one.name === name) ?? expect.fail(`no host ${name}`);
+const address = (name: string): string => called(name).privateAddress ?? "";
 const on = async (name: string, line: string): Promise<string> => {
   const machine = hosts.machines.find((one) => one.name === name);
   if (!machine) throw new Error(`no host ${name}`);
@@ -34,22 +35,26 @@ async function plan(): Promise<Pick<Plan, "changes" | "findings">> {
 }
 
 function describeCluster({ jump = false, more = "" } = {}): Promise<void> {
-  const way = jump ? `ssh: { jump: ${address("gate")} }` : "";
+  const way = jump ? `ssh: { jump: "${loginAt(called("gate"))}" }` : "";
   const text = `version: 1
 name: narrow
 provider: ssh
 ${way}
 ${more}
 groups:
-  managers: { role: manager, hosts: { mg1: { address: ${address("alpha")} } } }
-  workers: { role: worker, hosts: { node1: { address: ${address("beta")}, user: ops } } }
+  managers: { role: manager, hosts: { mg1: { ${keysOf(called("alpha"))} } } }
+  workers: { role: worker, hosts: { node1: { ${keysOf(called("beta"))} } } }
 `;
   return writeFile(path.join(folder.path, "cluster.yml"), text);
 }
 
 /** The first line that each node's sshd sends to the operator. */
 const greetings = () =>
-  Promise.all(nodes.map((name) => on("gate", `timeout 3 bash -c 'head -c 7 </dev/tcp/${address(name)}/22' || true`)));
+  Promise.all(
+    nodes.map((name) =>
+      on("gate", `timeout 3 bash -c 'head -c 7 </dev/tcp/${called(name).publicAddress}/2202' || true`),
+    ),
+  );
 
 /** Whether the largest packet that a container sends at once reaches another node, and how much of a download arrives. */
 async function overOverlay(network: string): Promise<string> {
@@ -70,7 +75,7 @@ beforeAll(async () => {
   hosts = await openGivenHosts([...nodes, "gate"], "debian-13-docker");
   folder = await temporaryFolder();
   await mkdir(path.join(folder.path, ".belt"));
-  const routes = nodes.map((name) => `ip route add ${address(name)} dev eth0 src ${operator}`);
+  const routes = nodes.map((name) => `ip route add ${called(name).publicAddress} dev eth0 src ${operator}`);
   await on(
     "gate",
     `systemctl mask --now docker.socket docker; ip address add ${operator}/32 dev lo; ${routes.join(";")}`,
@@ -78,10 +83,6 @@ beforeAll(async () => {
   await onNodes(`set -e; systemctl stop docker.socket docker; rm -rf /etc/docker/beltkit; ip link delete docker0 || true
 ip route replace default via ${address("gate")}; ip link set eth0 mtu 1400
 sysctl -w net.ipv4.ipfrag_low_thresh=0 net.ipv4.ipfrag_high_thresh=0`); // fragments are lost, as in many networks
-  await on(
-    "beta",
-    "useradd -m ops && cp -r /root/.ssh /home/ops/ && chown -R ops /home/ops && echo 'ops ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/ops",
-  );
 });
 afterAll(async () => {
   await folder?.[Symbol.asyncDispose]();
@@ -139,11 +140,11 @@ ip link delete docker0; ip link delete docker_gwbridge; systemctl start docker`)
       "beta",
       `docker swarm join --token ${await on("alpha", "docker swarm join-token -q worker")} ${address("alpha")}`,
     );
-    const mg1 = `node: ${await on("alpha", "docker info -f '{{.Swarm.NodeID}}'")}, address: ${address("alpha")}`;
+    const mg1 = `node: ${await on("alpha", "docker info -f '{{.Swarm.NodeID}}'")}, ${keysOf(called("alpha"))}`;
     const describeOld = async (daemon: string): Promise<void> => {
       await describeCluster({ more: `engine: { api: "off", daemon: { ${daemon} } }` });
       const file = path.join(folder.path, "cluster.yml");
-      await writeFile(file, (await readFile(file, "utf8")).replace(`address: ${address("alpha")}`, mg1));
+      await writeFile(file, (await readFile(file, "utf8")).replace(keysOf(called("alpha")), mg1));
     };
     await describeOld("");
     expect(await up()).toBe("done");

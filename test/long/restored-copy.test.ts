@@ -3,7 +3,7 @@ import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { expectEngine } from "../support/expect-engine.ts";
-import { openGivenHosts } from "../support/given-hosts.ts";
+import { keysOf, openGivenHosts } from "../support/given-hosts.ts";
 import { makePerlImage } from "../support/requests.ts";
 import { type Ended, endingOf, managersAndWorkers, openRig, type Rig, starts } from "../support/rig.ts";
 import { until } from "../support/sshd.ts";
@@ -41,7 +41,7 @@ async function swarmOf(cluster: string): Promise<object> {
     cluster,
     "ssh",
     "node1",
-    "docker info -f '{{range .Swarm.RemoteManagers}}{{.Addr}} {{end}}'",
+    "sudo docker info -f '{{range .Swarm.RemoteManagers}}{{.Addr}} {{end}}'",
   );
   return {
     managers: known.stdout.trim(),
@@ -105,7 +105,7 @@ it("is restored onto hosts of one's own, which another cluster file names", asyn
   await using hosts = await openGivenHosts(["alpha", "beta"], "debian-13-docker");
   const { PATH } = process.env;
   process.env["PATH"] = hosts.own.env["PATH"];
-  const [alpha, beta] = hosts.machines.map(({ privateAddress }) => `{ address: ${privateAddress} }`);
+  const [alpha, beta] = hosts.machines.map((machine) => `{ ${keysOf(machine)} }`);
   const groups = `managers: { role: manager, hosts: { mg1: ${alpha} } }\n  workers: { role: worker, hosts: { node1: ${beta} } }`;
   const file = `version: 1\nname: moved\nprovider: ssh\nswarm: { autolock: true }\ngroups:\n  ${groups}\n`;
   await writeFile(path.join(path.dirname(path.dirname(rig.state)), "moved.yml"), file);

@@ -2,14 +2,14 @@ import { cp, mkdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { busyboxTar } from "../support/busybox-image.ts";
-import { openGivenHosts } from "../support/given-hosts.ts";
+import { keysOf, openGivenHosts } from "../support/given-hosts.ts";
 import { outside } from "../support/outside.ts";
 import { leastWhile, runningReplicas } from "../support/replicas.ts";
 import { startBelt } from "../support/rig.ts";
 import { holderOf, passphrase, printed, queryEngine, refused } from "../support/rotation.ts";
 import { temporaryFolder } from "../support/temporary.ts";
 
-/** Hosts with a user `ops` who has sudo, and a folder for their cluster. */
+/** Hosts, and a folder for their cluster. */
 async function hostsFor(names) {
   const hosts = await openGivenHosts(names, "debian-13-docker");
   onTestFinished(() => hosts[Symbol.asyncDispose]());
@@ -20,23 +20,21 @@ async function hostsFor(names) {
   await mkdir(path.join(folder.path, ".belt"));
   const machines = hosts.machines.map(outside);
   await Promise.all(
-    machines.map((machine) =>
-      machine.script(`rm -rf /etc/docker/beltkit; systemctl enable --now docker
-useradd -m -p '*' ops; echo 'ops ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/ops
-install -d -o ops -m 700 ~ops/.ssh; install -o ops -m 600 /root/.ssh/authorized_keys ~ops/.ssh/`),
-    ),
+    machines.map((machine) => machine.script("rm -rf /etc/docker/beltkit; systemctl enable --now docker")),
   );
   return {
     own: hosts.own,
     machines,
     addresses: hosts.machines.map(({ privateAddress }) => privateAddress),
+    publicAddresses: hosts.machines.map(({ publicAddress }) => publicAddress),
+    entries: hosts.machines.map(keysOf),
     at: (name) => path.join(folder.path, name),
     belt: (...words) => startBelt(folder.path, words, { env: passphrase }).ended,
   };
 }
 
 it("after all keys are replaced under a running service, no old one works, and everyone else does", async () => {
-  const { machines, addresses, at, belt } = await hostsFor(["a", "b", "c", "d"]);
+  const { machines, addresses, entries, at, belt } = await hostsFor(["a", "b", "c", "d"]);
   const [mg1, node1, node2, node3] = machines;
   const describe = (workers) =>
     writeFile(
@@ -44,20 +42,19 @@ it("after all keys are replaced under a running service, no old one works, and e
       `version: 1
 name: metal
 provider: ssh
-ssh: { user: ops }
 swarm: { autolock: true }
 rollout: { hold: 1s }
 watch: {}
 backup: { to: ${at("backups")} }
 groups:
-  managers: { role: manager, availability: drain, hosts: { mg1: { address: ${addresses[0]} } } }
+  managers: { role: manager, availability: drain, hosts: { mg1: { ${entries[0]} } } }
   workers:
     role: worker
     hosts:
-${workers.map((number) => `      node${number}: { address: ${addresses[number]} }\n`).join("")}`,
+${workers.map((number) => `      node${number}: { ${entries[number]} }\n`).join("")}`,
     );
   await describe([1, 2]);
-  const theirs = await node1.script("cat ~ops/.ssh/authorized_keys");
+  const theirs = await node1.script("cat ~deploy/.ssh/authorized_keys");
   await printed(belt("up", "--yes"));
   await printed(belt("watch", "install", "mg1", "--yes"));
   const tar = await busyboxTar(at(""));
@@ -95,7 +92,7 @@ ${workers.map((number) => `      node${number}: { address: ${addresses[number]} 
   // With a login of their own on the hosts, they would adopt them again.
   expect((await thief.belt("up", "--yes")).code).not.toBe(0);
   const key = await readFile(at(".belt/metal/keys/ssh.pub"), "utf8");
-  expect(await node1.script("grep -v belt-access: ~ops/.ssh/authorized_keys")).toBe(`${theirs}${key}`);
+  expect(await node1.script("grep -v belt-access: ~deploy/.ssh/authorized_keys")).toBe(`${theirs}${key}`);
   for (const address of addresses.slice(0, 3)) expect(await queryEngine(address, thief.client, false)).toMatch(refused);
   for (const token of [worker, manager])
     await expect(node3.run("docker", "swarm", "join", "--token", token, addresses[0])).rejects.toThrow(
@@ -125,28 +122,25 @@ ${workers.map((number) => `      node${number}: { address: ${addresses[number]} 
   expect(await log()).not.toMatch(/refused the key|missing or damaged/);
   await node2.run("systemctl", "start", "docker.service");
 
-  await writeFile(
-    at("cluster.yml"),
-    `${await readFile(at("cluster.yml"), "utf8")}      node3: { address: ${addresses[3]} }\n`,
-  );
+  await writeFile(at("cluster.yml"), `${await readFile(at("cluster.yml"), "utf8")}      node3: { ${entries[3]} }\n`);
   await printed(belt("up", "--yes", "--wait-for-lock", "2m"));
   expect(await node3.run("docker", "info", "-f", "{{.Swarm.LocalNodeState}}")).toBe("active\n");
   await printed(belt("down", "metal", "--yes", "--wait-for-lock", "2m"));
-  expect(await node1.script("cat ~ops/.ssh/authorized_keys")).toBe(theirs);
+  expect(await node1.script("cat ~deploy/.ssh/authorized_keys")).toBe(theirs);
 }, 900_000);
 
 it("replaces the key on a jump host that is no machine of the cluster, and refuses a copy of the key", async () => {
-  const { machines, addresses, at, belt, own } = await hostsFor(["bastion", "a"]);
+  const { machines, publicAddresses, entries, at, belt, own } = await hostsFor(["bastion", "a"]);
   const [bastion, box] = machines;
-  await own.configure(`Host gate\n  HostName ${addresses[0]}\n  User ops\n`);
-  const groups = `groups:\n  boxes: { role: bare, hosts: { box1: { address: ${addresses[1]} } } }\n`;
+  await own.configure(`Host gate\n  HostName ${publicAddresses[0]}\n  User deploy\n  Port 2202\n`);
+  const groups = `groups:\n  boxes: { role: bare, hosts: { box1: { ${entries[1]} } } }\n`;
   await writeFile(at("cluster.yml"), `version: 1\nname: behind\nprovider: ssh\nssh: { jump: gate }\n${groups}`);
   await printed(belt("up", "--yes"));
   const keyFile = at(".belt/behind/keys/ssh");
   const publicKey = () => readFile(`${keyFile}.pub`, "utf8");
-  await bastion.script(`printf 'no-pty %s' '${await publicKey()}' >~ops/.ssh/authorized_keys`);
+  await bastion.script(`printf 'no-pty %s' '${await publicKey()}' >~deploy/.ssh/authorized_keys`);
   const logInWith = (file) =>
-    own.configure(`Host gate\n  HostName ${addresses[0]}\n  User ops\n  IdentityFile ${file}\n`);
+    own.configure(`Host gate\n  HostName ${publicAddresses[0]}\n  User deploy\n  Port 2202\n  IdentityFile ${file}\n`);
 
   await cp(keyFile, at("copy"));
   await logInWith(at("copy"));
@@ -155,14 +149,14 @@ it("replaces the key on a jump host that is no machine of the cluster, and refus
 
   await logInWith(keyFile);
   expect(await printed(belt("rotate", "ssh", "--now", "--yes"))).toContain("the jump host gate");
-  expect(await bastion.script("cat ~ops/.ssh/authorized_keys")).toBe(`no-pty ${await publicKey()}`);
+  expect(await bastion.script("cat ~deploy/.ssh/authorized_keys")).toBe(`no-pty ${await publicKey()}`);
   await printed(belt("ssh", "box1", "--", "true"));
 
   // sshd has the old key in a second place.
   await box.script(`printf %s '${await publicKey()}' >/etc/ssh/keys
 echo 'AuthorizedKeysFile .ssh/authorized_keys /etc/ssh/keys' >/etc/ssh/sshd_config.d/keys.conf; systemctl restart ssh`);
   expect(await printed(belt("rotate", "ssh", "--yes"), 1)).toContain("box1 still accepts the old SSH key");
-  expect(await printed(belt("ssh", "box1", "--", "sshd -T | grep authorizedkeys"))).toContain("/etc/ssh/keys");
+  expect(await printed(belt("ssh", "box1", "--", "sudo sshd -T | grep authorizedkeys"))).toContain("/etc/ssh/keys");
   expect(await printed(belt("keys"))).toContain("a rotation is pending on box1");
   await box.script(": >/etc/ssh/keys");
   await printed(belt("up", "--yes"));

@@ -1,7 +1,7 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { expect, it, vi } from "vitest";
-import { openGivenHosts } from "../support/given-hosts.ts";
+import { loginAt, openGivenHosts } from "../support/given-hosts.ts";
 import { endingOf, openRig, startBelt } from "../support/rig.ts";
 import { docker } from "../support/swarm-content.ts";
 import { temporaryFolder } from "../support/temporary.ts";
@@ -21,7 +21,7 @@ it("adopts a swarm with autolock whose only manager must restart, and never advi
   await on("rm -rf /etc/docker/beltkit; systemctl enable --now docker");
   await on(`docker swarm init --autolock --advertise-addr ${alpha.privateAddress}`);
   await on("echo kept | docker secret create kept -; docker swarm unlock-key -q >/root/key");
-  const { stdout: file } = await belt("adopt", "--swarm", alpha.privateAddress, "--name", "found");
+  const { stdout: file } = await belt("adopt", "--swarm", loginAt(alpha), "--name", "found");
   await writeFile(path.join(folder.path, "cluster.yml"), file.replace("api: off", "api: off, daemon: { debug: true }"));
 
   await on("systemctl restart docker");

@@ -1,7 +1,7 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { expect, it } from "vitest";
 import { folderOf, leftovers, must } from "../support/database.ts";
-import { openGivenHosts } from "../support/given-hosts.ts";
+import { keysOf, openGivenHosts } from "../support/given-hosts.ts";
 import { startBelt } from "../support/rig.ts";
 import { temporaryFolder } from "../support/temporary.ts";
 
@@ -11,11 +11,6 @@ it("moves and backs up a volume on Debian 12 hosts, as a user with sudo", async 
   expect((await startBelt(folder.path, ["image", "bake", "debian-12"]).ended).code).toBe(0);
   await using hosts = await openGivenHosts(["alpha", "beta"], "debian-12");
   const [alpha, beta] = hosts.machines;
-  for (const machine of hosts.machines)
-    await hosts.run(
-      machine,
-      `useradd -m -p '*' ops; cp -r .ssh ~ops; chown -R ops: ~ops; echo 'ops ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/ops`,
-    );
   await writeFile(
     `${folder.path}/cluster.yml`,
     `version: 1
@@ -24,8 +19,8 @@ provider: ssh
 engine: { install: distro }
 backup: { to: ./backups, volumes: { keep: 1w } }
 groups:
-  managers: { role: manager, hosts: { mg1: { address: ${alpha.privateAddress}, user: ops } } }
-  workers: { role: worker, hosts: { node1: { address: ${beta.privateAddress}, user: ops } } }
+  managers: { role: manager, hosts: { mg1: { ${keysOf(alpha)} } } }
+  workers: { role: worker, hosts: { node1: { ${keysOf(beta)} } } }
 `,
   );
   const rig = { belt: (...words) => startBelt(folder.path, words, { env: { PATH: hosts.own.env["PATH"] } }).ended };
@@ -35,12 +30,12 @@ groups:
     alpha,
     `docker volume create data >/dev/null; cd ${folderOf("data")}; head -c 60M /dev/urandom >file; chown 70 . file; ${content()}`,
   );
-  const keys = () => hosts.run(beta, "cd ~ops/.ssh; stat -c '%n %a %U' *; cat authorized_keys");
+  const keys = () => hosts.run(beta, "cd ~deploy/.ssh; stat -c '%n %a %U' *; cat authorized_keys");
   const authorized = await keys();
 
   expect(await must(rig, "volume move data node1")).not.toContain("through this host");
   expect(await keys()).toBe(authorized);
-  await hosts.run(beta, "iptables -I OUTPUT -p tcp --dport 22 -j REJECT");
+  await hosts.run(beta, "iptables -I OUTPUT -p tcp --dport 2202 -j REJECT");
   expect(await must(rig, "volume move data mg1")).toContain("through this host");
   expect(await hosts.run(alpha, content())).toBe(before);
 

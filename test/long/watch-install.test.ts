@@ -9,7 +9,7 @@ import { newIdentity } from "../../src/state/seal.ts";
 import { goodToken } from "../support/clouds/hetzner/fake-hetzner.ts";
 import { openServerRig, type ServerRig } from "../support/clouds/hetzner/server-rig.ts";
 import { said } from "../support/clouds/real-swarm.ts";
-import { openGivenHosts } from "../support/given-hosts.ts";
+import { keysOf, openGivenHosts } from "../support/given-hosts.ts";
 import { endingOf, startBelt } from "../support/rig.ts";
 import { temporaryFolder } from "../support/temporary.ts";
 
@@ -189,9 +189,9 @@ watch: {}
 host:
   files: [{ path: /etc/motd, from: motd }, { path: /etc/odd, content: "\${ODD_PASSWORD}" }]
 groups:
-  managers: { role: manager, hosts: { mg1: { address: ${mg1.privateAddress} } } }
-  workers: { role: worker, hosts: { node1: { address: ${node1.privateAddress} } } }
-  boxes: { role: bare, hosts: { box1: { address: ${box1.privateAddress} } } }
+  managers: { role: manager, hosts: { mg1: { ${keysOf(mg1)} } } }
+  workers: { role: worker, hosts: { node1: { ${keysOf(node1)} } } }
+  boxes: { role: bare, hosts: { box1: { ${keysOf(box1)} } } }
 `,
   );
   const env = {
@@ -205,7 +205,9 @@ groups:
     return run;
   };
   const reaches = async (from, to) =>
-    (await hosts.run(from, `timeout 2 bash -c '</dev/tcp/${to.privateAddress}/22' && echo yes; true`)).trim() === "yes";
+    (
+      await hosts.run(from, `timeout 2 bash -c '</dev/tcp/${to.privateAddress}/${to.port}' && echo yes; true`)
+    ).trim() === "yes";
   await belt("up", "--yes", "--set", `host.files.1.content=\${ODD_PASSWORD}`);
   await belt("keys", "encrypt");
   expect(await reaches(box1, mg1)).toBe(false);

@@ -1,7 +1,7 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { openGivenHosts } from "./given-hosts.ts";
+import { keysOf, openGivenHosts } from "./given-hosts.ts";
 import { type Outside, outside } from "./outside.ts";
 import { endingOf, managersAndWorkers, openRig, runShell, startBelt } from "./rig.ts";
 import { temporaryFolder } from "./temporary.ts";
@@ -13,7 +13,7 @@ export interface Scene extends AsyncDisposable {
   readonly node1: Outside;
   readonly address: Readonly<Record<"mg1" | "node1", string>>;
   /** Writes the cluster file anew, with these keys for the existing host node1. */
-  describe(keys: string): Promise<void>;
+  describe(change: { readonly user?: string }): Promise<void>;
 }
 
 /** One fault, and what belt must find. */
@@ -63,15 +63,14 @@ export async function givenScene(): Promise<Scene> {
     process.env["PATH"] = before;
   });
   const address = Object.fromEntries(hosts.machines.map((one) => [one.name, one.privateAddress]));
-  const group = (role, name, keys = "") =>
-    `{ role: ${role}, hosts: { ${name}: { address: ${address[name]}, ${keys} } } }`;
-  const describe = (keys) =>
+  const group = (role, machine) => `{ role: ${role}, hosts: { ${machine.name}: { ${keysOf(machine)} } } }`;
+  const describe = (change) =>
     writeFile(
       path.join(folder, "cluster.yml"),
-      `version: 1\nname: faults\nprovider: ssh\n${watched}groups:\n  managers: ${group("manager", "mg1")}\n  workers: ${group("worker", "node1", keys)}\n`,
+      `version: 1\nname: faults\nprovider: ssh\n${watched}groups:\n  managers: ${group("manager", hosts.machines[0])}\n  workers: ${group("worker", { ...hosts.machines[1], ...change })}\n`,
     );
   await mkdir(path.join(folder, ".belt"));
-  await describe("");
+  await describe({});
   expect(endingOf(await startBelt(folder, ["up", "--yes", "--json"]).ended)).toBe("done");
   const [mg1, node1] = hosts.machines.map(outside);
   // Each command is refused once, and sshd would shut out as many commands as these tests run at once.

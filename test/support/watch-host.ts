@@ -7,7 +7,7 @@ export const watchCommands = ({ typed }: { readonly typed: boolean }): string =>
   echo 'ForceCommand /usr/local/bin/watched' >/etc/ssh/sshd_config.d/watched.conf
   grep -q sshd_config.d /etc/ssh/sshd_config || sed -i '1i Include /etc/ssh/sshd_config.d/*.conf' /etc/ssh/sshd_config
   systemctl restart ssh # which lasts until it listens, and leaves open sessions alone
-  : >/var/log/commands
+  : >/var/log/commands; chmod 666 /var/log/commands
   touch /var/log/watched-from`;
 
 /** A shell script that takes it back. */

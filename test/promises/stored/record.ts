@@ -201,7 +201,7 @@ async function recordLocal(program: Program): Promise<LocalFixture> {
 }
 
 async function recordSsh(program: Program): Promise<SshFixture> {
-  await using given = await openGivenHosts(["box1", "box2"]);
+  await using given = await openGivenHosts(["box1", "box2"], "debian-13", { isUniform: true });
   const hosts = given.machines.map(({ name, privateAddress }) => `      ${name}: { address: ${privateAddress} }\n`);
   const file = `version: 1\nname: shop\nprovider: ssh\nssh: { user: root }\ngroups:\n  hosts:\n    role: bare\n    hosts:\n${hosts.join("")}`;
   await using project = await openProject(program, given.own.env, { "cluster.yml": file });
