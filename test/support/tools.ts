@@ -21,6 +21,7 @@ const packages: Readonly<Record<string, string>> = {
   git: "git",
   openssl: "openssl",
   ps: "procps",
+  restic: "restic",
 };
 
 /** The packages whose programs a host lacks. */
