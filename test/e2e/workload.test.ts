@@ -1,12 +1,16 @@
-/** What the simulated world cannot show: the files of volumes and the processes of tasks. The tests share one service, in their order. */
+/** What the simulated world cannot show: files in volumes, processes in tasks, and logins. The tests share one service, in their order. */
 import { execFileSync } from "node:child_process";
 import { globSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { openCluster } from "../../src/index.ts";
+import { checkHost, importCluster, openCluster, Secret } from "../../src/index.ts";
 import { busyboxTar } from "../support/busybox-image.ts";
+import { cheapPassphrases } from "../support/cheap-passphrases.ts";
 import { folderOf, leftovers, must, on } from "../support/database.ts";
-import { managersAndWorkers, openRig, type Rig } from "../support/rig.ts";
+import { managersAndWorkers, openRig, type Rig, startBelt } from "../support/rig.ts";
+import { temporaryFolder } from "../support/temporary.ts";
+
+cheapPassphrases();
 
 const { signal } = new AbortController();
 const image = "localhost:1/box:1";
@@ -28,7 +32,12 @@ let cwd: string;
 /** The files of the volume, as they were written. */
 let written: string;
 
-const json = async (line: string) => JSON.parse((await rig.belt(...line.split(" "), "--json")).stdout);
+const printed = async (line: string) => {
+  const { code, stdout, stderr } = await rig.belt(...line.split(" "));
+  expect(code, stdout + stderr).toBe(0);
+  return stdout;
+};
+const json = async (line: string) => JSON.parse(await printed(`${line} --json`));
 const lines = async (node: string, script: string) => (await on(rig, node, script)).split("\n").filter(Boolean);
 const inTask = (node: string, command: string) =>
   on(rig, node, `docker exec $(docker ps -qf name=shop_web) busybox ${command}`);
@@ -43,10 +52,7 @@ beforeAll(async () => {
   rig = await openRig("workload", `backup: { to: ./backups, volumes: {} }\n${managersAndWorkers(1)}`);
   cwd = path.resolve(rig.state, "../..");
   await must(rig, "up --yes");
-  // node1 gets the image from `belt push` alone.
-  await must(rig, `--host mg1 docker import ${await busyboxTar(cwd)} ${image}`);
-  await on(rig, "mg1", `docker save -o /root/box.tar ${image}`);
-  await must(rig, `push --input ${await (await rig.machine("mg1")).pathOf("/root/box.tar")}`);
+  await must(rig, `--host mg1,node1 docker import ${await busyboxTar(cwd)} ${image}`);
   writeFileSync(path.join(cwd, "shop.yml"), JSON.stringify({ services: { web }, volumes: { data: {} } }));
   await must(rig, "stack deploy -c shop.yml shop");
   await on(
@@ -61,7 +67,7 @@ afterAll(() => rig?.[Symbol.asyncDispose]());
 
 describe("a task on a worker", () => {
   it("shows its log and what it uses", async () => {
-    expect(await rig.belt("logs", "shop_web", "--raw")).toMatchObject({ code: 0, stdout: "serving" });
+    expect(await printed("logs shop_web --raw")).toBe("serving");
     const { tasks } = await json("stats shop_web");
     expect(tasks).toMatchObject([{ name: "shop_web.1", node: "node1", processes: 2 }]);
     expect(tasks[0].memoryBytes).toBeGreaterThan(0);
@@ -96,6 +102,8 @@ describe("a task on a worker", () => {
 });
 
 describe("a volume", () => {
+  let oldCopy: string;
+
   it("is listed with its node, service and size", async () => {
     const { volumes } = await json("volume ls");
     expect(volumes).toMatchObject([{ name: "shop_data", node: "node1", services: ["shop_web"], lastBackup: null }]);
@@ -108,15 +116,17 @@ describe("a volume", () => {
     expect(await lines("mg1", "docker volume ls -q")).toEqual([]);
   });
 
-  it("moves with its files and its service, and the old copy stays until it is removed", async () => {
-    const [removal, old] = /belt volume rm (\S+)/.exec(await must(rig, "volume move shop_data mg1"));
+  it("moves with its files and its service, and the old copy stays", async () => {
+    [, oldCopy] = /belt volume rm (\S+)/.exec(await must(rig, "volume move shop_data mg1"));
     expect(await filesIn("mg1", "shop_data")).toBe(written);
     expect(await inTask("mg1", "cat /data/rows")).toBe("first\n");
     expect(await lines("node1", "docker ps -q")).toEqual([]);
-    expect(await filesIn("node1", old)).toBe(written);
+    expect(await filesIn("node1", oldCopy)).toBe(written);
+  });
 
-    await must(rig, `${removal} --yes`);
-    expect(await lines("node1", "docker volume ls -q")).not.toContain(old);
+  it("is removed only where nothing uses it", async () => {
+    await must(rig, `volume rm ${oldCopy} --yes`);
+    expect(await lines("node1", "docker volume ls -q")).not.toContain(oldCopy);
     expect(await must(rig, "volume rm shop_data --node mg1 --yes", 4)).toContain("shop_web uses the volume");
   });
 
@@ -125,13 +135,13 @@ describe("a volume", () => {
     await must(rig, "volume backup");
     const { backups } = await json("volume backups");
     expect(backups).toMatchObject([{ volume: "shop_data", node: "mg1" }]);
-    const env = { ...process.env, RESTIC_PASSWORD: (await rig.belt("volume", "key")).stdout };
+    const env = { ...process.env, RESTIC_PASSWORD: await printed("volume key") };
     const dump = ["--no-cache", "-r", "backups/volumes", "dump", backups[0].id, "/_data/rows"];
     expect(execFileSync("restic", dump, { cwd, env, encoding: "utf8" })).toBe("first\n");
   });
 
   it("is restored under its service only with --replace, and the replaced files are kept", async () => {
-    await on(rig, "mg1", `cd ${folderOf("shop_data")}; rm -r 'a b'; echo second >rows; touch later`);
+    await on(rig, "mg1", `cd ${folderOf("shop_data")}; rm -rf 'a b'; echo second >rows; touch later`);
     const changed = await filesIn("mg1", "shop_data");
     expect(await must(rig, "volume restore shop_data --replace --dry-run")).toContain("restarts shop_web");
     expect(await must(rig, "volume restore shop_data --yes", 4)).toContain("would replace the data");
@@ -166,4 +176,33 @@ it("prune removes the unused image that its dry run names, and no volume", async
   expect(await stored()).toEqual(expect.arrayContaining(images));
   await must(rig, "prune node1 --yes");
   expect(await stored()).toEqual(before);
+});
+
+it("push brings a saved image to a node that lacks it", async () => {
+  const name = "localhost:1/pushed:1";
+  const id = await on(
+    rig,
+    "mg1",
+    `tar -cC /etc group | docker import - ${name}; docker save -o /root/saved.tar ${name}`,
+  );
+  await must(rig, `push --input ${await (await rig.machine("mg1")).pathOf("/root/saved.tar")}`);
+  expect(await on(rig, "node1", `docker images -q --no-trunc ${name}`)).toBe(id);
+});
+
+it("an operator logs in from another folder until the access ends", async () => {
+  const passphrase = new Secret("correct horse battery");
+  await using owner = await openCluster({ cwd });
+  await using elsewhere = await temporaryFolder();
+  const { sealed } = await owner.access.give({ name: "oncall", days: 1 }, passphrase, signal);
+  await importCluster(sealed, passphrase, { cwd: elsewhere.path });
+  const logIn = () => startBelt(elsewhere.path, ["ssh", "node1", "--", "echo", "in"]).ended;
+  expect(await logIn()).toMatchObject({ code: 0, stdout: "in" });
+  await owner.access.end("oncall", signal);
+  expect(await logIn()).toMatchObject({ stdout: "", stderr: expect.stringContaining("refused") });
+});
+
+it("the check of this host finds the cluster, and no problem", async () => {
+  const findings = await checkHost({ cwd });
+  expect(findings).toContainEqual({ kind: "ok", name: "state", what: expect.stringContaining(".belt: workload") });
+  expect(findings.filter(({ kind }) => kind === "problem")).toEqual([]);
 });
