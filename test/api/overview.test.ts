@@ -1,6 +1,9 @@
 import { expect, test, vi } from "vitest";
 import { Secret } from "../../src/util/secret.ts";
+import { cheapPassphrases } from "../support/cheap-passphrases.ts";
 import { groupsOf, openInWorld } from "../support/in-world.ts";
+
+cheapPassphrases();
 
 const { signal } = new AbortController();
 

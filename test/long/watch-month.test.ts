@@ -12,6 +12,10 @@ it.for(seeds)("the invariants hold through days of faults: seed %i", async (one)
   await simulateWatching(one, Math.ceil(4 * Math.min(days, 2)));
 });
 
+it("the invariants hold after a bad file and a rollback", async () => {
+  await simulateWatching(seed + 1, 1, { first: [/bad file/, /rolls it back/] });
+});
+
 it("two watchers and an operator keep a cluster whole through a month of faults", {
   timeout: 3 * 3_600_000,
 }, async () => {

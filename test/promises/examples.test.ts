@@ -1,4 +1,5 @@
 import { execFile } from "node:child_process";
+import { readFileSync } from "node:fs";
 import { cp, mkdir, readFile, symlink, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -53,25 +54,36 @@ const scripts: Readonly<Record<string, { readonly words: readonly string[]; read
   "replace-oldest-worker.ts": { words: ["shop"], does: ["remove w1", "create w1"] },
 };
 
+const scriptsOf = (release: string) => examplesOf(release, /^[^/]+\.ts$/);
+
+/** A script that several releases have, byte for byte, runs with the first of them. */
+function firstWith(release: string, script: string): string | undefined {
+  const textIn = (one: string) => readFileSync(path.join(folderOf(one), "examples", script), "utf8");
+  return releases.find((one) => scriptsOf(one).includes(script) && textIn(one) === textIn(release));
+}
+
 describe.each(releases)("of %s,", (release) => {
-  test.each(examplesOf(release, /^[^/]+\.ts$/))("%s runs", async (script) => {
-    expect(scripts, "a new example needs a line in this table").toHaveProperty([script]);
-    await using folder = await temporaryFolder();
-    await writeFile(path.join(folder.path, "cluster.yml"), clusterFile);
-    const up = await runInProcess(folder.path, ["up", "--yes"], { clock: new JumpingClock(Date.now()) });
-    expect(up.code, up.output).toBe(0);
-    changeWorld(folder.path, () => ({
-      ledger: [],
-      tasks: script.includes("pending") ? [{ on: "", service: "web", constraints: ["node.labels.room==yes"] }] : [],
-    }));
-    const words = [path.join(project.path, release, script), ...(scripts[script]?.words ?? [])];
-    const simulated = path.join(import.meta.dirname, "simulated.ts");
-    const { code, output } = await run(process.execPath, ["--import", simulated, ...words], folder.path);
-    expect(code, output).toBe(0);
-    expect(readWorld(folder.path).ledger.filter((line) => /^(create|remove) /.test(line))).toEqual(
-      scripts[script]?.does,
-    );
-  });
+  test.each(scriptsOf(release).filter((script) => firstWith(release, script) === release))(
+    "%s runs",
+    async (script) => {
+      expect(scripts, "a new example needs a line in this table").toHaveProperty([script]);
+      await using folder = await temporaryFolder();
+      await writeFile(path.join(folder.path, "cluster.yml"), clusterFile);
+      const up = await runInProcess(folder.path, ["up", "--yes"], { clock: new JumpingClock(Date.now()) });
+      expect(up.code, up.output).toBe(0);
+      changeWorld(folder.path, () => ({
+        ledger: [],
+        tasks: script.includes("pending") ? [{ on: "", service: "web", constraints: ["node.labels.room==yes"] }] : [],
+      }));
+      const words = [path.join(project.path, release, script), ...(scripts[script]?.words ?? [])];
+      const simulated = path.join(import.meta.dirname, "simulated.ts");
+      const { code, output } = await run(process.execPath, ["--import", simulated, ...words], folder.path);
+      expect(code, output).toBe(0);
+      expect(readWorld(folder.path).ledger.filter((line) => /^(create|remove) /.test(line))).toEqual(
+        scripts[script]?.does,
+      );
+    },
+  );
 
   test.each(examplesOf(release, /\.test\.js$/))("%s passes against the built package", async (file) => {
     const passed = async (...options: string[]) => {

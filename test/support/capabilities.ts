@@ -41,7 +41,10 @@ export const capabilities: Readonly<Record<string, readonly string[]>> = {
   membership: ["test/long/{identity,membership,real-swarm,rejoin}.test.ts"],
   operators: ["test/e2e/export.test.ts", "test/integration/access.test.ts"],
   packages: ["test/e2e/{binary,oldest-node}.test.ts", "test/long/package-installs.test.ts"],
-  promises: ["test/promises/scripts/{backup,deploy,library,pages,power}.test.ts", "test/promises/stored/plans.test.ts"],
+  promises: [
+    "test/promises/scripts/{backup,deploy,library,pages,power,scaling-repeats}.test.ts",
+    "test/promises/stored/plans.test.ts",
+  ],
   recovery: ["test/long/{autolock,cut-off,engine-state,expired,full-manager,recover,unlock-key}.test.ts"],
   rollout: ["test/long/{canary,engine-sources,faulty-engines,old-engine,rolls,undo,upgrade,upgrade-hosts}.test.ts"],
 };

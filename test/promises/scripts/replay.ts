@@ -4,6 +4,9 @@ import { laterEndings } from "../exceptions.ts";
 import { releases, root } from "../releases.ts";
 import { play, type Result, resultFile, scriptFile } from "./play.ts";
 
+/** The releases whose scaling scripts are long tests: they nearly repeat those of 6e4b9a8c and 2787315c, which the gate runs. */
+export const scalingRepeats: readonly string[] = ["f00ad0a", "9cd58e40"];
+
 /** Declares tests that run the releases' scripts of this name with today's belt. A script that releases share runs once. */
 export function replay(script: string, among: readonly string[] = releases): void {
   for (const sharing of Map.groupBy(among, (release) => scriptFile(release, script)).values())

@@ -1,3 +1,7 @@
-import { replay } from "./replay.ts";
+import { releases } from "../releases.ts";
+import { replay, scalingRepeats } from "./replay.ts";
 
-replay("scaling");
+replay(
+  "scaling",
+  releases.filter((release) => !scalingRepeats.includes(release)),
+);

@@ -1,0 +1,3 @@
+import { replay, scalingRepeats } from "./replay.ts";
+
+replay("scaling", scalingRepeats);
