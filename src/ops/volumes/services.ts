@@ -2,6 +2,7 @@
 import { emit, type LiveCluster } from "../../core/context.ts";
 import { readEvidence } from "../../core/observe/judge-services.ts";
 import type { RawObject, ServiceSpecs, SwarmNode } from "../../swarm/engine.ts";
+import { machineNameOf } from "../../swarm/machine-name.ts";
 import { haltedSpec, haltOf, namesNode, pinnedSpec, resumedSpec } from "../../swarm/tasks/data-spec.ts";
 import { type Judged, judgeAll } from "../../swarm/tasks/judge.ts";
 import { isOwnerUpdating, roomOn } from "../../swarm/tasks/moving.ts";
@@ -46,9 +47,9 @@ export function whyMisfit(
   const services = all.map(({ service }) => service);
   for (const { name, service } of coming) {
     const unmet = service.constraints.find((one) => !namesNode(one) && !fits(one, node));
-    if (unmet) return `${node.hostname} does not meet the constraint ${unmet} of ${name}`;
+    if (unmet) return `${machineNameOf(node)} does not meet the constraint ${unmet} of ${name}`;
     if (roomOn(node, service, { services, tasks }) < service.goal.replicas)
-      return `${node.hostname} lacks the free ports, CPU or memory that ${name} asks for`;
+      return `${machineNameOf(node)} lacks the free ports, CPU or memory that ${name} asks for`;
     tasks.push(...Array.from({ length: service.goal.replicas }, () => ({ nodeId: node.id, serviceId: service.id })));
   }
   return undefined;

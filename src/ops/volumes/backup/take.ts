@@ -4,6 +4,7 @@ import { conclude } from "../../../core/run/outcome.ts";
 import { RunResults } from "../../../core/run/results.ts";
 import type { Held } from "../../../core/run/under-lock.ts";
 import type { Outcome } from "../../../state/result.ts";
+import { machineNameOf } from "../../../swarm/machine-name.ts";
 import { haltOf, refuseHalted, resumedSpec } from "../../../swarm/tasks/data-spec.ts";
 import { holdingSpec } from "../../../swarm/tasks/temporary-spec.ts";
 import { BeltError, isBeltError } from "../../../util/errors.ts";
@@ -75,7 +76,7 @@ export async function backUpVolumes(
   let seen = await survey(context, signal);
   const halted = seen.services.filter(({ service }) => service.goal.haltedBy === backupCommand);
   for (const { name, spec } of halted)
-    await attempt(haltOf(spec)?.node ?? "", () => resume(context, seen, [name], signal));
+    await attempt(machineOfHost(seen, haltOf(spec)?.node ?? ""), () => resume(context, seen, [name], signal));
   if (halted.length > 0) seen = await survey(context, signal);
   const store = await storeOf(context);
   const { units, omitted } = unitsIn(seen, names);
@@ -247,14 +248,18 @@ say id "$(sed -n 's/^snapshot \\([0-9a-f]*\\) saved$/\\1/p' "$job/out")"`;
 /** Starts services again that a backup has stopped, on the node with their data. */
 async function resume(
   context: ClusterContext,
-  { managers }: Survey,
+  seen: Survey,
   names: readonly string[],
   signal: AbortSignal,
 ): Promise<void> {
+  const { managers } = seen;
   const group = new ServiceGroup(context, managers, names);
   await group.change((spec) => {
     const node = haltOf(spec)?.node;
-    return node ? holdingSpec(resumedSpec(spec), { homes: [node], constraints: [`node.hostname==${node}`] }) : spec;
+    if (!node) return spec;
+    const machine = machineOfHost(seen, node);
+    const named = machine !== node && { machines: [machine] };
+    return holdingSpec(resumedSpec(spec), { homes: [node], ...named, constraints: [`node.hostname==${node}`] });
   }, signal);
   const verdict = await group.judge(names, usualStartMs, signal);
   if (typeof verdict === "string")
@@ -262,6 +267,11 @@ async function resume(
       hint: `See its tasks: belt ps ${names.join(" ")}`,
     });
   await managers.call(signal, ({ engine }) => releaseReturned(context, engine, signal));
+}
+
+/** The name of the machine with this host name; the host name itself if its node is gone. */
+function machineOfHost({ managers }: Survey, hostname: string): string {
+  return machineNameOf(managers.observed.nodes.find((node) => node.hostname === hostname) ?? { hostname });
 }
 
 /** By machine, so that the backups of an empty volume on a successor never push out those of the machine that was lost. */
