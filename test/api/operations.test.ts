@@ -121,7 +121,7 @@ it("names the task that a rebalance would move, and moves none", async () => {
   await using world = await running();
   world.change(() => ({ tasks: [1, 2].map(() => ({ on: "node1", service: "web" })) }));
   const shifts = await world.with(({ nodes }) => nodes.shifts([], signal));
-  expect(shifts).toMatchObject([{ service: "web", from: "node1", to: "mg1" }]);
+  expect(shifts).toMatchObject([{ service: "web", fromMachine: "node1", toMachine: "mg1" }]);
   expect(world.news()).toEqual([]);
 });
 

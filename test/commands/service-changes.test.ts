@@ -31,7 +31,7 @@ describe("a restart", () => {
   it("leaves the last update to be rolled back", async () => {
     await deploy({ web: app(1) });
     await deploy({ web: app(2) });
-    await restart(["shop_web"]);
+    expect(await restart(["shop_web"])).toMatchObject(done);
     await world().with(({ nodes }) => nodes.rollback("shop_web", {}, signal));
     expect(stacks().spec("shop_web").TaskTemplate.ContainerSpec.Image).toBe("localhost:1/app:1");
   });

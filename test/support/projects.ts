@@ -42,7 +42,7 @@ export const projects = [
     name: "gate:machines",
     need: "machines",
     include: [
-      "test/e2e/{laptop,lifecycle,readme,workload}.test.ts",
+      "test/e2e/{images,laptop,lifecycle,readme,workload}.test.ts",
       "test/integration/{faults,given-hosts}.test.ts",
       "test/promises/scripts/scaling.test.ts",
     ],
