@@ -59,7 +59,8 @@ it("everyday commands cost no more than they did", async () => {
 });
 
 it("up of existing hosts sends them no more commands than it did", async () => {
-  await using hosts = await openGivenHosts(["alpha", "beta"], "debian-13-docker");
+  // The budget is root's. For other users, each stream to the engine is a command too, and their number depends on timing.
+  await using hosts = await openGivenHosts(["alpha", "beta"], "debian-13-docker", { isUniform: true });
   await using folder = await temporaryFolder();
   await mkdir(path.join(folder.path, ".belt"));
   const [alpha = "", beta = ""] = hosts.machines.map(keysOf);

@@ -100,7 +100,9 @@ it("a swarm that advertises loopback takes no worker until the printed commands 
     `docker network create -d overlay inner &&
     docker service create --detach --no-resolve-image --init --name web --network inner --mode global ${image} /bin/busybox httpd -f`,
   );
-  const worker = `\n  workers: { role: worker, hosts: { beta: { ${keysOf(called("beta"))} } } }\n`;
+  // The manager now advertises the address that it was adopted at, and all nodes must be on one network.
+  const beta = { ...called("beta"), privateAddress: called("beta").publicAddress };
+  const worker = `\n  workers: { role: worker, hosts: { beta: { ${keysOf(beta)} } } }\n`;
   await writeFile(file(), `${bare}${worker}`);
   const refused = await belt("up", "--yes");
   expect(refused.code).not.toBe(0);
