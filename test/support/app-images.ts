@@ -38,6 +38,7 @@ mkdir -p usr/share/postgresql usr/share/zoneinfo run/postgresql .${data}
 cp -r "$unpacked/usr/share/postgresql/$version" usr/share/postgresql/
 rm -rf usr/share/postgresql/$version/man
 ln -s ../run var/run
+install -D /bin/dash dash/sh
 chown 70:70 run/postgresql .${data}
 chmod 700 .${data}`,
     files: {
@@ -97,7 +98,8 @@ printf '%s\\n' root:x:0: postgres:x:70: nogroup:x:65534: > etc/group`;
  * kept until this file changes.
  *
  * - nginx serves port 80 by /etc/nginx/nginx.conf.
- * - postgres sets the password of the user postgres from the file POSTGRES_PASSWORD_FILE, at its first start only.
+ * - postgres sets the password of the user postgres from the file POSTGRES_PASSWORD_FILE, at its first start only. With
+ *   /dash in the PATH, its `sh` is Debian's.
  * - redis has no password.
  */
 export async function appImages(): Promise<Readonly<Record<Name, string>>> {

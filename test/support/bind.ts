@@ -28,8 +28,12 @@ export interface Bind extends AsyncDisposable {
 const named = "/usr/sbin/named";
 const run = promisify(execFile);
 
-/** Starts a server whose zone has the permissions that `belt policy rfc2136` prints, and these further lines. */
-export async function startBind(zone = "example.test", lines: readonly string[] = []): Promise<Bind> {
+/** Starts a server whose zone has the permissions that `belt policy rfc2136` prints, and these further lines. It also serves `children` as zones, without a delegation. */
+export async function startBind(
+  zone = "example.test",
+  lines: readonly string[] = [],
+  children: readonly string[] = [],
+): Promise<Bind> {
   if (!existsSync(named) || !existsSync("/usr/bin/dig"))
     throw new Error("This test needs BIND and dig: apt-get install bind9 bind9-dnsutils");
   const folder = await temporaryFolder();
@@ -43,6 +47,7 @@ export async function startBind(zone = "example.test", lines: readonly string[] 
     .replace("update-policy {", "update-policy { grant stranger zonesub ANY;");
   const start = ["$TTL 300", "@ SOA ns.invalid. admin.invalid. 1 3600 600 86400 5", "@ NS ns.invalid."];
   await writeFile(file("zone"), [...start, ...lines, ""].join("\n"));
+  await writeFile(file("child"), [...start, ""].join("\n"));
   await writeFile(file("stranger.key"), key("stranger"), { mode: 0o600 });
   await writeFile(
     file("named.conf"),
@@ -52,6 +57,7 @@ export async function startBind(zone = "example.test", lines: readonly string[] 
       recursion no; dnssec-validation no; notify no;
     };
     controls { };
+    ${children.map((name) => `zone "${name}.${zone}" { type primary; file "child"; };`).join("")}
     ${["belt", "reader", "stranger"].map(key).join("")}${policy}`,
     { mode: 0o600 },
   );

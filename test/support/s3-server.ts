@@ -1,16 +1,17 @@
 import { spawn } from "node:child_process";
+import { randomInt } from "node:crypto";
 import { once } from "node:events";
-import { writeFile } from "node:fs/promises";
+import { existsSync } from "node:fs";
+import { glob, rm, writeFile } from "node:fs/promises";
 import { connect, createServer } from "node:net";
 import path from "node:path";
 import { pipeline } from "node:stream";
+import { setTimeout as delay } from "node:timers/promises";
 import { S3 } from "@aws-sdk/client-s3";
-import { expect } from "vitest";
 import { thisHost } from "./needs.ts";
 import { temporaryFolder } from "./temporary.ts";
 
 const [accessKeyId, secretAccessKey] = ["backups", "the-secret-of-the-bucket"];
-const port = 18_333;
 
 /** SeaweedFS on loopback, with the bucket `backups`. */
 export async function startS3() {
@@ -18,6 +19,13 @@ export async function startS3() {
     throw new Error("This test needs SeaweedFS in the PATH: micromamba create -p FOLDER -c conda-forge seaweedfs");
   await using stack = new AsyncDisposableStack();
   const folder = stack.use(await temporaryFolder()).path;
+  // Its own ports, so that several can run at a time. It also takes those 10,000 higher, and names sockets in /tmp after them.
+  let tens = randomInt(1800, 2000);
+  while (existsSync(`/tmp/seaweedfs-s3-${tens}0.sock`)) tens++;
+  const port = 10 * tens;
+  stack.defer(async () => {
+    for await (const socket of glob(`/tmp/seaweedfs-*-{${tens},${tens + 1000}}[0-3].sock`)) await rm(socket);
+  });
   const user = {
     name: "backups",
     credentials: [{ accessKey: accessKeyId, secretKey: secretAccessKey }],
@@ -46,10 +54,16 @@ export async function startS3() {
     forcePathStyle: true,
     credentials: { accessKeyId, secretAccessKey },
   });
-  await expect.poll(() => s3.createBucket({ Bucket: "backups" }), { interval: 1000 }).toBeDefined();
+  const create = (tries: number) =>
+    s3.createBucket({ Bucket: "backups" }).catch((error) => {
+      if (tries === 0 || weed.exitCode !== null || weed.signalCode) throw error;
+      return delay(1000).then(() => create(tries - 1));
+    });
+  await create(120);
   const kept = stack.move();
   return {
     env: { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey, AWS_ENDPOINT_URL_S3: endpoint },
+    signal: (name: NodeJS.Signals) => weed.kill(name),
     /** Lets machines reach it at their gateway, and gives that URL. */
     relayAt: async (address: string): Promise<string> => {
       const relay = createServer((socket) => pipeline(socket, connect(port, "127.0.0.1"), socket, () => {}));

@@ -1,0 +1,22 @@
+import { expect, it } from "vitest";
+import { belt } from "../../cli/fakes.ts";
+import { printedCommands, unknownWords } from "./advice.ts";
+
+it.each([
+  ["Run `belt up` to continue, or remove it with: belt rm node1", ["up", "rm node1"]],
+  ["  fix: belt swarm demote mg1 && belt swarm promote mg1", ["swarm demote mg1", "swarm promote mg1"]],
+  ["Start them: belt start 'mg1,node[1:2]'. Then run belt up again.", ["start 'mg1,node[1:2]'", "up"]],
+  ["mg1 would stay locked: belt does not have the unlock key", []],
+])("finds the commands in: %s", (output, commands) => {
+  expect(printedCommands(output)).toEqual(commands);
+});
+
+it.each([
+  ["rm node1 --copy-volumes --yes", []],
+  ["ssh node1 -- ss -tlnp", []],
+  ["docker node rm --force x", []],
+  ["stop node1 --copy-volumes", ["--copy-volumes"]],
+  ["volume copy data", ["volume copy"]],
+])("checks against belt's help: %s", async (line, unknown) => {
+  expect(await unknownWords(line, async (command) => (await belt(["help", ...command.split(" ")])).stdout)).toEqual(unknown);
+});

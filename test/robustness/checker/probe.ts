@@ -1,0 +1,101 @@
+import { execFile } from "node:child_process";
+import { hash, randomInt } from "node:crypto";
+import { setTimeout as delay } from "node:timers/promises";
+import { promisify } from "node:util";
+import { isBalancer } from "./clients.ts";
+import type { Probe } from "./history.ts";
+
+/** Prints the host name, and then a checksum and a name on each line. */
+const inventory = `uname -n
+echo "$(ls /var/lib/docker/volumes | cksum) volumes"
+cksum /run/docker.pid /etc/docker/daemon.json /etc/haproxy/beltkit.cfg /var/lib/dpkg/status \
+  /root/.ssh/authorized_keys /home/*/.ssh/authorized_keys || :`;
+
+/** Asks the clients, the machines' kernel, their engines and the name server. */
+export async function probe({ machines, clients, names, dig, now, history }): Promise<Probe> {
+  const all = await machines();
+  const [hosts, swarm, missingRows] = await Promise.all([
+    Promise.all(all.map(inspect)),
+    unlessSilent(Promise.any(all.map(readSwarm))),
+    clients.missingRows(),
+  ]);
+  for (const token of Object.values(swarm?.tokens ?? {})) history.secrets[token] = "a join token";
+
+  const served = ["web", "api", "db", ...all.map(({ name }) => name).filter(isBalancer)];
+  const answers = Object.fromEntries(served.map((name) => [name, clients.answers(name)]));
+  for (const record of names()) {
+    const addresses = await dig(record);
+    const named = all.filter((one) => one.addresses.some((address) => addresses.includes(address)));
+    answers[`dns ${record}`] = named.map(({ name }) => name);
+  }
+
+  const nodeOf = (hostname) =>
+    swarm?.nodes
+      .filter(({ Description }) => Description.Hostname === hostname)
+      .map(({ Status, Spec, ManagerStatus: manager }) =>
+        [Status.State, Spec.Availability, manager?.Leader ? "leader" : (manager?.Reachability ?? "worker")].join(" "),
+      )
+      .sort() // a successor that is ready comes after the node that it replaces
+      .at(-1);
+  const services = swarm?.services
+    .filter(({ Spec }) => Spec.Mode.Replicated?.Replicas !== 0)
+    .map(({ Spec: { Name, TaskTemplate: task } }) => [
+      Name.replace("shop_", ""),
+      [...(task.ContainerSpec.Env ?? []), ...(task.Placement?.Constraints ?? [])],
+    ]);
+  // A watcher keeps its notes in labels, at any time.
+  const digest = (spec) =>
+    hash(
+      "md5",
+      JSON.stringify(spec, (key, value) => (key.startsWith("belt.") ? undefined : value)),
+    );
+  return {
+    at: now(),
+    answers,
+    machines: Object.fromEntries(hosts.map(({ name, hostname }) => [name, { hostname, node: nodeOf(hostname) }])),
+    services: services && Object.fromEntries(services),
+    missingRows,
+    state: Object.fromEntries([
+      ...hosts.flatMap(({ files }) => files),
+      ...(swarm?.services ?? []).map(({ Spec }) => [`service ${Spec.Name}`, digest(Spec)]),
+      ...(swarm?.nodes ?? []).map(({ ID, Spec }) => [`node ${ID}`, digest(Spec)]),
+      ["join tokens", digest(swarm?.tokens ?? {})],
+    ]),
+  };
+}
+
+async function inspect({ name, isOn, script }) {
+  const [hostname, ...lines] = (isOn && (await unlessSilent(script(inventory)))?.trim().split("\n")) || [];
+  const files = lines.map((line) => line.split(" ")).map(([sum, , file]) => [`${file} on ${name}`, sum]);
+  return { name, hostname, files };
+}
+
+async function readSwarm({ queryEngine }) {
+  const [nodes, services, swarm] = await Promise.all(["/nodes", "/services", "/swarm"].map((one) => queryEngine(one)));
+  if (!Array.isArray(nodes) || !Array.isArray(services) || !swarm.JoinTokens) throw new Error("no manager");
+  return { nodes, services, tokens: swarm.JoinTokens };
+}
+
+function unlessSilent<T>(answer: Promise<T>): Promise<T | undefined> {
+  return Promise.race([answer.catch(() => undefined), delay(6000, undefined, { ref: false })]);
+}
+
+/** Whether each machine's sshd accepts a key. */
+export async function tryLogins(machines, keyFile: string): Promise<Record<string, boolean>> {
+  const options = ["BatchMode=yes", "IdentitiesOnly=yes", "StrictHostKeyChecking=no", "UserKnownHostsFile=/dev/null"];
+  const tries = machines.map(async ({ name, id, user, port, address, isOn }) => {
+    if (!isOn) return [];
+    // From inside, and from a new address each time: sshd shuts out an address after a few refusals.
+    const from = `127.1.${randomInt(256)}.${randomInt(1, 255)}`;
+    const ssh = ["ssh", "-Fnone", `-b${from}`, `-i${keyFile}`, `-p${port}`, ...options.map((option) => `-o${option}`)];
+    for (const to of ["127.0.0.1", address])
+      try {
+        await promisify(execFile)("ip", ["netns", "exec", id, ...ssh, `${user}@${to}`, "true"], { timeout: 8000 });
+        return [[name, true]];
+      } catch ({ stderr }) {
+        if (stderr.includes("Permission denied")) return [[name, false]];
+      }
+    return [];
+  });
+  return Object.fromEntries((await Promise.all(tries)).flat());
+}
