@@ -16,8 +16,13 @@ export function playerOn(stage: Stage, onEntry: () => void): (step: Step) => Pro
   /** Each standing fault and bad edit, with the way to take it back. */
   const troubles = new Map<string, () => unknown>();
 
-  function edit(name: string): void {
+  /** For each file, the way to take back an edit that belt has not accepted. It would block all later ones. */
+  const rejected = new Map<string, () => void>();
+
+  /** Edits a file, and gives the function to call if belt rejects that. */
+  function edit(name: string): () => void {
     const { file, key, value, isBad } = edits[name];
+    rejected.get(file)?.();
     const path = key.split("/");
     const change = (apply) => {
       const document = parseDocument(files[file]);
@@ -27,8 +32,12 @@ export function playerOn(stage: Stage, onEntry: () => void): (step: Step) => Pro
     };
     const old = parseDocument(files[file]).getIn(path);
     change((document) => document.setIn(path, value(old)));
-    const undo = (document) => (old === undefined ? document.deleteIn(path) : document.setIn(path, old));
-    if (isBad && !troubles.has(name)) troubles.set(name, () => change(undo));
+    const undo = () => {
+      rejected.delete(file);
+      change((document) => (old === undefined ? document.deleteIn(path) : document.setIn(path, old)));
+    };
+    if (isBad && !troubles.has(name)) troubles.set(name, undo);
+    return () => isBad && rejected.set(file, undo);
   }
 
   async function onMachine(name: string | undefined, action): Promise<void> {
@@ -79,7 +88,7 @@ export function playerOn(stage: Stage, onEntry: () => void): (step: Step) => Pro
   async function record(drawn: Step, isRepairing = false): Promise<void> {
     const step = drawn.advice === undefined ? drawn : { ...drawn, line: adviceAfter(entries.at(-1))[drawn.advice] };
     const { line, folder, meanwhile, rehearsed } = step;
-    if (step.edit) edit(step.edit);
+    const reject = step.edit ? edit(step.edit) : undefined;
     if (folder === "pipeline" || line?.startsWith("import")) stage.empty(folder);
     if (folder === "pipeline") await belt({ line: "import ../shop.age", folder });
     const plan = () => belt({ line: "plan --detailed-exit-code", folder });
@@ -93,7 +102,9 @@ export function playerOn(stage: Stage, onEntry: () => void): (step: Step) => Pro
       act(step),
       meanwhile && !meanwhile.signal ? wait(meanwhile.after).then(() => act(meanwhile)) : undefined,
     ]);
-    if (command && !isRefusal(command.code)) await wait(steadySeconds + 1);
+    if (command?.code !== 0) reject?.();
+    const staysInFolder = /^(export|import|active)\b/.test(line) && !meanwhile;
+    if (command && !isRefusal(command.code) && !staysInFolder) await wait(steadySeconds + 1);
     const after = await probeUntil((found) =>
       step.repair ? isWhole(found) : command?.code !== 0 || harm(line, before, found).length === 0,
     );
@@ -108,7 +119,7 @@ export function playerOn(stage: Stage, onEntry: () => void): (step: Step) => Pro
     const typed = JSON.stringify([step, ...entries.map((entry) => entry.step)]);
     for (const name of operators.filter((operator) => typed.includes(`access add ${operator}`)))
       logins[name] = await tryLogins(await stage.machines(), `${stage.root}/${name}`);
-    const checks = line === down ? [] : await checkStatus();
+    const checks = line === down || staysInFolder ? [] : await checkStatus();
     const seen = { before, planBefore, dryRun, command, overlapping, after, planAfter, checks, logins };
     const entry: Entry = { step, isRepairing, troubles: [...troubles.keys()], ...seen, leaks: stage.leaks.found() };
     entries.push(entry);

@@ -22,8 +22,8 @@ export function* chooseSteps(history: History, pairs: Pairs, random: () => numbe
   if (has("aged") && has("three managers"))
     for (let term = 0; term < 3; term++) yield { fault: "election", machine: fill("{leader}") };
   if (has("team"))
-    yield* [{ line: fill(giveAccess) }, { line: share }, { line: "import ../shop.age", folder: "second" }];
-  yield { line: "backup" };
+    yield* [{ line: giveAccess.replaceAll("{operator}", operators[0]) }, { line: share }, { line: "import ../shop.age", folder: "second" }];
+  if (has("provider") || history.world.topics.includes("upkeep")) yield { line: "backup" };
 
   for (let round = 0; round < 3 && !isLate(); round++) {
     const from = entries.length;
@@ -41,6 +41,9 @@ function nextStep(history: History, pairs: Pairs, random: () => number): Step {
   const hasFailed = (last.command?.code ?? 0) !== 0;
   if (advice.length > 0 && last.step.advice === undefined && random() < (hasFailed ? 0.6 : 0.2))
     return { advice: Math.floor(random() * advice.length), folder: hasFailed ? last.step.folder : undefined };
+  const failed = history.entries.at(-2);
+  if (last.step.advice !== undefined && !hasFailed && failed.command?.code && random() < 0.7)
+    return { line: failed.step.line, folder: failed.step.folder };
   const standing = last.troubles.map((trouble) => trouble.split(" @ ")).filter(([name]) => faults[name]?.lift);
   if (last.command && random() < 0.15 * standing.length) {
     const [lift, machine] = oneOf(random, standing);
@@ -52,7 +55,7 @@ function nextStep(history: History, pairs: Pairs, random: () => number): Step {
   // Of a few candidates, take the one whose pairs are the rarest.
   const pairsOf = ({ kind }) => conditions.map((condition) => `${kind} | ${condition}`);
   const novelty = (option) => pairsOf(option).reduce((sum, pair) => sum + 1 / (1 + (pairs[pair] ?? 0)), 0);
-  const pool = random() < 0.25 && standing.length < 2 ? options.faults : [...options.commands, ...options.edits];
+  const pool = random() < (standing.length > 0 ? 0.1 : 0.35) ? options.faults : [...options.commands, ...options.edits, ...options.edits];
   const [chosen] = Array.from({ length: 4 }, () => oneOf(random, pool)).sort((a, b) => novelty(b) - novelty(a));
   for (const pair of pairsOf(chosen)) pairs[pair] = (pairs[pair] ?? 0) + 1;
   if (!chosen.step.line) return chosen.step;

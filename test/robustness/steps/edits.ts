@@ -21,7 +21,7 @@ export const edits: Readonly<Record<string, Edit>> = {
   "new api": inStack("always", "api/environment/BUILD", next),
   "new web": inStack("stacks", "web/environment/BUILD", next),
   "new database": inStack("data", "db/environment/BUILD", next),
-  "api changes its mode": inStack("stacks", "api/deploy/mode", (old) => (old === "global" ? "replicated" : "global")),
+  "api changes its mode": bad(inStack("stacks", "api/deploy/mode", () => "global")),
   "api crashes at once": bad(inStack("stacks", "api/environment/LIFE", () => "1")),
   "api crashes after a while": bad(inStack("stacks", "api/environment/LIFE", () => "25")),
   "wrong health check": bad(inStack("stacks", "web/healthcheck/test", () => "false")),

@@ -29,7 +29,7 @@ export const providers = {
     const { root, own, machines, run } = stack.use(await openGivenHosts(names, "debian-13-docker"));
     const [hosts, given] = [{}, {}];
     for (const machine of machines) {
-      const { name, clusterId, user, port = 22, privateAddress, publicAddress = privateAddress } = machine;
+      const { name, clusterId, user, port, privateAddress, publicAddress } = machine;
       // A file system of its own for the engine, which a fault can fill.
       const disk = `${root.path}/clusters/${clusterId}/machines/${name}/docker`;
       await root.provider.power.stop(machine, signal);
@@ -45,7 +45,7 @@ export const providers = {
     for (const machine of machines) await run(machine, "true");
     const known = machines.map(({ name, hostKey }) => {
       const { address, port } = hosts[name];
-      return `${address},[${address}]:${port} ${hostKey}`;
+      return `[${address}]:${port} ${hostKey}`;
     });
     await own.writeKnownHosts(known);
     const list = async () => (await machinesIn(root)).map((machine) => ({ ...machine, ...given[machine.name] }));

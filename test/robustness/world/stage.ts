@@ -28,6 +28,7 @@ export async function openStage(stack: AsyncDisposableStack, history: History, p
   const servers = await startServers(stack, history, now);
   const provider = await providers[world.machines](stack, world, servers);
 
+  const [password, passphrase] = [randomUUID(), randomUUID()];
   const env = {
     PATH: process.env["PATH"],
     HOME: root,
@@ -35,15 +36,14 @@ export async function openStage(stack: AsyncDisposableStack, history: History, p
     ...servers.s3.env,
     ...servers.bind.env,
     ...provider.env,
-    BELT_PASSPHRASE: randomUUID(),
-    BELT_KEYS: randomUUID(),
+    BELT_PASSPHRASE: passphrase,
+    BELT_KEYS: passphrase,
     BELT_WAIT_FOR_LOCK: "90s",
     RELEASE: "1",
     DB_NODE: "",
   };
-  const password = randomUUID();
   secrets[password] = "the database's password";
-  for (const name of Object.keys(env)) if (/SECRET|TOKEN|PASSPHRASE|KEYS/.test(name)) secrets[env[name]] = name;
+  for (const name of Object.keys(env)) if (/SECRET|TOKEN|PASSPHRASE/.test(name)) secrets[env[name]] = name;
   writeFileSync(`${root}/password`, password);
   symlinkSync(servers.image, `${root}/image.tar`);
   for (const name of operators) execFileSync("ssh-keygen", ["-qt", "ed25519", "-N", "", "-f", `${root}/${name}`]);
