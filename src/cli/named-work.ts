@@ -2,6 +2,7 @@ import type { Cluster } from "../api/types.ts";
 import type { JudgedChange } from "../core/plan/guards.ts";
 import type { GuardReport } from "../core/plan/planned.ts";
 import type { Leniency } from "../core/run/overrides.ts";
+import type { EvacuationPlan } from "../ops/drain/evacuate.ts";
 import type { Move } from "../swarm/tasks/moves.ts";
 import type { Announcement } from "./announcement.ts";
 import { count } from "./arguments/units.ts";
@@ -53,6 +54,17 @@ export async function workOnNamed(context: CliContext, work: NamedWork): Promise
     await endIfDryRun(context, `${work.would} ${machines}`, async () => work.check?.(cluster, names));
     return accepted ? await work.run(cluster, names, accepted) : exitCodes.declined;
   });
+}
+
+/** For a dry run of work that also takes machines outside the swarm: what it means for the tasks of the others, if there are any. */
+export async function planForNodes(
+  cluster: Cluster,
+  names: readonly string[],
+  signal: AbortSignal,
+): Promise<EvacuationPlan | undefined> {
+  const { machines } = await cluster.observe({ swarm: true }, signal);
+  const nodes = machines.filter(({ name, node }) => node && names.includes(name)).map(({ name }) => name);
+  return nodes.length > 0 ? await cluster.nodes.planEvacuation(nodes, signal) : undefined;
 }
 
 /** Asks about machines by name or count. */

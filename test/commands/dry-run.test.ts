@@ -177,6 +177,12 @@ describe("a dry run is refused like the command itself", () => {
     ["cluster new shop --provider world", 2],
   ])("belt %s", same);
 
+  it("for a machine outside the swarm, and only then", async () => {
+    await shop.must("swarm leave node1 --yes");
+    for (const line of ["promote", "demote", "drain", "activate", "label a=b"]) await same(`swarm ${line} node1`, 2);
+    for (const line of ["restart", "restart --engine", "swarm leave"]) await same(`${line} node1`, 0);
+  });
+
   it("for data on a machine, unless its loss is allowed", async () => {
     const { volumes, paths } = kinds["a named volume"];
     changeWorld(shop.path, ({ machines }) => ({

@@ -24,6 +24,14 @@ export function pickViews(names: readonly string[], views: readonly MachineView[
   });
 }
 
+/** A machine's node. @throws BeltError `usage.invalid` for a machine outside the swarm. */
+export function nodeOf({ name, node }: PresentView): NonNullable<PresentView["node"]> {
+  if (node) return node;
+  throw new BeltError("usage.invalid", `${name} is not a node of the swarm`, {
+    hint: "List the nodes: belt swarm status",
+  });
+}
+
 /** The same machines in a later observation, by id: another one may have the name by now. Without those that are gone. */
 export function pickAgain(
   machines: readonly Pick<Machine, "id">[],

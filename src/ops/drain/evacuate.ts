@@ -4,7 +4,7 @@ import { observe } from "../../core/observe/observe.ts";
 import { machinesIn, type Observed } from "../../core/observe/observed.ts";
 import { judgeChange, stopsAll, withOutage } from "../../core/plan/guards.ts";
 import { requireNodes } from "../../core/plan/no-swarm.ts";
-import { type PresentView, pickViews } from "../../core/plan/pick.ts";
+import { nodeOf, type PresentView, pickViews } from "../../core/plan/pick.ts";
 import type { GuardReport } from "../../core/plan/planned.ts";
 import { conclude } from "../../core/run/outcome.ts";
 import { flagsOf, type Overrides } from "../../core/run/overrides.ts";
@@ -14,7 +14,6 @@ import { type Move, movesOf } from "../../swarm/tasks/moves.ts";
 import type { SwarmWork } from "../../swarm/tasks/moving.ts";
 import { isOpen } from "../../swarm/tasks/placement.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
-import { BeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { bringBackOn, noteRunning } from "./bring-back.ts";
@@ -125,11 +124,4 @@ async function workOf(context: LiveCluster, observed: Observed, signal: AbortSig
 function movesFrom(work: SwarmWork, leaving: ReadonlySet<string>): Omit<EvacuationPlan, keyof DataForecast> {
   const moves = movesOf(work, leaving);
   return { moves, isOutage: moves.length > 0 && !work.nodes.some((node) => isOpen(node) && !leaving.has(node.id)) };
-}
-
-function nodeOf({ name, node }: PresentView): NonNullable<PresentView["node"]> {
-  if (node) return node;
-  throw new BeltError("usage.invalid", `${name} is not a node of the swarm`, {
-    hint: "List the nodes: belt swarm status",
-  });
 }

@@ -9,7 +9,7 @@ import { machinesIn, type Observed } from "../../core/observe/observed.ts";
 import { enforce, judgeChange } from "../../core/plan/guards.ts";
 import type { Allowing } from "../../core/plan/known-bad.ts";
 import { requireNodes } from "../../core/plan/no-swarm.ts";
-import { managersInOrder, type PresentView, pickAgain, pickViews } from "../../core/plan/pick.ts";
+import { managersInOrder, nodeOf, type PresentView, pickAgain, pickViews } from "../../core/plan/pick.ts";
 import type { GuardReport, NodeChange } from "../../core/plan/planned.ts";
 import { demotionEnds, nodeNow, until, untilItLeads } from "../../core/run/node-wait.ts";
 import { conclude } from "../../core/run/outcome.ts";
@@ -113,13 +113,8 @@ async function changeNode(
   request: Changing,
   signal: AbortSignal,
 ): Promise<PhaseResult> {
-  const { node } = view;
   if (request.change.kind === "leave") return await leaveSwarm(context, view, request, signal); // writes its own journal records
-  if (!node) {
-    throw new BeltError("usage.invalid", `${view.name} is not a node of the swarm`, {
-      hint: "List the nodes: belt swarm status",
-    });
-  }
+  const node = nodeOf(view);
   // A manager that is being demoted must not be asked itself.
   const manager = await managerAmong(context, request.among, request.change.kind === "demote" ? view.name : "", signal);
   const at: NodeAtHand = { manager, node: await nodeNow(manager, node, signal), view };

@@ -8,7 +8,7 @@ import type { Call, CliCommand, OptionSpec } from "../../command.ts";
 import type { CliContext } from "../../context.ts";
 import { endIfDryRun } from "../../dry-run.ts";
 import { exitCodes } from "../../exit-code.ts";
-import { type NamedWork, settleGuard, workOnNamed } from "../../named-work.ts";
+import { type NamedWork, planForNodes, settleGuard, workOnNamed } from "../../named-work.ts";
 import { perform } from "../../perform.ts";
 import { fileChangeLines } from "../../render/file-change.ts";
 import { moveLines } from "../../render/forecast.ts";
@@ -122,7 +122,7 @@ function powerCommand({ action, doing, done, state, ...more }: PowerTexts): CliC
 /** For a dry run: lists what happens to the services on the machines. */
 function servicesAffected({ signal }: CliContext, isAbrupt: boolean): Pick<NamedWork, "foresee" | "movesTasks"> {
   if (isAbrupt) return { movesTasks: true };
-  return { foresee: async ({ nodes }, names) => moveLines((await nodes.planEvacuation(names, signal)).moves) };
+  return { foresee: async (cluster, names) => moveLines((await planForNodes(cluster, names, signal))?.moves ?? []) };
 }
 
 /** Changes the size of machines. */

@@ -9,7 +9,7 @@ import { agreed, allowBadEngine, allowDataLoss, dryRun, refuseLeavingData } from
 import { alreadyText, count } from "../../arguments/units.ts";
 import { exactlyOne, firstArgument, quotedNames, selectNames } from "../../arguments/values.ts";
 import type { CliCommand } from "../../command.ts";
-import { emptying, workOnNamed } from "../../named-work.ts";
+import { emptying, planForNodes, workOnNamed } from "../../named-work.ts";
 import type { Performed } from "../../perform.ts";
 
 /** Creates a swarm with one machine as its first manager. */
@@ -140,6 +140,7 @@ export const swarmLabel: CliCommand = {
       ranges: call.args.filter((arg) => !isLabel(arg)),
       doing: "Labeling",
       would: "change the labels of",
+      check: (cluster, names) => requireMembers(cluster, names, context.signal),
       run: async (cluster, names) => {
         const already = `${subject(names, "already has", "already have")} these labels`;
         const outcome = await cluster.nodes.change(names, { change }, context.signal);
@@ -173,8 +174,11 @@ function nodeCommand({ kind, doing, done, already, guard, moves = false, ...help
         ranges: call.args,
         doing,
         would: kind === "leave" ? "remove from the swarm" : kind,
-        check: async ({ nodes }, names) =>
-          moves && refuseLeavingData(call, await nodes.planEvacuation(names, context.signal)),
+        check: async (cluster, names) => {
+          if (kind !== "leave") await requireMembers(cluster, names, context.signal);
+          const plan = moves && (await planForNodes(cluster, names, context.signal));
+          if (plan) await refuseLeavingData(call, plan);
+        },
         movesTasks: moves,
         ...(kind === "drain" ? emptying(context, movesAsDrained) : {}),
         ...(guard === undefined ? {} : { guard }),
@@ -190,6 +194,14 @@ function nodeCommand({ kind, doing, done, already, guard, moves = false, ...help
         },
       }),
   };
+}
+
+/** For a dry run: refuses machines outside the swarm, as the change would. */
+async function requireMembers(cluster: Cluster, names: readonly string[], signal: AbortSignal): Promise<void> {
+  const observed = await cluster.observe({ swarm: true }, signal);
+  (await import("../../../core/plan/no-swarm.ts")).requireNodes(observed);
+  const { nodeOf, pickViews } = await import("../../../core/plan/pick.ts");
+  for (const view of pickViews(names, observed.machines)) nodeOf(view);
 }
 
 /** Only `drain.how: at-once` in the file stops all tasks before they start elsewhere. */
