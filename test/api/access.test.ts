@@ -65,6 +65,11 @@ describe("the authorized keys of a machine", () => {
     expect((await stat(there.file)).mode & 0o777).toBe(before === undefined ? 0o600 : 0o640);
   });
 
+  it("stay as they are if another folder has added an operator", async () => {
+    await using there = await login(`${others}${lineOf(anna)}${lineOf(ben)}`);
+    expect(await there.keep([anna])).toEqual({ differs: false, left: [] });
+  });
+
   it("lose that of somebody whose access ended, and no other; where it stands there by other means, that is told", async () => {
     await using there = await login(`${others}${lineOf(anna)}${lineOf(ben)}`);
     const ended = { ...anna, ended: true };

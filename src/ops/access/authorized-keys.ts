@@ -45,7 +45,8 @@ export async function keepKeys(
 /**
  * Takes three arguments for each operator: the mark at the end of the line, the expiry in seconds since the epoch (empty if
  * access ended) and the key. The new file replaces the old one atomically: half a file would lock everyone out. sshd reads times
- * in the host's own time zone, so the host formats them. Source: sshd(8), AUTHORIZED_KEYS FILE FORMAT.
+ * in the host's own time zone, so the host formats them. The order of the lines is no difference, since each folder knows other
+ * operators. Source: sshd(8), AUTHORIZED_KEYS FILE FORMAT.
  */
 const script = `set -eu
 export PATH="$PATH:/usr/sbin:/sbin:/usr/bin:/bin"
@@ -57,6 +58,7 @@ lines() {
   done
 }
 others() { awk -v marks="$(marks "$@")" 'index(marks, " " $NF " ") == 0' "$old"; }
+sorted() { awk NF | LC_ALL=C sort; }
 left() {
   while [ $# -gt 0 ]; do
     if [ -z "$2" ] && printf '%s\\n' "$wanted" | grep -qF -- "$3"; then echo "left $1"; fi
@@ -70,7 +72,7 @@ main() {
   if [ -e "$file" ]; then file=$(readlink -f "$file") old=$file; fi
   wanted=$(others "$@" && lines "$@")
   left "$@"
-  if [ "$wanted" = "$(cat "$old")" ]; then return; fi
+  if [ "$(printf '%s\\n' "$wanted" | sorted)" = "$(sorted <"$old")" ]; then return; fi
   echo differs
   [ "$how" = write ] || return 0
   umask 077
