@@ -159,6 +159,12 @@ describe("HAProxy on two machines, behind their own firewalls", () => {
     expect(await belt("plan")).toContain("No changes");
   });
 
+  it("is named as unknown in the plan while none of its machines answers", async () => {
+    const sshd = (verb) => Promise.all(["lb1", "lb2"].map((name) => on(name, `systemctl ${verb} ssh`)));
+    await sshd("stop");
+    expect(await belt("plan").finally(() => sshd("start"))).toContain("it is unknown whether HAProxy matches the file");
+  });
+
   it("loses no new connection to a target whose cable is pulled", async () => {
     await (await rig.machine("node1")).link("down");
     expect(await answering(at("lb1"), () => on("lb1", "sleep 6"))).toEqual(["mg1"]);

@@ -29,7 +29,11 @@ export function haproxyKind(context: HaproxyContext, on: string): BalancerKind {
     inspect: async (scope, signal) => {
       const haproxy = fresh();
       // An error here would keep `up` from starting or replacing the very machines that are silent.
-      if (scope.balancer && (await haproxy.isUnknown(scope, signal))) return { changes: [] };
+      if (scope.balancer && (await haproxy.isUnknown(scope, signal)))
+        return {
+          changes: [],
+          warnings: [`it is unknown whether HAProxy matches the file: no machine of ${on} answers`],
+        };
       return await balancerKind(haproxy).inspect(scope, signal);
     },
     ensure: (scope, signal) => turn.run(() => ensure(context, on, scope, signal)),
