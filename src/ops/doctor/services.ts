@@ -58,6 +58,16 @@ function conditionOf(judged: Judged): readonly Condition[] {
       ? [{ kind: "unknown", name: "services", what: visibleLine(unclearText(name)), fix: details, service: name }]
       : [];
   const what = visibleLine(`service ${name} runs ${ready} of ${desired} tasks: ${reason}`);
+  if (judged.isOverlooked)
+    return [
+      {
+        kind: "problem",
+        name: "services",
+        what,
+        fix: quoteCommand(["belt", "service", "restart", name]),
+        service: name,
+      },
+    ];
   // A task that failed would fail again; one that was only stopped needs no more than a start.
   const isStopped = down.length > 0 && down.every(({ error }) => error === "");
   const mayLeaveData = service.constraints.length === 0 && service.mounts?.some(({ type }) => type === "volume");

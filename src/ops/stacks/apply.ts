@@ -270,8 +270,10 @@ function writesOf({ writes, desired, live }: StackPlan, verdicts: ReadonlyMap<st
     const name = nameOf(spec);
     const { changed } = writes.find((one) => one.spec === spec) ?? {};
     const now = live.services.get(name);
-    const { state, down = [] } = verdicts.get(name) ?? {};
-    const isStuck = state === "stuck" || (now !== undefined && isUnstarted(now));
+    const { state, down = [], running, isOverlooked = false } = verdicts.get(name) ?? {};
+    // The scheduler would overlook pending tasks from this write on. If none runs, replacing them costs nothing.
+    const onlyWaits = changed !== undefined && state === "unplaced" && running === 0 && modeOf(spec) === "Replicated";
+    const isStuck = state === "stuck" || isOverlooked || onlyWaits || (now !== undefined && isUnstarted(now));
     const run = isMigration(spec) ? `Run ${name}` : undefined;
     if (!now) return [{ spec, work: run ?? `Create ${name}`, restarts: false }];
     if (!changed && !isStuck) return [];

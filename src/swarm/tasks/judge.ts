@@ -1,7 +1,7 @@
 import type { SwarmNode, SwarmService } from "../engine.ts";
 import { type Ending, notedEndings } from "./endings.ts";
 import type { ServiceGoal, TaskDetails } from "./evidence.ts";
-import { fits, isOpen } from "./placement.ts";
+import { fits, isOpen, surelyFits } from "./placement.ts";
 import { serviceNames } from "./service-names.ts";
 
 /** How a service stands at one moment. */
@@ -26,6 +26,8 @@ export interface Verdict {
   readonly failures: readonly TaskDetails[];
   /** The task that tells most about why it is not done. */
   readonly culprit: TaskDetails | undefined;
+  /** Whether a task stays pending for a reason that no longer holds. Only a new task helps. */
+  readonly isOverlooked: boolean;
   /** Why slots are not ready: the engine's latest error, or else the state of a task. */
   readonly reason: string;
 }
@@ -124,6 +126,7 @@ function judge({ goal, tasks: all, nodes, endings, replaced }: Evidence): Verdic
   // A slot keeps its old failures, so only its last two tasks are asked: the current one, and the one that it replaces.
   const recent = lacking.flatMap(({ slot, is }) => slot.slice(is === "down" ? -1 : -2)).sort((a, b) => a.atMs - b.atMs);
   const latest = recent.at(-1);
+  const isOverlooked = !isJob && !isGlobal && hasOverlooked(busy, goal, nodes);
   return {
     state: stateOf(),
     desired,
@@ -134,8 +137,10 @@ function judge({ goal, tasks: all, nodes, endings, replaced }: Evidence): Verdic
     unclear,
     failures,
     culprit: unplaced ?? failures.at(-1) ?? down[0] ?? busy[0],
+    isOverlooked,
     reason:
       (goal.haltedBy && `it is stopped until this command has run to its end: ${goal.haltedBy}`) ??
+      (isOverlooked ? "Docker leaves a task pending, although a node for it is available again" : undefined) ??
       recent.findLast(({ error }) => error !== "")?.error ??
       (latest && down.includes(latest) ? whyDown(latest) : whyWaiting(latest)),
   };
@@ -144,6 +149,24 @@ function judge({ goal, tasks: all, nodes, endings, replaced }: Evidence): Verdic
 /** What the tasks of a service that replace each other have in common. */
 export function slotOf({ slot, nodeId }: TaskDetails): string {
   return String(slot || nodeId);
+}
+
+/**
+ * Once a service is updated without new tasks, such as for a label, the scheduler stops trying its pending tasks, and they keep
+ * their last error. Source: swarmkit, manager/scheduler/scheduler.go, noSuitableNode.
+ */
+function hasOverlooked(
+  tasks: readonly TaskDetails[],
+  { constraints, update }: ServiceGoal,
+  nodes: Evidence["nodes"],
+): boolean {
+  const lackedNode =
+    /^no suitable node \(((scheduling constraints not satisfied on \d+ nodes?|\d+ nodes? not available for new tasks)(; )?)+\)$/;
+  return (
+    update !== "updating" && // a task may still have the former constraints
+    tasks.some(({ state, error }) => state === "pending" && lackedNode.test(error)) &&
+    [...nodes.values()].some((node) => isOpen(node) && constraints.every((one) => surelyFits(one, node)))
+  );
 }
 
 /** A job's slot gets another task only after the swarm has given up the one before. */

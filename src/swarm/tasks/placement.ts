@@ -22,6 +22,12 @@ export function fits(constraint: string, node: PlacementNode): boolean {
   return (value.toLowerCase() === wanted.toLowerCase()) === (operator === "==");
 }
 
+/** Like {@link fits}, but assumes nothing. */
+export function surelyFits(constraint: string, node: PlacementNode): boolean {
+  const [key = ""] = constraint.split(/==|!=/);
+  return placementValue(key.trim(), node) !== undefined && fits(constraint, node);
+}
+
 function placementValue(key: string, { id, hostname, role, labels }: PlacementNode): string | undefined {
   const known: Readonly<Record<string, string>> = { "node.id": id, "node.hostname": hostname, "node.role": role };
   return key.startsWith("node.labels.") ? (labels[key.slice("node.labels.".length)] ?? "") : known[key];

@@ -43,7 +43,7 @@ export function subjectsOf(plan: StackPlan, nodes: readonly SwarmNode[], { verdi
       mountsBefore: mountsOf(before ?? {}),
       changed,
       isReplaced: runsOn.length > 0 && replacesTasks(changed),
-      isRetried: verdicts.get(name)?.state === "stuck",
+      isRetried: verdicts.get(name)?.state === "stuck" || verdicts.get(name)?.isOverlooked === true,
       isPlacedAnew: !before || changed.some(({ path }) => /^Mode\b|\.Placement\.(?!Platforms)/.test(path)),
       runsOn,
       mayRunOn: replicasOf(spec) === 0 ? [] : nodes.filter(takesTasks),
