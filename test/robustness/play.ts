@@ -3,7 +3,7 @@ import { steadySeconds } from "./checker/clients.ts";
 import type { Check, Entry, Probe, Step } from "./checker/history.ts";
 import { disagreement, harm, isRefusal, isWhole, limits } from "./checker/model.ts";
 import { probe, tryLogins } from "./checker/probe.ts";
-import { down } from "./steps/commands.ts";
+import { deploy, down } from "./steps/commands.ts";
 import { edits } from "./steps/edits.ts";
 import { faults } from "./steps/faults.ts";
 import { adviceAfter, repairSteps } from "./steps/repair.ts";
@@ -106,7 +106,9 @@ export function playerOn(stage: Stage, onEntry: () => void): (step: Step) => Pro
     const staysInFolder = /^(export|import|active)\b/.test(line) && !meanwhile;
     if (command && !isRefusal(command.code) && !staysInFolder) await wait(steadySeconds + 1);
     const after = await probeUntil((found) =>
-      step.repair ? isWhole(found) : command?.code !== 0 || harm(line, before, found).length === 0,
+      step.repair || (isRepairing && line === deploy && command.code === 0)
+        ? isWhole(found)
+        : command?.code !== 0 || harm(line, before, found).length === 0,
     );
     const planAfter = line === "up" && command.code === 0 ? await plan() : undefined;
 

@@ -1,5 +1,13 @@
 import { randomInt } from "node:crypto";
-import { appendFileSync, copyFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  realpathSync,
+  writeFileSync,
+} from "node:fs";
 import path from "node:path";
 import { parseArgs } from "node:util";
 import fc from "fast-check";
@@ -49,7 +57,9 @@ async function readOptions() {
   if (!Number.isSafeInteger(seed)) throw new Error("--seed takes a whole number");
   if (!(minutes > 0)) throw new Error("--minutes takes a number above 0");
   if (values.shrink && !values.replay) throw new Error("--shrink needs --replay");
-  const [belt, file] = [values.belt, values.replay].map((one) => one && path.resolve(process.env.INIT_CWD ?? "", one));
+  const [belt, file] = [values.belt, values.replay].map(
+    (one) => one && realpathSync(path.resolve(process.env.INIT_CWD ?? "", one)),
+  );
   const recorded: History | undefined = file && JSON.parse(readFileSync(file.replace(/\.txt$/, ".json"), "utf8"));
   if (file && !(recorded?.world && recorded.entries)) throw new Error(`${file} is not a history`);
   const program = belt ? [...(/\.[jt]s$/.test(belt) ? [process.execPath] : []), belt] : built;

@@ -18,5 +18,7 @@ it.each([
   ["stop node1 --copy-volumes", ["--copy-volumes"]],
   ["volume copy data", ["volume copy"]],
 ])("checks against belt's help: %s", async (line, unknown) => {
-  expect(await unknownWords(line, async (command) => (await belt(["help", ...command.split(" ")])).stdout)).toEqual(unknown);
+  expect(await unknownWords(line, async (command) => (await belt(["help", ...command.split(" ")])).stdout)).toEqual(
+    unknown,
+  );
 });

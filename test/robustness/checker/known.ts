@@ -1,4 +1,5 @@
 import type { Entry, History } from "./history.ts";
+import { attempted, faultOf, succeeded } from "./model.ts";
 import type { Violation } from "./rules.ts";
 
 interface KnownFault {
@@ -9,8 +10,71 @@ interface KnownFault {
   readonly when: (entry: Entry, past: readonly Entry[], history: History) => unknown;
 }
 
+const during = (trouble: RegExp) => (entry: Entry) => entry.troubles.some((one) => trouble.test(one));
+
 /** Faults of belt that are not fixed yet. A run names them and goes on. The fix of a fault deletes its item. */
-const knownFaults: readonly KnownFault[] = [];
+const knownFaults: readonly KnownFault[] = [
+  {
+    name: "a dead HAProxy goes unnoticed",
+    what: /^status --check finds nothing, but (lb\d,? )+does|^lb\d does not answer, and no alert/,
+    when: during(/^(HAProxy stopped|port taken)/),
+  },
+  {
+    name: "a restart does not check that the balancer is back",
+    what: /^lb\d answered before belt restart/,
+    when: during(/^port taken/),
+  },
+  {
+    name: "an edit of the balancer takes the site down",
+    what: /^lb\d answered before|^status --check finds nothing, but (lb\d,? )+does|^lb\d does not answer, and no alert/,
+    when: during(/^(balancer checks a missing page|unexpected PROXY header)/),
+  },
+  {
+    name: "a record is set in the wrong zone",
+    what: /dns www.child names no machine/,
+    when: during(/^record in another zone/),
+  },
+  {
+    name: "a moved task is not watched",
+    what: /^api answered before belt (?!stack|service|rollback)/,
+    when: during(/^api cannot start anew/),
+  },
+  {
+    name: "a rollback returns to a moment without a service",
+    what: /^api answered before belt stack rollback/,
+    when: ({ after }) => after.services && !after.services.api,
+  },
+  {
+    name: "a service leaves its data without a word",
+    what: /empty database|rows are missing/,
+    when: (_, past, { world }) => world.data === "unpinned" && past.some(faultOf),
+  },
+  {
+    name: "clients reach a database before its dump is loaded",
+    what: /empty database/,
+    when: (_, past, { world }) =>
+      world.backup === "dump" && past.slice(-2).some((one) => attempted(one, /^volume restore/)),
+  },
+  {
+    name: "a failed dump counts as a backup",
+    what: /the restored backup lacks/,
+    when: (_, past) => during(/^dump fails/)(past.findLast((one) => succeeded(one, /^volume backup/))),
+  },
+  { name: "a silent store holds up a backup", what: /^belt volume backup did not end/, when: during(/^store stalls/) },
+  {
+    name: "a volume on a data disk cannot be restored in place",
+    what: /cannot be restored: exit code [24]/,
+    when: (_, __, { world }) => world.data === "disk",
+  },
+  {
+    name: "each folder has its own list of operators",
+    what: /logs in, although|has access, and is refused|up changed .*authorized_keys/,
+    when: (_, past) => {
+      const since = past.slice(past.findIndex((one) => succeeded(one, /^export/)));
+      return since.some((one) => attempted(one, /^access/)) && since.some(({ step }) => step.folder);
+    },
+  },
+];
 
 export function knownAs({ what, index }: Violation, history: History): string | undefined {
   const past = history.entries.slice(0, index + 1);

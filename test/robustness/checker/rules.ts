@@ -29,11 +29,12 @@ export const rules: Readonly<Record<string, Rule>> = {
       yield `${service} answered before belt ${command.line}, and not after it`;
   },
 
-  *"The database keeps every row that it has acknowledged"({ after }, past, { emptyDatabase }) {
+  *"The database keeps every row that it has acknowledged"({ after }, past, { world, emptyDatabase }) {
     const read = past.slice(0, -1).findLastIndex((one) => one.after.missingRows);
     if (read < 0 || !after.missingRows) return;
     const [last, since] = [past[read].after, past.slice(read + 1)];
     const isDestroyed = ({ step }: Entry) =>
+      world.data !== "disk" &&
       [step, step.meanwhile].some((one) => one?.fault === "machine destroyed" && last.answers.db.includes(one.machine));
     if (since.some((one) => isDestroyed(one) || attempted(one, /--allow-data-loss|^down|^(volume|disk) rm/))) return;
     const lost = after.missingRows.filter((row) => !last.missingRows.includes(row));

@@ -22,7 +22,11 @@ export function* chooseSteps(history: History, pairs: Pairs, random: () => numbe
   if (has("aged") && has("three managers"))
     for (let term = 0; term < 3; term++) yield { fault: "election", machine: fill("{leader}") };
   if (has("team"))
-    yield* [{ line: giveAccess.replaceAll("{operator}", operators[0]) }, { line: share }, { line: "import ../shop.age", folder: "second" }];
+    yield* [
+      { line: giveAccess.replaceAll("{operator}", operators[0]) },
+      { line: share },
+      { line: "import ../shop.age", folder: "second" },
+    ];
   if (has("provider") || history.world.topics.includes("upkeep")) yield { line: "backup" };
 
   for (let round = 0; round < 3 && !isLate(); round++) {
@@ -53,10 +57,14 @@ function nextStep(history: History, pairs: Pairs, random: () => number): Step {
   const conditions = conditionsOf(history);
   const options = optionsIn(history, conditions, random);
   // Of a few candidates, take the one whose pairs are the rarest.
-  const pairsOf = ({ kind }) => conditions.map((condition) => `${kind} | ${condition}`);
+  const pairsOf = ({ kind, step }) =>
+    [...conditions, `${step.folder ?? "first"} folder`].map((condition) => `${kind} | ${condition}`);
   const novelty = (option) => pairsOf(option).reduce((sum, pair) => sum + 1 / (1 + (pairs[pair] ?? 0)), 0);
-  const pool = random() < (standing.length > 0 ? 0.1 : 0.35) ? options.faults : [...options.commands, ...options.edits, ...options.edits];
-  const [chosen] = Array.from({ length: 4 }, () => oneOf(random, pool)).sort((a, b) => novelty(b) - novelty(a));
+  const pool =
+    random() < (standing.length > 0 ? 0.1 : 0.35)
+      ? options.faults
+      : [...options.commands, ...options.edits, ...options.edits];
+  const [chosen] = Array.from({ length: 8 }, () => oneOf(random, pool)).sort((a, b) => novelty(b) - novelty(a));
   for (const pair of pairsOf(chosen)) pairs[pair] = (pairs[pair] ?? 0) + 1;
   if (!chosen.step.line) return chosen.step;
 
@@ -99,7 +107,7 @@ function optionsIn({ world, entries }: History, conditions: readonly string[], r
     const isAnywhere = conditions.includes("team") && !/rotate|^export/.test(line);
     const drawn = isAnywhere ? oneOf(random, [undefined, undefined, "second", "second", "pipeline"]) : undefined;
     const folder = line.startsWith("import") ? "second" : drawn;
-    return { kind: folder ? `${kind}, ${folder}` : kind, step: { line: fill(line), edit, folder } };
+    return { kind, step: { line: fill(line), edit, folder } };
   };
   return {
     commands: Object.entries(commands).flatMap(([topic, lines]) =>

@@ -53,7 +53,7 @@ export const commands: Readonly<Record<string, readonly string[]>> = {
     "provider: start {machine}",
     "provider: restart ({machine}|node[1:2] --together)",
     "local: resize {node} (1gb|2gb)",
-    "local: create 1gb node3",
+    "local: create 1gb spare1",
     "hosts: release {machine} --no-file (--copy-volumes|)",
     "bootstrap {machine}",
     "refresh",

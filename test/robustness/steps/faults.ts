@@ -1,4 +1,4 @@
-import { execFileSync } from "node:child_process";
+import { rm } from "node:fs/promises";
 import { limits } from "../checker/model.ts";
 import type { Stage } from "../world/stage.ts";
 
@@ -19,7 +19,6 @@ interface Fault {
 }
 
 const sh = (script: string) => (machine) => machine.isOn && machine.run("timeout", "60", "sh", "-c", script);
-const resize = (size: string) => (machine) => execFileSync("mount", ["-o", `remount,size=${size}`, machine.disk]);
 const signalEngine = (name: string) => `kill -${name} $(cat /run/docker.pid)`;
 const byHand = (topic: string, script: string) => ({ topics: [topic], on: "{leader}", takes: 10, strike: sh(script) });
 
@@ -68,8 +67,8 @@ export const faults: Readonly<Record<string, Fault>> = {
     needs: "hosts",
     on: "{node}",
     takes: 10,
-    strike: (machine) => resize(`${/\d+/.exec(execFileSync("df", ["-k", "--output=used", machine.disk]))}k`)(machine),
-    lift: resize("4g"),
+    strike: sh("cd /var/lib/docker; fallocate -l 1G filling; ! head -c 1G /dev/zero >>filling"),
+    lift: ({ disk }) => rm(`${disk}/filling`, { force: true }),
   },
   "store stalls": {
     topics: ["data", "upkeep"],

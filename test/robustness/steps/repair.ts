@@ -14,7 +14,10 @@ export function adviceAfter({ command, checks }: Entry): readonly string[] {
       .map(({ line }) => line.replace("BACKUP", bucket))
       .filter((line) => changing.includes(line.split(" ")[0]) || /^(docker|ssh \S+) ./.test(line))
       // These only show something, never end, or have a blank to fill in.
-      .filter((line) => !/ (ls|ps|status|show|inspect|logs|backups|journalctl|--help)\b|^watch$|'du |[ =][A-Z]{3,}\b|…/.test(line))
+      .filter(
+        (line) =>
+          !/ (ls|ps|status|show|inspect|logs|backups|journalctl|--help)\b|^watch$|'du |[ =][A-Z]{3,}\b|…/.test(line),
+      )
       .map((line) => (line.startsWith("stack deploy") && !line.includes(" -c ") ? deploy : line));
   const own = command?.code === 0 ? [] : worthTrying(command);
   return own.length > 0 ? own : worthTrying(checks.at(-1));

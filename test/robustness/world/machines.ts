@@ -33,7 +33,8 @@ export const providers = {
       // A file system of its own for the engine, which a fault can fill.
       const disk = `${root.path}/clusters/${clusterId}/machines/${name}/docker`;
       await root.provider.power.stop(machine, signal);
-      execFileSync("mount", ["-t", "tmpfs", "-o", "size=4g", "engine", disk]);
+      execFileSync("mkfs.ext4", ["-q", "-m0", `${disk}.img`, "1G"]);
+      execFileSync("mount", ["-o", "loop", `${disk}.img`, disk]);
       stack.defer(() => void execFileSync("umount", ["--lazy", disk]));
       await root.provider.power.start(machine, signal);
       const way = world.features.includes("distance")
