@@ -5,6 +5,7 @@ import { refuseTasksOnWatchers } from "../../core/hosts/watcher-files.ts";
 import { obtainMachines, startStopped } from "../../core/machines/obtain.ts";
 import { refuseUnmakeable } from "../../core/machines/provider-check.ts";
 import type { Task } from "../../core/machines/task.ts";
+import type { Leader } from "../../core/observe/leader.ts";
 import { observe } from "../../core/observe/observe.ts";
 import { machinesIn } from "../../core/observe/observed.ts";
 import { guardCount } from "../../core/plan/guards.ts";
@@ -16,6 +17,7 @@ import { RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
 import { requireAuthority } from "../../state/keys/keys.ts";
 import type { Outcome, Saving } from "../../state/result.ts";
+import type { ExpectedNode } from "../../swarm/join/verify.ts";
 import { BeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
@@ -189,9 +191,36 @@ async function enter(
     tasks,
     signal,
   );
-  if (result.members.length > 0)
-    await verify(context, { members: result.members, leader: await result.formation.leader }, results, signal);
-  return conclude(context, results, result.machines, resumeCommand([...results.failed]));
+  const fixes =
+    result.members.length > 0
+      ? await verifyRoles(context, result.members, await result.formation.leader, results, signal)
+      : [];
+  const next = fixes.length < results.failed.size ? [...fixes, resumeCommand([...results.failed])] : fixes;
+  return conclude(context, results, result.machines, next.join(" && "));
+}
+
+/** Verifies the members. One that was a node already keeps its role, however long belt waits: resolves with the commands that change it. */
+async function verifyRoles(
+  context: ClusterContext,
+  members: readonly ExpectedNode[],
+  leader: Leader,
+  results: RunResults,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const seen = await leader.engine.nodes.list(signal).catch(() => undefined); // verify asks again, and reports the error
+  const roles = new Map(seen?.map(({ id, role }) => [id, role]));
+  const wrong = members.filter(({ nodeId, role }) => (roles.get(nodeId) ?? role) !== role);
+  await verify(context, { members: members.filter((one) => !wrong.includes(one)), leader, seen }, results, signal);
+  return wrong.map(({ name, nodeId, role }) => {
+    const fix = quoteCommand(["belt", "swarm", role === "manager" ? "promote" : "demote", name]);
+    const message = `${name} is already in the swarm, as a ${roles.get(nodeId)}`;
+    results.report(
+      name,
+      "verify",
+      new BeltError("swarm.unverified", message, { hint: `To make it a ${role}: ${fix}` }),
+    );
+    return fix;
+  });
 }
 
 async function tasksFor(

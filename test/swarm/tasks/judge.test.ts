@@ -13,7 +13,8 @@ const [global, job] = [{ Mode: { Global: {} } }, { Mode: { ReplicatedJob: { Tota
 function judged(spec: object, lines: readonly string[], update = "") {
   const goal = goalOf({ spec, update, jobIteration: 0 });
   const tasks = lines.map((line, atMs) => {
-    const [slot, desiredState, state, more = ""] = line.split(" ");
+    const [slot, desiredState, state, ...rest] = line.split(" ");
+    const more = rest.join(" ");
     const [ending, error] = /finished|stopped|interrupted|unknown/.test(more) ? [more, ""] : ["", more];
     const place = { slot: goal.isGlobal ? 0 : Number(slot), nodeId: `n${slot}` };
     const isEnding = desiredState === "shutdown";
@@ -24,6 +25,16 @@ function judged(spec: object, lines: readonly string[], update = "") {
   const nodes = [node("n1"), node("n2"), node("n4", { status: "down" }), node("n5", { availability: "drain" })];
   return judgeAll({ services: [{ id: "web", name: "web", goal }], tasks, nodes })[0];
 }
+
+it.each([
+  ["node.id==n1", "scheduling constraints not satisfied on 2 nodes; 1 node not available for new tasks", true],
+  ["node.id==n5", "scheduling constraints not satisfied on 2 nodes; 2 nodes not available for new tasks", false],
+  ["node.id==n1", "insufficient resources on 1 node; 2 nodes not available for new tasks", false],
+  ["node.platform.arch==arm64", "scheduling constraints not satisfied on 2 nodes", false],
+])("a task with %s that is pending for %s is overlooked: %s", (constraint, why, isOverlooked) => {
+  const spec = { TaskTemplate: { Placement: { Constraints: [constraint] } } };
+  expect(judged(spec, [`1 running pending no suitable node (${why})`])).toMatchObject({ isOverlooked });
+});
 
 describe("the verdict", () => {
   const ended = "1 shutdown complete";
