@@ -103,6 +103,7 @@ export function playerOn(stage: Stage, onEntry: () => void): (step: Step) => Pro
       meanwhile && !meanwhile.signal ? wait(meanwhile.after).then(() => act(meanwhile)) : undefined,
     ]);
     if (command?.code !== 0) reject?.();
+    else rejected.delete({ up: "cluster", [deploy]: "stack" }[line]);
     const staysInFolder = /^(export|import|active)\b/.test(line) && !meanwhile;
     if (command && !isRefusal(command.code) && !staysInFolder) await wait(steadySeconds + 1);
     const after = await probeUntil((found) =>
@@ -135,7 +136,7 @@ export function playerOn(stage: Stage, onEntry: () => void): (step: Step) => Pro
         if (faults[trouble.split(" @ ")[0]]?.lift) await wait(10);
       }
       troubles.clear();
-      for (const command of repairSteps(history)) await record(command, true);
+      for (const command of repairSteps(history, step)) await record(command, true);
     }
     await record(step);
   };

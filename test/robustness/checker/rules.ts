@@ -131,6 +131,9 @@ export const rules: Readonly<Record<string, Rule>> = {
       for (const word of [...unknown, ...strangers]) yield `belt does not know "${word}" in its advice: belt ${line}`;
     }
     if (step.advice !== undefined && command?.code === 2) yield `belt rejects its own advice: belt ${command.line}`;
+    const [first] = command?.code ? command.advice.filter(({ line }) => !/^(status|report)/.test(line)) : [];
+    if (step.advice !== undefined && first?.line === command?.line && first && entry.troubles.length === 0)
+      yield `belt ${first.line} fails without a fault, and advises itself again`;
     const repair = lastRepair(past);
     if (step.repair && !isWhole(after) && !needsPerson(repair) && repair.some((one) => one.step.advice !== undefined))
       yield "following the advice did not heal the cluster";

@@ -32,7 +32,7 @@ export function* chooseSteps(history: History, pairs: Pairs, random: () => numbe
   for (let round = 0; round < 3 && !isLate(); round++) {
     const from = entries.length;
     for (let left = 6 + random() * 6; left > 0 && !isLate(); left--) yield nextStep(history, pairs, random);
-    yield { repair: true };
+    yield { repair: true, folder: has("team") ? oneOf(random, [undefined, "second"]) : undefined };
     if (!isWhole(entries.at(-1).after)) return;
     // Only a restore shows what a backup is worth.
     if (entries.slice(from).some((entry) => succeeded(entry, /^volume backup/))) yield { line: restore };

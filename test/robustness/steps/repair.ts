@@ -24,16 +24,16 @@ export function adviceAfter({ command, checks }: Entry): readonly string[] {
 }
 
 /** What a user does once the faults are over: apply both files, and follow belt's advice, three times at most. */
-export function* repairSteps({ entries }: History): Generator<Step> {
+export function* repairSteps({ entries }: History, { folder }: Step): Generator<Step> {
   const tried = new Set<string>();
   function* withAdvice(line: string): Generator<Step> {
-    yield { line };
+    yield { line, folder };
     for (let depth = 0; depth < 3 && (entries.at(-1).command.code !== 0 || (line === deploy && !isDone())); depth++) {
       const lines = adviceAfter(entries.at(-1));
       const advice = lines.findIndex((one) => one !== line && !tried.has(one));
       if (advice < 0) return;
       tried.add(lines[advice]);
-      yield { advice };
+      yield { advice, folder };
     }
   }
   const isDone = () => isWhole(entries.at(-1).after);
@@ -46,5 +46,6 @@ export function* repairSteps({ entries }: History): Generator<Step> {
       if (name.startsWith("node") && /^ready (drain|pause)/.test(node)) yield* withAdvice(`swarm activate ${name}`);
     yield* withAdvice(deploy);
     if (isDone() && entries.slice(from).every(({ command }) => command.code === 0)) return;
+    folder = undefined; // a colleague who gets stuck hands over
   }
 }
