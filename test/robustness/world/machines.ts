@@ -55,8 +55,11 @@ export const providers = {
 
   async cloud(stack: AsyncDisposableStack) {
     const { cloud, hosts, variables } = stack.use(await openServerRig({ name: "shop", text: "" }));
-    const call = (method: string, path: string) =>
-      fetch(`${cloud.url}/servers/${path}`, { method, headers: { Authorization: `Bearer ${variables.HCLOUD_TOKEN}` } });
+    const headers = { Authorization: `Bearer ${variables.HCLOUD_TOKEN}` };
+    const call = async (method: string, path: string) => {
+      const response = await fetch(`${cloud.url}/v1/servers/${path}`, { method, headers });
+      if (!response.ok) throw new Error(await response.text());
+    };
     const list = async () =>
       [...cloud.project.servers.values()].flatMap(({ id, name, status }) => {
         const [behind, addresses] = [hosts.machine(`${id}`), hosts.addresses(`${id}`)];
