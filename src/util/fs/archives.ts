@@ -15,7 +15,8 @@ export async function* packArchive(source: string, root: string): AsyncGenerator
   try {
     const real = await realpath(source);
     const isFolder = (await kindOf(real)) === "folder";
-    const common = { portable: true, strict: true, maxReadSize: 1024 ** 2 };
+    // One file at a time: when tar looks ahead, it can lose a hard link, or stall.
+    const common = { jobs: 1, portable: true, strict: true, maxReadSize: 1024 ** 2 };
     const pack = isFolder
       ? new Pack({ ...common, cwd: real, prefix: root })
       : new Pack({ ...common, cwd: path.dirname(real), onWriteEntry: (entry) => Object.assign(entry, { path: root }) });

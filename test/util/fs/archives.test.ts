@@ -1,9 +1,11 @@
+import fs from "node:fs";
 import { link, mkdir, readdir, readFile, stat, symlink, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { Readable } from "node:stream";
 import { Header } from "tar";
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import { packArchive, unpackArchive } from "../../../src/util/fs/archives.ts";
+import { seed, seeded } from "../../support/seeded.ts";
 import { temporaryFolder } from "../../support/temporary.ts";
 
 const file = (name, mode = 0o644) => ({ path: name, type: "File", size: 1, mode });
@@ -77,6 +79,18 @@ it("a folder is merged into an existing one, through none of its links", async (
   await unpack(archive([top, file("top/a")]));
   expect((await readdir(at("deep/copy"))).sort()).toEqual(["a", "old", "up"]);
   expect([await readFile(at("secret"), "utf8"), await readFile(at("deep/copy/a"), "utf8")]).toEqual(["mine", "x"]);
+});
+
+it("packs all hard links, in whatever order the disk answers", async () => {
+  const { at } = await place();
+  await mkdir(at("from/deep"), { recursive: true });
+  for (let index = 0; index < 30; index++) await link(at("secret"), at(`from/deep/${index}`));
+  const [{ lstat }, random] = [fs, seeded(seed)];
+  using _late = vi.spyOn(fs, "lstat").mockImplementation((...args) => setTimeout(lstat, 6 * random(), ...args));
+  for (let round = 0; round < 8; round++) {
+    await unpackArchive(packArchive(at("from"), "top"), { root: "top", target: at(`to${round}`) });
+    expect(await readdir(at(`to${round}/deep`))).toHaveLength(30);
+  }
 });
 
 it("what is packed is unpacked under another name, with long names and many hard links", async () => {
