@@ -100,9 +100,7 @@ it("a swarm that advertises loopback takes no worker until the printed commands 
     `docker network create -d overlay inner &&
     docker service create --detach --no-resolve-image --init --name web --network inner --mode global ${image} /bin/busybox httpd -f`,
   );
-  // The manager now advertises the address that it was adopted at, and all nodes must be on one network.
-  const beta = { ...called("beta"), privateAddress: called("beta").publicAddress };
-  const worker = `\n  workers: { role: worker, hosts: { beta: { ${keysOf(beta)} } } }\n`;
+  const worker = `\n  workers: { role: worker, hosts: { beta: { ${keysOf(called("beta"))} } } }\n`;
   await writeFile(file(), `${bare}${worker}`);
   const refused = await belt("up", "--yes");
   expect(refused.code).not.toBe(0);
@@ -118,6 +116,10 @@ it("a swarm that advertises loopback takes no worker until the printed commands 
   await writeFile(file(), `${bare}${worker}`);
   const joined = await belt("up", "--yes", "--json");
   expect(endingOf(joined), joined.stderr).toBe("done");
+  // The manager advertises the address that it was adopted at, and the worker one on the other network.
+  expect(joined.stdout).toMatch(/overlay networks may pass no traffic: .*beta sends from .*: belt doctor/);
+  const fixes = (await belt("doctor")).stdout.matchAll(/belt ssh (\S+) --sudo -- '(ip route .*?)'/g);
+  for (const [, name, line] of fixes) expect((await belt("ssh", name, "--sudo", "--", line)).code).toBe(0);
   expect((await belt("--host", "beta", "docker", "import", tar, image)).code).toBe(0);
   const own = "$(docker ps -q -f name=web)";
   await until(

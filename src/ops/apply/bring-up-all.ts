@@ -19,6 +19,7 @@ import { verify } from "../membership/verify.ts";
 import { closeRollout } from "../rollout/runner.ts";
 import type { Paused, RestartOptions } from "../rollout/settings.ts";
 import { bringUp } from "./bring-up.ts";
+import { warnOfCrossedNetworks } from "./crossed-networks.ts";
 import { earlyRoundsFor } from "./early-rounds.ts";
 import { proveOverlay } from "./overlay-trial.ts";
 
@@ -86,7 +87,8 @@ export async function bringUpAll(
   if (isChanged || hadLeftovers) results.changed = true;
   if (results.changed) reportClash(context, swarm.settings, result.networks);
   const isAsSeen = !results.changed && results.failures.length === 0;
-  await verify(context, { members, leader: manager, seen: isAsSeen ? seen : undefined }, results, signal);
+  const nodes = await verify(context, { members, leader: manager, seen: isAsSeen ? seen : undefined }, results, signal);
+  if (results.changed) await warnOfCrossedNetworks(context, nodes, machines, signal);
   await proveOverlay(context, { members, machines, leader: manager, swarm, passed: rounds?.passed }, results, signal);
   await putInService(context, result.machines, results, signal);
   if (result.paused) {

@@ -29,7 +29,7 @@ interface Verifying {
 }
 
 /**
- * Verifies with a manager every node that was brought up, by its id, and reports all nodes of the swarm. Nodes that are not
+ * Verifies with a manager every node that was brought up, by its id, and reports and returns all nodes of the swarm. Nodes that are not
  * confirmed count as failed, and so do nodes whose former id a stuck service is still constrained to.
  */
 export async function verify(
@@ -37,8 +37,8 @@ export async function verify(
   { members, leader, seen }: Verifying,
   results: RunResults,
   signal: AbortSignal,
-): Promise<void> {
-  if (members.length === 0) return;
+): Promise<readonly SwarmNode[]> {
+  if (members.length === 0) return [];
   const limits = { clock: context.deps.clock, emit: context.deps.emit };
   let nodes: readonly SwarmNode[] = [];
   let dead: readonly SwarmNode[] = [];
@@ -76,6 +76,7 @@ export async function verify(
     if (isStuck) await results.fail(machine, "verify", error);
     else emit(context, { event: "note", machine, message: `${error.message}. ${error.hint}` });
   }
+  return nodes;
 }
 
 /** @throws BeltError `swarm.unverified` if the diagnosis finds a blocked network path between nodes. */

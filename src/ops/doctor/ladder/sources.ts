@@ -12,7 +12,7 @@ type End = Pick<Peer, "connection" | "dataPath" | "managerPort" | "name" | "rema
  * answers then go astray without a word. `undefined` if none does, or none can tell.
  */
 export async function wrongSource(
-  links: readonly Link[],
+  links: readonly Pick<Link, "from" | "to">[],
   nodes: readonly End[],
   signal: AbortSignal,
 ): Promise<Explanation | undefined> {
