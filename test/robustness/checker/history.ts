@@ -95,6 +95,8 @@ export interface Probe {
   readonly services?: Readonly<Record<string, readonly string[]>>;
   /** The acknowledged rows that the database lacks, each as the time of its acknowledgement. Absent if it does not answer. */
   readonly missingRows?: readonly number[];
+  /** The machines whose data disk has less room than the cluster file asks for. */
+  readonly smallDisks?: readonly string[];
   /** A checksum for each thing that a command could change. */
   readonly state: Readonly<Record<string, string>>;
 }

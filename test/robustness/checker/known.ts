@@ -35,6 +35,11 @@ const knownFaults: readonly KnownFault[] = [
     when: during(/^record in another zone/),
   },
   {
+    name: "a file system that could not grow leaves the plan",
+    what: /data disk of \w+ is too small/,
+    when: (_, past) => past.some(({ command }) => command?.output.includes("could not grow")),
+  },
+  {
     name: "a moved task is not watched",
     what: /^api answered before belt (?!stack|service|rollback)/,
     when: during(/^api cannot start anew/),

@@ -5,15 +5,16 @@ import { promisify } from "node:util";
 import { isBalancer } from "./clients.ts";
 import type { Probe } from "./history.ts";
 
-/** Prints the host name, and then a checksum and a name on each line. */
+/** Prints the host name, the size of the data disk in MiB, and then a checksum and a name on each line. */
 const inventory = `uname -n
+echo $(df -m --output=size /srv/data | tail -n 1)
 echo "$(ls /var/lib/docker/volumes | cksum) volumes"
 cksum /run/docker.pid /etc/docker/daemon.json /etc/haproxy/beltkit.cfg /var/lib/dpkg/status \
   /root/.ssh/authorized_keys /home/*/.ssh/authorized_keys || :`;
 
 /** Asks the clients, the machines' kernel, their engines and the name server. */
-export async function probe({ machines, clients, names, dig, now, history }): Promise<Probe> {
-  const all = await machines();
+export async function probe({ machines, clients, clusterFile, dig, now, history }): Promise<Probe> {
+  const [all, { dns, groups }] = [await machines(), clusterFile()];
   const [hosts, swarm, missingRows] = await Promise.all([
     Promise.all(all.map(inspect)),
     unlessSilent(Promise.any(all.map(readSwarm))),
@@ -23,7 +24,7 @@ export async function probe({ machines, clients, names, dig, now, history }): Pr
 
   const served = ["web", "api", "db", ...all.map(({ name }) => name).filter(isBalancer)];
   const answers = Object.fromEntries(served.map((name) => [name, clients.answers(name)]));
-  for (const record of names()) {
+  for (const record of Object.keys(dns?.records ?? {})) {
     const addresses = await dig(record);
     const named = all.filter((one) => one.addresses.some((address) => addresses.includes(address)));
     answers[`dns ${record}`] = named.map(({ name }) => name);
@@ -55,6 +56,9 @@ export async function probe({ machines, clients, names, dig, now, history }): Pr
     machines: Object.fromEntries(hosts.map(({ name, hostname }) => [name, { hostname, node: nodeOf(hostname) }])),
     services: services && Object.fromEntries(services),
     missingRows,
+    smallDisks: hosts
+      .filter(({ diskMiB }) => diskMiB && diskMiB < 900 * groups.workers.disks?.data.size)
+      .map(({ name }) => name),
     state: Object.fromEntries([
       ...hosts.flatMap(({ files }) => files),
       ...(swarm?.services ?? []).map(({ Spec }) => [`service ${Spec.Name}`, digest(Spec)]),
@@ -65,9 +69,9 @@ export async function probe({ machines, clients, names, dig, now, history }): Pr
 }
 
 async function inspect({ name, isOn, script }) {
-  const [hostname, ...lines] = (isOn && (await unlessSilent(script(inventory)))?.trim().split("\n")) || [];
+  const [hostname, diskMiB, ...lines] = (isOn && (await unlessSilent(script(inventory)))?.trim().split("\n")) || [];
   const files = lines.map((line) => line.split(" ")).map(([sum, , file]) => [`${file} on ${name}`, sum]);
-  return { name, hostname, files };
+  return { name, hostname, diskMiB, files };
 }
 
 async function readSwarm({ queryEngine }) {

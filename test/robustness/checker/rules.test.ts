@@ -82,6 +82,7 @@ const cases = [
   [7, "its dry run refuses", (h) => (h.evacuate.dryRun.code = 4), (h) => (h.evacuate.command.code = 4)],
   [7, "the plan was empty", (h) => (h.up.after.state.volumes = "2"), (h) => (h.up.planBefore.code = 10)],
   [7, "plan exits with 10", (h) => (h.up.planAfter.code = 10)],
+  [7, "too small", (h) => (h.up.after.smallDisks = ["node1"])],
   [7, "names no machine", (h) => silence("dns admin", h.up.after)],
   [8, 'know "--soon"', (h) => h.up.command.advice.push({ line: "up --soon", unknown: ["--soon"] })],
   [8, 'know "elm"', (h) => h.up.command.advice.push({ line: "evacuate elm", unknown: [] }), (h) => (h.up.command.advice[0].line = "docker node ps elm")],

@@ -119,6 +119,7 @@ export const rules: Readonly<Record<string, Rule>> = {
       for (const thing of changes(before, after)) yield `the plan was empty, and up changed ${thing}`;
     if (!planAfter) return;
     if (planAfter.code !== 0) yield `up succeeded, and then plan exits with ${planAfter.code}`;
+    for (const name of after.smallDisks ?? []) yield `up succeeded, and the data disk of ${name} is too small`;
     for (const [name, machines] of Object.entries(after.answers))
       if (name.startsWith("dns ") && machines.length === 0) yield `up succeeded, and ${name} names no machine`;
   },

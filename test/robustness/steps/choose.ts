@@ -1,6 +1,6 @@
 import { oneOf } from "../../support/seeded.ts";
 import type { History, Probe, Step } from "../checker/history.ts";
-import { isWhole, succeeded } from "../checker/model.ts";
+import { attempted, isWhole, succeeded } from "../checker/model.ts";
 import { traitsOf } from "../world/draw.ts";
 import { operators } from "../world/stage.ts";
 import { commands, deploy, giveAccess, restore, share } from "./commands.ts";
@@ -10,6 +10,8 @@ import { adviceAfter } from "./repair.ts";
 
 /** How often each kind of step was taken under each condition, over all runs. */
 export type Pairs = Record<string, number>;
+
+const handOver: readonly Step[] = [{ line: share }, { line: "import ../shop.age", folder: "second" }];
 
 /** Draws the steps of a history, each from what the last one has left: rounds of a few steps, each followed by a repair. */
 export function* chooseSteps(history: History, pairs: Pairs, random: () => number, isLate: () => boolean) {
@@ -21,17 +23,15 @@ export function* chooseSteps(history: History, pairs: Pairs, random: () => numbe
   if (has("aged")) yield { line: "rotate ssh tokens" };
   if (has("aged") && has("three managers"))
     for (let term = 0; term < 3; term++) yield { fault: "election", machine: fill("{leader}") };
-  if (has("team"))
-    yield* [
-      { line: giveAccess.replaceAll("{operator}", operators[0]) },
-      { line: share },
-      { line: "import ../shop.age", folder: "second" },
-    ];
+  if (has("team")) yield* [{ line: giveAccess.replaceAll("{operator}", operators[0]) }, ...handOver];
   if (has("provider") || history.world.topics.includes("upkeep")) yield { line: "backup" };
 
   for (let round = 0; round < 3 && !isLate(); round++) {
     const from = entries.length;
-    for (let left = 6 + random() * 6; left > 0 && !isLate(); left--) yield nextStep(history, pairs, random);
+    for (let left = 6 + random() * 6; left > 0 && !isLate(); left--) {
+      yield nextStep(history, pairs, random);
+      if (has("team") && attempted(entries.at(-1), /--rotate|^rotate (ssh|ca)/)) yield* handOver;
+    }
     yield { repair: true, folder: has("team") ? oneOf(random, [undefined, "second"]) : undefined };
     if (!isWhole(entries.at(-1).after)) return;
     // Only a restore shows what a backup is worth.

@@ -12,6 +12,8 @@ export function adviceAfter({ command, checks }: Entry): readonly string[] {
   const worthTrying = (source) =>
     (source?.advice ?? [])
       .map(({ line }) => line.replace("BACKUP", bucket))
+      // A machine stays in the file, so that the repair knows what a whole cluster is.
+      .map((line) => line.replace(/^(rm|release) (?!.*--no-file).*/, "$& --no-file"))
       .filter((line) => changing.includes(line.split(" ")[0]) || /^(docker|ssh \S+) ./.test(line))
       // These only show something, never end, or have a blank to fill in.
       .filter(

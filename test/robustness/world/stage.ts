@@ -124,7 +124,7 @@ export async function openStage(stack: AsyncDisposableStack, history: History, p
     clients: stack.use(startClients({ machines: provider.list, now, password, emptyDatabase })),
     leaks: stack.use(watchForLeaks(root, secrets)),
     dig: servers.bind.dig,
-    names: (): readonly string[] => Object.keys(parse(files.cluster).dns?.records ?? {}),
+    clusterFile: () => parse(files.cluster),
     wait: (seconds: number) => delay(seconds * 1000, undefined, { signal: stop }),
     empty: (folder: string) => rmSync(`${root}/${folder}`, { recursive: true, force: true }),
     /** Starts the watcher unless it runs, as its unit would. */
