@@ -18,6 +18,17 @@ export function* chooseSteps(history: History, pairs: Pairs, random: () => numbe
   const { entries } = history;
   const fill = (line: string) => fillIn(line, entries.at(-1).after, random);
   const has = (condition: string) => conditionsOf(history).includes(condition);
+  const machinesAt = (index: number) => new Set(Object.keys(entries.at(index).after.machines));
+
+  /** Other folders do not learn of new machines or keys. So the first makes those, and then exports again, as the manual asks. */
+  function* inTeam(step: Step): Generator<Step> {
+    const present = machinesAt(-1);
+    const atHome = (one: Step) =>
+      present.isSupersetOf(machinesAt(0)) || one.line?.startsWith("import") ? one : { ...one, folder: undefined };
+    yield { ...atHome(step), meanwhile: step.meanwhile && atHome(step.meanwhile) };
+    const isStale = attempted(entries.at(-1), /--rotate|^rotate (ssh|ca)/) || !machinesAt(-1).isSubsetOf(present);
+    if (has("team") && isStale) yield* handOver;
+  }
 
   if (has("aged") && has("provider")) yield* [{ line: "rm node2 --no-file" }, { line: "up" }];
   if (has("aged")) yield { line: "rotate ssh tokens" };
@@ -28,11 +39,8 @@ export function* chooseSteps(history: History, pairs: Pairs, random: () => numbe
 
   for (let round = 0; round < 3 && !isLate(); round++) {
     const from = entries.length;
-    for (let left = 6 + random() * 6; left > 0 && !isLate(); left--) {
-      yield nextStep(history, pairs, random);
-      if (has("team") && attempted(entries.at(-1), /--rotate|^rotate (ssh|ca)/)) yield* handOver;
-    }
-    yield { repair: true, folder: has("team") ? oneOf(random, [undefined, "second"]) : undefined };
+    for (let left = 6 + random() * 6; left > 0 && !isLate(); left--) yield* inTeam(nextStep(history, pairs, random));
+    yield* inTeam({ repair: true, folder: has("team") ? oneOf(random, [undefined, "second"]) : undefined });
     if (!isWhole(entries.at(-1).after)) return;
     // Only a restore shows what a backup is worth.
     if (entries.slice(from).some((entry) => succeeded(entry, /^volume backup/))) yield { line: restore };
@@ -103,8 +111,7 @@ function optionsIn({ world, entries }: History, conditions: readonly string[], r
     topics.some((topic) => topic === "always" || world.topics.includes(topic)) &&
     (!needs || conditions.includes(needs));
   const typed = (kind: string, line: string, edit?: string) => {
-    // New keys in any folder but the first would lock the others out, as the manual says.
-    const isAnywhere = conditions.includes("team") && !/rotate|^export/.test(line);
+    const isAnywhere = conditions.includes("team") && !/rotate|^(export|scale|create)/.test(line);
     const drawn = isAnywhere ? oneOf(random, [undefined, undefined, "second", "second", "pipeline"]) : undefined;
     const folder = line.startsWith("import") ? "second" : drawn;
     return { kind, step: { line: fill(line), edit, folder } };
