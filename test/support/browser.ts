@@ -62,8 +62,10 @@ export async function openBrowser(through: readonly string[] = []): Promise<Brow
   const words = ["--headless", "--no-first-run", "--remote-debugging-pipe", `--user-data-dir=${folder.path}`];
   const [program = "", ...args] = [...through, "chromium", ...words, ...quiet, ...asRoot];
   const child = spawn(program, args, {
-    stdio: ["ignore", "ignore", "ignore", "pipe", "pipe"],
+    stdio: ["ignore", "ignore", "pipe", "pipe", "pipe"],
   });
+  // Its other processes share this pipe, so `close` comes only when none can write to the profile any more.
+  child.stderr?.resume();
   const [, , , input, output] = child.stdio;
   const protocol = speak(input as Writable, output as Readable);
   return {
