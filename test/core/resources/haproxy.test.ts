@@ -265,7 +265,10 @@ describe("HAProxy on a group", () => {
     change("lb1", { state: { kind: "stopped" } });
     lb2.isSilent = true;
     expect((await at()).balancer.addresses).toEqual(["203.0.113.9"]);
-    expect([await inspect(), await ensure()]).toEqual([{ changes: [] }, []]);
+    expect([await inspect(), await ensure()]).toEqual([
+      { changes: [], warnings: [expect.stringContaining("it is unknown whether HAProxy")] },
+      [],
+    ]);
     await expect(kind.driver.drain(await at(), [node1], signal)).rejects.toMatchObject({ code: "ssh.unreachable" });
     change("lb2", { state: { kind: "stopped" } });
     expect((await at()).balancer.addresses).toEqual(["203.0.113.8", "203.0.113.9"]);
