@@ -162,7 +162,9 @@ describe("HAProxy on two machines, behind their own firewalls", () => {
   it("is named as unknown in the plan while none of its machines answers", async () => {
     const sshd = (verb) => Promise.all(["lb1", "lb2"].map((name) => on(name, `systemctl ${verb} ssh`)));
     await sshd("stop");
-    expect(await belt("plan").finally(() => sshd("start"))).toContain("it is unknown whether HAProxy matches the file");
+    expect(await belt("plan").finally(() => sshd("start"))).toMatch(
+      /No changes are planned.*it is unknown whether HAProxy matches the file/s,
+    );
   });
 
   it("loses no new connection to a target whose cable is pulled", async () => {

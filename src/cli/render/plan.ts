@@ -27,12 +27,13 @@ export function planText(
   const line = isHealthy(swarm) ? undefined : healthLine(swarm);
   const unknown = swarm.kind !== "none" && swarm.kind !== "healthy" && swarm.kind !== "degraded";
   const isRefused = findings.some(isRefusal);
+  const matches = findings.some(({ name }) => name === "resources") ? " are planned" : ": everything matches the file";
   const nothing = unknown
     ? "Changes unknown: the swarm does not answer.\n"
     : isRefused
       ? undefined
       : line === undefined && findings.every(({ rung }) => rung === undefined)
-        ? "No changes: everything matches the file.\n"
+        ? `No changes${matches}.\n`
         : "No changes are planned, but not all machines work.\n";
   const parts = [
     line === undefined ? undefined : `${withBriefNames(line)}\n`,
