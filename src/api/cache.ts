@@ -48,8 +48,7 @@ export function cacheOn(context: LiveCluster & Pick<ClusterContext, "vault">): O
   ) => {
     records = context.journal.records.length;
     const pending = (async () => {
-      // Typing a passphrase, and the work of checking it, must not count against the managers' time to answer.
-      if (swarm && (await context.vault.isLocked())) await context.vault.identity();
+      if (swarm) await context.vault.unlock();
       return await observe(context, swarm, signal, waitsForElection ? undefined : timeoutMs, need);
     })();
     last = pending;

@@ -252,6 +252,7 @@ async function contextFor(home: Home, described: Described, outside: Dependencie
   const sessions = new Sessions({
     reach: reachWith(deps),
     privateKey: async () => (await sshKey()).privateKey,
+    vault,
     keyring,
     hostKeys: (name) => knownHosts.keysOf(name),
     clock: deps.clock,
@@ -267,6 +268,7 @@ async function contextFor(home: Home, described: Described, outside: Dependencie
     folder: path.join(folder.providers, provider),
     hostKeys: (name) => knownHosts.keysOf(name),
     connect: (machine, signal) => sessions.connect(machine, hostAnswerMs, signal),
+    unlockKeys: () => sessions.unlockKeys(),
     patienceMs: (machine) => sessions.patienceMs([machine]),
     isKeyRestored: async () => (await keyring.rotations()).isRestored === true,
   });

@@ -47,7 +47,7 @@ export function overviewOn(context: ClusterContext): Overview {
   };
   return {
     list: async (signal) => {
-      if (await vault.isLocked()) await vault.identity();
+      await vault.unlock();
       const listed = await observe(context, false, signal);
       const paces = await Promise.all(providerNames(spec).map(async (name) => (await fleet.open(name)).plugin.pace));
       const hundreds = Math.ceil(listed.machines.length / listing.perMachines);

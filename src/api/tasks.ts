@@ -58,12 +58,8 @@ export interface Tasks {
 
 /** The tasks of an open cluster. Each operation is loaded at first use. */
 export function tasksOn(context: ClusterContext): Tasks {
-  // Typing a passphrase must not count against the managers' time to answer.
-  const unlock = async (): Promise<void> => {
-    if (await context.vault.isLocked()) await context.vault.identity();
-  };
   const swarm = async (signal: AbortSignal, need?: Need): Promise<SwarmSession> => {
-    await unlock();
+    await context.vault.unlock();
     return await (await import("../core/observe/manager-session.ts")).openSwarm(context, signal, need);
   };
   const copies = () => import("../ops/tasks/copy.ts");
@@ -71,7 +67,7 @@ export function tasksOn(context: ClusterContext): Tasks {
     list: async (names, { all = false }, signal) =>
       (await import("../ops/tasks/list.ts")).explainedTasks(context, await swarm(signal), { names, all }, signal),
     async *watch(names, { all = false }, signal) {
-      await unlock();
+      await context.vault.unlock();
       yield* (await import("../ops/tasks/watch.ts")).watchedTasks(context, { names, all }, signal);
     },
     async *logs(names, options, signal) {

@@ -7,6 +7,7 @@ import type { OwnHost } from "../ssh/openssh/own-host.ts";
 import type { OnWaiting } from "../ssh/waiting.ts";
 import type { Dependencies } from "../state/dependencies.ts";
 import type { Keyring } from "../state/keys/keyring.ts";
+import type { Vault } from "../state/keys/vault.ts";
 import type { EngineCalls } from "../swarm/api/calls.ts";
 import { overSsh } from "../swarm/api/dial.ts";
 import type { NameNode } from "../swarm/api/nodes.ts";
@@ -75,6 +76,7 @@ export function operatorLogin(
 interface SessionsOptions {
   readonly reach: Reach;
   readonly privateKey: () => Promise<Secret>;
+  readonly vault?: Pick<Vault, "unlock">;
   /** The keys that a machine may know instead, around a rotation; and who is told whether a login needed one of them. */
   readonly keyring?: Pick<Keyring, "noteLogin" | "otherKeysOf">;
   /** The pinned host keys of a machine, by its name. */
@@ -125,6 +127,11 @@ export class Sessions implements AsyncDisposable {
   constructor(options: SessionsOptions) {
     this.#options = options;
     this.#setbacks = new Setbacks(options.clock, options.isNew ?? (() => true));
+  }
+
+  /** Gets the keys ready, before a deadline for a connection begins. If that fails, each connection says why. */
+  async unlockKeys(): Promise<void> {
+    await this.#options.vault?.unlock().catch(() => {});
   }
 
   /** Announces that a machine was just started or set up: earlier failures no longer count, and it is dialed eagerly. */

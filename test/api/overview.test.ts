@@ -55,3 +55,12 @@ test("a cluster that is opened again does not ask for its passphrase again", asy
   });
   expect(askPassphrase).toHaveBeenCalledTimes(1);
 });
+
+test("the time that typing a passphrase takes does not count against the managers", async () => {
+  const passphrase = new Secret("a long passphrase");
+  const askPassphrase = () => world.wait(120_000).then(() => passphrase);
+  await using world = await openInWorld(groupsOf("mg1", "node1"), {}, undefined, { askPassphrase });
+  await world.up();
+  await world.with((cluster) => cluster.keys.encrypt(passphrase));
+  expect(await world.with((cluster) => cluster.stacks.list(signal))).toEqual([]);
+});

@@ -44,3 +44,11 @@ it("a host that does not answer in time may only be slow; one that refuses is no
   const closed = new BeltError("ssh.unreachable", "nothing listens there", { retryable: true, cause });
   expect(await seen(() => Promise.reject(closed))).toEqual({ kind: "failed", reason: closed.message, error: closed });
 });
+
+it("a host's time to answer begins once the passphrase of the keys is typed", async () => {
+  const [clock, { signal }] = [new JumpingClock(0), new AbortController()];
+  const typed = clock.sleep(60_000, signal);
+  const refused = new BeltError("ssh.host-key", "node1 has another host key");
+  const cluster = { hosts: [], unlockKeys: () => typed, connect: () => typed.then(() => Promise.reject(refused)) };
+  expect((await observeAdopted(host, { context: { clock }, cluster }, signal)).state.error).toBe(refused);
+});

@@ -67,7 +67,7 @@ export async function querySwarm(
   deadlineMs?: number,
 ): Promise<SwarmAnswer> {
   if (deadlineMs !== undefined) return await queryOnce(context, machines, signal, deadlineMs);
-  let answer = nobodyRuns;
+  let answer = nobodyRuns(machines);
   await poll(context.deps, election, signal, async () => {
     answer = await queryOnce(context, machines, signal, answerDeadlineMs);
     return answer.kind === "answered" || !["no-quorum", "slow"].includes(answer.trouble.kind);
@@ -75,7 +75,13 @@ export async function querySwarm(
   return answer;
 }
 
-const nobodyRuns: SwarmAnswer = { kind: "none", why: "no machine is running", trouble: { kind: "silent" } };
+/** An existing host that cannot be asked is listed as failed, and may well be running. */
+function nobodyRuns(machines: ReadonlyMap<string, Machine>): SwarmAnswer {
+  const [reason] = machines
+    .values()
+    .flatMap(({ given, state }) => (given && state.kind === "failed" ? [state.reason] : []));
+  return { kind: "none", why: reason ?? "no machine is running", trouble: { kind: "silent" } };
+}
 
 /** What is known of one machine that was asked. It fills up as the answers arrive. */
 interface Probe {
@@ -102,7 +108,8 @@ async function queryOnce(
   deadlineMs: number,
 ): Promise<SwarmAnswer> {
   const running = [...machines.values()].filter((machine) => machine.state.kind === "running");
-  if (running.length === 0) return nobodyRuns;
+  if (running.length === 0) return nobodyRuns(machines);
+  await context.sessions.unlockKeys();
   const named = new Set(context.spec.machines.filter(({ role }) => role === "manager").map(({ name }) => name));
   const managers = running.filter((machine) => named.has(machine.name));
   const candidates = managers.length > 0 ? managers : running;

@@ -208,9 +208,8 @@ async function openKeys(
   { vault, deps }: Pick<ClusterContext, "deps" | "vault">,
   { endsCluster }: ChangeCommand,
 ): Promise<void> {
-  if (!(await vault.isLocked())) return;
   try {
-    await vault.identity();
+    await vault.unlock();
   } catch (error) {
     if (!endsCluster) throw error;
     const message = `${messageOf(error)}: machines are removed without a connection to them`;

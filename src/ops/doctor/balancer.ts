@@ -61,8 +61,7 @@ export async function balancerAddress(
 export async function balancerStatus(context: Context, listed: Listed, signal: AbortSignal): Promise<BalancerStatus> {
   const { spec, vault, sessions, deps } = context;
   const { groups = [], on } = spec.balancer ?? {};
-  // Typing a passphrase must not count against HAProxy's time to answer.
-  if (on !== undefined && (await vault.isLocked())) await vault.identity();
+  if (on !== undefined) await vault.unlock();
   const hosts = [...(listed?.values() ?? [])].filter(({ group }) => group === on);
   let targetsMs = 0;
   const late = { ms: answerMs, what: "no answer", patienceMs: () => Math.max(targetsMs, sessions.patienceMs(hosts)) };

@@ -28,6 +28,7 @@ export async function observeAdopted(
 ): Promise<Machine | undefined> {
   const entry = cluster.hosts.find(({ name }) => name === host.name);
   const machine = adoptedMachine(host, entry, { kind: "running" });
+  await cluster.unlockKeys?.();
   const from = context.clock.elapsed();
   try {
     const deadline = {

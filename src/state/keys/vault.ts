@@ -58,6 +58,11 @@ export class Vault {
     return this.#identity;
   }
 
+  /** Asks for the passphrase now, if there is one: typing and checking it must not count against a deadline. @throws BeltError `state.locked` */
+  async unlock(): Promise<void> {
+    if (await this.isLocked()) await this.identity();
+  }
+
   /**
    * Encrypts the keys, including any that an earlier run left unencrypted. A user's own key that is only linked here is not
    * changed.

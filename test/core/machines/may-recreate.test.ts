@@ -47,6 +47,7 @@ async function ask({ machine = aMachine("node1", failed), wanted, journal: prepa
     journal,
   };
   const sessions = {
+    unlockKeys: async () => {},
     patienceMs: () => 0,
     open: async (there: Machine) => {
       asked.push(there.name);

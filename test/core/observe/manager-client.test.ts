@@ -30,6 +30,7 @@ function scene() {
     spec: aSpec([...engines.keys()].map((name) => aMachineSpec(name, { role: "manager" }))),
     keyring: {},
     sessions: {
+      unlockKeys: async () => {},
       patienceMs: () => 0,
       open: async (machine: { readonly name: string }) => ({ machine, engine: engineOf(machine.name) }),
     },

@@ -28,6 +28,7 @@ async function troubleIn({ list, labels = {}, rebuilt, existing = names }: Situa
     spec: aSpec(names.map((name) => aMachineSpec(name, { role: "manager" }))),
     keyring: {},
     sessions: {
+      unlockKeys: async () => {},
       patienceMs: () => 0,
       open: async (machine: { readonly name: string }) => ({
         machine,
@@ -79,6 +80,7 @@ it("says that the managers do not answer where only workers run", async () => {
     spec: aSpec([aMachineSpec("mg1", { role: "manager" }), aMachineSpec("node1")]),
     keyring: {},
     sessions: {
+      unlockKeys: async () => {},
       patienceMs: () => 0,
       open: async (machine: unknown) => ({
         machine,
@@ -112,6 +114,7 @@ it("asks a manager for everything at once, which saves round trips to one that i
     spec: aSpec([aMachineSpec("mg1", { role: "manager" })]),
     keyring: {},
     sessions: {
+      unlockKeys: async () => {},
       patienceMs: () => 0,
       open: async (machine: unknown) => ({
         machine,
@@ -154,7 +157,7 @@ async function believed(lists: Readonly<Record<string, string>>): Promise<unknow
     journal: { state: {} },
     spec,
     keyring: {},
-    sessions: { patienceMs: () => 0, open },
+    sessions: { unlockKeys: async () => {}, patienceMs: () => 0, open },
   } as unknown as SwarmContext;
   const machines = new Map(names.map((name) => [name, aMachine(name)]));
   const answer = await querySwarm(context, machines, signal, readingDeadlineMs);
