@@ -58,14 +58,12 @@ export type { Rotation } from "./ops/rotate/rotation.ts";
 export type { KeyStatus, RotationOutcome, RotationPlan, RotationRequest, RotationStep } from "./ops/rotate/types.ts";
 export type {
   FieldChange,
-  ImageChange,
   ServiceChange,
   ServiceFailure,
   ServicesPlan,
   StackDiff,
   StackFiles,
   StackOptions,
-  StackRevision,
   StackSummary,
 } from "./ops/stacks/types.ts";
 export type { TaskCopy, TaskCopyOptions } from "./ops/tasks/copy.ts";
@@ -152,6 +150,7 @@ export type { KeyKind } from "./state/keys/rotations.ts";
 export type { Trust, UntrustedProvider } from "./state/offered-provider.ts";
 export type { Outcome } from "./state/result.ts";
 export type { SwarmNode, SwarmTask } from "./swarm/engine.ts";
+export type { ImageChange, StackRevision } from "./swarm/stacks/revisions.ts";
 export type { TaskPort } from "./swarm/tasks/evidence.ts";
 export type { Clock } from "./util/async/clock.ts";
 export { BeltError, type ErrorCode, isBeltError } from "./util/errors.ts";

@@ -1,5 +1,6 @@
 import type { Role } from "../config/types.ts";
 import { type ClusterContext, machinesByName, requireFresh, type SwarmContext } from "../core/context.ts";
+import type { LocalVolumes } from "../core/data/local-volumes.ts";
 import { nodesByMachine } from "../core/observe/identity.ts";
 import { observe } from "../core/observe/observe.ts";
 import { querySwarm, readingDeadlineMs } from "../core/observe/query-swarm.ts";
@@ -9,7 +10,6 @@ import type { GuardReport, NodeChange } from "../core/plan/planned.ts";
 import { cautious, type Leniency } from "../core/run/overrides.ts";
 import { underLock } from "../core/run/under-lock.ts";
 import type { EvacuateOptions, EvacuationPlan } from "../ops/drain/evacuate.ts";
-import type { LocalVolumes } from "../ops/drain/local-volumes.ts";
 import type { RebalanceOptions } from "../ops/drain/rebalance.ts";
 import type { Shift } from "../ops/drain/rebalance-plan.ts";
 import type { RollbackOptions } from "../ops/drain/rollback.ts";
@@ -152,7 +152,7 @@ export function nodesOn(context: ClusterContext, cache: ObservationCache): Nodes
       const observed = await cache.observe(true, signal);
       return await serviceShortages(context, { observed, targets: pickViews(names, observed.machines) }, signal);
     },
-    localVolumes: async (signal) => (await import("../ops/drain/local-volumes.ts")).localVolumes(context, signal),
+    localVolumes: async (signal) => (await import("../core/data/local-volumes.ts")).localVolumes(context, signal),
     active: (signal) => activeNode(context, signal),
     setActive: (name) => writeFileAtomic(context.folder.activeNode, `${name}\n`, 0o600),
   };

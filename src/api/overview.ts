@@ -3,7 +3,7 @@ import { observe } from "../core/observe/observe.ts";
 import { machinesIn, type Observed } from "../core/observe/observed.ts";
 import { readingDeadlineMs } from "../core/observe/query-swarm.ts";
 import type { Activity, BackupList, SwarmMap } from "../ops/overview/types.ts";
-import type { StackRevision } from "../ops/stacks/types.ts";
+import type { StackRevision } from "../swarm/stacks/revisions.ts";
 import type { Ending } from "../swarm/tasks/endings.ts";
 import { withDeadline } from "../util/async/deadline.ts";
 
@@ -71,7 +71,7 @@ export function overviewOn(context: ClusterContext): Overview {
     },
     revisions: async (observed, signal) => {
       const [{ revisionLabel, revisionsAmong }, { historyOf }] = await Promise.all([
-        import("../ops/stacks/revisions.ts"),
+        import("../swarm/stacks/revisions.ts"),
         import("../ops/stacks/history.ts"),
       ]);
       const configs = await (await managerOf(observed, signal))?.configs.list(revisionLabel, signal);

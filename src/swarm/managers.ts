@@ -14,7 +14,7 @@ const unreachable: readonly ErrorCode[] = [
 ];
 
 /** Whether an error may pass by itself: an election in progress, or an engine that is restarting. */
-export function mayPass(error: unknown): error is BeltError {
+export function isTransient(error: unknown): error is BeltError {
   return isBeltError(error, ...unreachable) || (isBeltError(error) && error.retryable);
 }
 
@@ -24,7 +24,7 @@ export const election: RetryPolicy = {
   firstDelayMs: 500,
   maxDelayMs: 2_000,
   factor: 1.3,
-  retryIf: mayPass,
+  retryIf: isTransient,
 };
 
 /**

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { addRevision, contentOf, packed, revisionsAmong } from "../../src/ops/stacks/revisions.ts";
+import { addRevision, contentOf, packed, revisionsAmong } from "../../src/swarm/stacks/revisions.ts";
 import { groupsOf } from "../support/in-world.ts";
 import { openWatched } from "../support/watched-world.ts";
 

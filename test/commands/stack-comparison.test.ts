@@ -2,7 +2,7 @@ import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import { brotliDecompressSync } from "node:zlib";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import { packed } from "../../src/ops/stacks/revisions.ts";
+import { packed } from "../../src/swarm/stacks/revisions.ts";
 import { groupsOf, type InWorld, openInWorld } from "../support/in-world.ts";
 import { withStopped } from "../support/swarm/endings.ts";
 import { withSpec } from "../support/swarm/orchestrator.ts";

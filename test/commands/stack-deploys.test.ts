@@ -2,7 +2,7 @@ import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from "vitest";
 import * as sampling from "../../src/ops/stacks/sample.ts";
-import { withValue } from "../../src/ops/stacks/spec.ts";
+import { withValue } from "../../src/swarm/stacks/spec.ts";
 import { groupsOf, type InWorld, openInWorld } from "../support/in-world.ts";
 import { withSpec } from "../support/swarm/orchestrator.ts";
 import { hostnameOf } from "../support/unlike.ts";

@@ -1,5 +1,5 @@
 import { beforeEach, expect, it } from "vitest";
-import { withValue } from "../../src/ops/stacks/spec.ts";
+import { withValue } from "../../src/swarm/stacks/spec.ts";
 import { withSpec } from "../support/swarm/orchestrator.ts";
 import { useOneStack } from "../support/world/one-stack.ts";
 

@@ -1,7 +1,7 @@
 import type { Machine } from "../../providers/provider.ts";
 import type { Engine, SwarmNode } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
-import { mayPass } from "../../swarm/managers.ts";
+import { isTransient } from "../../swarm/managers.ts";
 import { type LiveCluster, machinesByName, type SwarmChanger } from "../context.ts";
 import { rememberNode } from "./former-node.ts";
 import { nodesByMachine } from "./identity.ts";
@@ -44,7 +44,7 @@ export async function managerAmong(
     try {
       return await call(asked);
     } catch (error) {
-      isUnreachable ||= asked === last && mayPass(error);
+      isUnreachable ||= asked === last && isTransient(error);
       throw error;
     }
   };

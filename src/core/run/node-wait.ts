@@ -1,6 +1,6 @@
 import type { Engine, SwarmNode } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
-import { mayPass } from "../../swarm/managers.ts";
+import { isTransient } from "../../swarm/managers.ts";
 import { isMember } from "../../swarm/members.ts";
 import { type Wait, waitFor } from "../../util/async/wait.ts";
 import { isBeltError } from "../../util/errors.ts";
@@ -15,7 +15,7 @@ export async function until(
   isSo: (signal: AbortSignal) => Promise<boolean>,
   wait: Partial<Wait> = {},
 ): Promise<void> {
-  await waitFor(context.deps, { ms: 60_000, everyMs: 250, retryIf: mayPass, what, ...wait }, signal, isSo);
+  await waitFor(context.deps, { ms: 60_000, everyMs: 250, retryIf: isTransient, what, ...wait }, signal, isSo);
 }
 
 /** How long the vote of an interrupted demotion may take to disappear by itself. */

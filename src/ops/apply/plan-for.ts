@@ -1,5 +1,6 @@
 import { type ClusterSpec, isNodeSpec, type MachineSpec } from "../../config/types.ts";
 import { type ClusterContext, reach } from "../../core/context.ts";
+import { diskMountsOf, isBelow, keptMounts } from "../../core/data/holdings.ts";
 import type { NewHosts, probeNewHosts } from "../../core/hosts/adopt/new-hosts.ts";
 import { type EngineDrift, engineDrift } from "../../core/hosts/engine-drift.ts";
 import { settingsDrift, withRestarts } from "../../core/hosts/settings-drift.ts";
@@ -23,7 +24,6 @@ import { fits, isOpen } from "../../swarm/tasks/placement.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { diagnose } from "../doctor/ladder/diagnose.ts";
-import { diskMountsOf, isBelow, keptMounts } from "../drain/data.ts";
 import { overlayWarnings } from "../membership/engine-guard.ts";
 import { changedKeys } from "./changed-keys.ts";
 import { blockersOf } from "./preflight.ts";
@@ -264,7 +264,7 @@ async function strandedAhead(
   const created = namesWith(changes, "create");
   const { nodes = [] } = observed;
   if (!manager || created.size === 0 || nodes.every(isOpen)) return [];
-  const { nodeToBe, strandedIn, strandedText } = await import("../drain/data-homes.ts");
+  const { nodeToBe, strandedIn, strandedText } = await import("../../core/data/homes.ts");
   const { engine } = await reach(context, manager, signal);
   const [services, history] = await Promise.all([engine.services.list(signal), engine.tasks.history(signal)]);
   const coming = context.spec.machines

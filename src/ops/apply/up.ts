@@ -17,7 +17,7 @@ import type { Machine } from "../../providers/provider.ts";
 import type { Outcome, Saving } from "../../state/result.ts";
 import { machineOf } from "../../swarm/identity.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
-import { mayPass } from "../../swarm/managers.ts";
+import { isTransient } from "../../swarm/managers.ts";
 import { poll } from "../../util/async/wait.ts";
 import { BeltError } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
@@ -112,7 +112,7 @@ async function requireNodesDown(
     ms: downWithinMs,
     everyMs: 500,
     what: () => `the swarm still lists ${names()} as ready`,
-    retryIf: mayPass,
+    retryIf: isTransient,
   };
   const isDown = await poll(context.deps, wait, signal, async (inner) => {
     const ready = new Set((await engine.nodes.list(inner)).flatMap(({ id, status }) => (status === "ready" ? id : [])));

@@ -1,4 +1,14 @@
 import { type LiveCluster, machinesByName, type SwarmContext } from "../../core/context.ts";
+import {
+  describeHolding,
+  diskMountsOf,
+  type Holding,
+  keepsData,
+  mayKeepData,
+  titleOf,
+  type User,
+} from "../../core/data/holdings.ts";
+import { type DataQuery, dataOn, type FoundData, maxQueriesAtOnce } from "../../core/data/local-volumes.ts";
 import { nodesByMachine } from "../../core/observe/identity.ts";
 import { noManager } from "../../core/observe/leader.ts";
 import { type MachineView, machinesIn, type Observed } from "../../core/observe/observed.ts";
@@ -28,9 +38,7 @@ import { BeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { visibleLine } from "../../util/text/visible.ts";
-import { describeHolding, diskMountsOf, type Holding, keepsData, mayKeepData, titleOf, type User } from "./data.ts";
 import { type Holds, releaseServices } from "./held-services.ts";
-import { type DataQuery, dataOn, type FoundData, maxQueriesAtOnce } from "./local-volumes.ts";
 import { readWorkload } from "./move-tasks.ts";
 import { isStillEmpty } from "./stopped-empty.ts";
 

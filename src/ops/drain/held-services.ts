@@ -1,4 +1,5 @@
 import { emit, type LiveCluster, machinesByName, reach } from "../../core/context.ts";
+import { diskMountsOf } from "../../core/data/holdings.ts";
 import { nodesByMachine } from "../../core/observe/identity.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { Engine, SwarmNode, SwarmService, SwarmTask } from "../../swarm/engine.ts";
@@ -10,7 +11,6 @@ import { poll } from "../../util/async/wait.ts";
 import { BeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
-import { diskMountsOf } from "./data.ts";
 import { type Recorder, restoreSpecs, rewriteAll } from "./service-specs.ts";
 
 /** How long a node that was switched on may take to report to the managers and to start its tasks. */

@@ -1,10 +1,10 @@
 import type { LiveCluster } from "../../core/context.ts";
+import { diskMountsOf, isBelow, keptMounts } from "../../core/data/holdings.ts";
+import { strandedIn } from "../../core/data/homes.ts";
 import type { MachineView } from "../../core/observe/observed.ts";
 import type { SwarmService } from "../../swarm/engine.ts";
 import { holdOf } from "../../swarm/tasks/holds.ts";
 import type { Hold } from "../../swarm/tasks/temporary-spec.ts";
-import { diskMountsOf, isBelow, keptMounts } from "./data.ts";
-import { strandedIn } from "./data-homes.ts";
 import { type Holds, holdServices } from "./held-services.ts";
 
 /**

@@ -1,10 +1,10 @@
 import { isNodeSpec, type MachineSpec } from "../../config/types.ts";
 import type { LiveCluster } from "../../core/context.ts";
+import { nodeToBe } from "../../core/data/homes.ts";
 import { machinesIn } from "../../core/observe/observed.ts";
 import { querySwarm } from "../../core/observe/query-swarm.ts";
 import { type Shortage, shortagesOf } from "../../swarm/tasks/moves.ts";
 import { type Leaving, withDataOn } from "./data-guard.ts";
-import { nodeToBe } from "./data-homes.ts";
 
 /** Machines that are about to lose their tasks, and those that join first. */
 export interface LeavingAndComing extends Leaving {

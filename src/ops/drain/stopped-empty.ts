@@ -1,11 +1,11 @@
 import type { LiveCluster, SwarmContext } from "../../core/context.ts";
+import { dataOn } from "../../core/data/local-volumes.ts";
 import { managerNow } from "../../core/observe/manager-client.ts";
 import type { MachineView } from "../../core/observe/observed.ts";
 import { stoppedLabel } from "../../core/plan/owned-labels.ts";
 import type { PresentView } from "../../core/plan/pick.ts";
 import { emptyStopText } from "../../state/journal/state.ts";
 import type { SwarmService, TaskRecord } from "../../swarm/engine.ts";
-import { dataOn } from "./local-volumes.ts";
 
 /** Asks a machine that is about to be switched off. Resolves with the journal's record if it holds no data. */
 export type LastLook = (view: PresentView) => Promise<string | undefined>;

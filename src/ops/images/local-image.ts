@@ -1,8 +1,14 @@
 import { z } from "zod";
 import type { EngineCalls } from "../../swarm/api/calls.ts";
 import { text } from "../../swarm/api/values.ts";
+import {
+  type ImageIdentity,
+  type Platform,
+  runningOn,
+  type StoredImage,
+  storedSchema,
+} from "../../swarm/image-reference.ts";
 import { isBeltError } from "../../util/errors.ts";
-import { type ImageIdentity, type Platform, runningOn, type StoredImage, storedSchema } from "./reference.ts";
 import type { Outgoing, Staging } from "./transfer.ts";
 
 /** An image for one platform. */

@@ -7,6 +7,15 @@ import type { EngineCalls } from "../../swarm/api/calls.ts";
 import { asLocalFault, openLocalEngine } from "../../swarm/api/local-engine.ts";
 import { despiteConflicts } from "../../swarm/conflict.ts";
 import type { Engine, SwarmNode } from "../../swarm/engine.ts";
+import {
+  type ImageIdentity,
+  type ImageName,
+  type Platform,
+  parseImageName,
+  pushedPath,
+  referenceOf,
+  runningOn,
+} from "../../swarm/image-reference.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { diskFault } from "../../util/fs/disk-faults.ts";
@@ -18,15 +27,6 @@ import { visibleLine } from "../../util/text/visible.ts";
 import { findLocalImage } from "./local-image.ts";
 import { pushedLabel, withPushed } from "./pushed-label.ts";
 import type { ArchivedImage } from "./read-archive.ts";
-import {
-  type ImageIdentity,
-  type ImageName,
-  type Platform,
-  parseImageName,
-  pushedPath,
-  referenceOf,
-  runningOn,
-} from "./reference.ts";
 import { deliver, type Offer, type Outgoing, type SentImage, Staging } from "./transfer.ts";
 
 /** Where images come from, and where they go. */

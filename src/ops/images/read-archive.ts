@@ -6,10 +6,10 @@ import zlib from "node:zlib";
 import { Parser } from "tar/parse";
 import type { ReadEntry } from "tar/read-entry";
 import { z } from "zod";
+import { configSchema, type ImageIdentity } from "../../swarm/image-reference.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import type { Extent, Spool } from "../../util/fs/spool.ts";
 import { visibleLine } from "../../util/text/visible.ts";
-import { configSchema, type ImageIdentity } from "./reference.ts";
 
 /** An image in an archive. */
 export interface ArchivedImage extends ImageIdentity {

@@ -8,12 +8,18 @@ import type { EngineCalls } from "../../swarm/api/calls.ts";
 import { text } from "../../swarm/api/values.ts";
 import type { SwarmNode } from "../../swarm/engine.ts";
 import { machineOf } from "../../swarm/identity.ts";
+import {
+  isPushedReference,
+  parseImageName,
+  pushedPath,
+  referenceOf,
+  type StoredImage,
+} from "../../swarm/image-reference.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { messageOf } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { bytesText } from "../../util/text/bytes-text.ts";
 import { pushedTo } from "./pushed-label.ts";
-import { isPushedReference, parseImageName, pushedPath, referenceOf, type StoredImage } from "./reference.ts";
 import { deliver, inspectImage, type Outgoing, Staging } from "./transfer.ts";
 
 /** Finds the machines that have images, and asks their engines. */

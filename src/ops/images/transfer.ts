@@ -4,12 +4,6 @@ import { type ClusterContext, emit } from "../../core/context.ts";
 import type { Session } from "../../core/sessions.ts";
 import type { EngineCalls } from "../../swarm/api/calls.ts";
 import { text } from "../../swarm/api/values.ts";
-import type { Clock } from "../../util/async/clock.ts";
-import { BeltError, isBeltError } from "../../util/errors.ts";
-import { Spool } from "../../util/fs/spool.ts";
-import { bytesText } from "../../util/text/bytes-text.ts";
-import { linesIn } from "../../util/text/lines.ts";
-import { type ArchivedImage, type ArchiveSource, readArchive } from "./read-archive.ts";
 import {
   hasSameLayers,
   type ImageIdentity,
@@ -20,7 +14,13 @@ import {
   type StoredImage,
   sharedLayers,
   storedSchema,
-} from "./reference.ts";
+} from "../../swarm/image-reference.ts";
+import type { Clock } from "../../util/async/clock.ts";
+import { BeltError, isBeltError } from "../../util/errors.ts";
+import { Spool } from "../../util/fs/spool.ts";
+import { bytesText } from "../../util/text/bytes-text.ts";
+import { linesIn } from "../../util/text/lines.ts";
+import { type ArchivedImage, type ArchiveSource, readArchive } from "./read-archive.ts";
 import { pack, type Shipment } from "./write-archive.ts";
 
 /** An image on its way to nodes. */

@@ -1,4 +1,5 @@
 import { type ClusterContext, type LiveCluster, machinesByName, mayHaveDisks, reach } from "../../core/context.ts";
+import { maxQueriesAtOnce } from "../../core/data/local-volumes.ts";
 import type { FirewallKeeper } from "../../core/hosts/firewall/host-firewall.ts";
 import { managerNow } from "../../core/observe/manager-client.ts";
 import { observe } from "../../core/observe/observe.ts";
@@ -19,7 +20,6 @@ import { BeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { guardDrained } from "../drain/data-guard.ts";
-import { maxQueriesAtOnce } from "../drain/local-volumes.ts";
 import { guardRemoval } from "../volumes/guard-removal.ts";
 import { removeMachines } from "./destroy.ts";
 import { leaveAll, leaveInOrder } from "./leave.ts";

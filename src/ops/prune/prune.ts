@@ -1,20 +1,20 @@
 import { z } from "zod";
 import { type LiveCluster, reach } from "../../core/context.ts";
+import { openManagers } from "../../core/observe/managers.ts";
 import { isPresent, pickViews } from "../../core/plan/pick.ts";
 import { conclude } from "../../core/run/outcome.ts";
 import { RunResults } from "../../core/run/results.ts";
 import type { Session } from "../../core/sessions.ts";
 import type { Outcome } from "../../state/result.ts";
 import type { EngineCalls } from "../../swarm/api/calls.ts";
+import { contentOf, revisionLabel, revisionsAmong } from "../../swarm/stacks/revisions.ts";
+import { imageOf } from "../../swarm/stacks/spec.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { isBeltError, messageOf } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { bytesText } from "../../util/text/bytes-text.ts";
 import { lastTasks } from "../drain/note-endings.ts";
-import { openManagers } from "../stacks/manager.ts";
-import { contentOf, revisionLabel, revisionsAmong } from "../stacks/revisions.ts";
-import { imageOf } from "../stacks/spec.ts";
 import { type Needed, unusedIn, usageSchema } from "./unused.ts";
 
 /** What was removed from one node, or would be. */

@@ -1,6 +1,6 @@
 import { z } from "zod";
+import { noRegistry, parseImageName } from "../../swarm/image-reference.ts";
 import { dataLabel } from "../../swarm/tasks/moving.ts";
-import { noRegistry, parseImageName } from "../images/reference.ts";
 
 const list = <T extends z.ZodType>(item: T) =>
   z

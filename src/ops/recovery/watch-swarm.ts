@@ -1,4 +1,5 @@
 import { type ClusterContext, emit, type LiveCluster, machinesByName, reach } from "../../core/context.ts";
+import { probeContainer } from "../../core/hosts/probe-container.ts";
 import { judgeServices, readEvidence } from "../../core/observe/judge-services.ts";
 import { leaderAmong, noManager } from "../../core/observe/leader.ts";
 import { observe } from "../../core/observe/observe.ts";
@@ -7,11 +8,10 @@ import { canLead } from "../../core/run/node-wait.ts";
 import type { PhaseResult, RunResults } from "../../core/run/results.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { StoredObject } from "../../swarm/engine.ts";
-import { mayPass } from "../../swarm/managers.ts";
+import { isTransient } from "../../swarm/managers.ts";
 import { isShort, unclearText } from "../../swarm/tasks/judge.ts";
 import { BeltError, messageOf } from "../../util/errors.ts";
 import { unlockManager } from "../membership/unlock-swarm.ts";
-import { probeContainer } from "../rollout/probe.ts";
 import { demotedManagers, desiredManagers, extraManagers, faultsAfter } from "./repair.ts";
 
 /** How the end of a recovery is watched. */
@@ -184,7 +184,7 @@ async function check(context: LiveCluster, givenUp: ReadonlySet<string>, signal:
       state: nodes.toSorted().join("\n"),
     };
   } catch (error) {
-    if (signal.aborted || !mayPass(error)) throw error;
+    if (signal.aborted || !isTransient(error)) throw error;
     return { faults: [error.message], notes: [], short: [], state: error.message };
   }
 }

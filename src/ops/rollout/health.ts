@@ -1,5 +1,6 @@
 import { hostSpecFor } from "../../config/schema/host-settings.ts";
 import { emit, type LiveCluster, machinesByName, reach } from "../../core/context.ts";
+import { probeContainer } from "../../core/hosts/probe-container.ts";
 import { runHook } from "../../core/hosts/steps/hooks.ts";
 import { judgeServices, readEvidence } from "../../core/observe/judge-services.ts";
 import { type ManagerClient, managerNow } from "../../core/observe/manager-client.ts";
@@ -8,7 +9,7 @@ import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { FailedTask } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
-import { mayPass } from "../../swarm/managers.ts";
+import { isTransient } from "../../swarm/managers.ts";
 import type { Ending } from "../../swarm/tasks/endings.ts";
 import { isShort, type Judged, type Lack, lackingSince, lackText } from "../../swarm/tasks/judge.ts";
 import { poll } from "../../util/async/wait.ts";
@@ -16,7 +17,6 @@ import { BeltError, isBeltError } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { visibleLine } from "../../util/text/visible.ts";
 import { changeEach, isUnfit, pausedAsUnfit, unpaused } from "../drain/move-tasks.ts";
-import { probeContainer } from "./probe.ts";
 
 /** How long a container may fail to run: the engine's log collector may be a task that has yet to start. */
 const containerMs = 20_000;
@@ -268,7 +268,7 @@ export async function untilConverged(
   };
   const lacking = (): string => `${name} is back, but ${lacks.length > 0 ? lackText(lacks) : "no manager answers"}`;
   const what = (): string => (Number.isFinite(since) ? `services must stay up for ${holdMs / 1000} s` : lacking());
-  const wait = { ms: recoveryMs + holdMs, everyMs: 1_000, retryIf: mayPass, what };
+  const wait = { ms: recoveryMs + holdMs, everyMs: 1_000, retryIf: isTransient, what };
   if (await poll(context.deps, wait, signal, hasHeld)) return await forgetLost(context);
   await record();
   throw new BeltError("timeout", lacking(), { hint: stopHint(lacks[0]?.name) });

@@ -12,7 +12,7 @@ import { RunResults } from "../../core/run/results.ts";
 import { trafficOf } from "../../core/traffic/traffic-of.ts";
 import { flagsFor } from "../../state/journal/rollouts.ts";
 import type { Outcome } from "../../state/result.ts";
-import { mayPass } from "../../swarm/managers.ts";
+import { isTransient } from "../../swarm/managers.ts";
 import { poll } from "../../util/async/wait.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
@@ -172,7 +172,7 @@ async function notReady(
   let left = namesOf(views);
   if (left.length === 0) return left;
   let manager: ManagerClient | undefined;
-  const retryIf = (error: unknown): boolean => isBeltError(error, "swarm.no-leader") || mayPass(error);
+  const retryIf = (error: unknown): boolean => isBeltError(error, "swarm.no-leader") || isTransient(error);
   const wait = { ms: readyMs, everyMs: 500, retryIf, what: () => `not ready yet: ${compressNames(left)}` };
   await poll(context.deps, wait, signal, async () => {
     manager ??= await managerNow(context, signal);

@@ -2,6 +2,7 @@ import { answerDeadlineMs, type ClusterContext, emit, reach } from "../../core/c
 import { findKeptEngine, type KeptEngine, restoreEngine } from "../../core/hosts/engine/kept-engine.ts";
 import { inspectHost } from "../../core/hosts/inspect/inspect-host.ts";
 import { upgradeEngine } from "../../core/hosts/packages/upgrade-engine.ts";
+import { probeContainer } from "../../core/hosts/probe-container.ts";
 import { runSteps } from "../../core/hosts/run-steps.ts";
 import { observe } from "../../core/observe/observe.ts";
 import { upgradeText } from "../../core/plan/engine-upgrade.ts";
@@ -14,7 +15,6 @@ import { noteSettings } from "../membership/reach-again.ts";
 import { admitTasks, faultOf } from "./health.ts";
 import { rollOrder } from "./order.ts";
 import type { UpgradeKind } from "./packages.ts";
-import { probeContainer } from "./probe.ts";
 import { type RolloutKind, type RolloutOptions, Runner } from "./runner.ts";
 
 const maxAtOnce = 16;

@@ -6,7 +6,7 @@ import { nodeName } from "../../core/plan/findings.ts";
 import { isPresent } from "../../core/plan/pick.ts";
 import { authorityDigest } from "../../state/keys/keyring.ts";
 import { beginRootRotation, forgetExternalCas, rootProgress } from "../../swarm/api/root-ca.ts";
-import { mayPass } from "../../swarm/managers.ts";
+import { isTransient } from "../../swarm/managers.ts";
 import { poll } from "../../util/async/wait.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
@@ -130,7 +130,7 @@ async function untilRotated({ context, request, observed }: Planning, signal: Ab
       ? "the managers did not finish the rotation"
       : `${compressNames(names)} did not take the swarm's new root`;
   const ms = waitMs.least + waitMs.eachNode * (observed.nodes?.length ?? 0);
-  const isOver = await poll(context.deps, { ms, everyMs: 500, what, retryIf: mayPass }, signal, async (inner) => {
+  const isOver = await poll(context.deps, { ms, everyMs: 500, what, retryIf: isTransient }, signal, async (inner) => {
     const asked = manager ?? (await ask(context, inner));
     manager = undefined;
     const progress = await rootProgress(asked.by.calls, inner);

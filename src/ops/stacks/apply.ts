@@ -3,9 +3,27 @@ import { conclude } from "../../core/run/outcome.ts";
 import { RunResults } from "../../core/run/results.ts";
 import type { Outcome } from "../../state/result.ts";
 import type { RawObject } from "../../swarm/engine.ts";
+import {
+  findService,
+  type LiveStack,
+  listServices,
+  objectOf,
+  readStack,
+  withConfigs,
+} from "../../swarm/stacks/live.ts";
+import {
+  addRevision,
+  type Content,
+  contentOf,
+  markRevision,
+  packed,
+  type Revision,
+} from "../../swarm/stacks/revisions.ts";
+import { isJob, isMigration, modeOf, nameOf, valueAt, withReferences, withValue } from "../../swarm/stacks/spec.ts";
 import { pinnedLike, refuseHalted } from "../../swarm/tasks/data-spec.ts";
 import type { Verdict } from "../../swarm/tasks/judge.ts";
 import { ownersSpec } from "../../swarm/tasks/temporary-spec.ts";
+import { forAll } from "../../util/async/concurrency.ts";
 import { poll } from "../../util/async/wait.ts";
 import { digest } from "../../util/digest.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
@@ -18,16 +36,12 @@ import { differences, fieldChanges, isRunTime, replacesTasks } from "./differenc
 import { misfitText, refuseMisfits } from "./fit.ts";
 import { imageChanges } from "./history.ts";
 import { keepingStack } from "./lease.ts";
-import { findService, type LiveStack, listServices, objectOf, readStack, withConfigs } from "./live.ts";
-import { forAll } from "./manager.ts";
 import { stagesOf } from "./migrations.ts";
 import { loginHash, type StackPlan } from "./plan.ts";
 import { push } from "./push.ts";
 import { removedHaveStopped, removeObject, removeUnneeded } from "./remove.ts";
-import { addRevision, type Content, contentOf, markRevision, packed, type Revision } from "./revisions.ts";
 import { isUnstarted, runMigration } from "./run-migration.ts";
 import { sampler } from "./sample.ts";
-import { isJob, isMigration, modeOf, nameOf, valueAt, withReferences, withValue } from "./spec.ts";
 import type { StackOptions } from "./types.ts";
 import { writeService } from "./write-service.ts";
 

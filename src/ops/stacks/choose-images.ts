@@ -1,11 +1,11 @@
 import { z } from "zod";
 import { emit, type LiveCluster } from "../../core/context.ts";
+import type { Managers } from "../../core/observe/managers.ts";
 import { text } from "../../swarm/api/values.ts";
+import { type Platform, platformsText, runningOn } from "../../swarm/image-reference.ts";
 import { isOpen } from "../../swarm/tasks/placement.ts";
 import { BeltError } from "../../util/errors.ts";
 import { quoteArgument } from "../../util/process/shell.ts";
-import { type Platform, platformsText, runningOn } from "../images/reference.ts";
-import type { Managers } from "./manager.ts";
 
 /** What services name in place of an image, and whether belt sends that. */
 export interface Chosen {

@@ -1,8 +1,8 @@
+import { guardLabelOf, mountsOf } from "../../core/data/mounts.ts";
 import type { RawObject } from "../../swarm/engine.ts";
+import type { LiveService, LiveStack } from "../../swarm/stacks/live.ts";
+import { listAt, nameOf } from "../../swarm/stacks/spec.ts";
 import { dataLabel, moveLabel } from "../../swarm/tasks/moving.ts";
-import { guardLabelOf, mountsOf } from "../tasks/mounts.ts";
-import type { LiveService, LiveStack } from "./live.ts";
-import { listAt, nameOf } from "./spec.ts";
 
 /** Something that a service cannot take over while another one runs with it. */
 export interface Claim {

@@ -1,12 +1,16 @@
 import { emit, type LiveCluster } from "../../core/context.ts";
+import type { Managers } from "../../core/observe/managers.ts";
 import type { Held } from "../../core/run/under-lock.ts";
 import { goalOf } from "../../swarm/api/goal.ts";
 import type { TaskDetails } from "../../swarm/api/task-details.ts";
 import { nanosecondsPerMillisecond } from "../../swarm/api/values.ts";
 import type { RawObject, SwarmNode } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
+import type { LiveService } from "../../swarm/stacks/live.ts";
+import { container, isJob, isMigration, modeOf, nameOf, replicasOf, valueAt } from "../../swarm/stacks/spec.ts";
 import { unclearText, type Verdict, whyOverrun } from "../../swarm/tasks/judge.ts";
 import { fits, isOpen } from "../../swarm/tasks/placement.ts";
+import { forAll } from "../../util/async/concurrency.ts";
 import { poll } from "../../util/async/wait.ts";
 import { credentialsIn, hidingCredentials } from "../../util/credentials.ts";
 import { BeltError } from "../../util/errors.ts";
@@ -17,11 +21,8 @@ import { explainTask } from "../tasks/explain.ts";
 import { postMortem } from "../tasks/post-mortem.ts";
 import { differences, fieldChanges, isRunTime } from "./differences.ts";
 import { mayGrowFor } from "./growth.ts";
-import type { LiveService } from "./live.ts";
-import { forAll, type Managers } from "./manager.ts";
 import { retryOf, setSlots } from "./run-migration.ts";
 import { type Sample, type Scope, sampler } from "./sample.ts";
-import { container, isJob, isMigration, modeOf, nameOf, replicasOf, valueAt } from "./spec.ts";
 import type { ServiceFailure, StackOptions } from "./types.ts";
 
 /** What to wait for. */

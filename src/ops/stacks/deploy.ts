@@ -1,5 +1,7 @@
 import { emit, type LiveCluster } from "../../core/context.ts";
+import { openManagers } from "../../core/observe/managers.ts";
 import type { Outcome } from "../../state/result.ts";
+import { readStack, withConfigs } from "../../swarm/stacks/live.ts";
 import { type Applying, applyStack } from "./apply.ts";
 import { askAhead, type Comparing, compareStack } from "./compare/compare.ts";
 import { Disks } from "./compare/disks.ts";
@@ -8,8 +10,6 @@ import { convertStack, requireStackName } from "./compose/convert.ts";
 import { desiredStack } from "./desired.ts";
 import { misfitText } from "./fit.ts";
 import { requireUnleased } from "./lease.ts";
-import { readStack, withConfigs } from "./live.ts";
-import { openManagers } from "./manager.ts";
 import { diffOf, planStack, type StackPlan } from "./plan.ts";
 import { nodesRunning, sampler } from "./sample.ts";
 import { selectServices } from "./select.ts";

@@ -1,20 +1,13 @@
 import { createHmac } from "node:crypto";
 import { z } from "zod";
 import { emit, type LiveCluster } from "../../core/context.ts";
+import type { Managers } from "../../core/observe/managers.ts";
 import type { EngineCalls } from "../../swarm/api/calls.ts";
 import { text } from "../../swarm/api/values.ts";
 import type { RawObject } from "../../swarm/engine.ts";
-import { withDeadline } from "../../util/async/deadline.ts";
-import { randomHex } from "../../util/random.ts";
-import type { Secret } from "../../util/secret.ts";
-import { registryAuthFor } from "../images/login.ts";
-import { isPushedReference, noRegistry } from "../images/reference.ts";
-import { type Chosen, referencesToPush } from "./choose-images.ts";
-import type { Converted } from "./compose/convert.ts";
-import type { LiveStack } from "./live.ts";
-import { forAll, type Managers } from "./manager.ts";
-import type { Needs } from "./migrations.ts";
-import type { Content } from "./revisions.ts";
+import { isPushedReference, noRegistry } from "../../swarm/image-reference.ts";
+import type { LiveStack } from "../../swarm/stacks/live.ts";
+import type { Content } from "../../swarm/stacks/revisions.ts";
 import {
   container,
   contentLabel,
@@ -27,7 +20,15 @@ import {
   valueAt,
   withReferences,
   withValue,
-} from "./spec.ts";
+} from "../../swarm/stacks/spec.ts";
+import { forAll } from "../../util/async/concurrency.ts";
+import { withDeadline } from "../../util/async/deadline.ts";
+import { randomHex } from "../../util/random.ts";
+import type { Secret } from "../../util/secret.ts";
+import { registryAuthFor } from "../images/login.ts";
+import { type Chosen, referencesToPush } from "./choose-images.ts";
+import type { Converted } from "./compose/convert.ts";
+import type { Needs } from "./migrations.ts";
 import type { StackFiles } from "./types.ts";
 
 /** A stack as it should be. */

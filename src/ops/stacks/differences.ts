@@ -1,9 +1,9 @@
 import type { RawObject } from "../../swarm/engine.ts";
+import { imageLabel, modeOf, valueAt } from "../../swarm/stacks/spec.ts";
 import { isObject } from "../../swarm/tasks/previous-spec.ts";
 import { hidingCredentials, saysCredential } from "../../util/credentials.ts";
 import { naturalCompare } from "../../util/ranges/natural-compare.ts";
 import { bytesText } from "../../util/text/bytes-text.ts";
-import { imageLabel, modeOf, valueAt } from "./spec.ts";
 import type { FieldChange } from "./types.ts";
 
 /** One setting in which two specs differ, by its path in the Engine API. */

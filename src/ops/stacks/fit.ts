@@ -1,16 +1,8 @@
 import { type ClusterSpec, isNodeSpec } from "../../config/types.ts";
+import type { Managers } from "../../core/observe/managers.ts";
 import { roomIn, usualSize } from "../../core/plan/address-pools.ts";
 import type { RawObject, SwarmNode } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
-import { fits, isOpen } from "../../swarm/tasks/placement.ts";
-import { BeltError } from "../../util/errors.ts";
-import { quoteArgument } from "../../util/process/shell.ts";
-import { compressNames, subject } from "../../util/ranges/ranges.ts";
-import { visibleLine } from "../../util/text/visible.ts";
-import { replacesTasks } from "./differences.ts";
-import type { Managers } from "./manager.ts";
-import type { StackPlan } from "./plan.ts";
-import type { Scope } from "./sample.ts";
 import {
   constraintsOf,
   fitsOn,
@@ -18,11 +10,19 @@ import {
   listAt,
   nameOf,
   needsLabel,
+  optionalReason,
   referencesIn,
   replicasOf,
   valueAt,
-  withoutIt,
-} from "./spec.ts";
+} from "../../swarm/stacks/spec.ts";
+import { fits, isOpen } from "../../swarm/tasks/placement.ts";
+import { BeltError } from "../../util/errors.ts";
+import { quoteArgument } from "../../util/process/shell.ts";
+import { compressNames, subject } from "../../util/ranges/ranges.ts";
+import { visibleLine } from "../../util/text/visible.ts";
+import { replacesTasks } from "./differences.ts";
+import type { StackPlan } from "./plan.ts";
+import type { Scope } from "./sample.ts";
 import type { StackOptions } from "./types.ts";
 
 /** Why a part of a stack will not work in this cluster. */
@@ -101,7 +101,7 @@ function unplaced(setting: Setting, { spec, changed }: StackPlan["writes"][numbe
   );
   const found = [...states].map(([state, some]) => `${subject(namesOf(some), "is", "are")} ${state}`).join(", ");
   const wanted = constraints.length === 0 ? "a node" : `a node with ${constraints.join(", ")}`;
-  const loss = withoutIt(spec);
+  const loss = optionalReason(spec);
   const cause = `needs ${wanted}, and ${found || "there is none"}${loss ? `; ${loss}` : ""}`;
   if (isExpected(setting, constraints))
     return [

@@ -1,6 +1,6 @@
 import type { LiveCluster } from "../../core/context.ts";
+import type { Managers } from "../../core/observe/managers.ts";
 import { livingWatchers, readRecord } from "../../core/shared/record.ts";
-import type { Managers } from "./manager.ts";
 
 /** Tells for which services a watcher may still add machines: one lives, is not paused, and has not said that it will not. */
 export async function mayGrowFor(

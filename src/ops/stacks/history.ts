@@ -1,9 +1,9 @@
 import type { RawObject } from "../../swarm/engine.ts";
+import type { ImageChange, StackRevision } from "../../swarm/stacks/revisions.ts";
+import { contentOf, publicRevision, type Revision, type StoredContent } from "../../swarm/stacks/revisions.ts";
+import { imageOf, nameOf, pushedNameOf } from "../../swarm/stacks/spec.ts";
 import { isBeltError } from "../../util/errors.ts";
 import { naturalCompare } from "../../util/ranges/natural-compare.ts";
-import { contentOf, publicRevision, type Revision, type StoredContent } from "./revisions.ts";
-import { imageOf, nameOf, pushedNameOf } from "./spec.ts";
-import type { ImageChange, StackRevision } from "./types.ts";
 
 /** The revisions of one stack with their images, and with nothing else of their specs. Pure. */
 export function historyOf(revisions: readonly Revision[]): readonly StackRevision[] {

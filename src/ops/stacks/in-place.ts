@@ -1,12 +1,27 @@
 import { emit, type LiveCluster } from "../../core/context.ts";
+import { openManagers } from "../../core/observe/managers.ts";
 import { conclude } from "../../core/run/outcome.ts";
 import { RunResults } from "../../core/run/results.ts";
 import type { Outcome } from "../../state/result.ts";
 import { runLabel } from "../../swarm/api/goal.ts";
 import { despiteConflicts } from "../../swarm/conflict.ts";
 import type { RawObject } from "../../swarm/engine.ts";
+import { type LiveService, listServices } from "../../swarm/stacks/live.ts";
+import {
+  imageOf,
+  isJob,
+  isMigration,
+  labelOf,
+  modeOf,
+  nameOf,
+  replicasOf,
+  stackLabel,
+  valueAt,
+  withValue,
+} from "../../swarm/stacks/spec.ts";
 import { refuseHalted } from "../../swarm/tasks/data-spec.ts";
 import { forcingSpec, keepingPrevious } from "../../swarm/tasks/temporary-spec.ts";
+import { forAll } from "../../util/async/concurrency.ts";
 import { poll } from "../../util/async/wait.ts";
 import { BeltError } from "../../util/errors.ts";
 import { visibleLine } from "../../util/text/visible.ts";
@@ -19,23 +34,9 @@ import { findingText, refuseFindings } from "./compare/finding.ts";
 import { type Awaited, converge, defaultTimeoutMs } from "./converge.ts";
 import { differences, fieldChanges } from "./differences.ts";
 import { misfitText, refuseMisfits } from "./fit.ts";
-import { type LiveService, listServices } from "./live.ts";
-import { forAll, openManagers } from "./manager.ts";
 import type { StackPlan } from "./plan.ts";
 import { runMigration } from "./run-migration.ts";
 import { nodesRunning, sampler } from "./sample.ts";
-import {
-  imageOf,
-  isJob,
-  isMigration,
-  labelOf,
-  modeOf,
-  nameOf,
-  replicasOf,
-  stackLabel,
-  valueAt,
-  withValue,
-} from "./spec.ts";
 import type { ServicesPlan, StackOptions } from "./types.ts";
 
 /** A change to running services that needs no Compose files. */

@@ -1,18 +1,18 @@
 /** A command that gives the cluster's lock up while it waits for tasks keeps its stack with a lease, which is a config of the stack. */
 import { z } from "zod";
 import type { LiveCluster } from "../../core/context.ts";
+import type { Managers } from "../../core/observe/managers.ts";
 import type { Held } from "../../core/run/under-lock.ts";
 import type { Session } from "../../core/sessions.ts";
 import { hasEnded, LockHeld } from "../../state/lock/folder-lock.ts";
 import type { Holder } from "../../state/store.ts";
 import type { SwarmConfig } from "../../swarm/engine.ts";
+import type { LiveStack } from "../../swarm/stacks/live.ts";
+import { stackLabel } from "../../swarm/stacks/spec.ts";
 import { swarmLockExpiryMs } from "../../swarm/swarm-lock.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { randomHex } from "../../util/random.ts";
 import { parseJson } from "../../util/text/json.ts";
-import type { LiveStack } from "./live.ts";
-import type { Managers } from "./manager.ts";
-import { stackLabel } from "./spec.ts";
 
 const leaseLabel = "belt.lease-of-stack";
 const renewEveryMs = 20_000;

@@ -1,11 +1,11 @@
 import { emit, type LiveCluster } from "../../core/context.ts";
+import { openManagers } from "../../core/observe/managers.ts";
+import { revisionLabel, revisionsAmong } from "../../swarm/stacks/revisions.ts";
+import { labelOf, stackLabel } from "../../swarm/stacks/spec.ts";
 import { unclearText } from "../../swarm/tasks/judge.ts";
 import { naturalCompare } from "../../util/ranges/natural-compare.ts";
 import { historyOf } from "./history.ts";
-import { openManagers } from "./manager.ts";
-import { revisionLabel, revisionsAmong } from "./revisions.ts";
 import { sampler } from "./sample.ts";
-import { labelOf, stackLabel } from "./spec.ts";
 import type { StackSummary } from "./types.ts";
 
 /** All stacks of the swarm, whoever deployed them. */

@@ -1,6 +1,6 @@
 import type { RawObject } from "../../swarm/engine.ts";
+import { isMigration, nameOf } from "../../swarm/stacks/spec.ts";
 import type { Verdict } from "../../swarm/tasks/judge.ts";
-import { isMigration, nameOf } from "./spec.ts";
 
 /** By service, the services that its `depends_on` names. */
 export type Needs = ReadonlyMap<string, readonly string[]>;

@@ -1,12 +1,6 @@
 import type { RawObject, SwarmNode } from "../../swarm/engine.ts";
-import { pinnedLike, refuseHalted } from "../../swarm/tasks/data-spec.ts";
-import { hidingCredentials } from "../../util/credentials.ts";
-import { BeltError } from "../../util/errors.ts";
-import { claimsOf, inRounds, newClaims, refusedPort, sharedClaims, toleratesWriters } from "./claims.ts";
-import { type Desired, saltedHash } from "./desired.ts";
-import { type Difference, differences, fieldChanges, replacesTasks } from "./differences.ts";
-import { type LiveStack, objectOf } from "./live.ts";
-import type { Content } from "./revisions.ts";
+import { type LiveStack, objectOf } from "../../swarm/stacks/live.ts";
+import type { Content } from "../../swarm/stacks/revisions.ts";
 import {
   contentLabel,
   fitsOn,
@@ -20,7 +14,13 @@ import {
   referencesIn,
   stackLabel,
   valueAt,
-} from "./spec.ts";
+} from "../../swarm/stacks/spec.ts";
+import { pinnedLike, refuseHalted } from "../../swarm/tasks/data-spec.ts";
+import { hidingCredentials } from "../../util/credentials.ts";
+import { BeltError } from "../../util/errors.ts";
+import { claimsOf, inRounds, newClaims, refusedPort, sharedClaims, toleratesWriters } from "./claims.ts";
+import { type Desired, saltedHash } from "./desired.ts";
+import { type Difference, differences, fieldChanges, replacesTasks } from "./differences.ts";
 import type { ServiceChange, StackDiff } from "./types.ts";
 
 /** What makes a stack as desired. */

@@ -1,10 +1,10 @@
 import { emit, type LiveCluster } from "../../core/context.ts";
+import type { Managers } from "../../core/observe/managers.ts";
+import { imageOf } from "../../swarm/stacks/spec.ts";
 import { isOpen } from "../../swarm/tasks/placement.ts";
 import { BeltError } from "../../util/errors.ts";
 import type { NodePush } from "../images/push.ts";
-import type { Managers } from "./manager.ts";
 import type { StackPlan } from "./plan.ts";
-import { imageOf } from "./spec.ts";
 
 /** Sends a plan's images, and tells whether a node lacked any. @throws BeltError if a node that takes tasks does not get them. */
 export async function push(

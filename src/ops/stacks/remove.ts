@@ -1,16 +1,17 @@
 import { emit, type LiveCluster } from "../../core/context.ts";
+import { type Managers, openManagers } from "../../core/observe/managers.ts";
 import { conclude } from "../../core/run/outcome.ts";
 import { RunResults } from "../../core/run/results.ts";
 import type { Outcome } from "../../state/result.ts";
 import { listTasks } from "../../swarm/api/task-details.ts";
+import { type LiveObject, type LiveStack, listServices, objectOf, readStack } from "../../swarm/stacks/live.ts";
+import { contentOf } from "../../swarm/stacks/revisions.ts";
+import { contentLabel, type Kind, referencesIn, stackLabel } from "../../swarm/stacks/spec.ts";
+import { forAll } from "../../util/async/concurrency.ts";
 import { poll } from "../../util/async/wait.ts";
 import { BeltError, isBeltError, messageOf } from "../../util/errors.ts";
 import { requireStackName } from "./compose/convert.ts";
 import { requireUnleased } from "./lease.ts";
-import { type LiveObject, type LiveStack, listServices, objectOf, readStack } from "./live.ts";
-import { forAll, type Managers, openManagers } from "./manager.ts";
-import { contentOf } from "./revisions.ts";
-import { contentLabel, type Kind, referencesIn, stackLabel } from "./spec.ts";
 
 /** Removes something from the swarm, and tells whether it was there. */
 export async function removeObject(

@@ -1,5 +1,8 @@
 import { emit, type LiveCluster } from "../../core/context.ts";
 import type { Outcome } from "../../state/result.ts";
+import { type LiveStack, withConfigs } from "../../swarm/stacks/live.ts";
+import { type Content, contentOf, type Revision } from "../../swarm/stacks/revisions.ts";
+import { imageOf, isMigration, nameOf, withValue } from "../../swarm/stacks/spec.ts";
 import { unpinnedSpec } from "../../swarm/tasks/data-spec.ts";
 import { BeltError } from "../../util/errors.ts";
 import { visibleLine } from "../../util/text/visible.ts";
@@ -8,11 +11,8 @@ import { type Applying, applyStack, isSame } from "./apply.ts";
 import type { Comparing } from "./compare/compare.ts";
 import { isSettled } from "./converge.ts";
 import { type Consent, diffWithWarnings, findStack } from "./deploy.ts";
-import { type LiveStack, withConfigs } from "./live.ts";
 import { diffOf, planStack } from "./plan.ts";
-import { type Content, contentOf, type Revision } from "./revisions.ts";
 import type { Sample } from "./sample.ts";
-import { imageOf, isMigration, nameOf, withValue } from "./spec.ts";
 import type { ServiceChange, StackDiff, StackOptions } from "./types.ts";
 
 /** Returns a stack to an earlier revision. Services that later revisions have added are removed, and no migration runs. */

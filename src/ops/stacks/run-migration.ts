@@ -3,16 +3,16 @@
  * the slot's last one, and replace it. So a run begins without any task, and each retry gets a slot of its own.
  */
 import type { LiveCluster } from "../../core/context.ts";
+import type { Managers } from "../../core/observe/managers.ts";
 import { listTasks, type TaskDetails } from "../../swarm/api/task-details.ts";
 import { nanosecondsPerMillisecond } from "../../swarm/api/values.ts";
+import { findService, type LiveService } from "../../swarm/stacks/live.ts";
+import { isMigration, labelOf, nameOf, replicasOf, stackLabel, valueAt, withValue } from "../../swarm/stacks/spec.ts";
 import { asOneShot } from "../../swarm/tasks/migration-spec.ts";
 import { poll } from "../../util/async/wait.ts";
 import { BeltError } from "../../util/errors.ts";
 import { hasEnded } from "../tasks/select.ts";
-import { findService, type LiveService } from "./live.ts";
-import type { Managers } from "./manager.ts";
 import { removedHaveStopped, removeObject } from "./remove.ts";
-import { isMigration, labelOf, nameOf, replicasOf, stackLabel, valueAt, withValue } from "./spec.ts";
 import { type ServiceWrite, writeService } from "./write-service.ts";
 
 /** How long the leader may take to forget the ended tasks of a service that was scaled to 0. */

@@ -1,14 +1,14 @@
 import type { EngineContext } from "../../core/context.ts";
 import { judgeServices } from "../../core/observe/judge-services.ts";
+import type { Managers } from "../../core/observe/managers.ts";
 import type { EngineCalls } from "../../swarm/api/calls.ts";
 import { goalOf } from "../../swarm/api/goal.ts";
 import { listTasks, type TaskDetails } from "../../swarm/api/task-details.ts";
 import type { SwarmNode } from "../../swarm/engine.ts";
+import { type LiveService, listServices } from "../../swarm/stacks/live.ts";
+import { stackLabel } from "../../swarm/stacks/spec.ts";
 import type { Ending } from "../../swarm/tasks/endings.ts";
 import type { Verdict, Workload } from "../../swarm/tasks/judge.ts";
-import { type LiveService, listServices } from "./live.ts";
-import type { Managers } from "./manager.ts";
-import { stackLabel } from "./spec.ts";
 
 /** The name of a stack, or the names of services. */
 export type Scope = string | readonly string[];

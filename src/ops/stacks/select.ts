@@ -1,10 +1,10 @@
 import type { RawObject } from "../../swarm/engine.ts";
+import { isMigration, nameOf, referencesIn } from "../../swarm/stacks/spec.ts";
 import { BeltError } from "../../util/errors.ts";
 import { nearest } from "../../util/text/nearest.ts";
 import { visibleLine } from "../../util/text/visible.ts";
 import type { Converted } from "./compose/convert.ts";
 import { withNeeded } from "./migrations.ts";
-import { isMigration, nameOf, referencesIn } from "./spec.ts";
 import type { StackFiles } from "./types.ts";
 
 /**

@@ -1,10 +1,10 @@
 import { z } from "zod";
 import type { EngineCalls } from "../../swarm/api/calls.ts";
 import type { RawObject } from "../../swarm/engine.ts";
+import type { LiveService } from "../../swarm/stacks/live.ts";
+import { labelOf, loginLabel, nameOf, withValue } from "../../swarm/stacks/spec.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import type { Secret } from "../../util/secret.ts";
-import type { LiveService } from "./live.ts";
-import { labelOf, loginLabel, nameOf, withValue } from "./spec.ts";
 
 /** A spec as the engine takes it, and the login for its image. */
 export interface ServiceWrite {

@@ -1,4 +1,7 @@
 import type { LiveCluster } from "../../core/context.ts";
+import type { Holding } from "../../core/data/holdings.ts";
+import { dataOn, maxQueriesAtOnce } from "../../core/data/local-volumes.ts";
+import { isSourceOf, mountsOf, type SpecMount } from "../../core/data/mounts.ts";
 import type { SwarmSession } from "../../core/observe/manager-session.ts";
 import { listTasks } from "../../swarm/api/task-details.ts";
 import type { RawObject, SwarmNode, SwarmService } from "../../swarm/engine.ts";
@@ -8,9 +11,6 @@ import { mapBounded } from "../../util/async/concurrency.ts";
 import { BeltError } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { visibleLine } from "../../util/text/visible.ts";
-import type { Holding } from "../drain/data.ts";
-import { dataOn, maxQueriesAtOnce } from "../drain/local-volumes.ts";
-import { isSourceOf, mountsOf, type SpecMount } from "./mounts.ts";
 
 /** Where a run must be to see its service's data. */
 export interface RunNode {

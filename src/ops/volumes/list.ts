@@ -1,10 +1,10 @@
 import type { LiveCluster } from "../../core/context.ts";
-import { holdingsOf, movedLabel, notOnDisk } from "../drain/data.ts";
-import { inspectFiles } from "../drain/local-volumes.ts";
-import { forAll } from "../stacks/manager.ts";
+import { holdingsOf, movedLabel, notOnDisk } from "../../core/data/holdings.ts";
+import { inspectFiles } from "../../core/data/local-volumes.ts";
+import { forAll } from "../../util/async/concurrency.ts";
 import { moveCommand } from "./record.ts";
-import { roleOf, serviceIdOf, type VolumeRole } from "./shelf.ts";
 import { type Silent, servicesOn, survey } from "./survey.ts";
+import { roleOf, serviceIdOf, type VolumeRole } from "./volume-host.ts";
 
 /** One volume on one machine. */
 export interface VolumeInfo {
@@ -38,33 +38,31 @@ export interface VolumeList {
 /** Lists the volumes of all machines, by name and node. */
 export async function listVolumes(context: LiveCluster, signal: AbortSignal): Promise<VolumeList> {
   const seen = await survey(context, signal);
-  const lists = await forAll(seen.shelves, async (shelf) => {
-    const holdings = holdingsOf({ ...shelf, services: [], mayHaveRun: () => false }).filter(
+  const lists = await forAll(seen.hosts, async (host) => {
+    const holdings = holdingsOf({ ...host, services: [], mayHaveRun: () => false }).filter(
       ({ kind }) => kind !== "bind",
     );
-    const inspected = await inspectFiles(shelf.session.connection, holdings, true, signal);
-    return shelf.volumes.map((volume, index): VolumeInfo => {
+    const inspected = await inspectFiles(host.session.connection, holdings, true, signal);
+    return host.volumes.map((volume, index): VolumeInfo => {
       const { name, driver, labels } = volume;
       const { fileSystem = "", bytes, isEmpty, users = [] } = inspected[index] ?? {};
       const role = roleOf(volume);
       const storage = driver === "local" && notOnDisk.includes(fileSystem) ? fileSystem : driver;
-      const others = seen.shelves.filter((one) => one !== shelf && one.get(name));
+      const others = seen.hosts.filter((one) => one !== host && one.get(name));
       const twins = role === "volume" && storage === "local" ? others.map((one) => one.name) : [];
       const ofTasks = users.filter(({ serviceId, isRunning }) => serviceId && isRunning);
       const backup = seen.record.backups.find(
-        (one) => one.volume === name && (twins.length === 0 || one.node === shelf.name),
+        (one) => one.volume === name && (twins.length === 0 || one.node === host.name),
       );
       return {
         name,
-        node: shelf.name,
+        node: host.name,
         role,
         storage,
         bytes: role === "marker" ? null : isEmpty ? 0 : (bytes ?? null),
         services:
-          role === "marker"
-            ? []
-            : [...new Set([...servicesOn(seen, shelf, [name]), ...ofTasks].map((one) => one.name))],
-        containers: shelf.usersOf([name]).flatMap((one) => (serviceIdOf(one) === undefined ? one.name : [])),
+          role === "marker" ? [] : [...new Set([...servicesOn(seen, host, [name]), ...ofTasks].map((one) => one.name))],
+        containers: host.usersOf([name]).flatMap((one) => (serviceIdOf(one) === undefined ? one.name : [])),
         twins,
         movedTo: labels[movedLabel] ?? null,
         lastBackup: (role === "volume" && backup?.at) || null,

@@ -4,8 +4,8 @@ import { RunResults } from "../../core/run/results.ts";
 import type { Outcome } from "../../state/result.ts";
 import { BeltError } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
-import { serviceIdOf } from "./shelf.ts";
-import { noSuchVolume, refuseMoving, type Survey, servicesOn, shelfOf, survey } from "./survey.ts";
+import { hostOf, noSuchVolume, refuseMoving, type Survey, servicesOn, survey } from "./survey.ts";
+import { serviceIdOf } from "./volume-host.ts";
 
 /** One volume; `node` is needed only if several machines have that name. */
 export interface NamedVolume {
@@ -33,17 +33,17 @@ export async function removeVolumes(
   const seen = await survey(context, signal);
   for (const [name, node] of volumes.map((one) => [one.name, unusedOn(seen, one)] as const)) {
     await context.lock.assertHeld();
-    await shelfOf(seen, node).remove(name, signal);
+    await hostOf(seen, node).remove(name, signal);
     results.changed = true;
   }
   return conclude(context, results, [], "belt volume ls");
 }
 
 function unusedOn(seen: Survey, { name, node }: NamedVolume): string {
-  const asked = node === undefined ? seen.shelves : [shelfOf(seen, node)];
+  const asked = node === undefined ? seen.hosts : [hostOf(seen, node)];
   const holders = asked.filter(({ volumes }) => volumes.some((one) => one.name === name));
-  const [shelf] = holders;
-  if (!shelf) throw noSuchVolume(node === undefined ? seen : { ...seen, shelves: asked, silent: [] }, name);
+  const [host] = holders;
+  if (!host) throw noSuchVolume(node === undefined ? seen : { ...seen, hosts: asked, silent: [] }, name);
   if (holders.length > 1)
     throw new BeltError(
       "usage.invalid",
@@ -54,15 +54,15 @@ function unusedOn(seen: Survey, { name, node }: NamedVolume): string {
     );
   refuseMoving(seen, [name]);
   // A service without tasks needs one copy, and the user has said which one it does not.
-  const hasTwin = seen.shelves.some(
-    (other) => other !== shelf && other.get(name) && servicesOn(seen, other, [name]).length > 0,
+  const hasTwin = seen.hosts.some(
+    (other) => other !== host && other.get(name) && servicesOn(seen, other, [name]).length > 0,
   );
   const [user] = [
-    ...servicesOn(seen, shelf, shelf.get(name) ? [name] : []).filter(({ tasks }) => tasks.length > 0 || !hasTwin),
-    ...shelf.usersOf([name]).filter((one) => one.isRunning || serviceIdOf(one) === undefined),
+    ...servicesOn(seen, host, host.get(name) ? [name] : []).filter(({ tasks }) => tasks.length > 0 || !hasTwin),
+    ...host.usersOf([name]).filter((one) => one.isRunning || serviceIdOf(one) === undefined),
   ];
-  if (!user) return shelf.name;
-  throw new BeltError("guard.data", `${user.name} uses the volume ${name} on ${shelf.name}`, {
+  if (!user) return host.name;
+  throw new BeltError("guard.data", `${user.name} uses the volume ${name} on ${host.name}`, {
     hint: `Remove ${user.name} or its mount first.`,
   });
 }

@@ -1,6 +1,7 @@
 /** Stops the services of volumes, and starts them where the volumes are. */
 import { emit, type LiveCluster } from "../../core/context.ts";
 import { readEvidence } from "../../core/observe/judge-services.ts";
+import type { Managers } from "../../core/observe/managers.ts";
 import type { RawObject, ServiceSpecs, SwarmNode } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
 import { haltedSpec, haltOf, namesNode, pinnedSpec, resumedSpec } from "../../swarm/tasks/data-spec.ts";
@@ -12,9 +13,8 @@ import { keepingPrevious, releasedSpec } from "../../swarm/tasks/temporary-spec.
 import { poll, waitFor } from "../../util/async/wait.ts";
 import { BeltError } from "../../util/errors.ts";
 import { ofService, rewriteAll, stopwatch } from "../drain/service-specs.ts";
-import type { Managers } from "../stacks/manager.ts";
-import type { Shelf } from "./shelf.ts";
 import type { Mounter, Survey } from "./survey.ts";
+import type { VolumeHost } from "./volume-host.ts";
 
 /** For how long a new task must keep running, and for how long it may find no room, in milliseconds. */
 const [steadyMs, unplacedMs] = [5000, 15_000];
@@ -25,7 +25,10 @@ const mostFailures = 3;
 export const usualStartMs = 300_000;
 
 /** Why a service cannot be stopped on one node and started again, if it cannot. */
-export function whyUnstoppable({ name, service, tasks, good, unclear }: Mounter, { node }: Shelf): string | undefined {
+export function whyUnstoppable(
+  { name, service, tasks, good, unclear }: Mounter,
+  { node }: VolumeHost,
+): string | undefined {
   if (service.isGlobal) return `${name} is a global service`;
   if (!service.isReplicated) return `${name} is a job, which any update runs again`;
   if (service.goal.replicas > 0 && [...good, ...unclear].some(({ state }) => state === "complete"))
@@ -67,14 +70,14 @@ export class ServiceGroup {
 
   /** Scales them to 0, and waits until the machine itself says that none of them runs with these volumes. */
   async halt(
-    shelf: Shelf,
+    host: VolumeHost,
     { volumes, command }: { readonly volumes: readonly string[]; readonly command: string },
     signal: AbortSignal,
   ): Promise<void> {
-    const tasks = await this.#managers.call(signal, ({ engine }) => engine.tasks.list(shelf.node?.id, signal));
-    await this.change((spec) => haltedSpec(spec, { command, node: shelf.node?.hostname ?? shelf.name }), signal);
+    const tasks = await this.#managers.call(signal, ({ engine }) => engine.tasks.list(host.node?.id, signal));
+    await this.change((spec) => haltedSpec(spec, { command, node: host.node?.hostname ?? host.name }), signal);
     const running = () =>
-      shelf
+      host
         .usersOf(volumes)
         .filter(
           ({ isRunning, labels }) => isRunning && this.#names.includes(labels["com.docker.swarm.service.name"] ?? ""),
@@ -82,14 +85,14 @@ export class ServiceGroup {
     const wait = {
       ms: 60_000 + tasks.reduce((most, { stopGraceMs = 0 }) => Math.max(most, stopGraceMs), 0),
       everyMs: 100,
-      what: () => `${running()[0]?.name ?? this.#names.join(", ")} on ${shelf.name} did not stop`,
+      what: () => `${running()[0]?.name ?? this.#names.join(", ")} on ${host.name} did not stop`,
     };
     await waitFor(this.#context.deps, wait, signal, async (inner) => {
-      await shelf.read(inner);
+      await host.read(inner);
       if (running().length > 0) return false;
       // A task that was about to start has no container yet.
       const [services, left] = await this.#managers.call(inner, ({ engine }) =>
-        Promise.all([engine.services.list(inner), engine.tasks.list(undefined, inner), shelf.read(inner)]),
+        Promise.all([engine.services.list(inner), engine.tasks.list(undefined, inner), host.read(inner)]),
       );
       const ids = services.flatMap(({ id, name }) => (this.#names.includes(name) ? id : []));
       return running().length === 0 && !left.some(({ serviceId, isEnding }) => ids.includes(serviceId) && !isEnding);
@@ -97,7 +100,7 @@ export class ServiceGroup {
   }
 
   /** Gives them their replicas back, on this node alone from now on. */
-  async startOn({ name, node }: Pick<Shelf, "name" | "node">, signal: AbortSignal): Promise<void> {
+  async startOn({ name, node }: Pick<VolumeHost, "name" | "node">, signal: AbortSignal): Promise<void> {
     await this.change((spec) => pinnedSpec(resumedSpec(releasedSpec(spec)), node?.hostname ?? name), signal);
     if (this.#names.length > 0)
       emit(this.#context, { event: "note", message: `starting ${this.#names.join(", ")} on ${name}` });

@@ -1,8 +1,13 @@
 import type { LiveCluster } from "../../core/context.ts";
+import { maxQueriesAtOnce } from "../../core/data/local-volumes.ts";
+import { isSourceOf, mountsOf, type SpecMount } from "../../core/data/mounts.ts";
 import { readEvidence } from "../../core/observe/judge-services.ts";
+import { type Managers, openManagers } from "../../core/observe/managers.ts";
 import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
 import { isPresent, type PresentView, pickViews } from "../../core/plan/pick.ts";
 import type { RawObject } from "../../swarm/engine.ts";
+import { listServices } from "../../swarm/stacks/live.ts";
+import { fitsOn } from "../../swarm/stacks/spec.ts";
 import type { TaskDetails } from "../../swarm/tasks/evidence.ts";
 import { type Judged, judgeAll } from "../../swarm/tasks/judge.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
@@ -10,13 +15,8 @@ import { withDeadline } from "../../util/async/deadline.ts";
 import { BeltError, messageOf } from "../../util/errors.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
 import { nearestName } from "../../util/text/nearest.ts";
-import { maxQueriesAtOnce } from "../drain/local-volumes.ts";
-import { listServices } from "../stacks/live.ts";
-import { type Managers, openManagers } from "../stacks/manager.ts";
-import { fitsOn } from "../stacks/spec.ts";
-import { isSourceOf, mountsOf, type SpecMount } from "../tasks/mounts.ts";
 import { moveCommand, readVolumeRecord, type VolumeRecord } from "./record.ts";
-import { Shelf } from "./shelf.ts";
+import { VolumeHost } from "./volume-host.ts";
 
 /** A service, with what it mounts and where it is. */
 export interface Mounter extends Judged {
@@ -38,7 +38,7 @@ export interface Survey {
   readonly managers: Managers;
   readonly services: readonly Mounter[];
   readonly record: VolumeRecord;
-  readonly shelves: readonly Shelf[];
+  readonly hosts: readonly VolumeHost[];
   readonly silent: readonly Silent[];
 }
 
@@ -47,14 +47,14 @@ export async function survey(context: LiveCluster, signal: AbortSignal): Promise
   const managers = await openManagers(context, signal);
   const { bootstrapped } = context.journal.state;
   const views = managers.observed.machines.filter(isPresent).filter(({ name, node }) => node || bootstrapped.has(name));
-  const open = (view: PresentView): Promise<Shelf> => {
+  const open = (view: PresentView): Promise<VolumeHost> => {
     const ms = (view.node?.status === "down" ? 1 : 5) * readingDeadlineMs;
     const late = {
       ms,
       what: `${view.name} did not answer`,
       patienceMs: () => context.sessions.patienceMs([view.machine]),
     };
-    return withDeadline(late, context.deps.clock, signal, (inner) => Shelf.open(context, view, inner, ms));
+    return withDeadline(late, context.deps.clock, signal, (inner) => VolumeHost.open(context, view, inner, ms));
   };
   const [answers, [work, specs, record]] = await Promise.all([
     mapBounded(views, maxQueriesAtOnce, open),
@@ -73,7 +73,7 @@ export async function survey(context: LiveCluster, signal: AbortSignal): Promise
     const spec = specOf.get(id) ?? {};
     return { ...judged, name, spec, mounts: mountsOf(spec), tasks: placed.get(id) ?? [] };
   });
-  const shelves = answers.flatMap((answer) => (answer.status === "fulfilled" ? answer.value : []));
+  const hosts = answers.flatMap((answer) => (answer.status === "fulfilled" ? answer.value : []));
   const silent = answers.flatMap((answer, index) =>
     answer.status === "rejected" ? { name: views[index]?.name ?? "", why: messageOf(answer.reason) } : [],
   );
@@ -82,13 +82,13 @@ export async function survey(context: LiveCluster, signal: AbortSignal): Promise
   const moves = record.moves.filter(({ stage, from, to, machineIds }) =>
     (stage === "copying" ? [from] : [from, to]).some((name) => ids.has(machineIds[name] ?? "")),
   );
-  return { managers, services, record: { ...record, moves }, shelves, silent };
+  return { managers, services, record: { ...record, moves }, hosts, silent };
 }
 
 /** The volumes of a machine that must have answered. @throws BeltError `usage.no-such-machine`, `guard.data` */
-export function shelfOf({ shelves, silent, managers }: Survey, name: string): Shelf {
-  const shelf = shelves.find((one) => one.name === name);
-  if (shelf) return shelf;
+export function hostOf({ hosts, silent, managers }: Survey, name: string): VolumeHost {
+  const host = hosts.find((one) => one.name === name);
+  if (host) return host;
   pickViews([name], managers.observed.machines);
   const why = silent.find((one) => one.name === name)?.why ?? "it has no engine";
   throw new BeltError("guard.data", `cannot read the volumes of ${name}: ${why}`, {
@@ -104,7 +104,7 @@ export function mountsAmong({ mounts }: Mounter, volumes: readonly string[]): re
 /** The services that use these volumes of a machine: they have a task there, or none anywhere and may get one there. */
 export function servicesOn(
   { services }: Pick<Survey, "services">,
-  { node }: Shelf,
+  { node }: VolumeHost,
   volumes: readonly string[],
 ): readonly Mounter[] {
   if (!node) return [];
@@ -116,20 +116,20 @@ export function servicesOn(
 /** The volumes of a machine that belong together with one, because a service mounts both. */
 export function companionsOf(
   seen: Pick<Survey, "services">,
-  shelf: Shelf,
+  host: VolumeHost,
   volume: string,
   among: readonly string[],
 ): readonly string[] {
   const all = new Set([volume]);
   for (const name of all)
-    for (const service of servicesOn(seen, shelf, [name]))
+    for (const service of servicesOn(seen, host, [name]))
       for (const other of among) if (mountsAmong(service, [other]).length > 0) all.add(other);
   return [...all];
 }
 
 /** The error for a name that no machine has a volume of. */
-export function noSuchVolume({ shelves, silent }: Survey, name: string): BeltError {
-  const all = shelves.flatMap(({ volumes }) => volumes.map((one) => one.name)).filter((one) => one !== name);
+export function noSuchVolume({ hosts, silent }: Survey, name: string): BeltError {
+  const all = hosts.flatMap(({ volumes }) => volumes.map((one) => one.name)).filter((one) => one !== name);
   const near = all.find((one) => one.endsWith(`_${name}`)) ?? nearestName(name, all);
   const [first] = silent;
   if (first)
@@ -140,7 +140,7 @@ export function noSuchVolume({ shelves, silent }: Survey, name: string): BeltErr
         hint: `Start or repair ${first.name}. If it is lost, and the volume has a backup: belt volume restore ${name} --node NODE`,
       },
     );
-  const where = shelves.length === 1 ? ` on ${shelves[0]?.name}` : "";
+  const where = hosts.length === 1 ? ` on ${hosts[0]?.name}` : "";
   return new BeltError("usage.invalid", `there is no volume ${name}${where}`, {
     hint: near === undefined ? "List the volumes: belt volume ls" : `Did you mean ${near}?`,
   });

@@ -1,9 +1,9 @@
 import { answerDeadlineMs, type ClusterContext } from "../../core/context.ts";
+import { probeContainer } from "../../core/hosts/probe-container.ts";
 import type { Finding } from "../../core/plan/planned.ts";
 import type { Attempt, SharedRecord } from "../../core/shared/record.ts";
 import { messageOf } from "../../util/errors.ts";
 import { randomHex } from "../../util/random.ts";
-import { probeContainer } from "../rollout/probe.ts";
 import { type News, withFindings } from "./alerts.ts";
 import { isUp } from "./bookkeeping.ts";
 import { namesOf, type Repair, verbs, type Watched } from "./decide.ts";

@@ -1,11 +1,11 @@
 import { type ClusterSpec, isNodeSpec, type NodeSpec } from "../../config/types.ts";
 import type { LiveCluster } from "../../core/context.ts";
+import { nodeToBe, strandedIn, strandedText } from "../../core/data/homes.ts";
 import type { Engine } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
 import { holdOf } from "../../swarm/tasks/holds.ts";
 import { fits, type PlacementNode } from "../../swarm/tasks/placement.ts";
 import { BeltError } from "../../util/errors.ts";
-import { nodeToBe, strandedIn, strandedText } from "../drain/data-homes.ts";
 import { holdServices } from "../drain/held-services.ts";
 
 interface Arrival {

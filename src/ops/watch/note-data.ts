@@ -1,5 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
 import { answerDeadlineMs, type ClusterContext, reach } from "../../core/context.ts";
+import { holdingsOf, isData } from "../../core/data/holdings.ts";
+import { dataNote, dataOfLabel, keepersOn, servicesAtHome, tellsOf } from "../../core/data/homes.ts";
+import { dataOn } from "../../core/data/local-volumes.ts";
 import { mustRunScript } from "../../core/hosts/steps/script.ts";
 import { findRoot, usualRoot } from "../../core/hosts/swarm-state.ts";
 import { readingDeadlineMs } from "../../core/observe/query-swarm.ts";
@@ -11,9 +14,6 @@ import { fits } from "../../swarm/tasks/placement.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { digest } from "../../util/digest.ts";
 import { BeltError } from "../../util/errors.ts";
-import { holdingsOf, isData } from "../drain/data.ts";
-import { dataNote, dataOfLabel, keepersOn, servicesAtHome, tellsOf } from "../drain/data-homes.ts";
-import { dataOn } from "../drain/local-volumes.ts";
 
 /**
  * The label of a node with what a watcher last saw there: `data`; or `none`, a mark of its volumes and one for each task that ran. `disk` is

@@ -10,7 +10,7 @@ import { type News, newsOf, type Wrong, withNews, withoutDue } from "./alerts.ts
 import { type Channel, channelsOf, RefusedBody, send, sendingMs } from "./channels.ts";
 import type { Reporter } from "./reports.ts";
 
-type Telling = Pick<ClusterContext, "deps" | "folder" | "spec">;
+type AlertContext = Pick<ClusterContext, "deps" | "folder" | "spec">;
 
 /** The watchers' record, and a manager that has it. */
 export interface Shared {
@@ -53,7 +53,7 @@ export class Outbox {
 
   /** Changes the record, and queues the news of that change with it. */
   async note(
-    context: Telling,
+    context: AlertContext,
     manager: Engine,
     change: (record: SharedRecord) => Partial<SharedRecord> & { readonly news?: readonly News[] },
     signal: AbortSignal,
@@ -71,7 +71,7 @@ export class Outbox {
   }
 
   /** Queues what only this watcher can know, such as that no manager answers it. */
-  async noteOwn(context: Telling, wrong: Wrong, more: readonly News[] = []): Promise<void> {
+  async noteOwn(context: AlertContext, wrong: Wrong, more: readonly News[] = []): Promise<void> {
     const own = await this.#read(context);
     const { ledger, told } = withNews(own, [...newsOf(own, wrong), ...more], this.#teller(context));
     if (told.length > 0) await this.#keep(context, ledger);
@@ -79,13 +79,18 @@ export class Outbox {
   }
 
   /** Sends what is due, on all channels at once. */
-  async deliver(context: Telling, shared: Shared | undefined, signal: AbortSignal): Promise<void> {
+  async deliver(context: AlertContext, shared: Shared | undefined, signal: AbortSignal): Promise<void> {
     await this.#read(context);
     await Promise.allSettled(channelsOf(context.spec).map((channel) => this.#drain(context, channel, shared, signal)));
     signal.throwIfAborted();
   }
 
-  async #drain(context: Telling, channel: Channel, shared: Shared | undefined, signal: AbortSignal): Promise<void> {
+  async #drain(
+    context: AlertContext,
+    channel: Channel,
+    shared: Shared | undefined,
+    signal: AbortSignal,
+  ): Promise<void> {
     const { clock } = context.deps;
     const endMs = clock.elapsed() + turnMs;
     const mayTry = (key: string): boolean =>
@@ -106,7 +111,7 @@ export class Outbox {
 
   /** Resolves with `false` if another watcher is sending on this channel. */
   async #sendShared(
-    context: Telling,
+    context: AlertContext,
     { channel, alert, manager }: Shared & { readonly channel: Channel; readonly alert: Queued },
     signal: AbortSignal,
   ): Promise<boolean> {
@@ -139,7 +144,12 @@ export class Outbox {
     return true;
   }
 
-  async #send(context: Telling, channel: Channel, { due: _, ...alert }: Queued, signal: AbortSignal): Promise<boolean> {
+  async #send(
+    context: AlertContext,
+    channel: Channel,
+    { due: _, ...alert }: Queued,
+    signal: AbortSignal,
+  ): Promise<boolean> {
     const ofAlert = `${channel} ${alert.id}`;
     try {
       await send(context, channel, { cluster: context.spec.name, ...alert }, signal);
@@ -157,7 +167,7 @@ export class Outbox {
     }
   }
 
-  #teller({ spec, deps }: Telling) {
+  #teller({ spec, deps }: AlertContext) {
     return { id: this.#id, channels: channelsOf(spec), nowMs: deps.clock.now() };
   }
 
@@ -166,7 +176,7 @@ export class Outbox {
       this.#reporter.event(state === "ends" && !event ? "resolved" : "alert", condition);
   }
 
-  async #read({ folder }: Telling): Promise<Ledger> {
+  async #read({ folder }: AlertContext): Promise<Ledger> {
     if (this.#own) return this.#own;
     const stored = parseJson(await readTextIfThere(folder.alerts).catch(() => undefined));
     const newer = ofNewerBelt.safeParse(stored).data;
@@ -181,7 +191,7 @@ export class Outbox {
   }
 
   /** With a full disk or a newer file, the queue lasts as long as the process. */
-  async #keep({ folder }: Telling, ledger: Ledger): Promise<void> {
+  async #keep({ folder }: AlertContext, ledger: Ledger): Promise<void> {
     this.#own = ledger;
     if (this.#isFileNewer) return;
     await writeFileAtomic(folder.alerts, JSON.stringify({ version, ...ledger }), 0o600).catch(() => {});

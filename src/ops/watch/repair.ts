@@ -1,4 +1,5 @@
 import type { ClusterContext } from "../../core/context.ts";
+import { lostDataNote } from "../../core/data/homes.ts";
 import type { ObservedSwarm } from "../../core/observe/observe.ts";
 import { enforce, judgeNode } from "../../core/plan/guards.ts";
 import { lostDataLabel, lostLabel } from "../../core/plan/owned-labels.ts";
@@ -16,7 +17,6 @@ import { Mutex } from "../../util/async/concurrency.ts";
 import { enforcePreflight } from "../apply/preflight.ts";
 import { applyFile } from "../apply/up.ts";
 import { forecastData, refuseDataLoss } from "../drain/data-guard.ts";
-import { lostDataNote } from "../drain/data-homes.ts";
 import { changeEach } from "../drain/move-tasks.ts";
 import { holdForDisks } from "../drain/on-disks.ts";
 import { removeMachines } from "../membership/destroy.ts";

@@ -1,5 +1,6 @@
 import { type ClusterSpec, isNodeSpec, type NodeSpec } from "../../config/types.ts";
 import type { ClusterContext } from "../../core/context.ts";
+import { nodeToBe, strandedIn, strandedText } from "../../core/data/homes.ts";
 import { guardPrice } from "../../core/machines/price.ts";
 import { machinesIn, type Observed } from "../../core/observe/observed.ts";
 import { wasCordoned } from "../../core/plan/owned-labels.ts";
@@ -9,7 +10,6 @@ import { isShort, judgeAll } from "../../swarm/tasks/judge.ts";
 import { roomOn } from "../../swarm/tasks/moving.ts";
 import { fits, isOpen, type PlacementNode } from "../../swarm/tasks/placement.ts";
 import { isBeltError } from "../../util/errors.ts";
-import { nodeToBe, strandedIn, strandedText } from "../drain/data-homes.ts";
 import { hasLeft, type Repair, type Situation, type Watched } from "./decide.ts";
 import { isSeenWithData, plainContainersOn } from "./note-data.ts";
 import type { Timers } from "./timers.ts";

@@ -1,10 +1,10 @@
 import { answerDeadlineMs, type ClusterContext } from "../../core/context.ts";
+import { probeContainer } from "../../core/hosts/probe-container.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { SwarmNode } from "../../swarm/engine.ts";
 import type { TaskDetails } from "../../swarm/tasks/evidence.ts";
 import { mapBounded } from "../../util/async/concurrency.ts";
 import { isBeltError } from "../../util/errors.ts";
-import { probeContainer } from "../rollout/probe.ts";
 
 /** How long a node that has passed is not tried again, in milliseconds: the fault was the service's. */
 const trustedMs = 600_000;

@@ -1,10 +1,10 @@
+import { movedIn, type Placements } from "../../core/data/homes.ts";
 import type { Finding } from "../../core/plan/planned.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
 import { digest } from "../../util/digest.ts";
 import { quoteCommand } from "../../util/process/shell.ts";
 import type { Condition } from "../doctor/condition.ts";
 import { findingLine } from "../doctor/ladder/fault.ts";
-import { movedIn, type Placements } from "../drain/data-homes.ts";
 import { subjectOf, type Wrong, withFindings } from "./alerts.ts";
 import type { Decision } from "./decide.ts";
 import type { Timers } from "./timers.ts";

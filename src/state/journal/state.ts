@@ -108,7 +108,7 @@ export interface JournalState {
   /** The last failure of each machine that has not been brought up since. */
   readonly failures: ReadonlyMap<string, LastFailure>;
   /** What did not work again after a machine was changed, by its name. */
-  readonly lacking: ReadonlyMap<string, Lacking>;
+  readonly lacking: ReadonlyMap<string, Shortfall>;
   /** The removed nodes of machines that the cluster file has named ever since, and that have no labelled node again, by name. */
   readonly formerNodes: ReadonlyMap<string, FormerNode>;
   readonly rollouts: Rollouts;
@@ -117,7 +117,7 @@ export interface JournalState {
 }
 
 /** What lacks since a machine was changed. */
-export interface Lacking {
+export interface Shortfall {
   /** The tasks that services should run, by service id, and did not. */
   readonly tasks: Readonly<Record<string, number>>;
   /** Whether the machine has yet to show that it is healthy. */
@@ -180,7 +180,7 @@ export class JournalFold {
   readonly #left = new Set<string>();
   readonly #away = new Map<string, AwayReason>();
   readonly #failures = new Map<string, LastFailure>();
-  readonly #lacking = new Map<string, Lacking>();
+  readonly #lacking = new Map<string, Shortfall>();
   readonly #formerNodes = new Map<string, FormerNode>();
   readonly #images = new Map<string, KeptImage>();
   readonly #defaults = new Map<string, Readonly<Record<string, unknown>>>();

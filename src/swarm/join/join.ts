@@ -3,7 +3,7 @@ import { BeltError, isBeltError } from "../../util/errors.ts";
 import type { Secret } from "../../util/secret.ts";
 import type { Engine, JoinRequest, LocalSwarm, SwarmNode } from "../engine.ts";
 import { machineOf } from "../identity.ts";
-import { mayPass, queryManagers, throughElection } from "../managers.ts";
+import { isTransient, queryManagers, throughElection } from "../managers.ts";
 import { isMember } from "../members.ts";
 import { type Membership, membershipOf } from "./membership.ts";
 import { foreign, halfJoined } from "./trouble.ts";
@@ -162,7 +162,7 @@ export async function watchJoin(join: WatchedJoin, signal: AbortSignal): Promise
       if (last.state === "error" || last.state === "inactive") throw gaveUp(join, last);
       return last.state === "active" ? (await nodeOf(join, last.nodeId, signal))?.id : undefined;
     } catch (error) {
-      if (signal.aborted || !mayPass(error)) throw error;
+      if (signal.aborted || !isTransient(error)) throw error;
       cause = error;
       return undefined;
     }

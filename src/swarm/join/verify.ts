@@ -1,7 +1,7 @@
 import { poll, type Waiter } from "../../util/async/wait.ts";
 import { BeltError } from "../../util/errors.ts";
 import type { Engine, SwarmNode } from "../engine.ts";
-import { mayPass } from "../managers.ts";
+import { isTransient } from "../managers.ts";
 import { isMember } from "../members.ts";
 
 /** A node that must be in the swarm. */
@@ -36,7 +36,7 @@ export async function verifySwarm(
       faults = faultsOf(nodes, expected);
       return faults.length === 0 ? nodes : undefined;
     } catch (error) {
-      if (signal.aborted || !mayPass(error)) throw error;
+      if (signal.aborted || !isTransient(error)) throw error;
       cause = error;
       return undefined;
     }

@@ -169,3 +169,15 @@ export function sharedRead<T>(read: Read<T>): Read<T> {
     });
   };
 }
+
+/** Works on a few items at a time. All have ended when the first error is thrown. */
+export async function forAll<T, R>(
+  items: readonly T[],
+  work: (item: T) => Promise<R>,
+  atOnce = 8,
+): Promise<readonly R[]> {
+  return (await mapBounded(items, atOnce, work)).map((result) => {
+    if (result.status === "rejected") throw result.reason;
+    return result.value;
+  });
+}

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { listTemplates, readTemplate } from "../../../src/config/templates.ts";
-import { container, imageOf, isMigration, nameOf, referencesIn, valueAt } from "../../../src/ops/stacks/spec.ts";
+import { container, imageOf, isMigration, nameOf, referencesIn, valueAt } from "../../../src/swarm/stacks/spec.ts";
 import { convert, web } from "../../support/convert-files.ts";
 
 describe("depends_on", () => {

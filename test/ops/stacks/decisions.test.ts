@@ -2,9 +2,9 @@ import { describe, expect, it } from "vitest";
 import { registryAuthFor } from "../../../src/ops/images/login.ts";
 import { differences, fieldChanges, replacesTasks } from "../../../src/ops/stacks/differences.ts";
 import { diffOf, planStack } from "../../../src/ops/stacks/plan.ts";
-import { packed, surplus } from "../../../src/ops/stacks/revisions.ts";
 import { targetOf } from "../../../src/ops/stacks/rollback.ts";
-import { stackLabel } from "../../../src/ops/stacks/spec.ts";
+import { packed, surplus } from "../../../src/swarm/stacks/revisions.ts";
+import { stackLabel } from "../../../src/swarm/stacks/spec.ts";
 import { Secret } from "../../../src/util/secret.ts";
 
 const aSpec = (Name: string, ContainerSpec = {}, rest = {}) => ({

@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
 import { imagesText } from "../../../src/cli/commands/stacks/history.ts";
 import { historyOf, imageChanges } from "../../../src/ops/stacks/history.ts";
-import { packed } from "../../../src/ops/stacks/revisions.ts";
-import { imageLabel } from "../../../src/ops/stacks/spec.ts";
+import { packed } from "../../../src/swarm/stacks/revisions.ts";
+import { imageLabel } from "../../../src/swarm/stacks/spec.ts";
 
 const aSpec = (name: string, Image: string, named = Image) => ({
   Name: `shop_${name}`,

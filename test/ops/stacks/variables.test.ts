@@ -3,7 +3,7 @@ import { mkdir, symlink, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { describe, expect, it } from "vitest";
 import { type Converted, convertStack } from "../../../src/ops/stacks/compose/convert.ts";
-import { container, imageOf, valueAt } from "../../../src/ops/stacks/spec.ts";
+import { container, imageOf, valueAt } from "../../../src/swarm/stacks/spec.ts";
 import { systemClock } from "../../../src/util/async/clock.ts";
 import { type RunProcess, runProcess } from "../../../src/util/process/processes.ts";
 import { convert, web } from "../../support/convert-files.ts";

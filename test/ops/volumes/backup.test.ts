@@ -43,7 +43,7 @@ test("a node reaches only the files of a repository, and stores none that is dam
 });
 
 test("a volume is not called missing while a machine cannot be asked", () => {
-  const error = noSuchVolume({ shelves: [], silent: [{ name: "node1", why: "node1 is stopped" }] }, "db");
+  const error = noSuchVolume({ hosts: [], silent: [{ name: "node1", why: "node1 is stopped" }] }, "db");
   expect(error).toMatchObject({ code: "guard.data", message: expect.stringMatching(/may be on node1.*is stopped/) });
 });
 

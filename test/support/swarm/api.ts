@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
-import { modeOf } from "../../../src/ops/stacks/spec.ts";
 import type { RawObject, SwarmNode } from "../../../src/swarm/engine.ts";
+import { modeOf } from "../../../src/swarm/stacks/spec.ts";
 import { beginsWith, filtersIn, isLabeled, tasksMatching } from "./filters.ts";
 import { withSpec } from "./orchestrator.ts";
 import { isLed } from "./raft.ts";

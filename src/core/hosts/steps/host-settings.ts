@@ -49,7 +49,7 @@ function changesFor({ sysctl, packages }: Tuning = untuned): readonly string[] {
   ];
 }
 
-interface Lacking {
+interface Shortfall {
   readonly digest: string;
   /** Whether it has all but the files. */
   readonly isTuned: boolean;
@@ -58,7 +58,7 @@ interface Lacking {
 
 async function apply(
   context: StepContext,
-  { digest, isTuned, files }: Lacking,
+  { digest, isTuned, files }: Shortfall,
   signal: AbortSignal,
 ): Promise<StepResult> {
   const work = async (): Promise<void> => {

@@ -1,10 +1,10 @@
 import type { LiveCluster } from "../../../core/context.ts";
-import { mountsOf } from "../../tasks/mounts.ts";
+import { mountsOf } from "../../../core/data/mounts.ts";
+import type { Managers } from "../../../core/observe/managers.ts";
+import { constraintsOf } from "../../../swarm/stacks/spec.ts";
 import { isExpected, type Misfit, misfitsOf } from "../fit.ts";
-import type { Managers } from "../manager.ts";
 import type { StackPlan } from "../plan.ts";
 import type { Sample } from "../sample.ts";
-import { constraintsOf } from "../spec.ts";
 import type { StackFiles, StackOptions } from "../types.ts";
 import { dataLeftBehind } from "./data-guard.ts";
 import type { Disks } from "./disks.ts";

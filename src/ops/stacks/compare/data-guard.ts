@@ -1,14 +1,14 @@
+import { type Holding, titleOf } from "../../../core/data/holdings.ts";
+import { isNotedOn } from "../../../core/data/homes.ts";
+import { guardLabelOf, isSourceOf, mountsOf, type SpecMount } from "../../../core/data/mounts.ts";
 import type { SwarmNode } from "../../../swarm/engine.ts";
 import { machineNameOf } from "../../../swarm/machine-name.ts";
+import { fitsOn, labelOf, modeOf, stackLabel } from "../../../swarm/stacks/spec.ts";
 import { dataLabel } from "../../../swarm/tasks/moving.ts";
 import { isOpen } from "../../../swarm/tasks/placement.ts";
 import { bytesText } from "../../../util/text/bytes-text.ts";
-import { type Holding, titleOf } from "../../drain/data.ts";
-import { isNotedOn } from "../../drain/data-homes.ts";
-import { guardLabelOf, isSourceOf, mountsOf, type SpecMount } from "../../tasks/mounts.ts";
 import { replacesTasks } from "../differences.ts";
 import type { StackPlan } from "../plan.ts";
-import { fitsOn, labelOf, modeOf, stackLabel } from "../spec.ts";
 import { askEach, type Disks } from "./disks.ts";
 import type { Finding } from "./finding.ts";
 import type { Subject } from "./subject.ts";

@@ -1,13 +1,13 @@
 import { answerDeadlineMs, type LiveCluster, reach } from "../../../core/context.ts";
+import type { Holding } from "../../../core/data/holdings.ts";
+import { dataOn, inspectFiles, maxQueriesAtOnce } from "../../../core/data/local-volumes.ts";
+import type { Managers } from "../../../core/observe/managers.ts";
 import type { Machine } from "../../../providers/provider.ts";
 import type { EngineVolume, SwarmNode, SwarmService } from "../../../swarm/engine.ts";
 import { machineNameOf } from "../../../swarm/machine-name.ts";
 import { Semaphore } from "../../../util/async/concurrency.ts";
 import { withDeadline } from "../../../util/async/deadline.ts";
 import { messageOf } from "../../../util/errors.ts";
-import type { Holding } from "../../drain/data.ts";
-import { dataOn, inspectFiles, maxQueriesAtOnce } from "../../drain/local-volumes.ts";
-import type { Managers } from "../manager.ts";
 import { type Finding, nodeNames } from "./finding.ts";
 
 /** What lies on the nodes. A node is reached only when it is asked; one that cannot be asked answers `undefined`, and is not tried again. */

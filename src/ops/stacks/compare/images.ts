@@ -1,16 +1,17 @@
 import { z } from "zod";
 import { answerDeadlineMs, type LiveCluster, reach } from "../../../core/context.ts";
+import type { Managers } from "../../../core/observe/managers.ts";
 import type { EngineCalls } from "../../../swarm/api/calls.ts";
 import type { SwarmNode } from "../../../swarm/engine.ts";
+import { noRegistry, parseImageName } from "../../../swarm/image-reference.ts";
+import { imageOf, labelOf, loginLabel, pushedNameOf } from "../../../swarm/stacks/spec.ts";
+import { forAll } from "../../../util/async/concurrency.ts";
 import { withDeadline } from "../../../util/async/deadline.ts";
 import { isBeltError, messageOf } from "../../../util/errors.ts";
 import { quoteArgument } from "../../../util/process/shell.ts";
-import { noRegistry, parseImageName } from "../../images/reference.ts";
 import { distributionCall } from "../desired.ts";
 import type { Misfit } from "../fit.ts";
-import { forAll, type Managers } from "../manager.ts";
 import type { StackPlan } from "../plan.ts";
-import { imageOf, labelOf, loginLabel, pushedNameOf } from "../spec.ts";
 import { nodeNames } from "./finding.ts";
 import type { Subject } from "./subject.ts";
 

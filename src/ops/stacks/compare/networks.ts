@@ -1,10 +1,10 @@
 import type { RawObject } from "../../../swarm/engine.ts";
+import { objectOf } from "../../../swarm/stacks/live.ts";
+import { listAt, nameOf, referencesIn, stackLabel, valueAt } from "../../../swarm/stacks/spec.ts";
 import { objectAt } from "../../../swarm/tasks/previous-spec.ts";
 import { networksOverlap, parseIpv4Network } from "../../../util/net/ipv4-network.ts";
 import { differences, optionText } from "../differences.ts";
-import { objectOf } from "../live.ts";
 import type { StackPlan } from "../plan.ts";
-import { listAt, nameOf, referencesIn, stackLabel, valueAt } from "../spec.ts";
 import { type Finding, nextName, unequalSettings } from "./finding.ts";
 
 /** Compares a stack's networks with the swarm's. Docker never changes one that exists, and says nothing. Pure. */

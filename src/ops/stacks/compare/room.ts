@@ -1,11 +1,11 @@
+import type { Managers } from "../../../core/observe/managers.ts";
 import { listTasks } from "../../../swarm/api/task-details.ts";
 import type { RawObject, SwarmNode } from "../../../swarm/engine.ts";
+import { modeOf, replicasOf, valueAt } from "../../../swarm/stacks/spec.ts";
 import { tasksOnNode } from "../../../swarm/tasks/on-node.ts";
 import { isOpen } from "../../../swarm/tasks/placement.ts";
 import { claimsOf, sharedClaims } from "../claims.ts";
-import type { Managers } from "../manager.ts";
 import type { StackPlan } from "../plan.ts";
-import { modeOf, replicasOf, valueAt } from "../spec.ts";
 import { type Finding, nodeNames } from "./finding.ts";
 import type { Subject } from "./subject.ts";
 

@@ -1,6 +1,6 @@
-import { objectOf } from "../live.ts";
+import { objectOf } from "../../../swarm/stacks/live.ts";
+import { contentLabel, labelOf, referencesIn } from "../../../swarm/stacks/spec.ts";
 import type { StackPlan } from "../plan.ts";
-import { contentLabel, labelOf, referencesIn } from "../spec.ts";
 import type { Finding } from "./finding.ts";
 
 /** Compares secrets and configs with those that the swarm has under the names in the files. Neither can be changed. Pure. */

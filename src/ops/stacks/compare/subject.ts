@@ -1,9 +1,9 @@
+import { mountsOf, type SpecMount } from "../../../core/data/mounts.ts";
 import type { RawObject, SwarmNode } from "../../../swarm/engine.ts";
-import { mountsOf, type SpecMount } from "../../tasks/mounts.ts";
+import { fitsOn, nameOf, replicasOf } from "../../../swarm/stacks/spec.ts";
 import { type Difference, replacesTasks } from "../differences.ts";
 import type { StackPlan } from "../plan.ts";
 import type { Sample } from "../sample.ts";
-import { fitsOn, nameOf, replicasOf } from "../spec.ts";
 
 /** A service of the files, beside what runs under its name. */
 export interface Subject {

@@ -1,6 +1,6 @@
+import { isJob, isMigration, replicasOf } from "../../../swarm/stacks/spec.ts";
 import type { StackPlan } from "../plan.ts";
 import type { Sample } from "../sample.ts";
-import { isJob, isMigration, replicasOf } from "../spec.ts";
 import type { Finding } from "./finding.ts";
 import type { Subject } from "./subject.ts";
 

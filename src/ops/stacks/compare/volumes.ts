@@ -1,13 +1,13 @@
 import { isDeepStrictEqual } from "node:util";
+import { movedLabel } from "../../../core/data/holdings.ts";
+import { isSourceOf, type SpecMount } from "../../../core/data/mounts.ts";
 import { usualRoot } from "../../../core/hosts/swarm-state.ts";
 import type { EngineVolume, SwarmNode } from "../../../swarm/engine.ts";
 import { machineNameOf } from "../../../swarm/machine-name.ts";
+import { modeOf, stackLabel } from "../../../swarm/stacks/spec.ts";
 import { isOpen } from "../../../swarm/tasks/placement.ts";
 import { quoteArgument } from "../../../util/process/shell.ts";
-import { movedLabel } from "../../drain/data.ts";
-import { isSourceOf, type SpecMount } from "../../tasks/mounts.ts";
 import { optionText, replacesTasks } from "../differences.ts";
-import { modeOf, stackLabel } from "../spec.ts";
 import { askEach, type Disks } from "./disks.ts";
 import { type Finding, nextName, nodeNames, unequalSettings } from "./finding.ts";
 import type { Subject } from "./subject.ts";

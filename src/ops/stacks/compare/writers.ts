@@ -1,9 +1,9 @@
+import { guardLabelOf, mountsOf, type SpecMount } from "../../../core/data/mounts.ts";
 import type { RawObject } from "../../../swarm/engine.ts";
+import { fitsOn, modeOf, nameOf, replicasOf, valueAt } from "../../../swarm/stacks/spec.ts";
 import { moveLabel } from "../../../swarm/tasks/moving.ts";
 import { isOpen } from "../../../swarm/tasks/placement.ts";
-import { guardLabelOf, mountsOf, type SpecMount } from "../../tasks/mounts.ts";
 import type { StackPlan } from "../plan.ts";
-import { fitsOn, modeOf, nameOf, replicasOf, valueAt } from "../spec.ts";
 import type { Finding } from "./finding.ts";
 import type { Subject } from "./subject.ts";
 

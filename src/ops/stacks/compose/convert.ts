@@ -1,11 +1,11 @@
 import path from "node:path";
+import { nameOf } from "../../../swarm/stacks/spec.ts";
 import { credentialsIn, hidingCredentials } from "../../../util/credentials.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { pathExists } from "../../../util/fs/host-files.ts";
 import { naturalCompare } from "../../../util/ranges/natural-compare.ts";
 import { visibleLine } from "../../../util/text/visible.ts";
 import type { Needs } from "../migrations.ts";
-import { nameOf } from "../spec.ts";
 import type { StackFiles } from "../types.ts";
 import { askClient, findClient, type Host } from "./client.ts";
 import { takeDependencies, withMigrations } from "./depends-on.ts";

@@ -1,9 +1,9 @@
 import type { PlacedCollection, PlacedEntry } from "../../../config/placed-yaml.ts";
+import { isJob, isMigration, migrationLabel, nameOf, valueAt, withValue } from "../../../swarm/stacks/spec.ts";
 import { isRetriedByEngine } from "../../../swarm/tasks/migration-spec.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { visibleLine } from "../../../util/text/visible.ts";
 import { type Needs, withNeeded } from "../migrations.ts";
-import { isJob, isMigration, migrationLabel, nameOf, valueAt, withValue } from "../spec.ts";
 import type { Recorded } from "./recorder.ts";
 import { entriesOf, placesIn, type Source, type Sources } from "./sources.ts";
 

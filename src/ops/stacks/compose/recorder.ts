@@ -1,11 +1,11 @@
 import { createServer, type IncomingMessage } from "node:http";
 import { text } from "node:stream/consumers";
 import type { RawObject } from "../../../swarm/engine.ts";
+import { type Kind, nameOf } from "../../../swarm/stacks/spec.ts";
 import { isObject, objectAt } from "../../../swarm/tasks/previous-spec.ts";
 import { type ServedSocket, serveUnixSocket } from "../../../util/net/unix-socket.ts";
 import { Secret } from "../../../util/secret.ts";
 import { parseExactly, parseJson } from "../../../util/text/json.ts";
-import { type Kind, nameOf } from "../spec.ts";
 
 /** One object that the client has asked to create. */
 export interface Recorded {

@@ -4,12 +4,12 @@ import { conclude } from "../../../core/run/outcome.ts";
 import { RunResults } from "../../../core/run/results.ts";
 import type { Held } from "../../../core/run/under-lock.ts";
 import type { Outcome } from "../../../state/result.ts";
+import { forAll } from "../../../util/async/concurrency.ts";
 import { BeltError, isBeltError } from "../../../util/errors.ts";
 import { bytesText } from "../../../util/text/bytes-text.ts";
 import { nearestName } from "../../../util/text/nearest.ts";
-import { forAll } from "../../stacks/manager.ts";
-import { incomingName, lackOfRoom, type Shelf } from "../shelf.ts";
-import { type Survey, shelfOf, survey } from "../survey.ts";
+import { hostOf, type Survey, survey } from "../survey.ts";
+import { incomingName, lackOfRoom, type VolumeHost } from "../volume-host.ts";
 import { isTooOld, type Listing, Restic, type VolumeBackup } from "./restic.ts";
 import { type Store, storeOf } from "./store.ts";
 
@@ -18,17 +18,17 @@ export interface Catalog extends Pick<Listing, "backups" | "newer"> {
   readonly seen: Survey;
   readonly store: Store;
   /** The machine that has listed them. */
-  readonly reader: Shelf;
+  readonly reader: VolumeHost;
 }
 
 /** Lists the backups through a machine that has restic. If none has, a manager gets it. */
 export async function readCatalog(context: ClusterContext, signal: AbortSignal): Promise<Catalog> {
   const store = await storeOf(context);
   const seen = await survey(context, signal);
-  const likely = seen.shelves.toSorted((a, b) => b.volumes.length - a.volumes.length).slice(0, 8);
-  const lacking = await forAll(likely, (shelf) => shelf.lacks("restic", signal).catch(() => true));
-  const readThrough = async (shelves: readonly Shelf[]): Promise<Catalog> => {
-    const [reader = shelfOf(seen, seen.managers.observed.leader.name), ...others] = shelves;
+  const likely = seen.hosts.toSorted((a, b) => b.volumes.length - a.volumes.length).slice(0, 8);
+  const lacking = await forAll(likely, (host) => host.lacks("restic", signal).catch(() => true));
+  const readThrough = async (hosts: readonly VolumeHost[]): Promise<Catalog> => {
+    const [reader = hostOf(seen, seen.managers.observed.leader.name), ...others] = hosts;
     try {
       const { backups, newer } = await new Restic(context, store, reader).list(signal);
       if (newer) emit(context, { event: "note", message: `${newer.message}; such backups are left out` });
@@ -81,13 +81,17 @@ export function choose(
 }
 
 /** @throws BeltError `guard.data` if backups do not fit on a machine. */
-export async function requireRoom(shelf: Shelf, backups: readonly VolumeBackup[], signal: AbortSignal): Promise<void> {
+export async function requireRoom(
+  host: VolumeHost,
+  backups: readonly VolumeBackup[],
+  signal: AbortSignal,
+): Promise<void> {
   // A dump lies beside the database that is loaded from it.
   const bytes = backups.reduce((sum, one) => sum + one.bytes * (one.method === "dump" ? 2 : 1), 0);
-  const lack = lackOfRoom(shelf.name, { bytes, files: 0 }, await shelf.free(signal));
+  const lack = lackOfRoom(host.name, { bytes, files: 0 }, await host.free(signal));
   if (lack)
     throw new BeltError("guard.data", `cannot restore ${backups.map(({ volume }) => volume).join(", ")}: ${lack}`, {
-      hint: `Choose another machine with --node, or make room there: belt prune ${shelf.name}`,
+      hint: `Choose another machine with --node, or make room there: belt prune ${host.name}`,
     });
 }
 
@@ -98,17 +102,17 @@ export async function verifyBackups(
 ): Promise<Outcome & { readonly backups: readonly VolumeBackup[] }> {
   const results = new RunResults(context);
   const catalog = await aside(readCatalog(context, signal));
-  const shelf = node === undefined ? catalog.reader : shelfOf(catalog.seen, node);
+  const host = node === undefined ? catalog.reader : hostOf(catalog.seen, node);
   const verify = async (backup: VolumeBackup): Promise<string> => {
     const name = `belt-verify-${backup.id}`;
-    await requireRoom(shelf, [backup], signal);
-    await new Restic(context, catalog.store, shelf).fetch(
+    await requireRoom(host, [backup], signal);
+    await new Restic(context, catalog.store, host).fetch(
       backup,
       { name, labels: { "belt.data": "disposable" } },
       signal,
     );
-    const { bytes, files } = await shelf.measure([incomingName(name)], signal);
-    await shelf.remove(incomingName(name), signal);
+    const { bytes, files } = await host.measure([incomingName(name)], signal);
+    await host.remove(incomingName(name), signal);
     return backup.method === "dump"
       ? `a dump of ${bytesText(bytes)}, which was not loaded`
       : `${bytesText(bytes)} in ${files} ${files === 1 ? "entry" : "entries"}`;
@@ -117,15 +121,15 @@ export async function verifyBackups(
   for (const backup of choose(catalog, context.spec.name, choice))
     try {
       const message = `restored and compared ${backup.id} of ${backup.volume}: ${await aside(verify(backup))}`;
-      emit(context, { event: "note", machine: shelf.name, message });
+      emit(context, { event: "note", machine: host.name, message });
       backups.push(backup);
     } catch (error) {
       if (signal.aborted || !isBeltError(error, "volume.failed", "guard.data")) throw error;
-      results.report(shelf.name, "volumes", error);
+      results.report(host.name, "volumes", error);
     }
   results.changed = backups.length > 0;
   return {
-    ...conclude(context, results, backups.length > 0 ? [shelf.session.machine] : [], "belt volume backups"),
+    ...conclude(context, results, backups.length > 0 ? [host.session.machine] : [], "belt volume backups"),
     backups,
   };
 }

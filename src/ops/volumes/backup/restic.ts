@@ -3,12 +3,12 @@ import { emit, type LiveCluster } from "../../../core/context.ts";
 import { proxyExports } from "../../../core/hosts/steps/proxy.ts";
 import { type Fields, field, mustRunScript } from "../../../core/hosts/steps/script.ts";
 import { newerFormat } from "../../../swarm/format.ts";
+import { forAll } from "../../../util/async/concurrency.ts";
 import { BeltError, isBeltError } from "../../../util/errors.ts";
 import { quoteArgument } from "../../../util/process/shell.ts";
 import { parseJson } from "../../../util/text/json.ts";
-import { forAll } from "../../stacks/manager.ts";
 import { type Job, runJob, withBridge } from "../job.ts";
-import { incomingName, type Shelf } from "../shelf.ts";
+import { incomingName, type VolumeHost } from "../volume-host.ts";
 import type { Store } from "./store.ts";
 
 const methods = ["idle", "stop", "dump", "live"] as const;
@@ -85,15 +85,15 @@ export function listingOf(snapshots: z.infer<typeof snapshotsSchema>, store: str
 export class Restic {
   readonly #context: LiveCluster;
   readonly #store: Store;
-  readonly shelf: Shelf;
+  readonly host: VolumeHost;
 
-  constructor(context: LiveCluster, store: Store, shelf: Shelf) {
-    [this.#context, this.#store, this.shelf] = [context, store, shelf];
+  constructor(context: LiveCluster, store: Store, host: VolumeHost) {
+    [this.#context, this.#store, this.host] = [context, store, host];
   }
 
   /** Runs a job in which `restic` is called once. With `$limit`, that has so many seconds. */
   async run({ title, text }: Job, signal: AbortSignal): Promise<Fields> {
-    const { connection } = this.shelf.session;
+    const { connection } = this.host.session;
     const { setup, folder } = this.#store;
     const run = async (bridge: string, inner: AbortSignal): Promise<Fields> => {
       // The cache holds only what is encrypted.
@@ -116,8 +116,8 @@ ${text}`;
       return await withBridge(connection, (stream, inner) => serveFolder(folder, stream, inner), run, signal);
     } catch (cause) {
       if (isBeltError(cause) && cause.message.includes("unsupported repository version"))
-        throw new BeltError("volume.failed", `${this.shelf.name}: ${tooOld} in ${this.#store.name}`, {
-          hint: `Install a current restic on ${this.shelf.name} as /usr/local/bin/restic, then run the same command again.`,
+        throw new BeltError("volume.failed", `${this.host.name}: ${tooOld} in ${this.#store.name}`, {
+          hint: `Install a current restic on ${this.host.name} as /usr/local/bin/restic, then run the same command again.`,
           cause,
         });
       if (!isBeltError(cause) || !cause.message.includes("wrong password")) throw cause;
@@ -131,7 +131,7 @@ ${text}`;
   /** Makes a repository that all `writers` can open if there is none, and removes the locks that killed commands have left on this machine. */
   async prepare(writers: readonly Restic[], signal: AbortSignal): Promise<void> {
     const { name } = this.#store;
-    await this.shelf.install("restic", signal);
+    await this.host.install("restic", signal);
     try {
       await this.run({ title: `open ${name}`, text: "limit=60; restic unlock" }, signal);
     } catch (error) {
@@ -150,9 +150,9 @@ ${text}`;
   async #lacksFormat2(signal: AbortSignal): Promise<boolean> {
     const script = { title: "read restic's version", text: 'say version "$(restic version)"' };
     try {
-      await this.shelf.install("restic", signal);
+      await this.host.install("restic", signal);
       return /^restic 0\.(\d|1[0-3])\./.test(
-        field(await mustRunScript(this.shelf.session.connection, script, signal), "version"),
+        field(await mustRunScript(this.host.session.connection, script, signal), "version"),
       );
     } catch (error) {
       if (signal.aborted || !isBeltError(error)) throw error;
@@ -176,7 +176,7 @@ say damaged yes`;
 
   /** belt's snapshots. */
   async list(signal: AbortSignal): Promise<Listing> {
-    await this.shelf.install("restic", signal);
+    await this.host.install("restic", signal);
     const title = `list the backups in ${this.#store.name}`;
     // Without their statistics, twice as many fit into what a command may print. No heartbeat can break a short line.
     const text = `limit=120; restic snapshots --no-lock --json --tag ${wholeTag} --tag ${draftTag} >"$job/list" &&
@@ -190,7 +190,7 @@ say damaged yes`;
     if (!success)
       throw new BeltError(
         "volume.failed",
-        `${this.shelf.name}: cannot ${title}: restic's reply is no list of snapshots`,
+        `${this.host.name}: cannot ${title}: restic's reply is no list of snapshots`,
       );
     return listingOf(data, this.#store.name);
   }
@@ -201,12 +201,12 @@ say damaged yes`;
     { name, labels }: { readonly name: string; readonly labels: Readonly<Record<string, string>> },
     signal: AbortSignal,
   ): Promise<void> {
-    const { shelf } = this;
-    await shelf.install("restic", signal);
-    await shelf.receive(name, labels, signal); // refuses a volume of somebody else's
-    await shelf.remove(incomingName(name), signal);
+    const { host } = this;
+    await host.install("restic", signal);
+    await host.receive(name, labels, signal); // refuses a volume of somebody else's
+    await host.remove(incomingName(name), signal);
     const text = `set -e
-cd ${quoteArgument(await shelf.receive(name, labels, signal))}/..
+cd ${quoteArgument(await host.receive(name, labels, signal))}/..
 sparse=$(command restic restore --help | grep -o -m 1 -e --sparse) || :
 restic restore --no-lock --no-cache --quiet --verify $sparse --target restored ${id}
 ${method === "dump" ? "mv restored/dump _data/" : 'mv -T "restored/$(ls -A restored)" _data'}
@@ -215,7 +215,7 @@ sync -f .`;
     try {
       await this.run({ title: `restore ${volume} from the backup ${id}`, text }, signal);
     } catch (error) {
-      await shelf.remove(incomingName(name), signal).catch(() => {}); // the next try removes it
+      await host.remove(incomingName(name), signal).catch(() => {}); // the next try removes it
       throw error;
     }
   }

@@ -1,4 +1,5 @@
 import { type ClusterContext, emit } from "../../../core/context.ts";
+import { guardLabelOf, isSourceOf } from "../../../core/data/mounts.ts";
 import { conclude } from "../../../core/run/outcome.ts";
 import { RunResults } from "../../../core/run/results.ts";
 import type { Outcome } from "../../../state/result.ts";
@@ -6,11 +7,10 @@ import { isOpen } from "../../../swarm/tasks/placement.ts";
 import { BeltError, isBeltError, messageOf } from "../../../util/errors.ts";
 import { quoteArgument, quoteCommand } from "../../../util/process/shell.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
-import { guardLabelOf, isSourceOf } from "../../tasks/mounts.ts";
 import { runJob } from "../job.ts";
 import { ServiceGroup, usualStartMs, whyMisfit, whyUnstoppable } from "../services.ts";
-import { copyLabels, incomingName, oldName, type Shelf } from "../shelf.ts";
-import { type Mounter, mountsAmong, refuseMoving, type Survey, servicesOn, shelfOf } from "../survey.ts";
+import { hostOf, type Mounter, mountsAmong, refuseMoving, type Survey, servicesOn } from "../survey.ts";
+import { copyLabels, incomingName, oldName, type VolumeHost } from "../volume-host.ts";
 import { type BackupChoice, type Catalog, choose, readCatalog, requireRoom } from "./catalog.ts";
 import { Restic, type VolumeBackup } from "./restic.ts";
 import { backupLabels, containerOf } from "./select.ts";
@@ -40,7 +40,7 @@ export interface RestoredVolume {
 
 /** What is restored on one machine. */
 interface Delivery {
-  readonly shelf: Shelf;
+  readonly host: VolumeHost;
   readonly volumes: readonly RestoredVolume[];
   readonly services: readonly Mounter[];
 }
@@ -78,7 +78,7 @@ export async function restoreVolumes(
       "restore",
       ...names,
       ...flags,
-      ...(wish.node ? [] : ["--node", delivery.shelf.name]),
+      ...(wish.node ? [] : ["--node", delivery.host.name]),
       "--replace",
     ]);
     await deliver(context, catalog, { ...delivery, command, timeoutMs: wish.timeoutMs ?? usualStartMs }, signal);
@@ -120,11 +120,11 @@ async function deliveriesFor(
     if (former) emit(context, { event: "note", message });
   }
   const deliveries: Delivery[] = [];
-  for (const [shelf, some] of Map.groupBy(placed, (one) => one.shelf))
+  for (const [host, some] of Map.groupBy(placed, (one) => one.host))
     deliveries.push(
       await checkDelivery(
         seen,
-        shelf,
+        host,
         some.map(({ backup }) => ({ backup, name: wish.as ?? backup.volume })),
         signal,
       ),
@@ -137,18 +137,18 @@ function place(
   seen: Survey,
   twins: readonly VolumeBackup[],
   { node, as }: VolumeRestore,
-): { readonly backup: VolumeBackup; readonly shelf: Shelf } {
+): { readonly backup: VolumeBackup; readonly host: VolumeHost } {
   const backup = twins.length === 1 ? twins[0] : twins.find((one) => one.node === node);
   if (!backup)
     throw new BeltError("usage.invalid", `${twins[0]?.volume} was backed up from several machines`, {
       hint: `Restore it alone, and name one backup: ${twins.map((one) => `--backup ${one.id} (${one.node})`).join(", ")}`,
     });
-  if (node !== undefined) return { backup, shelf: shelfOf(seen, node) };
-  const holders = seen.shelves.filter((shelf) => shelf.get(backup.volume));
-  const used = holders.filter((shelf) => servicesOn(seen, shelf, [backup.volume]).length > 0);
-  const own = seen.shelves.filter(({ name }) => name === backup.node);
-  const [shelf] = [used, holders, holders.length === 0 || as ? own : []].find((some) => some.length === 1) ?? [];
-  if (shelf) return { backup, shelf };
+  if (node !== undefined) return { backup, host: hostOf(seen, node) };
+  const holders = seen.hosts.filter((host) => host.get(backup.volume));
+  const used = holders.filter((host) => servicesOn(seen, host, [backup.volume]).length > 0);
+  const own = seen.hosts.filter(({ name }) => name === backup.node);
+  const [host] = [used, holders, holders.length === 0 || as ? own : []].find((some) => some.length === 1) ?? [];
+  if (host) return { backup, host };
   const why =
     holders.length > 0
       ? `${compressNames(holders.map(({ name }) => name))} each have one`
@@ -160,39 +160,39 @@ function place(
 
 async function checkDelivery(
   seen: Survey,
-  shelf: Shelf,
+  host: VolumeHost,
   wanted: readonly Pick<RestoredVolume, "backup" | "name">[],
   signal: AbortSignal,
 ): Promise<Delivery> {
   const names = wanted.map(({ name }) => name);
   const refuse = (why: string | undefined, hint = "Restore into a new volume instead: --as NAME"): void => {
-    if (why) throw new BeltError("guard.data", `cannot restore ${names.join(", ")} on ${shelf.name}: ${why}`, { hint });
+    if (why) throw new BeltError("guard.data", `cannot restore ${names.join(", ")} on ${host.name}: ${why}`, { hint });
   };
   refuseMoving(seen, names);
   // A service that runs nowhere, and whose data is nowhere else, comes to the restored volume.
   const isHomeless = (one: Mounter): boolean =>
     one.tasks.length === 0 &&
-    seen.shelves.every(
+    seen.hosts.every(
       (other) =>
-        other === shelf ||
+        other === host ||
         !servicesOn(
           { services: [one] },
           other,
           names.filter((name) => other.get(name)),
         ).length,
     );
-  const isHere = ({ tasks }: Mounter): boolean => tasks.some(({ nodeId }) => nodeId === shelf.node?.id);
+  const isHere = ({ tasks }: Mounter): boolean => tasks.some(({ nodeId }) => nodeId === host.node?.id);
   const services = seen.services.filter(
     (one) =>
-      shelf.node &&
+      host.node &&
       mountsAmong(one, names).length > 0 &&
       (isHere(one) ||
-        (isHomeless(one) && !whyUnstoppable(one, shelf)) ||
+        (isHomeless(one) && !whyUnstoppable(one, host)) ||
         one.service.goal.haltedBy?.includes(" restore ")),
   );
   for (const service of services) {
-    refuse(whyUnstoppable(service, shelf), `Drain the node first, or restore into a new volume: --as NAME`);
-    const there = [...names, ...shelf.volumes.flatMap(({ name }) => shelf.get(name)?.name ?? [])];
+    refuse(whyUnstoppable(service, host), `Drain the node first, or restore into a new volume: --as NAME`);
+    const there = [...names, ...host.volumes.flatMap(({ name }) => host.get(name)?.name ?? [])];
     const other = service.mounts.find(
       (one) =>
         one.kind === "volume" &&
@@ -209,18 +209,18 @@ async function checkDelivery(
     } = mountsAmong(service, names).find((one) => one.options["device"] || one.driver !== "local") ?? {};
     refuse(source && `${service.name} takes ${source} from ${options?.["device"] ?? driver}`);
   }
-  refuse(shelf.node && whyMisfit(seen, services, shelf.node), "Choose another machine with --node.");
+  refuse(host.node && whyMisfit(seen, services, host.node), "Choose another machine with --node.");
   await Promise.all([
-    shelf.lacks("restic", signal),
+    host.lacks("restic", signal),
     requireRoom(
-      shelf,
+      host,
       wanted.map(({ backup }) => backup),
       signal,
     ),
   ]);
   const volumes: RestoredVolume[] = [];
   for (const { name, backup } of wanted) {
-    refuse(await shelf.whyFixed(name, signal));
+    refuse(await host.whyFixed(name, signal));
     const own = services.filter((one) => mountsAmong(one, [name]).length > 0);
     if (backup.method === "dump" && (own.length > 0 || name === backup.volume)) {
       const asFile = "To get the dump as a file in a new volume: --as NAME";
@@ -229,16 +229,16 @@ async function checkDelivery(
           `${backup.id} is a dump, and no service with ${name} there has replicas and the label ${backupLabels.load}`,
           `Set that label to a command that reads the dump. ${asFile}`,
         );
-      if (shelf.node && !isOpen(shelf.node))
+      if (host.node && !isOpen(host.node))
         refuse(
           `only a running task can load the dump ${backup.id}`,
-          `First: belt swarm activate ${shelf.name}. ${asFile}`,
+          `First: belt swarm activate ${host.name}. ${asFile}`,
         );
     }
-    const replaces = own.some(isHere) || (await shelf.measure([name], signal)).files > 0;
-    volumes.push({ name, node: shelf.name, backup, replaces, services: own.map((one) => one.name) });
+    const replaces = own.some(isHere) || (await host.measure([name], signal)).files > 0;
+    volumes.push({ name, node: host.name, backup, replaces, services: own.map((one) => one.name) });
   }
-  return { shelf, volumes, services };
+  return { host, volumes, services };
 }
 
 function loaderOf(services: readonly Mounter[]): Mounter | undefined {
@@ -248,16 +248,16 @@ function loaderOf(services: readonly Mounter[]): Mounter | undefined {
 async function deliver(
   context: ClusterContext,
   { seen, store }: Catalog,
-  { shelf, volumes, services, command, timeoutMs }: Delivery & { readonly command: string; readonly timeoutMs: number },
+  { host, volumes, services, command, timeoutMs }: Delivery & { readonly command: string; readonly timeoutMs: number },
   signal: AbortSignal,
 ): Promise<void> {
-  const note = (message: string): void => emit(context, { event: "note", machine: shelf.name, message });
+  const note = (message: string): void => emit(context, { event: "note", machine: host.name, message });
   const names = volumes.map(({ name }) => name);
   for (const { name, backup } of volumes) {
     const work = `Fetch ${backup.id} of ${backup.volume}, from ${backup.at.slice(0, 19)}Z`;
     emit(context, { event: "work-started", work });
-    const labels = (shelf.get(name) ?? services.flatMap((one) => mountsAmong(one, [name]))[0])?.labels ?? {};
-    await new Restic(context, store, shelf).fetch(backup, { name, labels }, signal);
+    const labels = (host.get(name) ?? services.flatMap((one) => mountsAmong(one, [name]))[0])?.labels ?? {};
+    await new Restic(context, store, host).fetch(backup, { name, labels }, signal);
     emit(context, { event: "work-finished", work, effect: "changed" });
     if (backup.method === "live")
       note(`${backup.id} was copied while the volume was in use, so a database in it may not open`);
@@ -267,9 +267,9 @@ async function deliver(
     seen.managers,
     services.map(({ name }) => name),
   );
-  const takesTasks = shelf.node !== undefined && isOpen(shelf.node);
+  const takesTasks = host.node !== undefined && isOpen(host.node);
   const start = async (): Promise<void> => {
-    await group.startOn(shelf, signal);
+    await group.startOn(host, signal);
     const verdict = await group.judge(
       services.flatMap(({ name, desired }) => (takesTasks && desired > 0 ? name : [])),
       timeoutMs,
@@ -280,30 +280,25 @@ async function deliver(
   /** Stops the services, and resolves with the time in the names of the copies. */
   const setAside = async (): Promise<number> => {
     await context.lock.assertHeld();
-    await group.halt(shelf, { volumes: names, command }, signal);
+    await group.halt(host, { volumes: names, command }, signal);
     const atMs = context.deps.clock.now();
-    for (const name of names) await shelf.rename(name, oldName(name, atMs), { [copyLabels.replaced]: name }, signal);
+    for (const name of names) await host.rename(name, oldName(name, atMs), { [copyLabels.replaced]: name }, signal);
     return atMs;
   };
   const atMs = await setAside();
   const dumps = volumes.filter(({ backup, services: own }) => backup.method === "dump" && own.length > 0);
   for (const volume of volumes)
     if (dumps.includes(volume))
-      await shelf.remove(volume.name, signal); // a marker; the task makes the volume
-    else await shelf.rename(incomingName(volume.name), volume.name, { [copyLabels.incoming]: undefined }, signal);
-  const kept = names.filter((name) => shelf.get(oldName(name, atMs)));
+      await host.remove(volume.name, signal); // a marker; the task makes the volume
+    else await host.rename(incomingName(volume.name), volume.name, { [copyLabels.incoming]: undefined }, signal);
+  const kept = names.filter((name) => host.get(oldName(name, atMs)));
   try {
     // An open intent makes `status` say so, if belt is killed while a database is half loaded.
     const on = `volume ${names[0]}`;
     await context.journal.around("update", on, async () => {
       await start();
       for (const { name, services: own } of dumps)
-        await load(
-          context,
-          shelf,
-          { name, loader: loaderOf(services.filter((one) => own.includes(one.name))) },
-          signal,
-        );
+        await load(context, host, { name, loader: loaderOf(services.filter((one) => own.includes(one.name))) }, signal);
     });
     await context.journal.closeOpen((intent) => intent.on === on);
   } catch (cause) {
@@ -314,7 +309,7 @@ async function deliver(
       throw new BeltError("volume.failed", `after the restore, ${cause.message}${olds}`, { hint, cause });
     const failedMs = await setAside();
     for (const name of names)
-      await shelf.rename(oldName(name, atMs), name, { [copyLabels.replaced]: undefined }, signal);
+      await host.rename(oldName(name, atMs), name, { [copyLabels.replaced]: undefined }, signal);
     const how = await start().then(
       () => "",
       (error: unknown) => `, but ${messageOf(error)}`,
@@ -330,16 +325,16 @@ async function deliver(
   for (const { name } of seen.services.filter((one) => !services.includes(one) && mountsAmong(one, names).length > 0))
     note(`${name} was left as it is, and has no task with the restored volume`);
   if (services.length > 0 && !takesTasks)
-    note(`to start ${services.map(({ name }) => name).join(", ")}: belt swarm activate ${shelf.name}`);
+    note(`to start ${services.map(({ name }) => name).join(", ")}: belt swarm activate ${host.name}`);
 }
 
 async function load(
   context: ClusterContext,
-  shelf: Shelf,
+  host: VolumeHost,
   { name, loader }: { readonly name: string; readonly loader: Mounter | undefined },
   signal: AbortSignal,
 ): Promise<void> {
-  const container = loader && containerOf(await shelf.read(signal), loader, name);
+  const container = loader && containerOf(await host.read(signal), loader, name);
   if (!container) throw new BeltError("volume.failed", `no task runs that could load the dump of ${name}`);
   const command = quoteCommand([
     "docker",
@@ -350,15 +345,15 @@ async function load(
     "-c",
     guardLabelOf(loader.spec, backupLabels.load) ?? "",
   ]);
-  const text = `${command} <${quoteArgument(shelf.pathOf(incomingName(name)))}/dump >/dev/null`;
+  const text = `${command} <${quoteArgument(host.pathOf(incomingName(name)))}/dump >/dev/null`;
   const { output } = await runJob(
     context,
-    shelf.session.connection,
+    host.session.connection,
     { title: `load the dump into ${loader.name}`, text },
     signal,
   );
   // psql, for one, exits with 0 after errors unless it is told otherwise.
   for (const line of output.split("\n").filter(Boolean).slice(-5))
     emit(context, { event: "note", message: `${loader.name}: ${line.slice(0, 300)}` });
-  await shelf.remove(incomingName(name), signal);
+  await host.remove(incomingName(name), signal);
 }

@@ -1,12 +1,12 @@
 /** Which volumes are backed up, and how: the labels of their services say. */
+
+import { holdingsOf, isData, keepsData, titleOf } from "../../../core/data/holdings.ts";
+import { guardLabelOf } from "../../../core/data/mounts.ts";
 import { usualRoot } from "../../../core/hosts/swarm-state.ts";
 import type { EngineContainer } from "../../../swarm/engine.ts";
 import { BeltError } from "../../../util/errors.ts";
 import { visibleLine } from "../../../util/text/visible.ts";
-import { holdingsOf, isData, keepsData, titleOf } from "../../drain/data.ts";
-import { guardLabelOf } from "../../tasks/mounts.ts";
 import { whyUnstoppable } from "../services.ts";
-import { roleOf, type Shelf, serviceIdOf } from "../shelf.ts";
 import {
   companionsOf,
   type Mounter,
@@ -16,6 +16,7 @@ import {
   type Survey,
   servicesOn,
 } from "../survey.ts";
+import { roleOf, serviceIdOf, type VolumeHost } from "../volume-host.ts";
 import type { VolumeBackup } from "./restic.ts";
 
 /** The labels of a service. */
@@ -31,7 +32,7 @@ export const backupLabels = {
 
 /** Volumes of one machine that are backed up at one moment, because a service has them all. */
 export interface Unit {
-  readonly shelf: Shelf;
+  readonly host: VolumeHost;
   readonly volumes: readonly string[];
 }
 
@@ -45,11 +46,11 @@ export function unitsIn(
   const off = seen.services.flatMap(({ spec, service }) =>
     guardLabelOf(spec, backupLabels.method) === "off" ? service.id : [],
   );
-  for (const shelf of seen.shelves) {
+  for (const host of seen.hosts) {
     const wanted: string[] = [];
-    for (const holding of holdingsOf({ ...shelf, services, mayHaveRun: () => true })) {
+    for (const holding of holdingsOf({ ...host, services, mayHaveRun: () => true })) {
       const { name, kind, path, users } = holding;
-      const volume = shelf.get(name);
+      const volume = host.get(name);
       // A volume that is only read has data too.
       const owners = kind === "volume" ? users.filter(({ label }) => label !== "disposable") : users.filter(keepsData);
       const writers = owners.some(keepsData) ? owners.filter(keepsData) : owners;
@@ -59,16 +60,16 @@ export function unitsIn(
       if (names.length > 0 ? !names.includes(name) : !isDue || (volume && roleOf(volume) !== "volume")) continue;
       if (kind === "volume" && volume?.driver === "local" && path !== undefined) wanted.push(name);
       else if (writers.some(({ isRunning }) => isRunning) && (volume || kind === "bind"))
-        omitted.push(`${titleOf(holding)} on ${shelf.name}`);
+        omitted.push(`${titleOf(holding)} on ${host.name}`);
     }
     for (const name of wanted)
-      if (!units.some((unit) => unit.shelf === shelf && unit.volumes.includes(name)))
-        units.push({ shelf, volumes: companionsOf(seen, shelf, name, wanted) });
+      if (!units.some((unit) => unit.host === host && unit.volumes.includes(name)))
+        units.push({ host, volumes: companionsOf(seen, host, name, wanted) });
   }
   const lacking = names.find((name) => !units.some(({ volumes }) => volumes.includes(name)));
   if (lacking === undefined) return { units, omitted };
   refuseMoving(seen, [lacking]);
-  if (!seen.shelves.some((shelf) => shelf.get(lacking))) throw noSuchVolume(seen, lacking);
+  if (!seen.hosts.some((host) => host.get(lacking))) throw noSuchVolume(seen, lacking);
   throw new BeltError("usage.invalid", `${lacking} is anonymous, a plug-in's, or not on its machine's disk`, {
     hint: "belt backs up named volumes of the local driver. Back this one up where its files are.",
   });
@@ -84,22 +85,22 @@ export interface Method {
 }
 
 /** The running container of a service with a volume. */
-export function containerOf(shelf: Shelf, { service }: Mounter, volume: string): EngineContainer | undefined {
-  return shelf.usersOf([volume]).find((one) => one.isRunning && serviceIdOf(one) === service.id);
+export function containerOf(host: VolumeHost, { service }: Mounter, volume: string): EngineContainer | undefined {
+  return host.usersOf([volume]).find((one) => one.isRunning && serviceIdOf(one) === service.id);
 }
 
 /** The method for each volume of a unit, and the services to stop. Pure. @throws BeltError `usage.invalid` for labels that cannot work. */
 export function methodsOf(
   seen: Survey,
-  { shelf, volumes }: Unit,
+  { host, volumes }: Unit,
 ): { readonly methods: readonly Method[]; readonly stops: readonly Mounter[] } {
   refuseMoving(seen, volumes);
   const stops = new Set<Mounter>();
   const methods = volumes.map((volume): Method => {
     const writes = (service: Mounter): boolean => mountsAmong(service, [volume]).some(({ isReadOnly }) => !isReadOnly);
-    const writers = servicesOn(seen, shelf, [volume]).filter(writes);
+    const writers = servicesOn(seen, host, [volume]).filter(writes);
     const wishes = writers.map(wishOf);
-    const running = shelf
+    const running = host
       .usersOf([volume])
       .filter(
         ({ isRunning, mounts }) =>
@@ -108,7 +109,7 @@ export function methodsOf(
     if (running.length === 0 && writers.every(({ tasks }) => tasks.length === 0)) return { volume, method: "idle" };
     for (const service of writers) {
       const command = dumpOf(service, volume);
-      const container = containerOf(shelf, service, volume)?.name;
+      const container = containerOf(host, service, volume)?.name;
       if (command && container) return { volume, method: "dump", dump: { container, command } };
       if (command)
         throw invalid(`${service.name} does not run, so it cannot dump ${volume}`, `See why: belt ps ${service.name}`);
@@ -117,7 +118,7 @@ export function methodsOf(
       const active = writers.filter(({ tasks }) => tasks.length > 0);
       const plain = running.find((one) => serviceIdOf(one) === undefined);
       const [why] = [
-        ...active.flatMap((one) => whyUnstoppable(one, shelf) ?? []),
+        ...active.flatMap((one) => whyUnstoppable(one, host) ?? []),
         ...(plain ? [`${plain.name} is no task`] : []),
       ];
       if (why)

@@ -14,7 +14,7 @@ import { bytesText } from "../../../util/text/bytes-text.ts";
 import { releaseReturned } from "../../drain/held-services.ts";
 import { backupCommand, updateVolumeRecord } from "../record.ts";
 import { ServiceGroup, usualStartMs } from "../services.ts";
-import { refuseMoving, type Survey, shelfOf, survey } from "../survey.ts";
+import { hostOf, refuseMoving, type Survey, survey } from "../survey.ts";
 import { draftFlags, draftTag, Restic, type VolumeBackup, wholeTag } from "./restic.ts";
 import { type Method, methodsOf, type Unit, unitsIn } from "./select.ts";
 import { storeOf } from "./store.ts";
@@ -45,8 +45,8 @@ export async function planBackup(
   const { name: store } = await storeOf(context);
   const seen = await survey(context, signal);
   const { units, omitted } = unitsIn(seen, names);
-  for (const { shelf } of units) await shelf.lacks("restic", signal);
-  const all = units.flatMap((unit) => methodsOf(seen, unit).methods.map((one) => ({ ...one, node: unit.shelf.name })));
+  for (const { host } of units) await host.lacks("restic", signal);
+  const all = units.flatMap((unit) => methodsOf(seen, unit).methods.map((one) => ({ ...one, node: unit.host.name })));
   return {
     store,
     volumes: all.map(({ volume, node, method }) => ({ volume, node, method })),
@@ -81,16 +81,16 @@ export async function backUpVolumes(
   const store = await storeOf(context);
   const { units, omitted } = unitsIn(seen, names);
   for (const what of omitted) emit(context, { event: "note", message: omittedText(what) });
-  for (const { name } of names.length === 0 ? seen.silent : []) await attempt(name, async () => shelfOf(seen, name));
+  for (const { name } of names.length === 0 ? seen.silent : []) await attempt(name, async () => hostOf(seen, name));
   for (const { from, volumes } of names.length === 0 ? seen.record.moves : [])
     await attempt(from, async () => refuseMoving(seen, volumes));
   const restics: Restic[] = [];
-  const writers = [...new Set(units.map((unit) => unit.shelf))].map((shelf) => new Restic(context, store, shelf));
+  const writers = [...new Set(units.map((unit) => unit.host))].map((host) => new Restic(context, store, host));
   for (const restic of writers)
-    await attempt(restic.shelf.name, () => aside(restic.prepare(writers, signal)).then(() => restics.push(restic)));
+    await attempt(restic.host.name, () => aside(restic.prepare(writers, signal)).then(() => restics.push(restic)));
   let readsAll = false;
   for (const restic of restics.slice(0, 1))
-    await attempt(restic.shelf.name, async () => {
+    await attempt(restic.host.name, async () => {
       readsAll = await aside(restic.isDamaged(signal));
       if (!readsAll) return;
       emit(context, {
@@ -101,14 +101,14 @@ export async function backUpVolumes(
     });
   const worked: Restic[] = [];
   for (const restic of restics)
-    for (const unit of units.filter(({ shelf }) => shelf === restic.shelf))
-      await attempt(unit.shelf.name, () =>
+    for (const unit of units.filter(({ host }) => host === restic.host))
+      await attempt(unit.host.name, () =>
         backUp({ context, aside, signal, restic, at, readsAll }, seen, unit).then(() => worked.push(restic)),
       );
   let backups: readonly VolumeBackup[] = [];
   const last = worked.at(-1);
   if (last)
-    await attempt(last.shelf.name, async () => {
+    await attempt(last.host.name, async () => {
       const all = await aside(last.list(signal));
       const own = all.backups.filter(({ cluster }) => cluster === context.spec.name);
       backups = own.filter((one) => one.at === at);
@@ -135,7 +135,7 @@ export async function backUpVolumes(
       message: `backed up ${volume} (${bytesText(bytes)}, ${method}) as ${id}`,
     });
   results.changed = backups.length > 0;
-  const machines = [...new Set(worked.map(({ shelf }) => shelf.session.machine))];
+  const machines = [...new Set(worked.map(({ host }) => host.session.machine))];
   return { ...conclude(context, results, machines, [backupCommand, ...names].join(" ")), store: store.name, backups };
 }
 
@@ -150,16 +150,16 @@ interface Taking extends Pick<Held, "aside" | "context" | "signal"> {
   readonly readsAll?: boolean;
 }
 
-async function backUp(taking: Taking, first: Survey, { shelf, volumes }: Unit): Promise<void> {
+async function backUp(taking: Taking, first: Survey, { host, volumes }: Unit): Promise<void> {
   const { context, aside, signal, restic } = taking;
-  const work = `Back up ${volumes.join(", ")} on ${shelf.name}`;
+  const work = `Back up ${volumes.join(", ")} on ${host.name}`;
   emit(context, { event: "work-started", work });
-  const { methods } = methodsOf(first, { shelf: await shelf.read(signal), volumes });
+  const { methods } = methodsOf(first, { host: await host.read(signal), volumes });
   for (const message of methods.flatMap(({ warning }) => warning ?? [])) emit(context, { event: "note", message });
   const drafts = new Map<string, string>();
   const sizes = new Map<string, number>();
   const write = async (method: Method, isLive: boolean): Promise<void> => {
-    const bytes = sizes.get(method.volume) ?? (await shelf.measure([method.volume], signal)).bytes;
+    const bytes = sizes.get(method.volume) ?? (await host.measure([method.volume], signal)).bytes;
     sizes.set(method.volume, bytes);
     drafts.set(
       method.volume,
@@ -175,13 +175,13 @@ async function backUp(taking: Taking, first: Survey, { shelf, volumes }: Unit): 
   const stopped = methods.filter(({ method }) => method === "stop");
   if (stopped.length > 0) {
     const seen = await survey(context, signal); // other commands may have run meanwhile
-    const { stops } = methodsOf(seen, { shelf: await shelf.read(signal), volumes });
+    const { stops } = methodsOf(seen, { host: await host.read(signal), volumes });
     for (const { spec } of stops) refuseHalted(spec);
     const names = stops.map(({ name }) => name);
     emit(context, { event: "note", message: `stopping ${names.join(", ")} for the backup` });
     try {
       const halt = { volumes: stopped.map(({ volume }) => volume), command: backupCommand };
-      await new ServiceGroup(context, seen.managers, names).halt(shelf, halt, signal);
+      await new ServiceGroup(context, seen.managers, names).halt(host, halt, signal);
       for (const method of stopped) await write(method, false);
     } finally {
       await resume(context, seen, names, signal.aborted ? new AbortController().signal : signal);
@@ -197,15 +197,15 @@ async function writeDraft(
   { context, restic, at, signal, readsAll }: Taking,
   { volume, method, dump, bytes, isLive }: Method & { readonly bytes: number; readonly isLive: boolean },
 ): Promise<string> {
-  const { shelf } = restic;
+  const { host } = restic;
   const flags = draftFlags({
     volume,
     method,
     bytes,
     at,
     cluster: context.spec.name,
-    node: shelf.name,
-    machineId: shelf.session.machine.id,
+    node: host.name,
+    machineId: host.session.machine.id,
   });
   const backup = `restic backup ${readsAll ? "--force" : ""} ${flags}`;
   // Without pipefail, a dump that is piped through gzip would always succeed.
@@ -217,10 +217,10 @@ case $(cat "$job/code") in 0|141) ;; *) echo "the dump command exited with code 
 [ $code$(cat "$job/code") = 00 ] || { grep -v '^{' "$job/restic" | tail -n 1; exit 1; }
 ! grep -q '"total_bytes_processed":0,' "$job/out" || { echo "the dump command printed nothing"; exit 1; }
 id=$(grep -o '"snapshot_id":"[0-9a-f]*' "$job/out") && say id "\${id##*\\"}"`;
-  const text = dump ? ofDump : filesScript(backup, shelf.pathOf(volume), isLive);
+  const text = dump ? ofDump : filesScript(backup, host.pathOf(volume), isLive);
   const id = field(await restic.run({ title: `back up ${volume}`, text }, signal), "id");
   if (/^[0-9a-f]{8,}$/.test(id)) return id;
-  throw new BeltError("volume.failed", `${shelf.name}: restic has made no snapshot of ${volume}`);
+  throw new BeltError("volume.failed", `${host.name}: restic has made no snapshot of ${volume}`);
 }
 
 /**

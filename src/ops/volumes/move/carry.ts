@@ -6,8 +6,8 @@ import { quoteArgument } from "../../../util/process/shell.ts";
 import { runJob } from "../job.ts";
 import { type Move, moveCommand, updateVolumeRecord } from "../record.ts";
 import { ServiceGroup } from "../services.ts";
-import { copyLabels, incomingName, oldName, type Shelf } from "../shelf.ts";
-import { type Survey, shelfOf } from "../survey.ts";
+import { hostOf, type Survey } from "../survey.ts";
+import { copyLabels, incomingName, oldName, type VolumeHost } from "../volume-host.ts";
 import type { Load } from "./check.ts";
 import { Copier } from "./rsync.ts";
 
@@ -23,7 +23,7 @@ export interface MovedVolumes extends Pick<Move, "volumes" | "from" | "to" | "se
 }
 
 /** A move that has yet to begin. */
-export function moveOf({ deps }: LiveCluster, { from, volumes, services }: Load, to: Shelf): Move {
+export function moveOf({ deps }: LiveCluster, { from, volumes, services }: Load, to: VolumeHost): Move {
   return {
     volumes,
     from: from.name,
@@ -71,8 +71,8 @@ export class Mover {
   /** Gives the old copies their names back, and starts the services on them. Resolves with why those do not run, if they do not. */
   async callOff(signal: AbortSignal): Promise<string | undefined> {
     const { volumes, from, to, stage, running } = this.#move;
-    const source = shelfOf(this.#seen, from);
-    const target = this.#seen.shelves.find(({ name }) => name === to);
+    const source = hostOf(this.#seen, from);
+    const target = this.#seen.hosts.find(({ name }) => name === to);
     // Until the record says so, a repeated command must find the target's copies where it would put them.
     for (const name of stage === "copying" || !target ? [] : volumes)
       await target?.rename(name, incomingName(name), { [copyLabels.incoming]: name }, signal);
@@ -87,7 +87,7 @@ export class Mover {
   /** Takes a move back whose services have started on the target, with whatever they have written there. */
   async goBack(why: string, signal: AbortSignal): Promise<string | undefined> {
     const { volumes, from, to } = this.#move;
-    const target = shelfOf(this.#seen, to);
+    const target = hostOf(this.#seen, to);
     await this.#services.halt(target, { volumes, command: moveCommand(this.#move) }, signal);
     if (!(await this.#wereWritten(target, signal))) {
       await this.#record({ stage: "switching" }, signal);
@@ -127,7 +127,7 @@ export class Mover {
   /** Goes through the stages that are left, and judges the services. */
   async #arrive(signal: AbortSignal): Promise<string | number> {
     const { volumes, to, running } = this.#move;
-    const target = shelfOf(this.#seen, to);
+    const target = hostOf(this.#seen, to);
     if (this.#move.stage === "copying") await this.#copyOrStay(target, signal);
     if (this.#move.stage === "switching") {
       for (const name of volumes)
@@ -139,10 +139,10 @@ export class Mover {
     return await this.#services.judge(running, this.#timeoutMs, signal);
   }
 
-  async #copyOrStay(target: Shelf, signal: AbortSignal): Promise<void> {
+  async #copyOrStay(target: VolumeHost, signal: AbortSignal): Promise<void> {
     const { from, volumes, returns } = this.#move;
     try {
-      await this.#copy(shelfOf(this.#seen, from), target, signal);
+      await this.#copy(hostOf(this.#seen, from), target, signal);
     } catch (cause) {
       if (returns !== undefined || isBeltError(cause, "guard.lock")) throw cause;
       // Also after Ctrl-C: the services must not stay down.
@@ -156,7 +156,7 @@ export class Mover {
     await this.#record({ stage: "switching" }, signal);
   }
 
-  async #copy(source: Shelf, target: Shelf, signal: AbortSignal): Promise<void> {
+  async #copy(source: VolumeHost, target: VolumeHost, signal: AbortSignal): Promise<void> {
     const { volumes, services, atMs, to } = this.#move;
     const { clock } = this.#context.deps;
     await Promise.all([source.install("rsync", signal), target.install("rsync", signal)]);
@@ -185,7 +185,7 @@ export class Mover {
     for (const name of volumes) await copier.finish(name, oldName(name, atMs), signal);
   }
 
-  async #putBack(source: Shelf, signal: AbortSignal): Promise<void> {
+  async #putBack(source: VolumeHost, signal: AbortSignal): Promise<void> {
     for (const name of this.#move.volumes) {
       await source.rename(oldName(name, this.#move.atMs), name, { [copyLabels.moved]: undefined }, signal);
       source.pathOf(name);
@@ -193,7 +193,7 @@ export class Mover {
   }
 
   /** Whether anything has changed since the volumes got their names, which was the last change of the folders around them. */
-  async #wereWritten(target: Shelf, signal: AbortSignal): Promise<boolean> {
+  async #wereWritten(target: VolumeHost, signal: AbortSignal): Promise<boolean> {
     const text = `for folder in ${this.#move.volumes.map((name) => quoteArgument(target.pathOf(name))).join(" ")}; do
   found=$(find "$folder" \\( -newer "$folder/.." -o ! -samefile "$folder" -cnewer "$folder/.." \\) -printf yes -quit) || exit 1
   [ -z "$found" ] || say written yes

@@ -1,24 +1,25 @@
 /** What is refused before a move changes anything. */
+
+import { type Holding, holdingsOf, isData, keepsData, locationOf, titleOf } from "../../../core/data/holdings.ts";
+import { inspectFiles } from "../../../core/data/local-volumes.ts";
 import { usualRoot } from "../../../core/hosts/swarm-state.ts";
 import { refuseHalted } from "../../../swarm/tasks/data-spec.ts";
 import { isOpen } from "../../../swarm/tasks/placement.ts";
 import { BeltError } from "../../../util/errors.ts";
-import { type Holding, holdingsOf, isData, keepsData, locationOf, titleOf } from "../../drain/data.ts";
-import { inspectFiles } from "../../drain/local-volumes.ts";
 import { whyMisfit, whyUnstoppable } from "../services.ts";
-import { incomingName, lackOfRoom, type Room, roleOf, type Shelf } from "../shelf.ts";
 import { companionsOf, type Mounter, mountsAmong, refuseMoving, type Survey, servicesOn } from "../survey.ts";
+import { incomingName, lackOfRoom, type Room, roleOf, type VolumeHost } from "../volume-host.ts";
 
 /** Volumes that can move, and only together, with their services. */
 export interface Load {
-  readonly from: Shelf;
+  readonly from: VolumeHost;
   readonly volumes: readonly string[];
   readonly services: readonly Mounter[];
   readonly size: Room;
 }
 
 /** Finds what moves with a volume. @throws BeltError `guard.data` if something of that cannot; `usage.invalid` without rsync. */
-export async function loadOf(seen: Survey, from: Shelf, volume: string, signal: AbortSignal): Promise<Load> {
+export async function loadOf(seen: Survey, from: VolumeHost, volume: string, signal: AbortSignal): Promise<Load> {
   const plain = from.volumes.filter(
     (one) => one.driver === "local" && !one.options["device"] && roleOf(one) !== "marker",
   );
@@ -86,7 +87,7 @@ export interface Obstacle {
 /** What keeps a machine from taking a load besides those that are `coming` already. @throws BeltError `usage.invalid` without rsync. */
 export async function obstacleAt(
   seen: Survey,
-  to: Shelf,
+  to: VolumeHost,
   { load, coming = [] }: { readonly load: Load; readonly coming?: readonly Load[] },
   signal: AbortSignal,
 ): Promise<Obstacle | undefined> {

@@ -1,17 +1,17 @@
 /** `--copy-volumes`: moves the volumes off machines that are removed or evacuated. The data guard then checks what is left. */
 import { emit, type LiveCluster } from "../../../core/context.ts";
+import { describeHolding } from "../../../core/data/holdings.ts";
 import type { Overrides } from "../../../core/run/overrides.ts";
+import { fitsOn } from "../../../swarm/stacks/spec.ts";
 import { unpinnedSpec } from "../../../swarm/tasks/data-spec.ts";
 import { isOpen } from "../../../swarm/tasks/placement.ts";
+import { forAll } from "../../../util/async/concurrency.ts";
 import { BeltError } from "../../../util/errors.ts";
-import { describeHolding } from "../../drain/data.ts";
 import { dataAtRisk, type Leaving } from "../../drain/data-guard.ts";
-import { forAll } from "../../stacks/manager.ts";
-import { fitsOn } from "../../stacks/spec.ts";
 import type { Move } from "../record.ts";
 import { usualStartMs } from "../services.ts";
-import { copyLabels, roleOf, type Shelf } from "../shelf.ts";
-import { type Survey, shelfOf, survey } from "../survey.ts";
+import { hostOf, type Survey, survey } from "../survey.ts";
+import { copyLabels, roleOf, type VolumeHost } from "../volume-host.ts";
 import { Mover, moveOf } from "./carry.ts";
 import { type Load, loadOf, obstacleAt } from "./check.ts";
 
@@ -52,10 +52,10 @@ export async function clearVolumes(context: LiveCluster, clearing: Clearing, sig
   for (const [load, to] of await assign(context, seen, { loads, clearing }, signal))
     await new Mover(context, seen, moveOf(context, load, to), usualStartMs).run(signal);
   const destroyed = clearing.targets.filter(({ machine }) => clearing.removed && !machine?.given);
-  for (const shelf of seen.shelves.filter(({ name }) => destroyed.some((one) => one.name === name)))
-    for (const { name } of shelf.volumes.filter((one) => isSpare(seen, shelf, one.name))) {
-      await shelf.remove(name, signal);
-      emit(context, { event: "note", machine: shelf.name, message: `removed the spare copy ${name}` });
+  for (const host of seen.hosts.filter(({ name }) => destroyed.some((one) => one.name === name)))
+    for (const { name } of host.volumes.filter((one) => isSpare(seen, host, one.name))) {
+      await host.remove(name, signal);
+      emit(context, { event: "note", machine: host.name, message: `removed the spare copy ${name}` });
     }
 }
 
@@ -64,10 +64,10 @@ function begunOn({ record }: Survey, { targets }: Clearing): readonly Move[] {
 }
 
 /** Whether a volume is what a move has left behind or has begun, of a volume that still exists. */
-function isSpare({ shelves }: Survey, shelf: Shelf, name: string): boolean {
-  const { labels = {} } = shelf.get(name) ?? {};
+function isSpare({ hosts }: Survey, host: VolumeHost, name: string): boolean {
+  const { labels = {} } = host.get(name) ?? {};
   const role = roleOf({ labels });
-  return (role === "moved" || role === "incoming") && shelves.some((one) => one.get(labels[copyLabels[role]] ?? ""));
+  return (role === "moved" || role === "incoming") && hosts.some((one) => one.get(labels[copyLabels[role]] ?? ""));
 }
 
 async function loadsOn(
@@ -90,7 +90,7 @@ async function loadsOn(
         },
       );
     for (const volume of data.flatMap((one) => (fixed.includes(one) ? [] : one.name))) {
-      const from = shelfOf(seen, name);
+      const from = hostOf(seen, name);
       const isLoaded = loads.some((load) => load.from === from && load.volumes.includes(volume));
       if (!isLoaded && !isSpare(seen, from, volume)) loads.push(await loadOf(seen, from, volume, signal));
     }
@@ -104,20 +104,20 @@ async function assign(
   seen: Survey,
   { loads, clearing }: { readonly loads: readonly Load[]; readonly clearing: Clearing },
   signal: AbortSignal,
-): Promise<ReadonlyMap<Load, Shelf>> {
-  const assigned = new Map<Load, Shelf>();
+): Promise<ReadonlyMap<Load, VolumeHost>> {
+  const assigned = new Map<Load, VolumeHost>();
   if (loads.length === 0) return assigned;
   // A machine that is not in the file is the next to go.
   const staying = new Set(spec.machines.map(({ name }) => name)).difference(
     new Set(clearing.targets.map(({ name }) => name)),
   );
-  const open = seen.shelves.filter(({ name, node }) => staying.has(name) && node && isOpen(node));
-  const free = new Map(await forAll(open, async (shelf) => [shelf, (await shelf.free(signal)).bytes] as const));
-  const comingTo = (shelf: Shelf): readonly Load[] => loads.filter((load) => assigned.get(load) === shelf);
-  const roomOn = (shelf: Shelf): number =>
-    comingTo(shelf).reduce((left, { size }) => left - size.bytes, free.get(shelf) ?? 0);
+  const open = seen.hosts.filter(({ name, node }) => staying.has(name) && node && isOpen(node));
+  const free = new Map(await forAll(open, async (host) => [host, (await host.free(signal)).bytes] as const));
+  const comingTo = (host: VolumeHost): readonly Load[] => loads.filter((load) => assigned.get(load) === host);
+  const roomOn = (host: VolumeHost): number =>
+    comingTo(host).reduce((left, { size }) => left - size.bytes, free.get(host) ?? 0);
   for (const load of loads) {
-    const rank = ({ node, session }: Shelf): number =>
+    const rank = ({ node, session }: VolumeHost): number =>
       2 * Number(load.services.every((one) => node && fitsOn(unpinnedSpec(one.spec), node))) +
       Number(session.machine.group === load.from.session.machine.group);
     const reasons: string[] = [];

@@ -6,8 +6,8 @@ import { BeltError } from "../../../util/errors.ts";
 import { compressNames } from "../../../util/ranges/ranges.ts";
 import { type Move, moveCommand } from "../record.ts";
 import { usualStartMs } from "../services.ts";
-import type { Shelf } from "../shelf.ts";
-import { noSuchVolume, refuseMoving, type Survey, shelfOf, survey } from "../survey.ts";
+import { hostOf, noSuchVolume, refuseMoving, type Survey, survey } from "../survey.ts";
+import type { VolumeHost } from "../volume-host.ts";
 import { type MovedVolumes, Mover, moveOf } from "./carry.ts";
 import { loadOf, obstacleAt } from "./check.ts";
 
@@ -90,7 +90,7 @@ async function decide(
     requireGivenUp(seen, begun, wish);
   if (begun) return { move: begun };
   refuseMoving(seen, [volume]);
-  const [to, from] = [shelfOf(seen, wish.to), sourceOf(seen, wish)];
+  const [to, from] = [hostOf(seen, wish.to), sourceOf(seen, wish)];
   if (from === to) return {};
   const load = await loadOf(seen, from, volume, signal);
   const obstacle = await obstacleAt(seen, to, { load }, signal);
@@ -98,8 +98,8 @@ async function decide(
   return { move: moveOf(context, load, to), bytes: load.size.bytes };
 }
 
-function holdsAll({ shelves }: Survey, { to, volumes }: Move): boolean {
-  return shelves.some((shelf) => shelf.name === to && volumes.every((name) => shelf.get(name)));
+function holdsAll({ hosts }: Survey, { to, volumes }: Move): boolean {
+  return hosts.some((host) => host.name === to && volumes.every((name) => host.get(name)));
 }
 
 /** A machine that only does not answer may still run the services. */
@@ -121,16 +121,16 @@ function requireGivenUp(
   );
 }
 
-function sourceOf(seen: Survey, { volume, from, to }: VolumeMove): Shelf {
-  const asked = from === undefined ? seen.shelves : [shelfOf(seen, from)];
-  const holders = asked.filter((shelf) => shelf.get(volume));
+function sourceOf(seen: Survey, { volume, from, to }: VolumeMove): VolumeHost {
+  const asked = from === undefined ? seen.hosts : [hostOf(seen, from)];
+  const holders = asked.filter((host) => host.get(volume));
   // The same command again, after the move.
-  if (holders.length === 0 && asked[0]?.volumes.some(({ name }) => name === volume) && shelfOf(seen, to).get(volume))
-    return shelfOf(seen, to);
-  const inUse = holders.filter((shelf) => shelf.usersOf([volume]).some(({ isRunning }) => isRunning));
+  if (holders.length === 0 && asked[0]?.volumes.some(({ name }) => name === volume) && hostOf(seen, to).get(volume))
+    return hostOf(seen, to);
+  const inUse = holders.filter((host) => host.usersOf([volume]).some(({ isRunning }) => isRunning));
   const isClear = inUse.length === 1 && (inUse[0]?.name !== to || holders.length === 1);
   const [source] = isClear ? inUse : holders;
-  if (!source) throw noSuchVolume(from === undefined ? seen : { ...seen, shelves: asked, silent: [] }, volume);
+  if (!source) throw noSuchVolume(from === undefined ? seen : { ...seen, hosts: asked, silent: [] }, volume);
   const doubtful = [...holders, ...(from === undefined ? seen.silent : [])].map(({ name }) => name);
   if (isClear || doubtful.length === 1) return source;
   const have = doubtful.length > holders.length ? "may each have" : "each have";

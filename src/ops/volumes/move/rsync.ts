@@ -8,7 +8,7 @@ import { BeltError, isBeltError } from "../../../util/errors.ts";
 import { quoteArgument } from "../../../util/process/shell.ts";
 import { visibleLine } from "../../../util/text/visible.ts";
 import { jobFailed, jobFile, longestJobMs, pour, runJob, startJob, withBridge } from "../job.ts";
-import { incomingName, type Shelf } from "../shelf.ts";
+import { incomingName, type VolumeHost } from "../volume-host.ts";
 
 /** Owners, modes, times to the nanosecond, hard links, ACLs, extended attributes, devices and holes. */
 const attributes = "-lptgoDHAXS --numeric-ids --modify-window=-1";
@@ -20,8 +20,8 @@ const listing = `find . -ignore_readdir_race -printf '%i %C@ %p\\0' | sort -z -S
 
 /** The ends of a copy. The volumes that receive it exist. */
 interface Ends {
-  readonly from: Shelf;
-  readonly to: Shelf;
+  readonly from: VolumeHost;
+  readonly to: VolumeHost;
   readonly volumes: readonly string[];
 }
 

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { dataNote, dataOfLabel, servicesAtHome } from "../../../src/ops/drain/data-homes.ts";
+import { dataNote, dataOfLabel, servicesAtHome } from "../../src/core/data/homes.ts";
 
 const db = { id: "s1", name: "db", mounts: [{ type: "volume", source: "pgdata", target: "/data" }] };
 

@@ -1,13 +1,13 @@
 import { posix } from "node:path";
 import type { NodeSpec } from "../../config/types.ts";
-import { lostDataLabel } from "../../core/plan/owned-labels.ts";
 import type { SwarmNode, SwarmService, TaskRecord } from "../../swarm/engine.ts";
 import { machineNameOf } from "../../swarm/machine-name.ts";
 import { tasksOnNode } from "../../swarm/tasks/on-node.ts";
 import { fits, type PlacementNode } from "../../swarm/tasks/placement.ts";
 import { digest } from "../../util/digest.ts";
 import { compressNames } from "../../util/ranges/ranges.ts";
-import { type Holding, keepsData, keptMounts } from "./data.ts";
+import { lostDataLabel } from "../plan/owned-labels.ts";
+import { type Holding, keepsData, keptMounts } from "./holdings.ts";
 
 /*
  * Where data is, also on nodes that cannot be asked now. A watcher notes on each node what the data guard finds there, as one short

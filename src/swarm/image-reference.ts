@@ -1,6 +1,6 @@
 import { z } from "zod";
-import { text } from "../../swarm/api/values.ts";
-import { digest } from "../../util/digest.ts";
+import { digest } from "../util/digest.ts";
+import { text } from "./api/values.ts";
 
 /** A system and a processor by Go's names, such as `linux` and `amd64`. */
 export interface Platform {

@@ -1,8 +1,8 @@
-import { imageOfPrograms } from "../../core/hosts/shell-image.ts";
-import { field, runScript } from "../../core/hosts/steps/script.ts";
 import type { Connection } from "../../ssh/connection.ts";
 import { BeltError } from "../../util/errors.ts";
 import { visibleLine } from "../../util/text/visible.ts";
+import { imageOfPrograms } from "./shell-image.ts";
+import { field, runScript } from "./steps/script.ts";
 
 /**
  * Runs a container on a machine, with the engine's default log driver and runtime. Its image is the host's own shell with its

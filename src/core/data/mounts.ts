@@ -1,11 +1,11 @@
 import { posix } from "node:path";
 import { z } from "zod";
-import { usualRoot } from "../../core/hosts/swarm-state.ts";
 import { labels, text } from "../../swarm/api/values.ts";
 import type { RawObject } from "../../swarm/engine.ts";
 import { dataLabel, disposableLabel, isDisposable } from "../../swarm/tasks/moving.ts";
 import { objectAt } from "../../swarm/tasks/previous-spec.ts";
-import { isData, locationOf, notOnDisk } from "../drain/data.ts";
+import { usualRoot } from "../hosts/swarm-state.ts";
+import { isData, locationOf, notOnDisk } from "./holdings.ts";
 
 /** A volume or a bind mount, as a service's spec describes it. */
 export interface SpecMount {

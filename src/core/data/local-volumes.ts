@@ -1,16 +1,3 @@
-import {
-  answerDeadlineMs,
-  type EngineContext,
-  emit,
-  type LiveCluster,
-  machinesByName,
-  reach,
-} from "../../core/context.ts";
-import { diskDropInPrefix, fencedFile } from "../../core/hosts/steps/paths.ts";
-import { field, mustRunScript } from "../../core/hosts/steps/script.ts";
-import { findRoot, usualRoot } from "../../core/hosts/swarm-state.ts";
-import { nodesByMachine } from "../../core/observe/identity.ts";
-import { querySwarm, readingDeadlineMs } from "../../core/observe/query-swarm.ts";
 import type { Machine } from "../../providers/provider.ts";
 import type { Connection } from "../../ssh/connection.ts";
 import type { SwarmNode, SwarmService } from "../../swarm/engine.ts";
@@ -19,7 +6,13 @@ import { mapBounded } from "../../util/async/concurrency.ts";
 import { withDeadline } from "../../util/async/deadline.ts";
 import { messageOf } from "../../util/errors.ts";
 import { quoteArgument } from "../../util/process/shell.ts";
-import { describeHolding, followsDisk, type Holding, holdingsOf, isData, keepsData, notOnDisk } from "./data.ts";
+import { answerDeadlineMs, type EngineContext, emit, type LiveCluster, machinesByName, reach } from "../context.ts";
+import { diskDropInPrefix, fencedFile } from "../hosts/steps/paths.ts";
+import { field, mustRunScript } from "../hosts/steps/script.ts";
+import { findRoot, usualRoot } from "../hosts/swarm-state.ts";
+import { nodesByMachine } from "../observe/identity.ts";
+import { querySwarm, readingDeadlineMs } from "../observe/query-swarm.ts";
+import { describeHolding, followsDisk, type Holding, holdingsOf, isData, keepsData, notOnDisk } from "./holdings.ts";
 
 /** How many machines are asked at a time. */
 export const maxQueriesAtOnce = 32;

@@ -1,8 +1,8 @@
-import type { RawObject } from "../../swarm/engine.ts";
-import { constraintsOf } from "../../swarm/tasks/data-spec.ts";
-import { fits, type PlacementNode } from "../../swarm/tasks/placement.ts";
-import { isObject, objectAt, present } from "../../swarm/tasks/previous-spec.ts";
-import { isPushedReference, noRegistry, parseImageName, pushedPath } from "../images/reference.ts";
+import type { RawObject } from "../engine.ts";
+import { isPushedReference, noRegistry, parseImageName, pushedPath } from "../image-reference.ts";
+import { constraintsOf } from "../tasks/data-spec.ts";
+import { fits, type PlacementNode } from "../tasks/placement.ts";
+import { isObject, objectAt, present } from "../tasks/previous-spec.ts";
 
 /** Docker's labels: the stack of an object, and a service's image as its file names it. */
 export const stackLabel = "com.docker.stack.namespace";
@@ -86,7 +86,7 @@ export function replicasOf(spec: RawObject): number | undefined {
 }
 
 /** What a stack loses without a global service whose label says that it may have no node; `undefined` for all others. */
-export function withoutIt(spec: RawObject): string | undefined {
+export function optionalReason(spec: RawObject): string | undefined {
   return (modeOf(spec).startsWith("Global") && labelOf(spec, "belt.optional")) || undefined;
 }
 

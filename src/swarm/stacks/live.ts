@@ -1,13 +1,12 @@
 import { z } from "zod";
-import type { Session } from "../../core/sessions.ts";
-import type { EngineCalls } from "../../swarm/api/calls.ts";
-import { filtered, labels, text } from "../../swarm/api/values.ts";
-import type { RawObject, ServiceSpecs } from "../../swarm/engine.ts";
-import { pinnedLike } from "../../swarm/tasks/data-spec.ts";
-import { jobOf } from "../../swarm/tasks/migration-spec.ts";
-import { ownersSpec } from "../../swarm/tasks/temporary-spec.ts";
 import { digest } from "../../util/digest.ts";
 import { isBeltError } from "../../util/errors.ts";
+import type { EngineCalls } from "../api/calls.ts";
+import { filtered, labels, text } from "../api/values.ts";
+import type { Engine, RawObject, ServiceSpecs } from "../engine.ts";
+import { pinnedLike } from "../tasks/data-spec.ts";
+import { jobOf } from "../tasks/migration-spec.ts";
+import { ownersSpec } from "../tasks/temporary-spec.ts";
 import { contentOf, type Revision, revisionsAmong, type StoredContent } from "./revisions.ts";
 import {
   type Kind,
@@ -60,7 +59,11 @@ export interface LiveStack {
 }
 
 /** Reads a stack. Other configs come with their data, so they are read only by {@link withConfigs}. */
-export async function readStack({ calls, engine }: Session, name: string, signal: AbortSignal): Promise<LiveStack> {
+export async function readStack(
+  { calls, engine }: { readonly calls: EngineCalls; readonly engine: Engine },
+  name: string,
+  signal: AbortSignal,
+): Promise<LiveStack> {
   const [all, networks, secrets, configs] = await Promise.all([
     listServices(calls, {}, signal),
     calls.list("/networks", networkSchema, signal),
@@ -98,7 +101,7 @@ export async function readStack({ calls, engine }: Session, name: string, signal
 
 /** The stack with the configs that are not its own, and that these services use or that are to be `stored`. */
 export async function withConfigs(
-  { calls }: Session,
+  { calls }: { readonly calls: EngineCalls },
   {
     live,
     services,

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { type LiveCluster, reach } from "../../core/context.ts";
+import { locationOf, movedLabel } from "../../core/data/holdings.ts";
 import { installTools } from "../../core/hosts/packages/install-tools.ts";
 import { field, mustRunScript } from "../../core/hosts/steps/script.ts";
 import { usualRoot } from "../../core/hosts/swarm-state.ts";
@@ -10,7 +11,6 @@ import { present } from "../../swarm/tasks/previous-spec.ts";
 import { BeltError, isBeltError } from "../../util/errors.ts";
 import { quoteArgument } from "../../util/process/shell.ts";
 import { bytesText } from "../../util/text/bytes-text.ts";
-import { locationOf, movedLabel } from "../drain/data.ts";
 import { runJob } from "./job.ts";
 
 type Labels = EngineVolume["labels"];
@@ -66,7 +66,7 @@ export function lackOfRoom(node: string, needed: Room, free: Room): string | und
 }
 
 /** The volumes of one machine. Each change can be repeated after an interruption, and none but {@link remove} deletes a file. */
-export class Shelf {
+export class VolumeHost {
   readonly name: string;
   readonly node: SwarmNode | undefined;
   readonly session: Session;
@@ -80,10 +80,15 @@ export class Shelf {
   }
 
   /** Connects to a machine, and reads what it has. */
-  static async open(context: LiveCluster, view: PresentView, signal: AbortSignal, deadlineMs?: number): Promise<Shelf> {
+  static async open(
+    context: LiveCluster,
+    view: PresentView,
+    signal: AbortSignal,
+    deadlineMs?: number,
+  ): Promise<VolumeHost> {
     if (view.machine.state.kind === "stopped")
       throw new BeltError("guard.data", `${view.name} is stopped`, { hint: `Start it: belt start ${view.name}` });
-    return await new Shelf(context, view, await reach(context, view.machine, signal, deadlineMs)).read(signal);
+    return await new VolumeHost(context, view, await reach(context, view.machine, signal, deadlineMs)).read(signal);
   }
 
   async read(signal: AbortSignal): Promise<this> {

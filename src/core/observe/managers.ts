@@ -1,9 +1,8 @@
-import type { LiveCluster } from "../../core/context.ts";
-import { openSwarm, type SwarmSession } from "../../core/observe/manager-session.ts";
-import type { Session } from "../../core/sessions.ts";
-import { election, mayPass } from "../../swarm/managers.ts";
-import { mapBounded } from "../../util/async/concurrency.ts";
+import { election, isTransient } from "../../swarm/managers.ts";
 import { retry } from "../../util/async/retry.ts";
+import type { LiveCluster } from "../context.ts";
+import type { Session } from "../sessions.ts";
+import { openSwarm, type SwarmSession } from "./manager-session.ts";
 
 /** The managers of a swarm: a call is repeated through an election, and with another manager if this one is lost. */
 export interface Managers {
@@ -25,21 +24,9 @@ export async function openManagers(context: LiveCluster, signal: AbortSignal): P
         try {
           return await work(await asked);
         } catch (error) {
-          if (current === asked && mayPass(error)) current = undefined;
+          if (current === asked && isTransient(error)) current = undefined;
           throw error;
         }
       }),
   };
-}
-
-/** Works on a few items at a time. All have ended when the first error is thrown. */
-export async function forAll<T, R>(
-  items: readonly T[],
-  work: (item: T) => Promise<R>,
-  atOnce = 8,
-): Promise<readonly R[]> {
-  return (await mapBounded(items, atOnce, work)).map((result) => {
-    if (result.status === "rejected") throw result.reason;
-    return result.value;
-  });
 }

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { isPushedReference, parseImageName, referenceOf, sharedLayers } from "../../../src/ops/images/reference.ts";
+import { isPushedReference, parseImageName, referenceOf, sharedLayers } from "../../src/swarm/image-reference.ts";
 
 const image = {
   os: "linux",
