@@ -2,7 +2,7 @@ import { answerDeadlineMs, type ClusterContext, reach, requireFresh } from "../c
 import { stateOf } from "../core/observe/node-state.ts";
 import type { MachineView } from "../core/observe/observed.ts";
 import { type EditedFile, withEdited } from "../core/run/file-edit.ts";
-import { cautious, type Leniency } from "../core/run/overrides.ts";
+import { cautious, type DataLossConsent, type Overrides } from "../core/run/overrides.ts";
 import { underLock } from "../core/run/under-lock.ts";
 import type { Shown } from "../ops/apply/scale-plan.ts";
 import type { PowerChange } from "../ops/membership/power.ts";
@@ -23,7 +23,7 @@ interface WithFile {
 }
 
 /** A change of machines, with the options of the method that makes it. */
-export type MachineChange = Partial<Leniency> &
+export type MachineChange = Partial<Overrides> &
   (
     | { readonly kind: "remove" | "start" | "stop" }
     | ({ readonly kind: "restart" } & Pick<Restarting, "atOnce" | "engineOnly">)
@@ -50,7 +50,7 @@ export interface Machines {
    */
   bootstrap(
     names: readonly string[],
-    options: Partial<Pick<Leniency, "acceptPause">>,
+    options: Partial<Pick<Overrides, "acceptPause">>,
     signal: AbortSignal,
   ): Promise<Outcome>;
   /**
@@ -59,7 +59,7 @@ export interface Machines {
    */
   remove(
     names: readonly string[],
-    options: Partial<Leniency> & { readonly shown?: Shown | undefined } & WithFile,
+    options: Partial<Overrides> & { readonly shown?: Shown | undefined } & WithFile,
     signal: AbortSignal,
   ): Promise<Outcome>;
   resize(names: readonly string[], options: Omit<Resizing, "names"> & WithFile, signal: AbortSignal): Promise<Outcome>;
@@ -71,7 +71,7 @@ export interface Machines {
    */
   upgrade(
     names: readonly string[],
-    options: Omit<UpgradeOptions, "names" | keyof Leniency> & Partial<Leniency>,
+    options: Omit<UpgradeOptions, "names" | keyof Overrides> & Partial<Overrides>,
     signal: AbortSignal,
   ): Promise<Outcome>;
   /** The machines that would be upgraded, in their order. Only refreshes apt's lists there. */
@@ -82,7 +82,7 @@ export interface Machines {
   ): Promise<UpgradePlan>;
   power(
     names: readonly string[],
-    options: Pick<PowerChange, "action"> & Partial<Pick<Leniency, "acceptNoSpare" | "moveLocalVolumes">>,
+    options: Pick<PowerChange, "action"> & Partial<Pick<Overrides, "acceptNoSpare" | keyof DataLossConsent>>,
     signal: AbortSignal,
   ): Promise<Outcome>;
   /** One at a time: tasks start elsewhere first where they can. @throws BeltError `guard.*` before anything is done. */

@@ -7,7 +7,7 @@ import { querySwarm, readingDeadlineMs } from "../core/observe/query-swarm.ts";
 import type { JudgedChange } from "../core/plan/guards.ts";
 import { pickViews } from "../core/plan/pick.ts";
 import type { GuardReport, NodeChange } from "../core/plan/planned.ts";
-import { cautious, type Leniency } from "../core/run/overrides.ts";
+import { cautious, type Overrides } from "../core/run/overrides.ts";
 import { underLock } from "../core/run/under-lock.ts";
 import type { EvacuateOptions, EvacuationPlan } from "../ops/drain/evacuate.ts";
 import type { RebalanceOptions } from "../ops/drain/rebalance.ts";
@@ -27,13 +27,13 @@ export interface Nodes {
   /** Joins machines to the swarm that `leader` manages. */
   join(
     names: readonly string[],
-    options: { readonly leader: string; readonly role: Role } & Pick<Leniency, "allowBadEngine">,
+    options: { readonly leader: string; readonly role: Role } & Pick<Overrides, "allowBadEngine">,
     signal: AbortSignal,
   ): Promise<Outcome>;
   /** Changes nodes; managers one at a time, under the quorum guard. */
   change(
     names: readonly string[],
-    options: { readonly change: NodeChange } & Partial<Leniency>,
+    options: { readonly change: NodeChange } & Partial<Overrides>,
     signal: AbortSignal,
   ): Promise<Outcome>;
   /** Unlocks managers that wait for the unlock key after a restart; others are left alone. */
@@ -112,7 +112,7 @@ export function nodesOn(context: ClusterContext, cache: ObservationCache): Nodes
           const leaving = {
             observed,
             targets: pickViews(names, observed.machines),
-            moveLocalVolumes: options.moveLocalVolumes,
+            allowDataLoss: options.allowDataLoss,
           };
           await (await import("../ops/volumes/move/clear.ts")).clearVolumes(context, leaving, signal);
         }

@@ -14,8 +14,8 @@ export async function resumeRollout(
     targets: names,
     only,
   } = requireResumable(cluster.name, await cluster.state.rollout(signal));
-  const { holdMs, moveLocalVolumes = false, force = false, allowBadEngine = false } = stored;
-  const options = { acceptNoSpare: false, ...accepted, moveLocalVolumes, force, allowBadEngine };
+  const { holdMs, moveLocalVolumes: allowDataLoss = false, force = false, allowBadEngine = false } = stored;
+  const options = { acceptNoSpare: false, ...accepted, allowDataLoss, force, allowBadEngine };
   switch (change.kind) {
     case "apply": {
       // A rollout that removed nothing does not begin to when it is resumed.

@@ -1,5 +1,6 @@
 import { type ClusterContext, requireFresh } from "../core/context.ts";
 import type { Patience } from "../core/run/lock-wait.ts";
+import type { DataLossConsent } from "../core/run/overrides.ts";
 import { underLock, type Work } from "../core/run/under-lock.ts";
 import type { StackDiff, StackFiles, StackOptions, StackSummary } from "../ops/stacks/types.ts";
 import type { Outcome } from "../state/result.ts";
@@ -13,7 +14,7 @@ export interface Stacks {
    */
   deploy(stack: StackFiles, options: StackOptions, signal: AbortSignal): Promise<Outcome>;
   /** What a deploy would do. Changes nothing. @throws BeltError `usage.invalid`, `stack.no-client` */
-  diff(stack: StackFiles & Pick<StackOptions, "moveLocalVolumes">, signal: AbortSignal): Promise<StackDiff>;
+  diff(stack: StackFiles & DataLossConsent, signal: AbortSignal): Promise<StackDiff>;
   list(signal: AbortSignal): Promise<readonly StackSummary[]>;
   /**
    * Returns a stack to the revision `to`. By default that is the previous release, or the last good one after a failed deploy.
@@ -28,7 +29,7 @@ export interface Stacks {
   /** What `rollback` would do. Changes nothing. @throws BeltError `usage.invalid` */
   diffRollback(
     name: string,
-    options: Pick<StackOptions, "moveLocalVolumes"> & { readonly to?: number | undefined },
+    options: DataLossConsent & { readonly to?: number | undefined },
     signal: AbortSignal,
   ): Promise<StackDiff>;
   /** Removes a stack with its networks, secrets, configs and revisions; volumes stay. @throws BeltError `stack.failed` */

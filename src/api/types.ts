@@ -3,7 +3,7 @@ import type { FirewallFault, Observed } from "../core/observe/observed.ts";
 import type { Blocker, ChangeSelector, Finding, Plan } from "../core/plan/planned.ts";
 import type { Approval } from "../core/run/approval.ts";
 import type { EditedFile } from "../core/run/file-edit.ts";
-import type { Leniency } from "../core/run/overrides.ts";
+import type { DataLossConsent, Overrides } from "../core/run/overrides.ts";
 import type { Access } from "../ops/access/access.ts";
 import type { KeysAtRest } from "../ops/access/keys-at-rest.ts";
 import type { ScaleOptions } from "../ops/apply/scale.ts";
@@ -38,7 +38,7 @@ import type { Watch } from "./watch.ts";
 /**
  * An open cluster with a folder under `.belt/`. Operations on the whole cluster are here, all others under their subject. Every
  * method takes its subject, then options, then a signal. Reading takes no lock; every method that changes something takes it.
- * All options of {@link Leniency} are off by default.
+ * All options of {@link Overrides} are off by default.
  */
 export interface Cluster extends AsyncDisposable {
   readonly name: string;
@@ -130,7 +130,7 @@ export interface Cluster extends AsyncDisposable {
       readonly overrides?: Partial<
         Pick<
           UpOptions,
-          "allowBadEngine" | "allowRemove" | "allowSameName" | "copyVolumes" | "moveLocalVolumes" | "outsideWindow"
+          "allowBadEngine" | "allowRemove" | "allowSameName" | "copyVolumes" | keyof DataLossConsent | "outsideWindow"
         >
       >;
     },
@@ -174,7 +174,7 @@ export interface Cluster extends AsyncDisposable {
    *
    * @throws BeltError `guard.removal` if every machine of a group would be replaced and `replaceAll` is not set.
    */
-  scale(plan: ScalePlan, options: Partial<Leniency & ScaleOptions>, signal: AbortSignal): Promise<Outcome>;
+  scale(plan: ScalePlan, options: Partial<Overrides & ScaleOptions>, signal: AbortSignal): Promise<Outcome>;
   /**
    * Sends images from the local engine or a tar to nodes, each of which gets only the layers that it lacks. It takes no lock. A machine
    * that fails is in the outcome, and does not stop the others.

@@ -1,5 +1,6 @@
 import type { ClusterContext } from "../core/context.ts";
 import { observe } from "../core/observe/observe.ts";
+import type { DataLossConsent } from "../core/run/overrides.ts";
 import { underLock, type Work } from "../core/run/under-lock.ts";
 import type { BackupChoice } from "../ops/volumes/backup/catalog.ts";
 import type { VolumeBackup } from "../ops/volumes/backup/restic.ts";
@@ -23,7 +24,7 @@ export interface Volumes {
    */
   planCopy(
     names: readonly string[],
-    options: { readonly removed?: boolean; readonly othersCome?: boolean; readonly moveLocalVolumes?: boolean },
+    options: { readonly removed?: boolean; readonly othersCome?: boolean } & DataLossConsent,
     signal: AbortSignal,
   ): Promise<readonly Pick<VolumeMovePlan, "volumes" | "from" | "services">[]>;
   /** Deletes volumes that nothing uses. @throws BeltError `guard.data` */
@@ -68,7 +69,7 @@ export function volumesOn(context: ClusterContext): Volumes {
       const observed = await observe(context, true, signal);
       const targets = observed.machines.filter(({ name }) => names.includes(name));
       const { checkClearing } = await import("../ops/volumes/move/clear.ts");
-      return await checkClearing(context, { moveLocalVolumes: false, ...options, observed, targets }, signal);
+      return await checkClearing(context, { ...options, observed, targets }, signal);
     },
     remove: (volumes, outer) =>
       locked("rm", outer, async ({ signal }) => (await removing()).removeVolumes(context, volumes, signal)),

@@ -1,7 +1,7 @@
 import type { Cluster } from "../api/types.ts";
 import type { JudgedChange } from "../core/plan/guards.ts";
 import type { GuardReport } from "../core/plan/planned.ts";
-import type { Leniency } from "../core/run/overrides.ts";
+import type { Overrides } from "../core/run/overrides.ts";
 import type { EvacuationPlan } from "../ops/drain/evacuate.ts";
 import type { Move } from "../swarm/tasks/moves.ts";
 import type { Announcement } from "./announcement.ts";
@@ -38,7 +38,7 @@ export interface NamedWork {
 }
 
 /** What the user accepted when the guard asked, and no more. */
-export type Accepted = Pick<Leniency, "acceptNoSpare">;
+export type Accepted = Pick<Overrides, "acceptNoSpare">;
 
 /** Finds the machines, announces the work with their count and expanded list, asks if needed, and does it. */
 export async function workOnNamed(context: CliContext, work: NamedWork): Promise<number> {

@@ -8,12 +8,13 @@ import type { GuardedChange } from "../core/plan/guards.ts";
 import type { GuardReport, NodeChange } from "../core/plan/planned.ts";
 import type { EditedFile, FileEdit } from "../core/run/file-edit.ts";
 import type { LockState } from "../core/run/lock-state.ts";
-import type { Leniency } from "../core/run/overrides.ts";
+import type { Overrides } from "../core/run/overrides.ts";
 import type { Resizing } from "../ops/rollout/resize.ts";
 import type { ImageStore } from "../providers/provider.ts";
 import type { Connection } from "../ssh/connection.ts";
 import type { JournalRecord } from "../state/journal/records.ts";
 import type { Outcome } from "../state/result.ts";
+import { withDataLossAlias } from "./data-loss.ts";
 import { type Engine, withEngineAliases } from "./engine.ts";
 
 /** Operations on individual machines. */
@@ -51,7 +52,7 @@ interface MachineAliases {
   /** @deprecated Use `machines.remove(names, { ...overrides, file }, signal)`. */
   remove(
     names: readonly string[],
-    overrides: Partial<Leniency>,
+    overrides: Partial<Overrides>,
     file: EditedFile | undefined,
     signal: AbortSignal,
   ): Promise<Outcome>;
@@ -61,7 +62,7 @@ interface MachineAliases {
   power(
     action: "start" | "stop" | "restart",
     names: readonly string[],
-    overrides: Partial<Pick<Leniency, "acceptNoSpare">>,
+    overrides: Partial<Pick<Overrides, "acceptNoSpare">>,
     signal: AbortSignal,
   ): Promise<Outcome>;
   /** @deprecated Use `machines.connect`. */
@@ -83,7 +84,7 @@ interface NodeAliases {
   changeNodes(
     change: NodeChange,
     names: readonly string[],
-    overrides: Partial<Leniency>,
+    overrides: Partial<Overrides>,
     signal: AbortSignal,
   ): Promise<Outcome>;
   /** @deprecated Use `nodes.judge(names, change, signal)`. */
@@ -122,7 +123,8 @@ export async function openCluster(options: OpenOptions = {}): Promise<Cluster> {
 }
 
 /** Adds the deprecated methods and argument forms to a cluster. */
-export function withAliases(cluster: CurrentCluster): Cluster {
+export function withAliases(current: CurrentCluster): Cluster {
+  const cluster = withDataLossAlias(current);
   const { nodes, state, file, access } = cluster;
   const machines: Machines = {
     ...cluster.machines,

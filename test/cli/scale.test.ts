@@ -55,7 +55,7 @@ describe("belt scale", () => {
   it("acts with --yes, and writes the file unless told not to", async () => {
     const first = scene();
     expect((await belt(["scale", "workers=1", "--yes"], first)).code).toBe(0);
-    expect(first.acted).toMatchObject([{ writesFile: true, force: false, moveLocalVolumes: false }]);
+    expect(first.acted).toMatchObject([{ writesFile: true, force: false, allowDataLoss: false }]);
     const second = scene();
     const run = await belt(["scale", "workers=1", "--yes", "--no-file", "--force"], second);
     expect(second.acted).toMatchObject([{ writesFile: false, force: true }]);
@@ -120,7 +120,7 @@ describe("belt scale", () => {
   it("lets tasks start elsewhere on empty volumes where that was agreed to", async () => {
     const moved = scene({ bound: ["tasks on node2 keep data there: db uses pgdata"] });
     const run = await belt(["scale", "workers=1", "--yes", "--allow-data-loss"], moved);
-    expect([run.code, moved.acted]).toMatchObject([0, [{ moveLocalVolumes: true }]]);
+    expect([run.code, moved.acted]).toMatchObject([0, [{ allowDataLoss: true }]]);
   });
 
   describe("where no machine of a group would stay", () => {
@@ -238,7 +238,7 @@ describe("belt evacuate", () => {
     const library = libraryOf(fakeCluster({ nodes: { planEvacuation, evacuate } }));
     const run = await belt(["evacuate", "node1", "--force", "--timeout", "90s"], { library });
     expect(run).toMatchObject({ code: 0, stderr: expect.stringContaining(shown) });
-    expect(asked).toEqual([["node1"], { moveLocalVolumes: false, force: true, deadlineMs: 90_000 }]);
+    expect(asked).toEqual([["node1"], { allowDataLoss: false, force: true, deadlineMs: 90_000 }]);
   });
 
   it.each([["evacuate"], ["swarm", "drain"]])(

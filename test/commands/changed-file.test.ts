@@ -6,7 +6,7 @@ import { parseRange } from "../../src/util/ranges/ranges.ts";
 import { accepting, groupsOf, type InWorld, openInWorld } from "../support/in-world.ts";
 
 const signal = new AbortController().signal;
-const lenient = { ...accepting, moveLocalVolumes: true };
+const lenient = { ...accepting, allowDataLoss: true };
 
 const scaleTo =
   (count: number, until = signal) =>

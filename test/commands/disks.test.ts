@@ -37,12 +37,12 @@ async function open(Constraints = pinned, Mounts: readonly object[] = [bind("/sr
 describe("up", () => {
   it.each([false, true])(
     "hands the disk and its service to the successor (data loss allowed: %s)",
-    async (moveLocalVolumes) => {
+    async (allowDataLoss) => {
       await using all = await open([]);
       const places = new Set();
       all.faults.onCall = () => void places.add(all.placesOf("db")[0] || "db1");
       await all.ann.describe(`watch: {}\n${groups(10, "2gb")}`);
-      expect((await all.ann.up({ allowRemove: true, moveLocalVolumes })).failures).toEqual([]);
+      expect((await all.ann.up({ allowRemove: true, allowDataLoss })).failures).toEqual([]);
       expect(all.steps()).toEqual(["fence db1", "detach db1/data", "remove db1", "create db1", "attach db1/data"]);
       expect([[...places], all.placesOf("db")]).toEqual([["db1"], ["db1"]]);
     },

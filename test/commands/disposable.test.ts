@@ -71,8 +71,8 @@ describe("permission to leave data behind", () => {
   const move = "drain: { localVolumes: move }\n";
 
   it.for([
-    ["the flag", "", { moveLocalVolumes: true }, {}, false],
-    ["the flag, on a machine that cannot be asked", "", { moveLocalVolumes: true }, {}, true],
+    ["the flag", "", { allowDataLoss: true }, {}, false],
+    ["the flag, on a machine that cannot be asked", "", { allowDataLoss: true }, {}, true],
     ["the cluster file", move, {}, {}, false],
     ["a mount's label", "", {}, { "belt.data.disposable": "/positions" }, false],
   ] as const)("by %s starts no second task before the first has stopped", async ([, file, flags, labels, isSilent]) => {
@@ -92,13 +92,13 @@ describe("permission to leave data behind", () => {
       code: "guard.quorum",
       hint: expect.stringMatching(/belt rm node2 --allow-data-loss --force$/),
     });
-    await remove(all, { moveLocalVolumes: true, force: true });
+    await remove(all, { allowDataLoss: true, force: true });
     expect(all.world().machines).not.toHaveProperty("node2");
   });
 
   it("does not stop a manager that the quorum needs", async () => {
     await using all = await open(move);
-    const stopping = { ...accepting, action: "stop", moveLocalVolumes: true } as const;
+    const stopping = { ...accepting, action: "stop", allowDataLoss: true } as const;
     await expect(all.with((cluster) => cluster.machines.power(["mg1"], stopping, signal))).rejects.toMatchObject({
       code: "guard.quorum",
     });
@@ -127,7 +127,7 @@ describe("no permission is needed", () => {
   it("to drain a machine that has just been stopped", async () => {
     await using all = await open();
     deploy(all, [positions], {}, { Replicated: { Replicas: 1 } });
-    const stopping = { ...accepting, action: "stop", moveLocalVolumes: true } as const;
+    const stopping = { ...accepting, action: "stop", allowDataLoss: true } as const;
     await all.with((cluster) => cluster.machines.power(["node2"], stopping, signal));
     expect(await evacuate(all)).toMatchObject(done);
   });

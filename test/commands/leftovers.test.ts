@@ -55,7 +55,7 @@ function activateByHand(world: InWorld): void {
 }
 
 const evacuate = (cluster: Cluster, inner: AbortSignal): Promise<Outcome> =>
-  cluster.nodes.evacuate(["node1"], { moveLocalVolumes: false, force: false, deadlineMs: 60_000 }, inner);
+  cluster.nodes.evacuate(["node1"], { allowDataLoss: false, force: false, deadlineMs: 60_000 }, inner);
 
 describe("an evacuation that Ctrl-C ended in the middle", () => {
   it("is told with what it left in the swarm, which up ends", async () => {

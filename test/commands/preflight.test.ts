@@ -72,7 +72,7 @@ describe("what up refuses before it acts", () => {
     await all.up();
     withData(all);
     await all.describe(groupsOf("mg1", "node1"));
-    const overrides = { allowRemove: true, moveLocalVolumes: true };
+    const overrides = { allowRemove: true, allowDataLoss: true };
     expect((await all.with((cluster) => cluster.plan({ overrides }, signal))).blockers).toBeUndefined();
     expect(await all.with((cluster) => cluster.up(overrides, signal))).toMatchObject({ kind: "done" });
   });

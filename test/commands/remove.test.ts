@@ -82,7 +82,7 @@ describe("removing machines", () => {
     }));
     all.news();
     await expect(remove(all, "node2", "mg3")).rejects.toMatchObject({ code: "guard.data" });
-    const consent = { ...accepting, moveLocalVolumes: true };
+    const consent = { ...accepting, allowDataLoss: true };
     const removed = await all.with((cluster) => cluster.machines.remove(["node2", "mg3"], consent, signal));
     expect(removed).toMatchObject({ kind: "done" });
     expect(all.news()).toEqual(

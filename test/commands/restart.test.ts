@@ -11,7 +11,7 @@ const data: Replica = { on: "node1", service: "db", volumes: ["data"] };
 const bound: Replica = { ...data, constraints: [`node.hostname==${hostnameOf("node1")}`] };
 
 const restart = (all: InWorld, names: readonly string[], how: Partial<Restarting> = {}): Promise<Outcome> =>
-  all.with((cluster) => cluster.machines.restart(names, { ...accepting, moveLocalVolumes: false, ...how }, signal));
+  all.with((cluster) => cluster.machines.restart(names, { ...accepting, allowDataLoss: false, ...how }, signal));
 
 /** A cluster that is up and runs these tasks. */
 async function openUp(managers: string, tasks: readonly Replica[], drain = ""): Promise<InWorld> {
@@ -83,7 +83,7 @@ test("belt restart refuses to let a task start elsewhere without its data, unles
   for (const atOnce of [false, true])
     await expect(restart(all, ["node1"], { atOnce })).rejects.toMatchObject({ code: "guard.data" });
   expect(turns(all)).toEqual([]);
-  expect(await restart(all, ["node1"], { moveLocalVolumes: true })).toMatchObject({ kind: "done" });
+  expect(await restart(all, ["node1"], { allowDataLoss: true })).toMatchObject({ kind: "done" });
 });
 
 test("belt restart stops a whole cluster only if the user says so", async () => {

@@ -124,7 +124,7 @@ describe("a service with data", () => {
     expect(await restart(["shop_db"])).toMatchObject(refusal);
     expect(await scale({ shop_db: 0 })).toMatchObject(done);
     expect(await scale({ shop_db: 1 })).toMatchObject(refusal);
-    expect(await scale({ shop_db: 1 }, { moveLocalVolumes: true })).toMatchObject(done);
+    expect(await scale({ shop_db: 1 }, { allowDataLoss: true })).toMatchObject(done);
   });
 
   it("is restarted on its node, and gets no second writer", async () => {

@@ -328,7 +328,7 @@ describe("the data guard", () => {
     const labelled = (value: string) => ({ db: db(mounts, on("node1", { labels: { "belt.data": value } })) });
     expect(await diff(labelled("disposable"), volumes)).toEqual([]);
     expect(await refusal(labelled("keep"), volumes)).toMatchObject({ code: "guard.data" });
-    expect(await deploy(labelled("keep"), volumes, "shop", { moveLocalVolumes: true })).toContain(found);
+    expect(await deploy(labelled("keep"), volumes, "shop", { allowDataLoss: true })).toContain(found);
   });
 
   it("lets disposable data pass to another service in one deploy, unless either service must be alone with it", async () => {

@@ -87,7 +87,7 @@ describe("removing a stopped machine", () => {
     expect(await remove(all, "box1")).toMatchObject(done);
   });
 
-  const stop = (all: InWorld) => power(all, "stop", ["node2"], { moveLocalVolumes: true });
+  const stop = (all: InWorld) => power(all, "stop", ["node2"], { allowDataLoss: true });
   it.for<[string, (all: InWorld) => Promise<unknown>]>([
     ["went off unasked", async (all) => flip(all, "node2", "off")],
     [
@@ -265,7 +265,7 @@ describe("a service with data on a stopped machine", () => {
     const own = specOf(all);
     await power(all, "stop", workers);
     await expect(remove(all, "node2")).rejects.toMatchObject(unknown);
-    expect(await remove(all, "node2", { moveLocalVolumes: true })).toMatchObject(done);
+    expect(await remove(all, "node2", { allowDataLoss: true })).toMatchObject(done);
     expect(await placesOf(all, "db")).toEqual(["mg1"]);
     expect(specOf(all)).toEqual(own);
   });

@@ -15,7 +15,7 @@ import { memoryStore } from "./memory-store.ts";
 import { temporaryFolder } from "./temporary.ts";
 
 const never = new AbortController().signal;
-const agreed = { allowRemove: false, acceptNoSpare: true, acceptPause: true, moveLocalVolumes: false, force: false };
+const agreed = { allowRemove: false, acceptNoSpare: true, acceptPause: true, allowDataLoss: false, force: false };
 
 /** What a scene may differ in. */
 interface Setting {

@@ -1,4 +1,4 @@
-import type { Leniency } from "../../core/run/overrides.ts";
+import type { Overrides } from "../../core/run/overrides.ts";
 import type { DataForecast } from "../../ops/drain/data-guard.ts";
 import type { Call } from "../command.ts";
 
@@ -22,7 +22,7 @@ export const copyVolumes = {
 };
 
 /** The option for {@link copyVolumes}. */
-export function copying(call: Call): Pick<Leniency, "copyVolumes"> {
+export function copying(call: Call): Pick<Overrides, "copyVolumes"> {
   return call.flag("--copy-volumes") ? { copyVolumes: true } : {};
 }
 
@@ -63,20 +63,20 @@ export const force = {
 };
 
 /** What the user has agreed to when work starts: the guard's question was answered before. */
-export const guardAnswered: Leniency = {
+export const guardAnswered: Overrides = {
   acceptNoSpare: true,
   acceptPause: true,
-  moveLocalVolumes: false,
+  allowDataLoss: false,
   force: false,
 };
 
 /** The same with the user's choice on volumes, for commands that have {@link allowDataLoss}. */
-export function agreed(call: Call): Leniency {
-  return { ...guardAnswered, moveLocalVolumes: call.flag("--allow-data-loss") };
+export function agreed(call: Call): Overrides {
+  return { ...guardAnswered, allowDataLoss: call.flag("--allow-data-loss") };
 }
 
 /** The same, for commands that have {@link force} too. */
-export function agreedByForce(call: Call): Leniency {
+export function agreedByForce(call: Call): Overrides {
   return { ...agreed(call), force: call.flag("--force") };
 }
 

@@ -75,7 +75,7 @@ export async function copyForecast(
   if (!call.flag("--copy-volumes")) return noCopies;
   const moves = await volumes.planCopy(
     names,
-    { ...fate, moveLocalVolumes: call.flag("--allow-data-loss") },
+    { ...fate, allowDataLoss: call.flag("--allow-data-loss") },
     context.signal,
   );
   return {

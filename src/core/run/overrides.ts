@@ -1,11 +1,17 @@
+/** Lifts the data guard. */
+export interface DataLossConsent {
+  /** Allow local data to be destroyed with its machine, or left behind by tasks that move. */
+  readonly allowDataLoss?: boolean | undefined;
+  /** @deprecated Use `allowDataLoss`: this moves no data. */
+  readonly moveLocalVolumes?: boolean | undefined;
+}
+
 /** The guards that were lifted beforehand. */
-export interface Overrides {
+export interface Overrides extends DataLossConsent {
   /** Continue even if no manager may fail afterwards, or if the whole cluster stops. */
   readonly acceptNoSpare: boolean;
   /** Restart managers' engines even if the swarm has no quorum until they are back. */
   readonly acceptPause?: boolean;
-  /** Allow tasks to move without their local volumes. */
-  readonly moveLocalVolumes: boolean;
   /** Move the volumes of machines that are removed or evacuated to other nodes first, with their services. */
   readonly copyVolumes?: boolean | undefined;
   /** Continue if a drained node still has tasks after the drain timeout. */
@@ -16,22 +22,19 @@ export interface Overrides {
   readonly outsideWindow?: boolean;
 }
 
-/** The first name of {@link Overrides}. */
-export type Leniency = Overrides;
-
 /** The same options as command-line flags, for the command that continues the work. */
 export function flagsOf(
   {
-    moveLocalVolumes,
+    allowDataLoss,
     copyVolumes,
     force,
     allowBadEngine,
-  }: Pick<Overrides, "moveLocalVolumes" | "copyVolumes" | "force" | "allowBadEngine">,
+  }: Pick<Overrides, "allowDataLoss" | "copyVolumes" | "force" | "allowBadEngine">,
   writesFile: boolean,
 ): readonly string[] {
   return [
     ...(writesFile ? [] : ["--no-file"]),
-    ...(moveLocalVolumes ? ["--allow-data-loss"] : []),
+    ...(allowDataLoss ? ["--allow-data-loss"] : []),
     ...(copyVolumes ? ["--copy-volumes"] : []),
     ...(force ? ["--force"] : []),
     ...(allowBadEngine ? ["--allow-bad-engine"] : []),
@@ -39,4 +42,4 @@ export function flagsOf(
 }
 
 /** No option is set. */
-export const cautious: Overrides = { acceptNoSpare: false, acceptPause: false, moveLocalVolumes: false, force: false };
+export const cautious: Overrides = { acceptNoSpare: false, acceptPause: false, allowDataLoss: false, force: false };

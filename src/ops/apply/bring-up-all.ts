@@ -59,8 +59,8 @@ export async function bringUpAll(
       },
     }),
   );
-  const { acceptPause, outsideWindow, allowBadEngine, moveLocalVolumes, only } = overrides;
-  const options = { ...rest, acceptPause, outsideWindow, allowBadEngine, moveLocalVolumes, only };
+  const { acceptPause, outsideWindow, allowBadEngine, allowDataLoss, only } = overrides;
+  const options = { ...rest, acceptPause, outsideWindow, allowBadEngine, allowDataLoss, only };
   const rounds = earlyRoundsFor(context, tasks.length);
   const result = await bringUp({ context, results, through, rounds, ...options }, tasks, signal);
   if (result.members.length === 0) {

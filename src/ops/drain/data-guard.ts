@@ -48,7 +48,7 @@ const maxNamed = 30;
 /** For how many services it prints the label to set. */
 const maxCommands = 5;
 
-type Consent = Pick<Overrides, "moveLocalVolumes">;
+type Consent = Pick<Overrides, "allowDataLoss">;
 type Manager = Pick<Engine, "nodes" | "services" | "tasks">;
 
 /** What happens to machines once their tasks have left. By default they stay, without tasks. */
@@ -78,7 +78,7 @@ export interface DataRefusal {
 
 /** What a plan says about the data guard. */
 export interface DataForecast {
-  /** The local data for which the change is refused unless `moveLocalVolumes` is set: a sentence for each machine. */
+  /** The local data for which the change is refused unless `allowDataLoss` is set: a sentence for each machine. */
   readonly bound: readonly string[];
   /** The same, each with its kind. */
   readonly dataRefusals?: readonly DataRefusal[];
@@ -101,7 +101,7 @@ export async function guardVolumes(
   consent: Consent,
   signal: AbortSignal,
 ): Promise<void> {
-  if (!consent.moveLocalVolumes) refuseDataLoss(await findRefusals(context, leaving, signal));
+  if (!consent.allowDataLoss) refuseDataLoss(await findRefusals(context, leaving, signal));
 }
 
 /**
@@ -306,8 +306,8 @@ export async function guardDrained(
   refuseDataLoss(refusalsOf(await risksOf(context, { manager, work, targets, removed: true }, signal), work));
 }
 
-function allows({ spec }: Pick<SwarmContext, "spec">, { moveLocalVolumes }: Consent): boolean {
-  return moveLocalVolumes || spec.drain.localVolumes === "move";
+function allows({ spec }: Pick<SwarmContext, "spec">, { allowDataLoss }: Consent): boolean {
+  return allowDataLoss || spec.drain.localVolumes === "move";
 }
 
 interface Known {

@@ -10,7 +10,7 @@ import { untilMigrated } from "./drain.ts";
 import { changeEach, type Evacuation, evacuate } from "./move-tasks.ts";
 
 /** How to drain nodes. */
-interface Emptying extends Pick<Overrides, "force" | "moveLocalVolumes"> {
+interface Emptying extends Pick<Overrides, "force" | "allowDataLoss"> {
   /** Whether the nodes get tasks again after the change. */
   readonly returns?: boolean;
   /** Whether their machines are removed afterwards. */
@@ -27,10 +27,10 @@ interface Emptying extends Pick<Overrides, "force" | "moveLocalVolumes"> {
 export async function emptyNodes(
   context: LiveCluster,
   { manager, nodes }: Pick<Evacuation, "manager" | "nodes">,
-  { force, drained, returns, removes, moveLocalVolumes }: Emptying,
+  { force, drained, returns, removes, allowDataLoss }: Emptying,
   signal: AbortSignal,
 ): Promise<void> {
-  const data = await guardMove(context, { manager, nodes, returns, removes }, { moveLocalVolumes }, signal);
+  const data = await guardMove(context, { manager, nodes, returns, removes }, { allowDataLoss }, signal);
   await untilMigrated(context, { manager, nodes }, signal);
   const drain = async (): Promise<void> => {
     await noteRunning(context, { manager, nodes }, signal);

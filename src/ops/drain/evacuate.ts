@@ -7,7 +7,7 @@ import { requireNodes } from "../../core/plan/no-swarm.ts";
 import { nodeOf, type PresentView, pickViews } from "../../core/plan/pick.ts";
 import type { GuardReport } from "../../core/plan/planned.ts";
 import { conclude } from "../../core/run/outcome.ts";
-import { flagsOf, type Overrides } from "../../core/run/overrides.ts";
+import { type DataLossConsent, flagsOf, type Overrides } from "../../core/run/overrides.ts";
 import { RunResults } from "../../core/run/results.ts";
 import type { Outcome } from "../../state/result.ts";
 import { type Move, movesOf } from "../../swarm/tasks/moves.ts";
@@ -26,7 +26,7 @@ import { changeEach, evacuate, readWorkload } from "./move-tasks.ts";
 const maxAtOnce = 8;
 
 /** How to evacuate nodes. */
-export interface EvacuateOptions extends Pick<Overrides, "moveLocalVolumes" | "copyVolumes" | "force"> {
+export interface EvacuateOptions extends Pick<Overrides, keyof DataLossConsent | "copyVolumes" | "force"> {
   /** How long new tasks may take to run elsewhere, in milliseconds. */
   readonly deadlineMs: number;
 }

@@ -51,7 +51,7 @@ export async function leaveAll(
     await endInterrupted(context, { manager: answer.by.engine }, signal); // the labels say what to restore
     const going = await goingFrom(context, staying, signal);
     // Whoever ends the cluster has agreed to what its machines do; only the quorum of the others is not theirs.
-    const overrides = { ...cautious, acceptNoSpare: true, moveLocalVolumes: true, force: true, among: machines };
+    const overrides = { ...cautious, acceptNoSpare: true, allowDataLoss: true, force: true, among: machines };
     const left = await leaveInOrder(context, going, { overrides, results }, signal);
     if (left.length < going.length) return false;
     const isGone = left.some(({ name }) => name === answer.by.machine.name);

@@ -8,6 +8,7 @@ import { stoppedLabel } from "../../core/plan/owned-labels.ts";
 import { type PresentView, pickViews } from "../../core/plan/pick.ts";
 import { keepLockBeyond } from "../../core/run/check-swarm-lock.ts";
 import { conclude } from "../../core/run/outcome.ts";
+import type { DataLossConsent } from "../../core/run/overrides.ts";
 import { type PhaseResult, RunResults } from "../../core/run/results.ts";
 import { trafficOf } from "../../core/traffic/traffic-of.ts";
 import type { Outcome } from "../../state/result.ts";
@@ -34,12 +35,10 @@ export type PowerAction = "start" | "stop" | "restart";
 export const maxPowerAtOnce = 16;
 
 /** The machines to start or stop. */
-export interface PowerChange {
+export interface PowerChange extends DataLossConsent {
   readonly action: "start" | "stop";
   readonly names: readonly string[];
   readonly acceptNoSpare: boolean;
-  /** Whether to stop machines although tasks would leave their data. */
-  readonly moveLocalVolumes?: boolean;
 }
 
 /** Starts or stops machines. Those that are already in that state are left alone. @throws BeltError `guard.*` */
@@ -71,7 +70,7 @@ export async function changePower(
 /** The guards of {@link changePower}. Changes nothing. `holds` are the services to tie to their nodes before a stop. */
 export async function checkPower(
   context: LiveCluster,
-  { action, names, acceptNoSpare, moveLocalVolumes = false }: PowerChange,
+  { action, names, acceptNoSpare, allowDataLoss = false }: PowerChange,
   signal: AbortSignal,
 ): Promise<{
   readonly observed: Observed;
@@ -83,7 +82,7 @@ export async function checkPower(
   await requirePower(context, action, targets);
   if (action !== "stop") return { observed, targets, holds: undefined };
   enforce(judgeChange(action, targets, observed), acceptNoSpare);
-  return { observed, targets, holds: await guardStop(context, { observed, targets }, { moveLocalVolumes }, signal) };
+  return { observed, targets, holds: await guardStop(context, { observed, targets }, { allowDataLoss }, signal) };
 }
 
 /** Tells watchers to leave these nodes alone, and other operators that what they know of an earlier stop is outdated. */

@@ -133,11 +133,7 @@ async function remove(
   const { copyVolumes, ...others } = overrides;
   if (copyVolumes) {
     const { clearVolumes } = await import("../volumes/move/clear.ts");
-    await clearVolumes(
-      context,
-      { observed, targets, removed: true, moveLocalVolumes: others.moveLocalVolumes },
-      signal,
-    );
+    await clearVolumes(context, { observed, targets, removed: true, allowDataLoss: others.allowDataLoss }, signal);
   }
   await guardTasks(context, { observed, targets, whole }, others, signal);
   await save?.();

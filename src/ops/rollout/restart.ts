@@ -7,7 +7,7 @@ import { enforce, judgeChange } from "../../core/plan/guards.ts";
 import { areAll, managersInOrder, type PresentView, pickViews } from "../../core/plan/pick.ts";
 import { checkSwarmLock, keepLockBeyond } from "../../core/run/check-swarm-lock.ts";
 import { conclude } from "../../core/run/outcome.ts";
-import { cautious, type Overrides } from "../../core/run/overrides.ts";
+import { cautious, type DataLossConsent, type Overrides } from "../../core/run/overrides.ts";
 import { RunResults } from "../../core/run/results.ts";
 import { trafficOf } from "../../core/traffic/traffic-of.ts";
 import { flagsFor } from "../../state/journal/rollouts.ts";
@@ -31,7 +31,7 @@ import { namesOf, type RolloutKind, Runner } from "./runner.ts";
 const readyMs = 90_000;
 
 /** The machines to restart, and how. */
-export interface Restarting extends Pick<Overrides, "acceptNoSpare" | "moveLocalVolumes"> {
+export interface Restarting extends Pick<Overrides, "acceptNoSpare" | keyof DataLossConsent> {
   readonly names: readonly string[];
   /** Whether workers restart together and with their tasks. `drain: { how: at-once }` does that, too. */
   readonly atOnce?: boolean;

@@ -193,10 +193,10 @@ export class Runner {
   async enlist(names: readonly string[], signal: AbortSignal, live?: true): Promise<void> {
     await this.#importUnproven(signal);
     const { change: planned, former } = this.#kind;
-    const { holdMs, moveLocalVolumes, force, allowBadEngine, only } = this.#options;
+    const { holdMs, allowDataLoss = false, force, allowBadEngine, copyVolumes, only } = this.#options;
     const selected = only?.map(({ machine, action }) => ({ machine, action }));
     const change = planned.kind === "apply" && selected ? { ...planned, only: selected } : planned;
-    const options = { holdMs, moveLocalVolumes, force, allowBadEngine, copyVolumes: this.#options.copyVolumes };
+    const options = { holdMs, moveLocalVolumes: allowDataLoss, force, allowBadEngine, copyVolumes };
     const flags = [...recordedFlagsFor({ change, options })];
     for (const name of names) this.done.delete(name);
     await this.#context.journal.record({ kind: "rollout", machines: [...names], change, options, flags, former, live });
@@ -354,7 +354,7 @@ export class Runner {
     const method = views[0] && this.#kind.method(views[0]);
     const overrides = {
       ...this.#options,
-      ...(this.#kind.isDataGuarded && { moveLocalVolumes: true }),
+      ...(this.#kind.isDataGuarded && { allowDataLoss: true }),
       ...(this.#policy.repairs && { force: true }),
     };
     try {

@@ -16,7 +16,7 @@ export interface RestartOptions extends Pick<Selection, "only"> {
   /** Whether managers' engines may be restarted even if no other manager may fail meanwhile. */
   readonly acceptPause?: boolean | undefined;
   /** Whether tasks may leave their data; the rollout is resumed with it. */
-  readonly moveLocalVolumes?: boolean | undefined;
+  readonly allowDataLoss?: boolean | undefined;
   /** The ids of machines whose engines must not be restarted, because the restart was not confirmed. */
   readonly unasked?: ReadonlySet<string> | undefined;
   /** Whether engines may be restarted outside of the window of the cluster file. */
@@ -98,8 +98,8 @@ export class SettingsRollout {
         return "";
       },
     };
-    const { acceptPause = false, outsideWindow = false, moveLocalVolumes = false, only, results } = options;
-    const overrides = { ...cautious, acceptNoSpare: acceptPause, outsideWindow, moveLocalVolumes, only };
+    const { acceptPause = false, outsideWindow = false, allowDataLoss = false, only, results } = options;
+    const overrides = { ...cautious, acceptNoSpare: acceptPause, outsideWindow, allowDataLoss, only };
     this.#runner = new Runner(context, kind, overrides, results);
   }
 

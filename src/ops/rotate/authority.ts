@@ -54,7 +54,7 @@ export const authority: KeyRotation = async (planning, signal) => {
     return spec.engine.api !== "off" && isOurs(machine) && hasEngine;
   });
   const restarts = engines.filter(({ machine }) => machine.state.kind === "running");
-  const overrides = { moveLocalVolumes: request.moveLocalVolumes ?? false, outsideWindow: request.now ?? false };
+  const overrides = { allowDataLoss: request.allowDataLoss ?? false, outsideWindow: request.now ?? false };
   if (restarts.length > 0) {
     enforce(judgeChange("restart-engine", restarts, { ...observed, inTurn: true }), true);
     for (const { name, group } of restarts)
@@ -163,7 +163,7 @@ const maxAtOnce = 256;
 async function certify(context: ClusterContext, certifying: Certifying, signal: AbortSignal): Promise<boolean> {
   const { restarts, results, acceptPause, request } = certifying;
   const workers = restarts.filter(({ node }) => node?.role === "worker");
-  const options = { acceptPause, moveLocalVolumes: request.moveLocalVolumes, outsideWindow: request.now };
+  const options = { acceptPause, allowDataLoss: request.allowDataLoss, outsideWindow: request.now };
   const rollout = new SettingsRollout(context, { ...options, results, early: workers.map(({ name }) => name) }, signal);
   const certified: Certified[] = [];
   let hasFailed = false;

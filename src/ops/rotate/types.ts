@@ -1,11 +1,12 @@
 import type { Blocker, GuardReport } from "../../core/plan/planned.ts";
 import type { Action } from "../../core/run/approval.ts";
+import type { DataLossConsent } from "../../core/run/overrides.ts";
 import type { KeyKind } from "../../state/keys/rotations.ts";
 import type { Outcome } from "../../state/result.ts";
 import type { ExternalCa } from "../../swarm/api/root-ca.ts";
 
 /** The keys to replace, and how. */
-export interface RotationRequest {
+export interface RotationRequest extends DataLossConsent {
   /** With `all`, keys that the cluster does not have are skipped. */
   readonly keys: readonly KeyKind[] | "all";
   /** Leave no time to change over: the old CA is dropped at once, logins with the old SSH key end, and no rollout window is waited for. */
@@ -16,8 +17,6 @@ export interface RotationRequest {
   readonly swarmCa?: "internal" | (ExternalCa & { readonly file?: string }) | undefined;
   /** An operator whose access and open logins end first. */
   readonly operator?: string | undefined;
-  /** Restart engines even if tasks then leave their local volumes. */
-  readonly moveLocalVolumes?: boolean;
 }
 
 /** What a rotation does with one key. */

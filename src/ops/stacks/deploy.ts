@@ -22,11 +22,11 @@ export async function diffStack(
   signal: AbortSignal,
 ): Promise<StackDiff> {
   const prepared = await prepare(context, stack, signal);
-  return await diffWithWarnings(context, { ...prepared, moveLocalVolumes: stack.moveLocalVolumes ?? false }, signal);
+  return await diffWithWarnings(context, { ...prepared, allowDataLoss: stack.allowDataLoss ?? false }, signal);
 }
 
 /** Whether services may leave their data behind. */
-export type Consent = Pick<StackOptions, "moveLocalVolumes">;
+export type Consent = Pick<StackOptions, "allowDataLoss">;
 
 /** A plan's changes, with the warnings and refusals that applying it would meet. */
 export async function diffWithWarnings(

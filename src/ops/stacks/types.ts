@@ -1,3 +1,4 @@
+import type { DataLossConsent } from "../../core/run/overrides.ts";
 import type { StackRevision } from "../../swarm/stacks/revisions.ts";
 
 /** A stack, and the Compose files that describe it. */
@@ -23,9 +24,7 @@ export interface StackFiles {
 }
 
 /** How to deploy or roll back. */
-export interface StackOptions {
-  /** Whether to go on if a service leaves its data behind, or the data gets a second writer. */
-  readonly moveLocalVolumes?: boolean | undefined;
+export interface StackOptions extends DataLossConsent {
   /** How long to wait for all services, in milliseconds; 10 minutes by default. The swarm goes on after that. */
   readonly timeoutMs?: number | undefined;
   /**

@@ -11,5 +11,5 @@ export async function guardRemoval(
 ): Promise<void> {
   if (!overrides.copyVolumes) return await guardVolumes(context, { ...leaving, removed: true }, overrides, signal);
   const { checkClearing } = await import("./move/clear.ts");
-  await checkClearing(context, { ...leaving, removed: true, moveLocalVolumes: overrides.moveLocalVolumes }, signal);
+  await checkClearing(context, { ...leaving, removed: true, allowDataLoss: overrides.allowDataLoss }, signal);
 }

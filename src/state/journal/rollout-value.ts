@@ -16,6 +16,7 @@ export const rolloutValueSchema = z.object({
   ]),
   options: z.object({
     holdMs: z.number().min(0).optional(),
+    /** The stored name of `allowDataLoss`. */
     moveLocalVolumes: z.boolean().optional(),
     copyVolumes: z.boolean().optional(),
     force: z.boolean().optional(),

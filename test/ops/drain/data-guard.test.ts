@@ -79,8 +79,8 @@ describe("before anything is done, the guard of data", () => {
     await using all = await openInWorld(`${groupsOf("mg1", "node[1:2]")}drain: { localVolumes: move }\n`);
     await all.up();
     all.change(() => ({ tasks: data }));
-    const remove = (name: string, moveLocalVolumes: boolean) =>
-      all.with((cluster) => cluster.machines.remove([name], { ...accepting, moveLocalVolumes }, signal));
+    const remove = (name: string, allowDataLoss: boolean) =>
+      all.with((cluster) => cluster.machines.remove([name], { ...accepting, allowDataLoss }, signal));
     expect(await remove("node1", false)).toMatchObject({ kind: "done" });
     await all.describe(groupsOf("mg1", "node2"));
     expect(await remove("node2", true)).toMatchObject({ kind: "done" });
@@ -95,8 +95,8 @@ describe("before anything is done, the guard of data", () => {
         : workers,
     }));
     all.news();
-    const remove = (moveLocalVolumes: boolean) =>
-      all.with((cluster) => cluster.machines.remove(["node2"], { ...accepting, moveLocalVolumes }, signal));
+    const remove = (allowDataLoss: boolean) =>
+      all.with((cluster) => cluster.machines.remove(["node2"], { ...accepting, allowDataLoss }, signal));
     await expect(remove(false)).rejects.toMatchObject({
       code: "guard.data",
       message: "no manager answers, so it is unknown whether tasks keep data on node2; bring a manager back first",

@@ -53,7 +53,7 @@ describe("a change of engine.daemon in the file", () => {
     }));
     world.news();
     await expect(world.up()).rejects.toMatchObject({ code: "guard.data" });
-    const consent = { ...accepting, allowRemove: false, moveLocalVolumes: true };
+    const consent = { ...accepting, allowRemove: false, allowDataLoss: true };
     expect((await world.with((cluster) => cluster.up(consent, signal))).kind).toBe("done");
     const news = world.news();
     const restart = news.indexOf("restart node1");

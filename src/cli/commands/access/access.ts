@@ -93,7 +93,7 @@ export const accessRm: CliCommand = {
         keys: "all",
         now: true,
         operator: name,
-        moveLocalVolumes: call.flag("--allow-data-loss"),
+        allowDataLoss: call.flag("--allow-data-loss"),
       } as const;
       return await (await import("./rotate.ts")).rotateKeys(context, request);
     }

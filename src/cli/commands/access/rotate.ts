@@ -58,7 +58,7 @@ export const rotate: CliCommand = {
       now: call.flag("--now"),
       finish: call.flag("--finish"),
       swarmCa: await swarmCaIn(context, call),
-      moveLocalVolumes: call.flag("--allow-data-loss"),
+      allowDataLoss: call.flag("--allow-data-loss"),
     };
     return await rotateKeys(context, request);
   },

@@ -213,7 +213,7 @@ async function ask(context: CliContext, cluster: Cluster, plan: Plan): Promise<A
 /** The guards that the flags lift. A plan file has its removals approved. */
 function liftedBy(call: Call) {
   return {
-    moveLocalVolumes: call.flag("--allow-data-loss"),
+    allowDataLoss: call.flag("--allow-data-loss"),
     ...copying(call),
     allowBadEngine: call.flag("--allow-bad-engine"),
     allowSameName: call.flag("--allow-same-name"),

@@ -21,8 +21,8 @@ export const waitOptions: readonly OptionSpec[] = [
 ];
 
 /** Whether the user lets services leave their data. */
-export function consentOf(call: Call): Pick<StackOptions, "moveLocalVolumes"> {
-  return { moveLocalVolumes: call.flag("--allow-data-loss") };
+export function consentOf(call: Call): Pick<StackOptions, "allowDataLoss"> {
+  return { allowDataLoss: call.flag("--allow-data-loss") };
 }
 
 /** An option's duration in milliseconds, if it was given. */

@@ -37,7 +37,7 @@ export const evacuate: CliCommand = {
   completes: "machines",
   run: async (call, context) => {
     const options = {
-      moveLocalVolumes: call.flag("--allow-data-loss"),
+      allowDataLoss: call.flag("--allow-data-loss"),
       ...copying(call),
       force: call.flag("--force"),
       deadlineMs: parseDuration(call.text("--timeout") ?? defaultTimeout, "--timeout"),

@@ -19,9 +19,7 @@ import { compareVolumes, hasSettings } from "./volumes.ts";
 import { secondWriters } from "./writers.ts";
 
 /** A plan, and the means to look at what exists. */
-export interface Comparing
-  extends Pick<StackOptions, "moveLocalVolumes" | "graceMs">,
-    Pick<StackFiles, "keepExisting"> {
+export interface Comparing extends Pick<StackOptions, "allowDataLoss" | "graceMs">, Pick<StackFiles, "keepExisting"> {
   readonly plan: StackPlan;
   readonly managers: Managers;
   readonly disks: Disks;
@@ -40,7 +38,7 @@ export async function compareStack(
   const { plan, managers, disks, before } = comparing;
   const { nodes } = managers.observed;
   const subjects = subjectsOf(plan, nodes, before);
-  const mayMove = comparing.moveLocalVolumes === true || context.spec.drain.localVolumes === "move";
+  const mayMove = comparing.allowDataLoss === true || context.spec.drain.localVolumes === "move";
   const [volumes, left, ports, misfits, images] = await Promise.all([
     compareVolumes(subjects, nodes, disks),
     dataLeftBehind({ plan, subjects, nodes, disks, mayMove }),
@@ -76,9 +74,9 @@ export async function compareStack(
 /** A rollback restores what it can, and `--grace` is for what the nodes get later. Only its own flag waives the data guard. */
 function isWaived(
   { refusal, isExisting }: Finding,
-  { plan, keepExisting, moveLocalVolumes, graceMs, restores }: Comparing,
+  { plan, keepExisting, allowDataLoss, graceMs, restores }: Comparing,
 ): boolean {
-  if (refusal === "guard.data") return moveLocalVolumes === true;
+  if (refusal === "guard.data") return allowDataLoss === true;
   if (isExisting && keepExisting) return true;
   if (refusal === "usage.invalid" && plan.isInPlace) return true; // there are no files to correct
   return restores !== undefined || (refusal === "stack.failed" && graceMs !== undefined);

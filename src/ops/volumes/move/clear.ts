@@ -16,7 +16,7 @@ import { Mover, moveOf } from "./carry.ts";
 import { type Load, loadOf, obstacleAt } from "./check.ts";
 
 /** Machines that leave, and whether data that is no volume may be lost. */
-type Clearing = Leaving & Pick<Overrides, "moveLocalVolumes">;
+type Clearing = Leaving & Pick<Overrides, "allowDataLoss">;
 
 /**
  * What {@link clearVolumes} would move. Throws what it would refuse, and changes nothing.
@@ -81,7 +81,7 @@ async function loadsOn(
     const fixed = data.filter(
       ({ kind, users }) => kind === "bind" || (kind === "anonymous" && users.some(({ isRunning }) => isRunning)),
     );
-    if ((unknown !== undefined || fixed.length > 0) && !clearing.moveLocalVolumes)
+    if ((unknown !== undefined || fixed.length > 0) && !clearing.allowDataLoss)
       throw new BeltError(
         "guard.data",
         `cannot copy the data of ${name}: ${unknown ?? `only named volumes move, and it has ${fixed.map(describeHolding).join(", ")}`}`,
