@@ -105,6 +105,17 @@ describe("the deprecated methods of a cluster", () => {
     expect(world.news()).toEqual(expect.arrayContaining(["remove w1", "stop mg3"]));
   });
 
+  test("take moveLocalVolumes for allowDataLoss, which comes first", async () => {
+    await using world = await running();
+    world.change(() => ({ tasks: [{ on: "w2", service: "db", volumes: ["data"] }] }));
+    await world.describe(groupsOf("mg1", "w1"));
+    const blockers = async (consent) =>
+      (await world.run((cluster) => cluster.plan({ overrides: { allowRemove: true, ...consent } }, signal))).blockers;
+    expect(await blockers({ moveLocalVolumes: true })).toBeUndefined();
+    expect(await blockers({ moveLocalVolumes: false, allowDataLoss: true })).toBeUndefined();
+    expect(await blockers({ moveLocalVolumes: true, allowDataLoss: false })).toMatchObject([{ code: "guard.data" }]);
+  });
+
   test("read and change the state", async () => {
     await using world = await running(groupsOf("mg1", "w1"), folderStore);
     await world.run(async (cluster) => {

@@ -4,11 +4,11 @@ import { managerNow } from "../../core/observe/manager-client.ts";
 import type { MachineView } from "../../core/observe/observed.ts";
 import { stoppedLabel } from "../../core/plan/owned-labels.ts";
 import type { PresentView } from "../../core/plan/pick.ts";
-import { emptyStopText } from "../../state/journal/state.ts";
+import type { EmptyStop } from "../../state/journal/records.ts";
 import type { SwarmService, TaskRecord } from "../../swarm/engine.ts";
 
 /** Asks a machine that is about to be switched off. Resolves with the journal's record if it holds no data. */
-export type LastLook = (view: PresentView) => Promise<string | undefined>;
+export type LastLook = (view: PresentView) => Promise<EmptyStop | undefined>;
 
 /**
  * Prepares to ask machines as they are stopped. Without a manager none is asked: only the services' specs tell which folders to look at.
@@ -31,7 +31,7 @@ export async function lastLook(context: LiveCluster, mark: string, signal: Abort
     if (machine.state.kind !== "running" || node?.status === "down") return undefined;
     const { data, unknown } = await dataOn(context, { machine, node, services, measures: false, stops: true }, signal);
     const isEmpty = unknown === undefined && data.length === 0;
-    return isEmpty ? emptyStopText({ machineId: machine.id, lastTaskMs, mark }) : undefined;
+    return isEmpty ? { machineId: machine.id, lastTaskMs, mark } : undefined;
   };
 }
 

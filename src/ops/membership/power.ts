@@ -11,6 +11,7 @@ import { conclude } from "../../core/run/outcome.ts";
 import type { DataLossConsent } from "../../core/run/overrides.ts";
 import { type PhaseResult, RunResults } from "../../core/run/results.ts";
 import { trafficOf } from "../../core/traffic/traffic-of.ts";
+import type { EmptyStop } from "../../state/journal/records.ts";
 import type { Outcome } from "../../state/result.ts";
 import type { SwarmNode } from "../../swarm/engine.ts";
 import { election } from "../../swarm/managers.ts";
@@ -209,7 +210,7 @@ export async function applyPower(
 async function switchPower(
   context: Returning & Pick<ClusterContext, "unlockKeys">,
   action: PowerAction,
-  { machine, node, found }: Powered & { readonly found?: string | undefined },
+  { machine, node, found }: Powered & { readonly found?: EmptyStop | undefined },
   signal: AbortSignal,
 ): Promise<PowerResult> {
   const { power } = (await context.fleet.open(machine.provider)).provider;

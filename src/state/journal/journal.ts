@@ -4,7 +4,14 @@ import { BeltError } from "../../util/errors.ts";
 import type { JournalLines } from "../store.ts";
 import { compact, recentRecords } from "./compact.ts";
 import { readRecords } from "./read-records.ts";
-import { type JournalEntry, type JournalRecord, type Operation, type StoredLine, toRecord } from "./records.ts";
+import {
+  type EmptyStop,
+  type JournalEntry,
+  type JournalRecord,
+  type Operation,
+  type StoredLine,
+  toRecord,
+} from "./records.ts";
 import { type ChangeKind, noRollouts, type Rollouts } from "./rollout-value.ts";
 import { JournalFold, type JournalState, machineIn, type OpenIntent } from "./state.ts";
 
@@ -76,8 +83,8 @@ export interface Journal {
   intend(operation: Operation, on: string): Promise<CloseIntent>;
   /** Returns an intent that is written before the first change, if there is one. */
   intendLate(operation: Operation, on: string): LateIntent;
-  /** Writes the intent, runs the work, and writes the outcome, even if the work throws. A success is stored with `detail`. */
-  around<T>(operation: Operation, on: string, work: () => Promise<T>, detail?: string): Promise<T>;
+  /** Writes the intent, runs the work, and writes the outcome, even if the work throws. A success is stored with `emptyStop`. */
+  around<T>(operation: Operation, on: string, work: () => Promise<T>, emptyStop?: EmptyStop): Promise<T>;
   /** The same for a machine's step in a rollout of this kind. */
   step<T>(kind: ChangeKind, machine: string, work: () => Promise<T>): Promise<T>;
   /** Stores the state of the rollouts, if it has changed. After a kill, the next command does so before its first record. */
@@ -182,7 +189,7 @@ class StoredJournal implements Journal {
       await this.record({ kind: "outcome", seq, ok: false, detail: "superseded" });
   }
 
-  async intend(operation: Operation, on: string, detail = "", rollout?: ChangeKind): Promise<CloseIntent> {
+  async intend(operation: Operation, on: string, emptyStop?: EmptyStop, rollout?: ChangeKind): Promise<CloseIntent> {
     this.#seq += 1;
     const seq = this.#seq;
     await this.record({ kind: "intent", seq, operation, on, ...(rollout && { rollout }) });
@@ -195,7 +202,7 @@ class StoredJournal implements Journal {
         kind: "outcome",
         seq,
         ok: error === undefined,
-        detail: error === undefined ? detail : codeOf(error),
+        ...(error === undefined ? { detail: "", ...(emptyStop && { emptyStop }) } : { detail: codeOf(error) }),
       });
   }
 
@@ -212,12 +219,12 @@ class StoredJournal implements Journal {
     return { mayGoOn, beforeChange, close: async (error) => await (await close)?.(error) };
   }
 
-  async around<T>(operation: Operation, on: string, work: () => Promise<T>, detail?: string): Promise<T> {
-    return await this.#closing(await this.intend(operation, on, detail), work);
+  async around<T>(operation: Operation, on: string, work: () => Promise<T>, emptyStop?: EmptyStop): Promise<T> {
+    return await this.#closing(await this.intend(operation, on, emptyStop), work);
   }
 
   async step<T>(kind: ChangeKind, machine: string, work: () => Promise<T>): Promise<T> {
-    return await this.#closing(await this.intend("upgrade", machine, "", kind), work);
+    return await this.#closing(await this.intend("upgrade", machine, undefined, kind), work);
   }
 
   async storeRollouts(): Promise<void> {

@@ -22,7 +22,7 @@ export function readRecords(file: string, lines: readonly string[]): ReadRecords
   const documents = lines.map((line, index) => parseLine(file, line, index + 1));
   const version = versionOf(file, documents);
   const records = documents.flatMap((document, index) =>
-    migrate(document, version).map((today) => {
+    migrate(withEmptyStop(document), version).map((today) => {
       const parsed = (today["kind"] === "rollouts" ? rolloutsRecordSchema : recordSchema).safeParse(today);
       if (!parsed.success) throw damaged(file, index + 1, parsed.error);
       const { data } = parsed;
@@ -90,6 +90,14 @@ const migrations: readonly ((document: Document) => readonly Document[])[] = [
   // 6 → 7: see `withRolloutKinds`, which needs all lines.
   (document) => [document],
 ];
+
+/** Converts the outcomes of 0.3.0, which has an empty stop only in words. */
+function withEmptyStop(document: Document): Document {
+  const { detail } = document;
+  const found = typeof detail === "string" && /^no data on (.+?) up to task (\d+), marked (.*)$/.exec(detail);
+  if (!found) return document;
+  return { ...document, emptyStop: { machineId: found[1], lastTaskMs: Number(found[2]), mark: found[3] } };
+}
 
 function migrate(document: Document, from: number): readonly Document[] {
   if (document["kind"] === "cluster" && from < journalVersion) return [{ ...document, version: journalVersion }];

@@ -42,6 +42,17 @@ export type AwayReason = (typeof awayReasons)[number];
 const at = z.string();
 const count = z.int().min(0);
 
+const emptyStopSchema = z.object({
+  machineId: z.string(),
+  /** When the swarm's newest task was created, by the leader's clock, in milliseconds since the epoch. */
+  lastTaskMs: z.number(),
+  /** What the command wrote on the machine's node. */
+  mark: z.string(),
+});
+
+/** The stop of a machine that held no data. Versions that do not know it skip it, and assume that there is data. */
+export type EmptyStop = z.infer<typeof emptyStopSchema>;
+
 /** See {@link JournalRecord}. */
 export const recordSchema = z.discriminatedUnion("kind", [
   z.object({
@@ -84,7 +95,14 @@ export const recordSchema = z.discriminatedUnion("kind", [
     on: z.string(),
     rollout: changeKindSchema.optional(),
   }),
-  z.object({ kind: z.literal("outcome"), at, seq: count, ok: z.boolean(), detail: z.string() }),
+  z.object({
+    kind: z.literal("outcome"),
+    at,
+    seq: count,
+    ok: z.boolean(),
+    detail: z.string(),
+    emptyStop: emptyStopSchema.optional(),
+  }),
   z.object({ kind: z.literal("failure"), at, machine: z.string(), phase: z.enum(phases), code: z.string() }),
   z.object({ kind: z.literal("recovered"), at, machine: z.string() }),
   z.object({

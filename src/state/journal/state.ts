@@ -1,5 +1,5 @@
 import type { Phase } from "../events.ts";
-import type { AwayReason, JournalRecord, Operation, StoredLine } from "./records.ts";
+import type { AwayReason, EmptyStop, JournalRecord, Operation, StoredLine } from "./records.ts";
 import { placeName, type ResourcePlace } from "./resource-place.ts";
 import { commandBegins, enlisted, machineFails, paused, removed, stepBegins, stepEnds } from "./rollout-moves.ts";
 import { noRollouts, type Rollouts } from "./rollout-value.ts";
@@ -45,25 +45,6 @@ export interface LastFailure {
 
 /** A node that a machine had before, with what its next node takes over. */
 export type FormerNode = Pick<Extract<JournalRecord, { kind: "former-node" }>, "id" | "labels" | "availability">;
-
-/** The stop of a machine that held no data. */
-export interface EmptyStop {
-  readonly machineId: string;
-  /** When the swarm's newest task was created, by the leader's clock, in milliseconds since the epoch. */
-  readonly lastTaskMs: number;
-  /** What the command wrote on the machine's node. */
-  readonly mark: string;
-}
-
-/** The detail of such a stop's outcome. It is no record of its own, so that versions without it can still read the journal. */
-export function emptyStopText({ machineId, lastTaskMs, mark }: EmptyStop): string {
-  return `no data on ${machineId} up to task ${lastTaskMs}, marked ${mark}`;
-}
-
-function emptyStopIn(detail: string): EmptyStop | undefined {
-  const [, machineId, lastTaskMs, mark = ""] = /^no data on (.+?) up to task (\d+), marked (.*)$/.exec(detail) ?? [];
-  return machineId === undefined ? undefined : { machineId, lastTaskMs: Number(lastTaskMs), mark };
-}
 
 /** The state that results from the journal's records. */
 export interface JournalState {
@@ -346,13 +327,12 @@ export class JournalFold {
   }
 
   /** A success clears earlier failures of the same machine. */
-  #settle({ seq, ok, detail }: Extract<JournalRecord, { kind: "outcome" }>): void {
+  #settle({ seq, ok, emptyStop }: Extract<JournalRecord, { kind: "outcome" }>): void {
     const intent = this.#open.get(seq);
     this.#open.delete(seq);
     if (!ok || intent === undefined) return;
     const { operation, on } = intent;
-    const stop = operation === "power" && emptyStopIn(detail);
-    if (stop) this.#emptyStops.set(on, stop);
+    if (emptyStop) this.#emptyStops.set(on, emptyStop);
     if (operation === "create") this.#made.add(on);
     if (operation === "bootstrap") this.#bootstrapped.add(on);
     if (operation === "leave") this.#left.add(on);
